@@ -1,34 +1,62 @@
-//! The broker: the sockets, lanes and files around `broker-core`, the log and the wire protocol.
+//! The broker: the sockets, threads and tasks around `broker-core`, `broker-storage` and the wire protocol.
 //!
-//! This crate is a shell that applies the core's decisions.
+//! This crate is a shell that applies the core's decisions. Each folder imports only from those listed before it, and
+//! `cargo tidy` checks that.
 //!
-//! This module must not contain a decision that the simulator should check, controller code, Kafka's wire format beyond
-//! the handlers, or protobuf beyond `controller_client`, `replication` and `telemetry`.
+//! The simulator runs everything from `metrics` to `handlers` under a seed, which is why those parts are public. It replaces
+//! only the threads, the sockets and the streams to the controllers.
+//!
+//! This module must not contain controller code.
 #![deny(clippy::unwrap_used)]
 
-mod auto_create;
-mod cleaner;
-mod connections;
-mod controller_client;
-mod coordinator;
-mod damaged_records;
-mod disk_read;
-mod errors;
-mod full_match;
-mod handlers;
-mod lanes;
-mod leader_offsets;
-mod log_mover;
-mod metrics;
-mod mirror;
-mod net;
-mod node;
-mod peers;
-mod quotas;
-mod remote;
-mod replication;
-pub mod run;
-mod share;
+// The foundations, which know nothing of the node.
 mod telemetry;
-mod tiering;
-mod transactions;
+
+mod errors;
+
+pub mod metrics;
+
+pub mod quotas;
+
+pub mod net;
+
+pub mod peers;
+
+pub mod controller_client;
+
+pub mod coordinator;
+
+mod lanes;
+
+// The shared state.
+pub mod node;
+
+// The tasks that work on it.
+mod auto_create;
+
+mod cleaner;
+
+pub mod log_mover;
+
+pub mod tiering;
+
+pub mod transactions;
+
+mod replication;
+
+pub mod share;
+
+mod mirror;
+
+pub mod lifecycle;
+
+pub mod services;
+
+// The interfaces to clients and operators.
+mod gauges;
+
+pub mod handlers;
+
+mod connections;
+
+pub mod run;

@@ -19,13 +19,13 @@ use super::listener::{AcceptedConnection, ClientListener};
 use super::{connection, reserved_connections};
 use crate::handlers::context::ConnectionContext;
 use crate::net::socket::Socket;
-use crate::node::Node;
+use crate::services::Services;
 
 /// The state shared by the connections of one listener.
 #[derive(Clone)]
 struct ListenerContext {
     listener: Arc<ClientListener>,
-    node: Arc<Node>,
+    services: Arc<Services>,
     stopping: watch::Receiver<bool>,
 }
 
@@ -33,13 +33,13 @@ struct ListenerContext {
 pub async fn accept(
     client_listener: ClientListener,
     listener: Listener,
-    node: Arc<Node>,
+    services: Arc<Services>,
     mut stopping: watch::Receiver<bool>,
 ) {
     let mut acceptor = Acceptor::new(&client_listener.name, listener);
     let ctx = ListenerContext {
         listener: Arc::new(client_listener),
-        node,
+        services,
         stopping: stopping.clone(),
     };
     loop {
@@ -48,7 +48,7 @@ pub async fn accept(
             _ = stopping.wait_for(|stopping| *stopping) => return,
         };
         let host = peer.ip();
-        let throttle = ctx.node.record_connection(&ctx.listener.name);
+        let throttle = ctx.services.node.record_connection(&ctx.listener.name);
         if !throttle.is_zero() {
             tokio::select! {
                 () = task::sleep(throttle) => {}
@@ -56,7 +56,10 @@ pub async fn accept(
             }
         }
         if headroom == FdHeadroom::Available
-            && let Err(wait) = ctx.node.check_ip_connection_rate(&ctx.listener.name, host)
+            && let Err(wait) = ctx
+                .services
+                .node
+                .check_ip_connection_rate(&ctx.listener.name, host)
         {
             ctx.throttle_connection(stream, host, wait);
             continue;
@@ -81,15 +84,16 @@ pub async fn accept(
 impl ListenerContext {
     /// Authenticates a client and then serves it. A client that sends nothing does not take a connection slot.
     async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
-        let limits = self.node.connection_limits(&self.listener.name, host);
+        let limits = self.services.node.connection_limits(&self.listener.name, host);
         if !self
+            .services
             .node
             .connections
             .has_capacity(&self.listener.name, host, limits)
         {
             return self.log_limit_reached(host);
         }
-        if let Some(accepted) = self.listener.handshake(&self.node, stream, host).await {
+        if let Some(accepted) = self.listener.handshake(&self.services, stream, host).await {
             self.spawn_connection(accepted, host);
         }
     }
@@ -98,7 +102,7 @@ impl ListenerContext {
     async fn serve_if_internal(self, stream: TcpStream, host: IpAddr) -> Option<AcceptedConnection> {
         let mut accepted = self
             .listener
-            .handshake_with_timeout(&self.node, stream, host)
+            .handshake_with_timeout(&self.services, stream, host)
             .await?;
         if !reserved_connections::is_internal_client(&mut accepted.socket).await {
             return Some(accepted);
@@ -127,7 +131,8 @@ impl ListenerContext {
     }
 
     fn spawn_connection(&self, accepted: AcceptedConnection, host: IpAddr) {
-        let node = Arc::clone(&self.node);
+        let services = Arc::clone(&self.services);
+        let node = &services.node;
         let limits = node.connection_limits(&self.listener.name, host);
         let Some(admitted) = node.connections.try_acquire(&self.listener.name, host, limits) else {
             return self.log_limit_reached(host);
@@ -153,7 +158,7 @@ impl ListenerContext {
         };
         let (stopping, client_listener) = (self.stopping.clone(), Arc::clone(&self.listener));
         task::spawn_isolated(async move {
-            match connection::serve(transport, node, client, stopping).await {
+            match connection::serve(transport, services, client, stopping).await {
                 Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),
                 Ok(ended) => debug!(%host, ?ended, "connection closed"),
                 Err(error) => debug!(%host, %error, "connection failed"),

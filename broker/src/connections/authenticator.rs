@@ -18,14 +18,15 @@ use server::sasl::{AuthFailure, AuthFailureReason};
 use tokio::sync::Semaphore;
 use wire::Encoded;
 
-use super::sasl_transport::{Request, UnauthenticatedPeer, anonymous_client};
+use super::sasl_transport::{Request, UnauthenticatedPeer};
+use crate::handlers::context::ConnectionContext;
 use crate::handlers::session::ClientSession;
 use crate::metrics::{AuthCounters, AuthenticationMetrics, BrokerMetrics};
 use crate::net::reader::FrameReader;
 use crate::net::response::Response;
 use crate::net::socket::Socket;
 use crate::net::writer;
-use crate::node::Node;
+use crate::services::Services;
 
 /// The timeout for re-authentication, which depends on no other service.
 const REAUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -84,18 +85,19 @@ impl SaslAuthenticator {
     pub async fn authenticate(
         &self,
         pending_handshakes: &PendingHandshakes,
-        node: &Arc<Node>,
+        services: &Arc<Services>,
         mut socket: Socket,
         host: IpAddr,
     ) -> io::Result<Option<AuthenticatedConnection>> {
         let frame_bytes_max = self.server.settings().receive_bytes_max as usize;
-        let frame_bytes_max = frame_bytes_max.min(node.memory_pool.request_bytes_max);
-        let mut frame_reader = FrameReader::with_pool(frame_bytes_max, Arc::clone(&node.memory_pool));
-        let client = anonymous_client(&self.listener, host);
+        let frame_bytes_max = frame_bytes_max.min(services.node.memory_pool.request_bytes_max);
+        let mut frame_reader =
+            FrameReader::with_pool(frame_bytes_max, Arc::clone(&services.node.memory_pool));
+        let client = ConnectionContext::anonymous(&self.listener, host);
         let mut peer = UnauthenticatedPeer {
             socket: &mut socket,
             frame_reader: &mut frame_reader,
-            node,
+            services,
             client: &client,
         };
         let result = pending_handshakes

@@ -40,8 +40,9 @@ use crate::net::socket::Socket;
 use crate::net::writer;
 use crate::node::Node;
 use crate::node::clients::Registration;
+use crate::peers::broker_client;
 use crate::quotas::{self, ClientQuotas, QuotaMeter};
-use crate::replication::broker_client;
+use crate::services::Services;
 
 /// The interval at which a muted connection checks whether its quota has changed.
 const MUTE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -89,6 +90,7 @@ pub struct Transport {
 struct Connection {
     socket: Socket,
     node: Arc<Node>,
+    services: Arc<Services>,
     client: ConnectionContext,
     registration: Registration,
     authenticator: Option<Arc<SaslAuthenticator>>,
@@ -131,10 +133,11 @@ enum Wakeup {
 /// Socket errors.
 pub async fn serve(
     transport: Transport,
-    node: Arc<Node>,
+    services: Arc<Services>,
     client: ConnectionContext,
     mut stopping: watch::Receiver<bool>,
 ) -> io::Result<CloseReason> {
+    let node = Arc::clone(&services.node);
     let Transport {
         socket,
         frame_reader,
@@ -155,6 +158,7 @@ pub async fn serve(
         registration: node.clients.register(client.host, listener, node.now()),
         socket,
         node,
+        services,
         client,
         authenticator,
         frame_reader: frame_reader
@@ -388,7 +392,7 @@ impl Connection {
                 let mut peer = UnauthenticatedPeer {
                     socket: &mut self.socket,
                     frame_reader: &mut self.frame_reader,
-                    node: &self.node,
+                    services: &self.services,
                     client: &self.client,
                 };
                 let Some(session) = authenticator.reauthenticate(&mut peer, request).await? else {
@@ -476,7 +480,7 @@ impl Connection {
         timings.first_byte = queued.first_byte;
         timings.started = Some(self.node.clock.now());
         self.timings.push((id, timings, queued.meter.clone()));
-        let state = handlers::start(&self.node, &self.client, &header, body, queued.meter);
+        let state = handlers::start(&self.services, &self.client, &header, body, queued.meter);
         // This runs after the handler, because the ApiVersions handler records the client's library.
         self.client.record_request(&mut self.registration, &header);
         match state {

@@ -20,7 +20,7 @@ use crate::handlers::session::ClientSession;
 use crate::metrics::BrokerMetrics;
 use crate::net::reader::FrameReader;
 use crate::net::socket::Socket;
-use crate::node::Node;
+use crate::services::Services;
 
 /// The handshake timeout when file descriptors are scarce.
 const SHORT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -90,7 +90,7 @@ impl ClientListener {
     /// Runs the TLS and SASL handshakes. On failure, sends the reason to the client if possible and returns `None`.
     pub async fn handshake(
         &self,
-        node: &Arc<Node>,
+        services: &Arc<Services>,
         stream: TcpStream,
         host: IpAddr,
     ) -> Option<AcceptedConnection> {
@@ -100,7 +100,7 @@ impl ClientListener {
         };
         // The SASL principal takes precedence over the certificate (S-9).
         match authenticator
-            .authenticate(&self.pending_handshakes, node, socket, host)
+            .authenticate(&self.pending_handshakes, services, socket, host)
             .await
         {
             Ok(authenticated) => authenticated.map(|authenticated| AcceptedConnection {
@@ -152,11 +152,11 @@ impl ClientListener {
     /// Like [`Self::handshake`], with a short timeout.
     pub async fn handshake_with_timeout(
         &self,
-        node: &Arc<Node>,
+        services: &Arc<Services>,
         stream: TcpStream,
         host: IpAddr,
     ) -> Option<AcceptedConnection> {
-        let result = task::timeout(SHORT_HANDSHAKE_TIMEOUT, self.handshake(node, stream, host)).await;
+        let result = task::timeout(SHORT_HANDSHAKE_TIMEOUT, self.handshake(services, stream, host)).await;
         result.ok().flatten()
     }
 

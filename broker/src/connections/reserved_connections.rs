@@ -9,7 +9,7 @@ use bytes::Bytes;
 use wire::{Reader, RequestHeader};
 
 use crate::net::socket::Socket;
-use crate::replication::broker_client;
+use crate::peers::broker_client;
 
 /// The client ID of the `millrace` CLI.
 const CLI_CLIENT_ID: &str = "millrace";

@@ -1,7 +1,6 @@
 //! Runs a SASL exchange over a client connection of the broker.
 
 use std::io;
-use std::net::IpAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -20,14 +19,14 @@ use crate::net::reader::{FrameReader, ReadOutcome};
 use crate::net::response::Response;
 use crate::net::socket::Socket;
 use crate::net::writer;
-use crate::node::Node;
 use crate::quotas::QuotaMeter;
+use crate::services::Services;
 
 /// A client that is authenticating or re-authenticating.
 pub struct UnauthenticatedPeer<'a> {
     pub socket: &'a mut Socket,
     pub frame_reader: &'a mut FrameReader,
-    pub node: &'a Arc<Node>,
+    pub services: &'a Arc<Services>,
     /// The client's identity before this exchange.
     pub client: &'a ConnectionContext,
 }
@@ -50,7 +49,7 @@ impl UnauthenticatedPeer<'_> {
             principal: current.peer().principal.clone(),
             session: *session,
         });
-        let exchange = SaslExchange::new(server, self.node.clock.as_ref(), previous);
+        let exchange = SaslExchange::new(server, self.services.node.clock.as_ref(), previous);
         let result = exchange.run(self, first).await?;
         Ok(result.map(|Authenticated { principal, session }| {
             current.authenticated(
@@ -86,30 +85,17 @@ impl SaslTransport for UnauthenticatedPeer<'_> {
     }
 
     async fn send(&mut self, response: Encoded) -> io::Result<()> {
-        let idle = self.node.settings.limits.idle_timeout;
+        let idle = self.services.node.settings.limits.idle_timeout;
         writer::send(self.socket, &Response::new(response), idle, None).await?;
         Ok(())
     }
 
     fn api_versions(&self, header: &RequestHeader, body: Reader) -> Option<Encoded> {
-        let ctx = RequestContext::new(self.node, self.client, header, QuotaMeter::default());
+        let ctx = RequestContext::new(self.services, self.client, header, QuotaMeter::default());
         api_versions::respond(&ctx, header, body, handlers::advertised_apis(&ctx.image))
     }
 
     fn is_tls(&self) -> bool {
         matches!(self.socket, Socket::Tls(_))
-    }
-}
-
-/// Returns the connection context of a client that has not authenticated yet.
-pub fn anonymous_client(listener: &Arc<str>, host: IpAddr) -> ConnectionContext {
-    ConnectionContext {
-        listener: Arc::clone(listener),
-        host,
-        port: 0,
-        session: Arc::new(ClientSession::new(Peer::anonymous())),
-        authorization_cache: Arc::default(),
-        pipelined_errors: Arc::default(),
-        lifetime: tokio::sync::watch::Sender::new(()),
     }
 }

@@ -44,7 +44,7 @@ pub fn complete_identity(controllers: &Arc<ControllerClient>, clock: &Arc<dyn Cl
         return controllers.set_identity(known);
     }
     let (controllers, clock) = (Arc::clone(controllers), Arc::clone(clock));
-    task::spawn(async move { controllers.set_identity(choose_cluster(&controllers, &*clock, known).await) });
+    task::detach(async move { controllers.set_identity(choose_cluster(&controllers, &*clock, known).await) });
 }
 
 /// Returns the best cluster that matches `known`, or `known` itself if every controller is foreign to it.

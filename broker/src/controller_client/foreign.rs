@@ -22,7 +22,7 @@ impl ControllerClient {
     }
 
     /// Waits until the broker knows its cluster, and returns it.
-    pub(super) async fn identity(&self) -> ClusterIdentity {
+    pub(crate) async fn identity(&self) -> ClusterIdentity {
         let mut chosen = self.identity.subscribe();
         // The sender lives as long as `self`.
         let chosen = chosen
@@ -42,7 +42,7 @@ impl ControllerClient {
 
     /// Returns the identity to require for the session and the metadata stream. If its quorum was replaced, the broker
     /// requires none. The checks of its cluster ID and lineage then let it rejoin, or tell the operator what to do.
-    pub(super) async fn required_identity(&self) -> ClusterIdentity {
+    pub(crate) async fn required_identity(&self) -> ClusterIdentity {
         let identity = self.identity().await;
         match self.is_quorum_replaced() {
             true => ClusterIdentity::default(),
@@ -52,7 +52,7 @@ impl ControllerClient {
 
     /// Returns true if no known address has a controller of this cluster, and either all addresses are foreign or one
     /// foreign cluster has a majority of them.
-    pub(super) fn is_quorum_replaced(&self) -> bool {
+    pub(crate) fn is_quorum_replaced(&self) -> bool {
         let state = self.state.lock();
         let known: Vec<&String> = self.configured.iter().chain(&state.discovered).collect();
         let foreign: Vec<&String> = known
@@ -69,14 +69,14 @@ impl ControllerClient {
     }
 
     /// Compares the identity of the controller at `address` with this broker's. Returns the difference, if any.
-    pub(super) async fn check_identity(&self, address: &str, theirs: &ClusterIdentity) -> Option<String> {
+    pub(crate) async fn check_identity(&self, address: &str, theirs: &ClusterIdentity) -> Option<String> {
         let difference = self.identity().await.difference(theirs);
         self.set_foreign(address, difference.as_deref());
         difference
     }
 
     /// Asks the controller at `address` whether it belongs to another cluster.
-    pub(super) async fn is_foreign(&self, address: &str) -> bool {
+    pub(crate) async fn is_foreign(&self, address: &str) -> bool {
         match self.query_status(address, STATUS_TIMEOUT).await {
             Ok(reply) => self.check_identity(address, &(&reply).into()).await.is_some(),
             Err(_) => false,
@@ -84,7 +84,7 @@ impl ControllerClient {
     }
 
     /// Checks the first message of a metadata stream. The controller cannot tell that a broker without logs is foreign.
-    pub(super) fn check_hello(
+    pub(crate) fn check_hello(
         &self,
         address: &str,
         required: &ClusterIdentity,
@@ -99,7 +99,7 @@ impl ControllerClient {
     }
 
     /// Records whether a call failed because the controller is foreign.
-    pub(super) fn record_call_error(&self, address: &str, status: &Status) {
+    pub(crate) fn record_call_error(&self, address: &str, status: &Status) {
         self.set_foreign(address, is_foreign_rejection(status).then(|| status.message()));
         if !is_foreign_rejection(status) {
             self.state.lock().failing.insert(address.to_owned());
@@ -107,7 +107,7 @@ impl ControllerClient {
     }
 
     /// Records why the controller at `address` is foreign, or that it is not known to be. Warns of each new reason.
-    pub(super) fn set_foreign(&self, address: &str, difference: Option<&str>) {
+    pub(crate) fn set_foreign(&self, address: &str, difference: Option<&str>) {
         let mut state = self.state.lock();
         state.failing.remove(address);
         let Some(difference) = difference else {

@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::{Refusal, RefusalKind};
+use prost::Message as _;
 use server::forwarding::{ControllerRequest, ControllerTimeout, ForwardError};
 use tonic::{Response, Status};
 use tracing::debug;
 
-use super::{ControllerClient, MESSAGE_BYTES_MAX, REPLY_BYTES_MAX};
+use super::{CommandNetwork, ControllerClient, MESSAGE_BYTES_MAX, REPLY_BYTES_MAX};
 
 /// While a reply is late, the broker checks at this interval that the controller is still active. If so, the commit is
 /// slow, and a retry would only start the wait again.
@@ -52,13 +53,9 @@ async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient,
     let (mut unavailable, mut check_timeout) = (0, ACTIVE_CHECK_TIMEOUT);
     loop {
         let address = controllers.candidate();
-        let result = tokio::select! {
-            biased;
-            result = attempt(controllers, &address, command.clone()) => result,
-            () = wait_until_inactive(controllers, &address, check_timeout) => {
-                check_timeout = (2 * check_timeout).min(ACTIVE_CHECK_TIMEOUT_MAX);
-                Err(Status::deadline_exceeded("the controller did not respond in time"))
-            }
+        let result = match &controllers.network {
+            Some(network) => attempt_over(&**network, &command).await,
+            None => attempt_while_active(controllers, &address, command.clone(), &mut check_timeout).await,
         };
         match result {
             Ok(reply) => match C::refusal(&reply) {
@@ -76,6 +73,30 @@ async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient,
             }
         }
         task::sleep(BACKOFF).await;
+    }
+}
+
+async fn attempt_over<C: ControllerRequest>(
+    network: &dyn CommandNetwork,
+    command: &C,
+) -> Result<C::Reply, Status> {
+    let reply = network.send(C::METHOD, command.encode_to_vec()).await?;
+    C::Reply::decode(reply.as_slice()).map_err(|error| Status::internal(error.to_string()))
+}
+
+async fn attempt_while_active<C: ControllerRequest>(
+    controllers: &ControllerClient,
+    address: &str,
+    command: C,
+    check_timeout: &mut Duration,
+) -> Result<C::Reply, Status> {
+    tokio::select! {
+        biased;
+        result = attempt(controllers, address, command) => result,
+        () = wait_until_inactive(controllers, address, *check_timeout) => {
+            *check_timeout = (2 * *check_timeout).min(ACTIVE_CHECK_TIMEOUT_MAX);
+            Err(Status::deadline_exceeded("the controller did not respond in time"))
+        }
     }
 }
 

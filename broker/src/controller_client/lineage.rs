@@ -150,7 +150,7 @@ impl LineageFile {
         }
         if !self.is_writing.swap(true, Ordering::AcqRel) {
             let lineage = Arc::clone(self);
-            task::spawn(async move {
+            task::detach(async move {
                 task::sleep(WRITE_DELAY).await;
                 lineage.is_writing.store(false, Ordering::Release);
                 lineage.write_async().await;

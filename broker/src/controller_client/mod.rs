@@ -4,24 +4,21 @@
 //! This module must not cache a resolved address. Names are resolved again on every connect (BC-048).
 
 pub mod cluster_id;
-pub mod events;
 mod foreign;
 pub mod forwarding;
-pub mod lifecycle;
 mod lineage;
 mod lineage_format;
-pub mod metadata_loader;
 mod probe;
 pub mod report;
-pub mod rollback;
 pub mod status;
 mod unreachable;
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use host::Disk;
 use ids::{ControllerId, Moment};
 use metadata::config::{ControllerAddress, format_host_port};
@@ -35,7 +32,7 @@ use tokio::sync::watch;
 use tonic::transport::Channel;
 use tracing::{info, warn};
 
-use self::lineage::LineageFile;
+pub use self::lineage::LineageFile;
 use self::unreachable::{UnreachableReport, UnreachableTracker};
 
 /// Short timeouts, so that a controller that drops packets does not delay trying another.
@@ -47,6 +44,16 @@ const CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
 /// command.
 const REPLY_BYTES_MAX: usize = 32 * MESSAGE_BYTES_MAX;
 
+/// A network that carries commands to the active controller in place of gRPC.
+pub trait CommandNetwork: Send + Sync + std::fmt::Debug {
+    /// Sends the encoded request of a method of the `Admin` service once, and returns the encoded reply.
+    fn send(
+        &self,
+        method: &'static str,
+        request: Vec<u8>,
+    ) -> BoxFuture<'static, Result<Vec<u8>, tonic::Status>>;
+}
+
 /// This broker's view of the controllers.
 #[derive(Debug)]
 #[doc(alias = "NodeToControllerChannelManager")]
@@ -55,6 +62,8 @@ pub struct ControllerClient {
     configured: Vec<String>,
     /// The security settings for controller connections; `None` for plaintext.
     node_security: Option<NodeSecurity>,
+    /// Replaces gRPC for commands in the simulator.
+    pub network: Option<Box<dyn CommandNetwork>>,
     state: Mutex<State>,
     unreachable: Mutex<UnreachableTracker>,
     lineage: OnceLock<Arc<LineageFile>>,
@@ -64,7 +73,7 @@ pub struct ControllerClient {
 
 #[derive(Debug, Default)]
 struct State {
-    channels: HashMap<String, Channel>,
+    channels: BTreeMap<String, Channel>,
     /// Addresses that controllers reported for each other.
     addresses: BTreeMap<ControllerId, String>,
     /// The addresses of voters that are not in the configuration.
@@ -72,9 +81,9 @@ struct State {
     /// The address of the last known active controller.
     active: Option<String>,
     /// The addresses at which a controller of another cluster responded last, with the evidence.
-    foreign: HashMap<String, String>,
+    foreign: BTreeMap<String, String>,
     /// The addresses at which the last call failed for another reason.
-    failing: HashSet<String>,
+    failing: BTreeSet<String>,
     /// The round-robin position, used when no active controller is known.
     next_index: usize,
 }
@@ -86,6 +95,7 @@ impl ControllerClient {
         ControllerClient {
             configured: addresses.iter().map(format_address).collect(),
             node_security,
+            network: None,
             state: Mutex::default(),
             unreachable: Mutex::default(),
             lineage: OnceLock::new(),

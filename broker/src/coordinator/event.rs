@@ -11,12 +11,13 @@ use broker_core::group::{self, ComputedAssignment, GroupListing, ShareStateJob, 
 use broker_core::shard::{WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerRequest, MarkerResult};
 use broker_storage::partition_handle::PartitionHandle;
+use futures::stream::BoxStream;
 use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::config::SkipOffsets;
 use metadata::image::Image;
 use tokio::sync::oneshot;
 
-use crate::damaged_records::{DamagedRecord, DamagedRecords};
+use crate::metrics::damaged_records::{DamagedRecord, DamagedRecords};
 
 /// The combined list replies of this broker's shards of one type.
 #[derive(Debug, Default)]
@@ -55,8 +56,8 @@ pub trait CoordinatorServices: Send + Sync {
     fn change_share_state(&self, job: ShareStateJob, coordinator_handle: CoordinatorHandle);
 }
 
-/// Runs of batches in offset order, or the reason why the next one cannot be read. The iterator blocks.
-pub type RemoteRuns = Box<dyn Iterator<Item = Result<bytes::Bytes, String>>>;
+/// Runs of batches in offset order, or the reason why the next one cannot be read.
+pub type RemoteRuns = BoxStream<'static, Result<bytes::Bytes, String>>;
 
 /// A handle for reporting back to one coordinator partition in one leader epoch.
 #[derive(Clone, Debug)]
@@ -72,7 +73,7 @@ impl CoordinatorHandle {
         self.report(CoordinatorReport::MarkersWritten(marker_result));
     }
 
-    pub(super) fn report(&self, report: CoordinatorReport) {
+    pub(crate) fn report(&self, report: CoordinatorReport) {
         // A lane only stops when the process exits.
         let _ = self
             .lane

@@ -3,13 +3,13 @@
 //! It never waits for a disk, so a stalled disk cannot expire a member's session. Timers run only after all queued
 //! events are handled, and time during which the thread was paused does not count against any session.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
+use std::sync::mpsc::{Receiver, Sender};
 use std::time::Duration;
 
 use broker_core::coordinator::{
-    self, CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Request,
+    self, CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Request, Settings,
 };
 use broker_core::shard::{Now, ReplyId};
 use broker_core::{group, transaction};
@@ -17,7 +17,6 @@ use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::config::NodeConfig;
 use metadata::image::Image;
-use tokio::runtime::Handle;
 use tracing::{info, warn};
 
 use super::event::{CoordinatorHandle, CoordinatorServices, Event, ShardListing};
@@ -31,65 +30,83 @@ const TICK: Duration = Duration::from_millis(500);
 /// The maximum number of events handled before their writes are flushed together.
 const BATCH_MAX: usize = 256;
 
-/// Starts a lane.
-///
-/// # Errors
-/// The thread cannot be spawned.
-pub fn start(
-    index: usize,
-    config: &Arc<NodeConfig>,
-    metrics: &Arc<BrokerMetrics>,
-) -> std::io::Result<Sender<Event>> {
-    let (sender, events) = std::sync::mpsc::channel();
-    let lane = Lane {
-        config: Arc::clone(config),
-        metrics: Arc::clone(metrics),
-        sender: sender.clone(),
-        runtimes: BTreeMap::new(),
-        next_reply: 0,
-    };
-    let runtime = Handle::current();
-    task::spawn_thread(format!("coordinator-{index}"), move || {
-        // Anything that waits runs in tasks on the runtime.
-        let _guard = runtime.enter();
-        lane.run(&events)
-    })?;
-    Ok(sender)
-}
-
-struct Lane {
+/// A lane and its queue of events.
+pub struct CoordinatorLane {
     config: Arc<NodeConfig>,
+    shard_settings: Settings,
     metrics: Arc<BrokerMetrics>,
     sender: Sender<Event>,
+    events: Receiver<Event>,
     runtimes: BTreeMap<PartitionId, CoordinatorRuntime>,
     next_reply: u64,
+    wake_at: Moment,
 }
 
-impl Lane {
-    fn run(mut self, events: &Receiver<Event>) {
-        loop {
-            let before = self.now();
-            let pause = self.next_tick().map_or(TICK, |due| due.since(before)).min(TICK);
-            let mut is_drained = true;
-            match events.recv_timeout(pause) {
-                Ok(event) => {
-                    self.compensate_pause(before.after(pause));
-                    self.handle_event(event);
-                    let mut count = 0;
-                    for event in events.try_iter().take(BATCH_MAX) {
-                        self.handle_event(event);
-                        count += 1;
-                    }
-                    is_drained = count < BATCH_MAX;
-                }
-                Err(RecvTimeoutError::Timeout) => self.compensate_pause(before.after(pause)),
-                Err(RecvTimeoutError::Disconnected) => return,
-            }
-            if is_drained {
-                self.tick();
-            }
-            self.flush();
+impl CoordinatorLane {
+    pub(super) fn new(
+        config: &Arc<NodeConfig>,
+        shard_settings: Settings,
+        metrics: &Arc<BrokerMetrics>,
+    ) -> Self {
+        let (sender, events) = std::sync::mpsc::channel();
+        Self {
+            config: Arc::clone(config),
+            shard_settings,
+            metrics: Arc::clone(metrics),
+            sender,
+            events,
+            runtimes: BTreeMap::new(),
+            next_reply: 0,
+            wake_at: metrics.clock.now().after(TICK),
         }
+    }
+
+    pub(super) fn sender(&self) -> Sender<Event> {
+        self.sender.clone()
+    }
+
+    /// Drives the lane on this thread until the process exits.
+    pub(super) fn run(mut self) {
+        loop {
+            let first = self.events.recv_timeout(self.wake_at.since(self.now())).ok();
+            self.process_batch(first);
+        }
+    }
+
+    /// Does the work that is ready, without waiting. Returns false if there was none.
+    pub fn poll(&mut self) -> bool {
+        let first = self.events.try_recv().ok();
+        let has_work = first.is_some() || self.wake_at <= self.now();
+        if has_work {
+            self.process_batch(first);
+        }
+        has_work
+    }
+
+    /// Returns the time at which the lane has work even without an event.
+    pub fn wake_at(&self) -> Moment {
+        self.wake_at
+    }
+
+    /// Handles one batch of events, runs the timers unless more events wait, and appends the writes.
+    fn process_batch(&mut self, first: Option<Event>) {
+        self.compensate_pause(self.wake_at);
+        let mut next = first;
+        let mut count = 0;
+        while let Some(event) = next.take() {
+            self.handle_event(event);
+            count += 1;
+            if count < BATCH_MAX {
+                next = self.events.try_recv().ok();
+            }
+        }
+        if count < BATCH_MAX {
+            self.tick();
+        }
+        self.flush();
+        let now = self.now();
+        let latest = now.after(TICK);
+        self.wake_at = self.next_tick().map_or(latest, |due| due.clamp(now, latest));
     }
 
     fn now(&self) -> Moment {
@@ -212,15 +229,16 @@ impl Lane {
         };
         let options = LoadOptions {
             kind,
-            settings: settings::shard_settings(&self.config),
+            settings: self.shard_settings.clone(),
             read_bytes: settings::load_buffer_size(&self.config, kind),
             skipped: services.skip_offsets().of_partition(&handle.name.to_string()),
         };
-        task::spawn(load::run(
+        task::detach(load::run(
             Arc::clone(&handle),
             options,
             coordinator_handle.clone(),
             Arc::clone(&services),
+            Arc::clone(&self.metrics),
         ));
         // Replace the state of any earlier epoch, which lacks what other leaders wrote since.
         let runtime = CoordinatorRuntime {
@@ -230,7 +248,7 @@ impl Lane {
             services,
             coordinator: coordinator_handle,
             metrics: Arc::clone(&self.metrics),
-            pending_replies: HashMap::new(),
+            pending_replies: BTreeMap::new(),
             pending_writes: Vec::new(),
             prune_offset: Offset::ZERO,
             write_settings: settings::write_settings(&self.config, kind),

@@ -4,7 +4,7 @@
 //! ```text
 //!  handlers ─call─► lane (a thread; owns shards) ─records─► storage lane ─► log ─► followers
 //!                     ▲  ▲        ▲                                   │
-//!  metadata_listener ─┘  │        └──────── writes (results) ◄────────┘ high watermark
+//!    metadata images ─┘  │        └──────── writes (results) ◄────────┘ high watermark
 //!                      load (reads the log when this broker becomes leader)
 //! ```
 //! A shard serves only after its whole log is read and committed. Until then it reports that it is loading, so a
@@ -14,10 +14,9 @@
 //! This module must not decide, or wait.
 
 mod batches;
-mod event;
+pub(crate) mod event;
 mod lane;
 mod load;
-pub mod metadata_listener;
 mod runtime;
 mod settings;
 mod writes;
@@ -25,15 +24,17 @@ mod writes;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request};
+use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request, Settings};
+pub use event::CoordinatorHandle;
 use ids::{BrokerId, PartitionId};
 use metadata::config::NodeConfig;
 use metadata::image::Image;
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use self::event::{Event, ShardListing};
 use crate::metrics::BrokerMetrics;
-pub use event::CoordinatorHandle;
+pub use lane::CoordinatorLane;
 pub use load::wait_for_high_watermark;
 pub use settings::internal_topic;
 
@@ -48,18 +49,45 @@ pub struct Coordinators {
 }
 
 impl Coordinators {
-    /// Starts the lanes. Must be called inside the runtime, which loads logs and tracks writes.
+    /// Starts the lanes on threads. Must be called inside the runtime, which loads logs and tracks writes.
     ///
     /// # Errors
     /// A thread cannot be spawned.
     pub fn start(config: &Arc<NodeConfig>, metrics: &Arc<BrokerMetrics>) -> std::io::Result<Coordinators> {
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZeroUsize::get);
-        let started = (0..cores.min(LANES_MAX)).map(|index| lane::start(index, config, metrics));
         settings::warn_of_unknown_assignors(config);
-        Ok(Coordinators {
-            lanes: started.collect::<std::io::Result<_>>()?,
+        let (coordinators, lanes) = Coordinators::new(
+            cores.min(LANES_MAX),
+            config,
+            &settings::shard_settings(config),
+            metrics,
+        );
+        for (index, lane) in lanes.into_iter().enumerate() {
+            let runtime = Handle::current();
+            task::spawn_thread(format!("coordinator-{index}"), move || {
+                // Anything that waits runs in tasks on the runtime.
+                let _guard = runtime.enter();
+                lane.run();
+            })?;
+        }
+        Ok(coordinators)
+    }
+
+    /// Creates `count` lanes, which the caller must drive.
+    pub fn new(
+        count: usize,
+        config: &Arc<NodeConfig>,
+        shard_settings: &Settings,
+        metrics: &Arc<BrokerMetrics>,
+    ) -> (Coordinators, Vec<CoordinatorLane>) {
+        let lanes: Vec<_> = (0..count)
+            .map(|_| CoordinatorLane::new(config, shard_settings.clone(), metrics))
+            .collect();
+        let coordinators = Coordinators {
+            lanes: lanes.iter().map(CoordinatorLane::sender).collect(),
             rebalance_protocols: config.list("group.coordinator.rebalance.protocols"),
-        })
+        };
+        (coordinators, lanes)
     }
 
     /// Sends a request to the coordinator of a partition. `partition_id` is `None` if this broker does not lead it.
@@ -118,13 +146,13 @@ impl Coordinators {
         all
     }
 
-    fn send(&self, partition_id: PartitionId, event: Event) {
+    pub(crate) fn send(&self, partition_id: PartitionId, event: Event) {
         let lane = usize::try_from(partition_id.index.0).unwrap_or(0) % self.lanes.len();
         // A lane only stops when the process exits.
         let _ = self.lanes[lane].send(event);
     }
 
-    fn broadcast(&self, mut event: impl FnMut() -> Event) {
+    pub(crate) fn broadcast(&self, mut event: impl FnMut() -> Event) {
         for lane in &self.lanes {
             let _ = lane.send(event());
         }

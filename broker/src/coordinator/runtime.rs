@@ -3,7 +3,7 @@
 //!
 //! This module must not wait, or decide.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::coordinator::{
@@ -26,8 +26,8 @@ use super::batches::BatchAccumulator;
 use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
 use super::settings::WriteSettings;
 use super::writes::PendingAppend;
-use crate::damaged_records::DamagedRecord;
-use crate::metrics::BrokerMetrics;
+use crate::metrics::damaged_records::DamagedRecord;
+use crate::metrics::{BrokerMetrics, Observed};
 
 /// The channel for a request's reply.
 pub type ReplySender = oneshot::Sender<Result<Reply, CoordinatorUnavailable>>;
@@ -42,7 +42,7 @@ pub struct CoordinatorRuntime {
     pub coordinator: CoordinatorHandle,
     pub metrics: Arc<BrokerMetrics>,
     /// Callers waiting for a reply. Their channels close when the runtime is dropped.
-    pub pending_replies: HashMap<ReplyId, ReplySender>,
+    pub pending_replies: BTreeMap<ReplyId, ReplySender>,
     /// Writes to append at the next flush.
     pub pending_writes: Vec<(WriteId, WriteEntry)>,
     /// The log end offset at the last [`PruneStep::Mark`].
@@ -70,6 +70,12 @@ impl CoordinatorRuntime {
                 let owners = damaged.iter().filter_map(|record| record.owner.clone());
                 self.context.quarantine(owners.collect());
                 self.report_damage(damaged);
+                if shard.is_some() {
+                    self.metrics.observe(Observed::CoordinatorLoaded(
+                        self.handle.id,
+                        self.context.leader_epoch(),
+                    ));
+                }
                 self.context.on_loaded(shard, now)
             }
             CoordinatorReport::Written(writes, outcome) => {
@@ -130,6 +136,11 @@ impl CoordinatorRuntime {
 
     /// Applies the coordinator's effects. Writes are queued until the next flush.
     fn apply_effects(&mut self, effects: Vec<Effect>) {
+        self.metrics.observe(Observed::CoordinatorEffects(
+            self.handle.id,
+            self.context.leader_epoch(),
+            &effects,
+        ));
         for effect in effects {
             match effect {
                 Effect::Append(write, entry) => self.pending_writes.push((write, entry)),
@@ -264,7 +275,7 @@ impl CoordinatorRuntime {
                 timeout,
                 coordinator: self.coordinator.clone(),
             };
-            task::spawn(pending.run(delayed));
+            task::detach(pending.run(delayed));
         }
     }
 }

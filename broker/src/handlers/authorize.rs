@@ -10,8 +10,8 @@ use observe::DenialLog;
 use server::Authorize;
 
 use super::context::RequestContext;
-use crate::node::identity::verify_broker;
-use crate::replication::broker_client;
+use crate::peers::broker_client;
+use crate::peers::identity::verify_broker;
 
 impl Authorize for RequestContext {
     fn image(&self) -> &Image {

@@ -18,10 +18,13 @@ use wire::{ApiVersion, RequestHeader};
 use super::authorization_cache::{AuthorizationCache, CacheVersion};
 use super::pipelined_errors::PipelinedErrors;
 use super::session::ClientSession;
+use crate::auto_create::FindReserved;
 use crate::controller_client::{forwarding, status};
+use crate::mirror::reserved;
 use crate::node::clients::{Registration, truncated};
 use crate::node::{Node, PublishedMetadata};
 use crate::quotas::QuotaMeter;
+use crate::services::Services;
 
 /// The per-connection state of a client.
 #[derive(Clone)]
@@ -42,6 +45,19 @@ pub struct ConnectionContext {
 }
 
 impl ConnectionContext {
+    /// Creates the state of a client that has not authenticated.
+    pub fn anonymous(listener: &Arc<str>, host: IpAddr) -> ConnectionContext {
+        ConnectionContext {
+            listener: Arc::clone(listener),
+            host,
+            port: 0,
+            session: Arc::new(ClientSession::new(Peer::anonymous())),
+            authorization_cache: Arc::default(),
+            pipelined_errors: Arc::default(),
+            lifetime: tokio::sync::watch::Sender::new(()),
+        }
+    }
+
     /// Adds a request to the connection's entry in the list of clients.
     pub fn record_request(&self, registration: &mut Registration, header: &RequestHeader) {
         registration.record(header.api_key, header.api_version, |client| {
@@ -56,6 +72,7 @@ impl ConnectionContext {
 #[derive(Clone)]
 pub struct RequestContext {
     pub node: Arc<Node>,
+    pub services: Arc<Services>,
     /// The metadata image for the whole response (R5.53).
     pub image: Arc<Image>,
     /// The cluster ID and ACL offset published with `image`.
@@ -82,14 +99,15 @@ pub struct RequestContext {
 impl RequestContext {
     /// Creates a context with the latest metadata image.
     pub fn new(
-        node: &Arc<Node>,
+        services: &Arc<Services>,
         client: &ConnectionContext,
         header: &RequestHeader,
         meter: QuotaMeter,
     ) -> RequestContext {
-        let published = node.published.load_full();
+        let published = services.node.published.load_full();
         RequestContext {
-            node: Arc::clone(node),
+            node: Arc::clone(&services.node),
+            services: Arc::clone(services),
             image: Arc::clone(&published.image),
             published,
             listener: Arc::clone(&client.listener),
@@ -122,6 +140,11 @@ impl RequestContext {
             acls_offset: self.published.acls_offset,
             peer: Arc::clone(&self.peer),
         }
+    }
+
+    /// Returns the search for the topic names that mirrors are about to use.
+    pub(super) fn find_reserved(&self) -> FindReserved {
+        reserved::find_reserved(&self.latest_image(), &self.services.mirrors)
     }
 
     /// Returns true if no unfenced broker has the client's listener.

@@ -69,6 +69,7 @@ pub async fn run(node: Arc<Node>) {
         }
         let Some((id, log_move)) = node.moves.first() else {
             tokio::select! {
+                biased;
                 () = node.moves.changed.notified() => {}
                 _ = visible.changed() => {}
             }

@@ -2,7 +2,7 @@
 //!
 //! This module must not read the node's state. `gauges` reads that state.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use broker_storage::metrics::StorageMetrics;
 use host::Clock;
@@ -11,6 +11,7 @@ use observe::{Counter, DenialLog, Metrics, RejectedConnections};
 use super::cleaner::CleanerMetrics;
 use super::groups::GroupMetrics;
 use super::idle::BusyTime;
+use super::observer::{Observed, Observer};
 use super::purgatory::PurgatoryMetrics;
 use super::requests::RequestMetrics;
 use super::share::ShareMetrics;
@@ -43,6 +44,8 @@ pub struct BrokerMetrics {
     pub remote_commits: Counter,
     pub groups: GroupMetrics,
     pub share: ShareMetrics,
+    /// Set only in the simulator.
+    pub observer: OnceLock<Box<dyn Observer>>,
 }
 
 impl std::fmt::Debug for BrokerMetrics {
@@ -81,7 +84,14 @@ impl BrokerMetrics {
             remote_commits: metrics.counter("millrace_broker_remote_commits_total", "Requests that commit changes in the object store to the metadata."),
 groups: GroupMetrics::new(&metrics),
             share: ShareMetrics::new(&metrics),
+            observer: OnceLock::new(),
             metrics,
         })
+    }
+
+    pub(crate) fn observe(&self, event: Observed<'_>) {
+        if let Some(observer) = self.observer.get() {
+            observer.observe(event);
+        }
     }
 }

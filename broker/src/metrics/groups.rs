@@ -26,7 +26,7 @@ pub struct GroupMetrics {
 }
 
 impl GroupMetrics {
-    pub(super) fn new(metrics: &Metrics) -> GroupMetrics {
+    pub(crate) fn new(metrics: &Metrics) -> GroupMetrics {
         GroupMetrics {
             classic_rebalances: metrics.counter(
                 "kafka_server_group_coordinator_metrics_group_completed_rebalance_count_total",
@@ -59,10 +59,10 @@ impl GroupMetrics {
 
 /// The number of groups by type and state.
 #[derive(Default)]
-pub(super) struct GroupCounts(BTreeMap<(GroupType, &'static str), usize>);
+pub(crate) struct GroupCounts(BTreeMap<(GroupType, &'static str), usize>);
 
 impl GroupCounts {
-    pub(super) fn new(groups: &[GroupListing]) -> Self {
+    pub(crate) fn new(groups: &[GroupListing]) -> Self {
         let mut counts = Self::default();
         for group in groups {
             *counts.0.entry((group.group_type, group.state)).or_default() += 1;
@@ -70,7 +70,7 @@ impl GroupCounts {
         counts
     }
 
-    pub(super) fn collect(&self, collected: &mut Collected) {
+    pub(crate) fn collect(&self, collected: &mut Collected) {
         let types = [
             (
                 GroupType::Classic,

@@ -14,7 +14,7 @@ use observe::{HealthSource, Metrics, NotReady};
 use parking_lot::Mutex;
 
 use super::counters::BrokerMetrics;
-use crate::damaged_records::DamagedRecords;
+use super::damaged_records::DamagedRecords;
 
 /// The broker's lifecycle state.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,6 @@
 //! A mirror's fetch session with one broker of the source, in the wire format of an ordinary consumer.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use broker_core::fetch_session::SessionId;
@@ -43,11 +43,11 @@ pub(super) struct FetchSession {
     /// The next full request closes this session, which frees its place at the source.
     last_id: i32,
     /// The name and the source's ID of each local topic.
-    topics: HashMap<TopicId, (String, Uuid)>,
-    by_name: HashMap<String, TopicId>,
-    by_source_id: HashMap<Uuid, TopicId>,
+    topics: BTreeMap<TopicId, (String, Uuid)>,
+    by_name: BTreeMap<String, TopicId>,
+    by_source_id: BTreeMap<Uuid, TopicId>,
     /// The partitions whose position is below the source's high watermark.
-    behind: HashSet<PartitionId>,
+    behind: BTreeSet<PartitionId>,
 }
 
 impl FetchSession {

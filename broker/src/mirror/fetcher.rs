@@ -23,6 +23,7 @@ use super::state::{LedPartition, RunningMirror};
 use crate::coordinator::wait_for_high_watermark;
 use crate::node::Node;
 use crate::replication::request::{EARLIEST, LATEST};
+use crate::tiering::RemoteStorage;
 use crate::tiering::reads::TieredLog;
 
 /// All partitions are visited at this interval. In between, a request costs only as much as it returns.
@@ -202,7 +203,7 @@ impl Fetcher {
         let locals: Vec<_> = task::block_in_place(|| {
             locating
                 .iter()
-                .map(|(it, _)| local_end(&self.node, &it.handle))
+                .map(|(it, _)| local_end(self.mirror.remote.as_ref(), &it.handle))
                 .collect()
         });
         let list = |timestamp| queries::list_offsets(source, self.broker, &partitions, timestamp);
@@ -285,7 +286,10 @@ async fn append(started: &Started, write: &Write) -> Result<Offset, String> {
     result.await.map_err(|_| "the partition has left this broker")?
 }
 
-fn local_end(node: &Node, handle: &Arc<PartitionHandle>) -> Result<LocalEnd, Problem> {
+fn local_end(
+    remote: Option<&Arc<RemoteStorage>>,
+    handle: &Arc<PartitionHandle>,
+) -> Result<LocalEnd, Problem> {
     let bounds = handle.log.bounds();
     let (offset, limits) = (
         bounds.log_end,
@@ -301,7 +305,7 @@ fn local_end(node: &Node, handle: &Arc<PartitionHandle>) -> Result<LocalEnd, Pro
             last_batch: None,
         });
     }
-    match (TieredLog { node, handle }).list_batches(Offset(offset.0 - 1)..offset, limits) {
+    match (TieredLog { remote, handle }).list_batches(Offset(offset.0 - 1)..offset, limits) {
         Ok(Some(found)) => Ok(LocalEnd {
             offset,
             last_batch: found.list.batches.first().map(|it| it.header),

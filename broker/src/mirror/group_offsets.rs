@@ -17,8 +17,8 @@ use super::local_groups::LocalGroups;
 use super::queries::{self, CommittedOffsets};
 use super::source::topic_id;
 use super::state::{RunningMirror, SyncResult};
-use crate::leader_offsets::{self, Offsets};
 use crate::node::Node;
+use crate::replication::leader_offsets::{self, Offsets};
 
 /// The number of groups whose commits wait for their replicas at once.
 const CONCURRENT_GROUPS: usize = 256;

@@ -8,6 +8,7 @@ use metadata::mirror::Mirror;
 use millrace_proto::v1::{MirrorPartitionReport, MirrorReport, MirrorTopicReport};
 
 use super::state::RunningMirror;
+use super::state::RunningMirrors;
 use crate::node::Node;
 
 /// A failover at either side causes problems for a few seconds. Only longer ones need an operator.
@@ -24,13 +25,25 @@ pub enum Detail {
 }
 
 /// Describes all mirrors.
-pub fn describe_all(node: &Node, image: &Image, detail: Detail) -> Vec<MirrorReport> {
-    let describe = |(name, mirror)| describe(node, image, name, mirror, detail);
+pub fn describe_all(
+    node: &Node,
+    mirrors: &RunningMirrors,
+    image: &Image,
+    detail: Detail,
+) -> Vec<MirrorReport> {
+    let describe = |(name, mirror)| describe(node, mirrors, image, name, mirror, detail);
     image.mirrors.by_name.iter().map(describe).collect()
 }
 
-fn describe(node: &Node, image: &Image, name: &String, mirror: &Mirror, detail: Detail) -> MirrorReport {
-    let running = node.mirrors.lock().get(name).cloned();
+fn describe(
+    node: &Node,
+    mirrors: &RunningMirrors,
+    image: &Image,
+    name: &String,
+    mirror: &Mirror,
+    detail: Detail,
+) -> MirrorReport {
+    let running = mirrors.lock().get(name).cloned();
     let mut sync = running
         .as_ref()
         .map(|it| it.last_sync.lock().clone())

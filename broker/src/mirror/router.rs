@@ -11,7 +11,7 @@ use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::mirror::{MirrorAction, StopCause};
 use mirror::MirrorPartition;
-use task::OwnedTask;
+use task::TaskGuard;
 use tracing::{debug, error, warn};
 
 use super::state::{LedPartition, RunningMirror};
@@ -35,7 +35,7 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>) {
 }
 
 async fn follow_leaders(node: &Arc<Node>, mirror: &Arc<RunningMirror>) {
-    let mut fetchers: BTreeMap<BrokerId, OwnedTask> = BTreeMap::new();
+    let mut fetchers: BTreeMap<BrokerId, TaskGuard> = BTreeMap::new();
     let mut complete_at = None;
     loop {
         let image = Arc::clone(&node.published.load().image);
@@ -52,11 +52,7 @@ async fn follow_leaders(node: &Arc<Node>, mirror: &Arc<RunningMirror>) {
         fetchers.retain(|broker, _| leaders.contains(broker));
         for broker in leaders {
             fetchers.entry(broker).or_insert_with(|| {
-                OwnedTask(task::spawn(fetcher::run(
-                    Arc::clone(node),
-                    Arc::clone(mirror),
-                    broker,
-                )))
+                task::spawn_guarded(fetcher::run(Arc::clone(node), Arc::clone(mirror), broker))
             });
         }
         task::sleep(TICK).await;

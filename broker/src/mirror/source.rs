@@ -2,13 +2,12 @@
 //!
 //! This module must not retry a request, or put a secret into an error.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use host::Clock;
 use ids::{BrokerId, LeaderEpoch, TopicId, Uuid};
 use metadata::mirror::MirrorSettings;
 use mirror::{SourceLeader, SourcePartition};
@@ -21,7 +20,8 @@ use wire::messages::metadata::{
 };
 use wire::{ApiKey, ApiVersion, ErrorCode, Request};
 
-use crate::replication::broker_client::{BrokerAddress, BrokerClient};
+use crate::peers::Connector;
+use crate::peers::broker_client::{BrokerAddress, BrokerClient};
 
 /// The timeout of every request but Fetch.
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,14 +38,14 @@ pub struct Source {
     security: Result<Security, String>,
     /// `None` accepts any cluster.
     cluster_id: Option<String>,
-    clock: Arc<dyn Clock>,
+    connector: Arc<Connector>,
     /// The brokers in the newest metadata.
     brokers: Mutex<BTreeMap<BrokerId, BrokerAddress>>,
     /// They are tried after the bootstrap servers, until some metadata has arrived.
     known_brokers: Vec<BrokerAddress>,
     /// Metadata requests take turns, so that one outdated or unreachable broker cannot hold up the mirror.
     next_metadata_broker: AtomicUsize,
-    idle: Mutex<HashMap<(String, u16), Vec<Connection>>>,
+    idle: Mutex<BTreeMap<(String, u16), Vec<Connection>>>,
 }
 
 struct Security {
@@ -92,11 +92,11 @@ pub fn topic_id(topic: &MetadataResponseTopic) -> Option<TopicId> {
 
 impl Source {
     /// Creates a client. It connects on first use.
-    pub fn new(settings: &MirrorSettings, cluster_id: Option<String>, clock: Arc<dyn Clock>) -> Source {
+    pub fn new(settings: &MirrorSettings, cluster_id: Option<String>, connector: Arc<Connector>) -> Source {
         Source {
             security: open_security(settings),
             cluster_id,
-            clock,
+            connector,
             brokers: Mutex::default(),
             known_brokers: settings.known_brokers.iter().cloned().map(unidentified).collect(),
             next_metadata_broker: AtomicUsize::new(0),
@@ -223,7 +223,7 @@ impl Source {
         let exchange = async {
             let mut connection = match self.take_idle(address) {
                 Some(connection) => connection,
-                None => connect(address, security, &*self.clock).await?,
+                None => connect(address, security, &self.connector).await?,
             };
             let version = connection.version(R::KEY, max_version)?;
             let response = connection
@@ -245,7 +245,8 @@ impl Source {
     fn take_idle(&self, address: &BrokerAddress) -> Option<Connection> {
         let mut idle = self.idle.lock();
         let connections = idle.get_mut(&(address.host.clone(), address.port))?;
-        connections.retain_mut(|it| !it.client.is_expiring(self.clock.now()) && !it.client.is_closed());
+        connections
+            .retain_mut(|it| !it.client.is_expiring(self.connector.clock.now()) && !it.client.is_closed());
         connections.pop()
     }
 }
@@ -264,9 +265,13 @@ impl Connection {
     }
 }
 
-async fn connect(address: &BrokerAddress, security: &Security, clock: &dyn Clock) -> io::Result<Connection> {
+async fn connect(
+    address: &BrokerAddress,
+    security: &Security,
+    connector: &Connector,
+) -> io::Result<Connection> {
     let (tls, sasl) = (security.tls.as_deref(), security.sasl.as_deref());
-    let mut client = BrokerClient::connect_as_client(address.clone(), tls, sasl, clock).await?;
+    let mut client = connector.connect_as_client(address.clone(), tls, sasl).await?;
     let response = client
         .call(ApiVersion(0), &ApiVersionsRequest::default(), REQUEST_TIMEOUT)
         .await?;

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use broker_storage::partition_handle::PartitionHandle;
-use host::Clock;
 use ids::{LeaderEpoch, PartitionId, TopicId};
 use metadata::mirror::Mirror;
 use mirror::{MirrorPartition, Throttle};
 use parking_lot::Mutex;
 
 use super::source::Source;
+use crate::peers::Connector;
+use crate::tiering::RemoteStorage;
 
 /// The mirrors that run on this broker, by name.
 pub type RunningMirrors = Mutex<BTreeMap<String, Arc<RunningMirror>>>;
@@ -21,6 +22,8 @@ pub struct RunningMirror {
     pub name: String,
     pub mirror: Mirror,
     pub source: Source,
+    /// The object store of this cluster, which may have the last batch of a partition.
+    pub remote: Option<Arc<RemoteStorage>>,
     /// The partitions that this broker leads, except stopped ones.
     pub partitions: Mutex<BTreeMap<PartitionId, LedPartition>>,
     pub throttle: Mutex<Throttle>,
@@ -54,10 +57,20 @@ pub struct SyncResult {
 
 impl RunningMirror {
     /// Creates the state before any request.
-    pub fn new(name: &str, mirror: &Mirror, clock: Arc<dyn Clock>) -> RunningMirror {
+    pub fn new(
+        name: &str,
+        mirror: &Mirror,
+        connector: Arc<Connector>,
+        remote: Option<Arc<RemoteStorage>>,
+    ) -> RunningMirror {
         RunningMirror {
             name: name.to_owned(),
-            source: Source::new(&mirror.settings, Some(mirror.source_cluster_id.clone()), clock),
+            source: Source::new(
+                &mirror.settings,
+                Some(mirror.source_cluster_id.clone()),
+                connector,
+            ),
+            remote,
             partitions: Mutex::default(),
             throttle: Mutex::new(Throttle::new(mirror.settings.throttle)),
             round: tokio::sync::Mutex::default(),

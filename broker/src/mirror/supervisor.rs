@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use ids::MetadataOffset;
 use metadata::mirror::MirrorState;
-use task::OwnedTask;
+use task::TaskGuard;
 use tracing::info;
 
-use super::state::RunningMirror;
+use super::state::{RunningMirror, RunningMirrors};
 use super::{router, sync};
 use crate::node::Node;
+use crate::tiering::RemoteStorage;
 
 /// Runs until it is cancelled.
-pub async fn run(node: Arc<Node>) {
-    let mut tasks: BTreeMap<String, [OwnedTask; 2]> = BTreeMap::new();
+pub async fn run(node: Arc<Node>, remote: Option<Arc<RemoteStorage>>, mirrors: Arc<RunningMirrors>) {
+    let mut tasks: BTreeMap<String, [TaskGuard; 2]> = BTreeMap::new();
     let mut seen = MetadataOffset(0);
     loop {
         node.wait_for_next_image(seen).await;
@@ -23,13 +24,18 @@ pub async fn run(node: Arc<Node>) {
         if !image.mirrors.by_name.is_empty() {
             node.producer_ids.on_image(&image);
         }
-        let mut running = node.mirrors.lock();
+        let mut running = mirrors.lock();
         running.retain(|name, it| image.mirrors.by_name.get(name) == Some(&it.mirror));
         tasks.retain(|name, _| running.contains_key(name));
         for (name, mirror) in &image.mirrors.by_name {
             if mirror.state == MirrorState::Running && !running.contains_key(name) {
                 info!(mirror = name, source = mirror.settings.bootstrap(), "mirroring");
-                let started = Arc::new(RunningMirror::new(name, mirror, Arc::clone(&node.clock)));
+                let started = Arc::new(RunningMirror::new(
+                    name,
+                    mirror,
+                    Arc::clone(&node.connector),
+                    remote.clone(),
+                ));
                 tasks.insert(name.clone(), start(&node, &started));
                 running.insert(name.clone(), started);
             }
@@ -37,9 +43,9 @@ pub async fn run(node: Arc<Node>) {
     }
 }
 
-fn start(node: &Arc<Node>, mirror: &Arc<RunningMirror>) -> [OwnedTask; 2] {
+fn start(node: &Arc<Node>, mirror: &Arc<RunningMirror>) -> [TaskGuard; 2] {
     [
-        OwnedTask(task::spawn(router::run(Arc::clone(node), Arc::clone(mirror)))),
-        OwnedTask(task::spawn(sync::run(Arc::clone(node), Arc::clone(mirror)))),
+        task::spawn_guarded(router::run(Arc::clone(node), Arc::clone(mirror))),
+        task::spawn_guarded(sync::run(Arc::clone(node), Arc::clone(mirror))),
     ]
 }

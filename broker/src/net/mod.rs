@@ -3,6 +3,7 @@
 //! This module must not know what a request means or what handles it.
 
 pub mod connection_limits;
+pub mod disk_read;
 pub mod memory_pool;
 mod page_cache;
 pub mod reader;

@@ -4,10 +4,10 @@
 
 use std::io::{self, IoSlice};
 
+use super::disk_read;
 use super::response::ResponsePart;
 use super::tls_stream::{CHUNK_MAX, TlsConnection, with_scratch_buffer};
 use super::write_timeout::WriteTimeout;
-use crate::disk_read;
 
 /// Sends all parts, like [`super::writer::send`].
 pub async fn send(

@@ -10,6 +10,7 @@ use rustix::net::{SendAncillaryBuffer, SendFlags};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
+use super::disk_read;
 use super::memory_pool::MemoryPool;
 use super::page_cache::{is_cached, read_if_cached};
 use super::response::{FileSlice, Response, ResponsePart};
@@ -17,7 +18,6 @@ use super::socket::Socket;
 use super::tls_stream::{CHUNK_MAX, with_scratch_buffer};
 use super::tls_writer;
 use super::write_timeout::WriteTimeout;
-use crate::disk_read;
 
 /// The maximum number of parts in one vectored write.
 const VECTORED_PARTS_MAX: usize = 64;

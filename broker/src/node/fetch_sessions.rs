@@ -2,7 +2,7 @@
 //!
 //! This module must not make decisions. `broker_core::fetch_session` makes the decisions.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_core::fetch::FetchClient;
@@ -44,7 +44,7 @@ pub struct FetchSessions(Mutex<Sessions>);
 #[derive(Debug)]
 struct Sessions {
     cache: FetchSessionCache,
-    watchers: HashMap<SessionId, (ReadScope, Arc<FetchWatcher>)>,
+    watchers: BTreeMap<SessionId, (ReadScope, Arc<FetchWatcher>)>,
 }
 
 impl FetchSessions {
@@ -52,7 +52,7 @@ impl FetchSessions {
     pub fn new(slots: usize) -> FetchSessions {
         FetchSessions(Mutex::new(Sessions {
             cache: FetchSessionCache::new(slots),
-            watchers: HashMap::new(),
+            watchers: BTreeMap::new(),
         }))
     }
 

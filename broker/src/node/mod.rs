@@ -7,7 +7,7 @@ pub mod clients;
 mod connection_quotas;
 mod cordon;
 pub mod fetch_sessions;
-pub mod identity;
+mod lineage;
 mod producer_ids;
 pub mod stop;
 
@@ -47,15 +47,13 @@ use self::stop::StopSignal;
 use crate::controller_client::ControllerClient;
 use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMetrics, Health};
-use crate::mirror::state::RunningMirrors;
 use crate::net::connection_limits::ConnectionCounts;
 use crate::net::memory_pool::MemoryPool;
 use crate::peers::Connector;
+use crate::peers::broker_client::Network;
+use crate::peers::transactions::PeerClients;
 use crate::quotas::QuotaManager;
-use crate::remote::RemoteStorage;
-use crate::share::registry::ShareRegistry;
 use crate::telemetry::{SubscriptionCache, TelemetryStore};
-use crate::transactions::requests::PeerClients;
 
 /// The broker epoch before registration.
 const NO_EPOCH: i64 = -1;
@@ -86,12 +84,9 @@ pub struct Node {
     pub entropy: Arc<dyn Entropy>,
     pub controllers: Arc<ControllerClient>,
     pub dirs: Arc<LogDirs>,
-    /// `None` unless tiered storage is enabled.
-    pub remote: Option<Arc<RemoteStorage>>,
     /// The partitions with a local replica.
     pub partitions: Arc<PartitionRegistry>,
     pub wal: Arc<WalInbox>,
-    pub mirrors: RunningMirrors,
     /// The logs that cannot be compacted.
     pub uncleanable: UncleanableLogs,
     /// Logs being moved to another log directory.
@@ -102,8 +97,7 @@ pub struct Node {
     pub coordinators: Coordinators,
     /// Clients for transaction requests to other brokers.
     pub peers: PeerClients,
-    /// The share sessions, and the share partitions that this broker leads.
-    pub share: ShareRegistry,
+    pub connector: Arc<Connector>,
     pub auto_creations: AutoTopicCreations,
     /// The latest metadata for responses.
     pub published: ArcSwap<PublishedMetadata>,
@@ -144,13 +138,13 @@ pub struct NodeParts {
     pub entropy: Arc<dyn Entropy>,
     pub controllers: Arc<ControllerClient>,
     pub dirs: Arc<LogDirs>,
-    /// `None` unless tiered storage is enabled.
-    pub remote: Option<Arc<RemoteStorage>>,
     pub coordinators: Coordinators,
     /// The cluster ID of the log directories.
     pub cluster_id: String,
     /// The inter-broker security settings; `None` for plaintext.
     pub node_security: Option<NodeSecurity>,
+    /// Replaces TCP between brokers in the simulator.
+    pub network: Option<Arc<dyn Network>>,
     pub metrics: Arc<BrokerMetrics>,
     pub health: Arc<Health>,
 }
@@ -184,16 +178,16 @@ impl Node {
         let connector = Arc::new(Connector {
             node_security: parts.node_security.clone(),
             clock: Arc::clone(&parts.clock),
+            network: parts.network,
         });
         Arc::new(Node {
             wal: Arc::default(),
             clients: Arc::default(),
             subscriptions: SubscriptionCache::default(),
             telemetry: Mutex::new(TelemetryStore::new(series_max)),
-            mirrors: RunningMirrors::default(),
-            share: ShareRegistry::new(&parts.config, &parts.metrics, &connector),
             memory_pool: Arc::new(pool),
             peers: PeerClients::new(&connector),
+            connector,
             quotas: QuotaManager::new(windows, Arc::clone(&parts.clock)),
             id: BrokerId(parts.settings.node_id.0),
             config: parts.config,
@@ -209,7 +203,6 @@ impl Node {
             entropy: parts.entropy,
             controllers: parts.controllers,
             dirs: parts.dirs,
-            remote: parts.remote,
             partitions: Arc::default(),
             uncleanable: UncleanableLogs::default(),
             moves: LogMoves::default(),

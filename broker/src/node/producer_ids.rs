@@ -78,7 +78,7 @@ impl ProducerIdPool {
             return;
         };
         let pool = Arc::clone(self);
-        task::spawn(async move { pool.request_block().await });
+        task::detach(async move { pool.request_block().await });
     }
 
     async fn request_block(&self) {

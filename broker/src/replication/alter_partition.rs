@@ -48,6 +48,7 @@ pub async fn run(node: Arc<Node>, mut submitted: UnboundedReceiver<IsrProposal>)
         }
         let pause = proposals.next_send().map(|at| at.since(node.now()));
         tokio::select! {
+            biased;
             proposal = submitted.recv() => match proposal {
                 Some(proposal) => proposals.submit(proposal),
                 None => return,

@@ -8,7 +8,7 @@
 //! ```
 //! This module must not touch a log. The log's lane works on the log.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,9 +34,10 @@ use tracing::{debug, info, warn};
 use wire::messages::fetch::FetchResponse;
 use wire::{ErrorCode, Records};
 
-use super::broker_client::{BrokerAddress, BrokerClient};
 use super::request;
 use crate::node::Node;
+use crate::peers::broker_client::{BrokerAddress, BrokerClient};
+use crate::tiering::RemoteStorage;
 use crate::tiering::restart::restart_follower;
 
 /// The interval at which throttled partitions are checked again.
@@ -74,10 +75,11 @@ enum ConnectFailure {
 #[doc(alias = "ReplicaFetcherThread")]
 struct FetcherTask {
     node: Arc<Node>,
+    remote: Option<Arc<RemoteStorage>>,
     id: BrokerId,
     fetcher: ReplicaFetcher,
     /// The names of the followed partitions.
-    followed: HashMap<PartitionId, TopicPartition>,
+    followed: BTreeMap<PartitionId, TopicPartition>,
     clients: Vec<BrokerClient>,
     fetches: SmallFutureSet<BoxFuture<'static, FetchResult>>,
     in_flight: FuturesUnordered<BoxFuture<'static, PartitionCompletion>>,
@@ -90,13 +92,19 @@ struct FetcherTask {
 }
 
 /// Fetches until the node stops.
-pub async fn run(node: Arc<Node>, id: BrokerId, mut commands: UnboundedReceiver<FetcherCommand>) {
+pub async fn run(
+    node: Arc<Node>,
+    remote: Option<Arc<RemoteStorage>>,
+    id: BrokerId,
+    mut commands: UnboundedReceiver<FetcherCommand>,
+) {
     let fetcher = ReplicaFetcher::new(id, node.settings.replica_fetch.backoff);
     let mut leader = FetcherTask {
         node,
+        remote,
         id,
         fetcher,
-        followed: HashMap::new(),
+        followed: BTreeMap::new(),
         clients: Vec::new(),
         fetches: SmallFutureSet::default(),
         in_flight: FuturesUnordered::new(),
@@ -111,6 +119,7 @@ pub async fn run(node: Arc<Node>, id: BrokerId, mut commands: UnboundedReceiver<
         let pause = leader.send_due_fetches();
         let has_in_flight = !leader.in_flight.is_empty();
         tokio::select! {
+            biased;
             command = commands.recv() => match command {
                 Some(command) => leader.handle_command(command),
                 None => return,
@@ -451,9 +460,12 @@ impl FetcherTask {
         local_start: Result<Offset, PartitionError>,
     ) {
         let node = Arc::clone(&self.node);
+        let remote = self.remote.clone();
         self.in_flight.push(Box::pin(async move {
             let outcome = match (node.partitions.get(partition), local_start) {
-                (Some(handle), Ok(start)) => restart_follower(&node, &handle, leader_epoch, start).await,
+                (Some(handle), Ok(start)) => {
+                    restart_follower(remote.as_ref(), &handle, leader_epoch, start).await
+                }
                 _ => Some(LogWriteOutcome::RemoteUnavailable),
             };
             (
@@ -502,7 +514,7 @@ async fn reuse_or_connect(
     let address = address.ok_or_else(|| io::Error::other("the leader has no address"))?;
     match client.filter(|client| client.is_usable_for(&address, node.clock.now())) {
         Some(client) => Ok(client),
-        None => BrokerClient::connect(address, node.node_security.as_ref(), &*node.clock).await,
+        None => node.connector.connect(address).await,
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! This module must not fetch.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_storage::fetcher_command::FetcherCommand;
@@ -11,11 +11,16 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::fetcher;
 use crate::node::Node;
+use crate::tiering::RemoteStorage;
 
 /// Routes commands until the node stops.
-pub async fn run(node: Arc<Node>, mut commands: UnboundedReceiver<FetcherCommand>) {
-    let mut leaders: HashMap<BrokerId, UnboundedSender<FetcherCommand>> = HashMap::new();
-    let mut followed: HashMap<PartitionId, BrokerId> = HashMap::new();
+pub async fn run(
+    node: Arc<Node>,
+    remote: Option<Arc<RemoteStorage>>,
+    mut commands: UnboundedReceiver<FetcherCommand>,
+) {
+    let mut leaders: BTreeMap<BrokerId, UnboundedSender<FetcherCommand>> = BTreeMap::new();
+    let mut followed: BTreeMap<PartitionId, BrokerId> = BTreeMap::new();
     while let Some(command) = commands.recv().await {
         let partition = command.partition();
         let next = match &command {
@@ -33,7 +38,7 @@ pub async fn run(node: Arc<Node>, mut commands: UnboundedReceiver<FetcherCommand
             followed.insert(partition, leader);
             let task = leaders.entry(leader).or_insert_with(|| {
                 let (sender, commands) = unbounded_channel();
-                task::spawn(fetcher::run(Arc::clone(&node), leader, commands));
+                task::detach(fetcher::run(Arc::clone(&node), remote.clone(), leader, commands));
                 sender
             });
             let _ = task.send(command);

@@ -4,8 +4,8 @@
 //! `broker_core::alter_partition` make the decisions.
 
 pub mod alter_partition;
-pub mod broker_client;
 mod fetcher;
 pub mod fetcher_pool;
+pub mod leader_offsets;
 pub mod request;
 pub mod witness;

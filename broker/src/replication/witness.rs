@@ -15,8 +15,8 @@ use metadata::witness_report::{FailureKind, WitnessReport};
 use wire::ApiVersion;
 use wire::messages::ApiVersionsRequest;
 
-use super::broker_client::{BrokerAddress, BrokerClient};
 use crate::node::Node;
+use crate::peers::broker_client::{BrokerAddress, BrokerClient};
 
 /// The probe timeout, after which a new connection is tried. A connection that lost packets is slow to notice that the
 /// network has recovered.
@@ -31,6 +31,7 @@ pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
     loop {
         let due = witness.next_tick().map(|due| due.since(node.now()));
         let event = tokio::select! {
+            biased;
             Some((neighbour, client, event)) = probes.next() => {
                 clients.extend(Option::map(client, |client| (neighbour, client)));
                 event
@@ -107,5 +108,5 @@ async fn exchange(
     {
         return Ok(client);
     }
-    call(BrokerClient::connect(address, node.node_security.as_ref(), &*node.clock).await?).await
+    call(node.connector.connect(address).await?).await
 }

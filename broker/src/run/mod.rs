@@ -7,9 +7,7 @@
 //! This module must not decide when a broker may serve or stop. [`broker_core::lifecycle`] decides that.
 
 mod addresses;
-mod checkpoints;
 mod exit;
-mod full_disks;
 mod running;
 mod security;
 mod start;
@@ -31,9 +29,11 @@ use self::security::{Security, warn_if_brokers_anonymous};
 use crate::connections::credentials;
 use crate::controller_client::{ControllerClient, cluster_id};
 use crate::coordinator::Coordinators;
-use crate::metrics::{BrokerMonitor, register_gauges};
+use crate::gauges::register_gauges;
+use crate::metrics::BrokerMonitor;
 use crate::node::{Node, NodeParts};
-use crate::remote::RemoteStorage;
+use crate::services::Services;
+use crate::tiering::{OpenStore, RemoteStorage};
 
 /// Runs a broker until it is asked to stop.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -133,9 +133,13 @@ async fn run_broker(
         Ok(found) => found,
         Err(error) => return log_dirs_error(&error),
     };
-    let open_store = |store| RemoteStorage::open(store, &config, &clock, &entropy);
-    let remote = match settings.object_store.as_ref().map(open_store).transpose() {
-        Ok(remote) => remote,
+    let store = match settings
+        .object_store
+        .as_ref()
+        .map(|store| OpenStore::open(store, &config))
+        .transpose()
+    {
+        Ok(store) => store,
         Err(problem) => return ExitReason::StartupFailed(vec![problem]),
     };
     serve_metrics(endpoint, &monitor);
@@ -164,7 +168,7 @@ async fn run_broker(
         Err(error) => return ExitReason::Failed(format!("cannot start threads: {error}")),
     };
     let node = Node::new(NodeParts {
-        remote,
+        network: None,
         coordinators,
         topics: Arc::new(TopicConfigs {
             node: Arc::clone(&config),
@@ -182,8 +186,7 @@ async fn run_broker(
         metrics: Arc::clone(&monitor.metrics),
         health: Arc::clone(&monitor.health),
     });
-    register_gauges(&monitor.metrics.metrics, &node);
-    match start_node(node, security) {
+    match start_node(node, store, security) {
         Ok(running) => running.run_until_stopped(bound, signals).await,
         Err(exit_reason) => exit_reason,
     }
@@ -211,7 +214,14 @@ fn lock_log_dirs(
     Ok((stored_id.or_else(|| configured.clone()), dirs::lock(host, paths)?))
 }
 
-fn start_node(node: Arc<Node>, security: Security) -> Result<RunningBroker, ExitReason> {
+fn start_node(
+    node: Arc<Node>,
+    store: Option<OpenStore>,
+    security: Security,
+) -> Result<RunningBroker, ExitReason> {
+    let remote = store.map(|store| RemoteStorage::new(&node, store));
+    let services = Services::new(Arc::clone(&node), remote, None);
+    register_gauges(&node.metrics.metrics, &services);
     let authenticators = credentials::build_authenticators(&node, &net::fetcher());
     let authenticators =
         authenticators.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
@@ -220,7 +230,7 @@ fn start_node(node: Arc<Node>, security: Security) -> Result<RunningBroker, Exit
         sasl_servers.collect(),
         security.brokers.as_ref(),
     ));
-    let running = RunningBroker::start(node, security, authenticators);
+    let running = RunningBroker::start(services, security, authenticators);
     running.map_err(|error| ExitReason::Failed(format!("cannot start threads: {error}")))
 }
 

@@ -5,31 +5,33 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::lifecycle::{CleanShutdownMarker, StopCause};
-use broker_storage::dirs::LogLoading;
-use broker_storage::event::{Event, LaneHandle};
+use broker_core::lifecycle::StopCause;
+use broker_storage::event::LaneHandle;
 use host::ExitReason;
 use ids::{IncarnationId, Moment};
 use net::BoundSockets;
 use observe::Signals;
+use task::TaskGuard;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
-use tokio::sync::{oneshot, watch};
-use tokio::task::JoinHandle;
+use tokio::sync::watch;
 use tracing::{error, info, warn};
 
 use super::exit;
 use super::security::Security;
 use super::start;
+use crate::cleaner;
 use crate::connections::accept;
 use crate::connections::authenticator::SaslAuthenticator;
 use crate::connections::listener::ClientListener;
-use crate::controller_client::events::LifecycleInput;
-use crate::controller_client::lifecycle::LifecycleStatus;
+use crate::lifecycle::events::LifecycleInput;
+use crate::lifecycle::manager::LifecycleStatus;
 use crate::metrics::HealthStatus;
 use crate::node::Node;
 use crate::node::stop::StopReason;
-use crate::{coordinator, replication};
+use crate::services::{self, Services};
 
+/// The interval for checkpointing recovery points and log start offsets (L-23).
+const RECOVERY_POINT_INTERVAL: Duration = Duration::from_secs(60);
 /// The time allowed for the last responses. Delayed requests already completed when leadership moved.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -41,6 +43,7 @@ const UNFENCED_IMAGE_TIMEOUT: Duration = Duration::from_secs(1);
 #[doc(alias = "BrokerServer")]
 pub struct RunningBroker {
     node: Arc<Node>,
+    services: Arc<Services>,
     security: Security,
     /// The SASL authenticator of each listener.
     authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
@@ -51,7 +54,7 @@ pub struct RunningBroker {
     stopping: watch::Sender<bool>,
     shutdown_requested_at: Option<Moment>,
     /// The periodic background tasks.
-    housekeeping: Vec<JoinHandle<()>>,
+    housekeeping: Vec<TaskGuard>,
 }
 
 impl RunningBroker {
@@ -60,29 +63,24 @@ impl RunningBroker {
     /// # Errors
     /// A thread cannot be spawned.
     pub fn start(
-        node: Arc<Node>,
+        services: Arc<Services>,
         security: Security,
         authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
     ) -> std::io::Result<RunningBroker> {
+        let node = Arc::clone(&services.node);
         let (lanes, outbox) = start::lanes(&node)?;
         let (lifecycle_tx, lifecycle_rx) = unbounded_channel();
         let (status, status_rx) = watch::channel(LifecycleStatus::Starting);
         let incarnation = start::session(&node, lifecycle_rx, status);
         start::metadata_loader(&node, &lanes, incarnation, &lifecycle_tx);
-        start::witness_task(&node, &lifecycle_tx);
-        let housekeeping = start::housekeeping(&node, &lanes, outbox.deletions);
-        start::log_dir_watcher(&node, &lanes, &lifecycle_tx);
-        task::spawn(replication::alter_partition::run(
+        let mut housekeeping = services.start_tasks(&lanes, outbox, &lifecycle_tx, RECOVERY_POINT_INTERVAL);
+        housekeeping.push(task::spawn_guarded(cleaner::run(
             Arc::clone(&node),
-            outbox.proposals,
-        ));
-        task::spawn(coordinator::metadata_listener::run(Arc::clone(&node)));
-        task::spawn(replication::fetcher_pool::run(
-            Arc::clone(&node),
-            outbox.fetcher_commands,
-        ));
+            lanes.clone(),
+        )));
         Ok(RunningBroker {
             node,
+            services,
             security,
             authenticators,
             incarnation,
@@ -149,11 +147,11 @@ impl RunningBroker {
                     .iter()
                     .map(|address| format!("{name}://{address}")),
             );
-            let node = Arc::clone(&self.node);
+            let services = Arc::clone(&self.services);
             task::spawn(accept::accept(
                 client_listener,
                 listener,
-                node,
+                services,
                 self.stopping.subscribe(),
             ));
         }
@@ -195,38 +193,9 @@ impl RunningBroker {
             );
         }
         info!(partitions = self.node.partitions.len(), "closing the logs");
-        // A checkpoint collected from closed lanes would be empty.
-        self.housekeeping.iter().for_each(JoinHandle::abort);
-        // Close all lanes concurrently; each has its own logs.
-        let closing = self.lanes.iter().map(|lane| {
-            let (reply, closed) = oneshot::channel();
-            lane.send(Event::Close(reply));
-            closed
-        });
-        let closing: Vec<_> = closing.collect();
-        let mut offsets = Vec::new();
-        for closed in closing {
-            offsets.extend(closed.await.unwrap_or_default());
-        }
-        self.node.lineage_file().flush().await;
-        let (dirs, loading) = (Arc::clone(&self.node.dirs), self.node.log_loading());
-        let marker = CleanShutdownMarker::for_shutdown(
-            self.node.epoch(),
-            self.incarnation,
-            dirs.clean_shutdown_marker(),
-        );
-        let written = task::run_blocking(move || {
-            // If not all logs were opened, the lanes' offsets would overwrite the checkpoints of the rest.
-            let written = match loading {
-                LogLoading::Finished => dirs
-                    .write_high_watermarks(&offsets)
-                    .and(dirs.write_recovery_checkpoints(&offsets)),
-                LogLoading::Unfinished => Ok(()),
-            };
-            // A directory with a failed write is not marked clean; the others are.
-            written.and(marker.map_or(Ok(()), |marker| dirs.mark_clean_shutdown(&marker, loading)))
-        });
-        if let Err(fault) = written.await {
+        if let Err(fault) =
+            services::close_logs(&self.node, self.housekeeping, &self.lanes, self.incarnation).await
+        {
             error!(%fault, "cannot record a clean shutdown");
         }
         // Measure from the shutdown request, which is the time that the operator waited.

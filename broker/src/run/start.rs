@@ -1,4 +1,4 @@
-//! Starts each of the node's background components.
+//! Starts the threads of the lanes, and the streams to the controllers.
 //!
 //! This module must not know their start order.
 
@@ -8,24 +8,20 @@ use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerLifecycle, LifecycleConfig};
 use broker_core::metadata_loader::MetadataLoader;
-use broker_storage::event::{Event, LaneHandle};
-use broker_storage::outbox::{OutboxReceivers, PendingDeletion};
+use broker_storage::event::LaneHandle;
+use broker_storage::outbox::OutboxReceivers;
 use broker_storage::sync::SyncQueues;
 use ids::{IncarnationId, Uuid};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
-use tracing::error;
 
-use super::{checkpoints, full_disks};
-use crate::controller_client::events::LifecycleInput;
-use crate::controller_client::lifecycle::{LifecycleManager, LifecycleStatus};
-use crate::controller_client::metadata_loader::MetadataStream;
-use crate::controller_client::rollback;
+use crate::lanes;
 use crate::lanes::stall_watchdog::StallWatchdog;
+use crate::lifecycle::events::LifecycleInput;
+use crate::lifecycle::manager::{LifecycleManager, LifecycleStatus};
+use crate::lifecycle::metadata_loader::MetadataStream;
+use crate::lifecycle::rollback;
 use crate::node::Node;
-use crate::replication::witness;
-use crate::{cleaner, lanes, log_mover, tiering};
 
 /// The maximum number of lanes. More threads would only contend for the disk.
 const LANES_MAX: usize = 8;
@@ -98,87 +94,4 @@ pub fn metadata_loader(
     let loader = MetadataLoader::new(Some(node.known_cluster_id()), count, idle, node.now())
         .with_incarnation(node.id, incarnation);
     task::spawn(MetadataStream::new(Arc::clone(node), loader, lanes.to_vec(), lifecycle_tx.clone()).run());
-}
-
-/// Starts probing the neighbours, and passes the witness reports to the lifecycle manager.
-pub fn witness_task(node: &Arc<Node>, lifecycle_tx: &UnboundedSender<LifecycleInput>) {
-    let lifecycle_tx = lifecycle_tx.clone();
-    // The receiver is gone only if the session has ended.
-    let report = move |witness_reports, is_urgent| {
-        drop(lifecycle_tx.send(LifecycleInput::WitnessReports {
-            witness_reports,
-            is_urgent,
-        }))
-    };
-    if node.settings.is_witness {
-        task::spawn(witness::run(Arc::clone(node), report));
-    }
-}
-
-/// Starts the periodic background tasks.
-pub fn housekeeping(
-    node: &Arc<Node>,
-    lanes: &[LaneHandle],
-    removals: UnboundedReceiver<(Duration, PendingDeletion)>,
-) -> Vec<JoinHandle<()>> {
-    let interval = node.settings.high_watermark_checkpoint_interval;
-    let retention_interval = node.config.millis("log.retention.check.interval.ms");
-    let expiry_interval = node.config.millis("producer.id.expiration.check.interval.ms");
-    let (lanes, dirs) = (lanes.to_vec(), Arc::clone(&node.dirs));
-    let high_watermarks = checkpoints::checkpoint_high_watermarks(lanes.clone(), Arc::clone(&dirs), interval);
-    let recovery = checkpoints::checkpoint_recovery_points(lanes.clone(), Arc::clone(&dirs));
-    vec![
-        task::spawn(high_watermarks),
-        task::spawn(recovery),
-        task::spawn(tiering::supervisor::run(Arc::clone(node))),
-        task::spawn(crate::mirror::supervisor::run(Arc::clone(node))),
-        task::spawn(cleaner::run(Arc::clone(node), lanes.clone())),
-        task::spawn(log_mover::run(Arc::clone(node))),
-        task::spawn(log_mover::directory_assignment::run(Arc::clone(node))),
-        task::spawn(checkpoints::run_producer_expiry(lanes.clone(), expiry_interval)),
-        task::spawn(checkpoints::run_retention(
-            lanes,
-            Arc::clone(&dirs),
-            retention_interval,
-        )),
-        task::spawn(checkpoints::run_deletions(dirs, removals)),
-    ]
-}
-
-/// Notifies the lanes and the lifecycle manager of failed log directories (R1.14, L-55), and the lifecycle manager of
-/// full ones.
-pub fn log_dir_watcher(
-    node: &Arc<Node>,
-    lanes: &[LaneHandle],
-    lifecycle_tx: &UnboundedSender<LifecycleInput>,
-) {
-    task::spawn(full_disks::watch(Arc::clone(&node.dirs), lifecycle_tx.clone()));
-    let (dirs, lanes, lifecycle_tx) = (Arc::clone(&node.dirs), lanes.to_vec(), lifecycle_tx.clone());
-    task::spawn(async move {
-        let mut known = 0;
-        loop {
-            dirs.next_failure().await;
-            let failed = dirs.offline_dirs();
-            if failed.len() == known {
-                // Several failed together and were already reported.
-                continue;
-            }
-            for dir in &failed[known..] {
-                // Stop fetching before notifying the controller, so these replicas cannot appear in sync afterwards.
-                lanes
-                    .iter()
-                    .for_each(|lane| lane.send(Event::DirectoryFailed(*dir)));
-                // The session lives as long as the node.
-                let _ = lifecycle_tx.send(LifecycleInput::DirectoryFailed(dirs.id(*dir)));
-            }
-            known = failed.len();
-            if known == dirs.count() {
-                error!(
-                    "every log directory is offline, so the broker is shutting down; repair the disks \
-                     in log.dirs, then restart it"
-                );
-                let _ = lifecycle_tx.send(LifecycleInput::AllDirectoriesFailed);
-            }
-        }
-    });
 }

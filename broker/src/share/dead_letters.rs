@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::share::{DeadLetters, ShareConfig};
+use broker_core::share::DeadLetters;
 use ids::PartitionIndex;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
@@ -14,10 +14,10 @@ use wire::ErrorCode;
 
 use super::dead_letter_batch::{self, DeadLetterBatch, Letter};
 use super::handle::SharePartitionHandle;
+use super::registry::ShareRegistry;
 use crate::auto_create;
 use crate::node::Node;
-use crate::replication::broker_client::BrokerAddress;
-use crate::tiering::reads::TieredLog;
+use crate::peers::broker_client::BrokerAddress;
 
 /// The topic configuration that lets share groups write their dead letters to a topic.
 const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
@@ -37,29 +37,31 @@ pub fn is_dead_letter_topic(image: &Image, name: &str) -> bool {
 
 /// Writes the first of these letters, or more. Returns those that can be archived.
 pub async fn write(
-    node: &Arc<Node>,
+    share: &Arc<ShareRegistry>,
     handle: &SharePartitionHandle,
     due: Vec<DeadLetters>,
 ) -> Vec<DeadLetters> {
-    let (group, partition, started_at) = (&handle.key.group, &handle.replica.name, node.now());
+    let (group, partition, started_at) = (&handle.key.group, &handle.replica.name, share.node.now());
     loop {
-        match attempt(node, handle, &due).await {
+        match attempt(share, handle, &due).await {
             Ok(written) => return written,
             Err(Failure::Misconfigured(why)) => {
                 let records: i64 = due.iter().map(|it| it.offsets.end.0 - it.offsets.start.0).sum();
-                node.metrics
+                share
+                    .node
+                    .metrics
                     .share
                     .dropped_dead_letters
                     .inc_by(records.unsigned_abs());
-                if let Some(times) = node.share.should_warn(&why, node.now()) {
+                if let Some(times) = share.should_warn(&why, share.node.now()) {
                     let first_offset = due[0].offsets.start.0;
                     warn!(%group, %partition, first_offset, records, times, "archiving records without a dead letter: {why}");
                 }
                 return due;
             }
             Err(Failure::Retriable(why)) => {
-                if TIMEOUT < node.now().since(started_at)
-                    && node.share.should_warn(&why, node.now()).is_some()
+                if TIMEOUT < share.node.now().since(started_at)
+                    && share.should_warn(&why, share.node.now()).is_some()
                 {
                     warn!(%group, %partition, "cannot write dead letters, and retrying: {why}");
                 }
@@ -70,25 +72,26 @@ pub async fn write(
 }
 
 async fn attempt(
-    node: &Arc<Node>,
+    share: &Arc<ShareRegistry>,
     handle: &SharePartitionHandle,
     due: &[DeadLetters],
 ) -> Result<Vec<DeadLetters>, Failure> {
-    let image = Arc::clone(&node.published.load().image);
-    let Some(config) = ShareConfig::resolve(&image, node.share.defaults, &handle.key.group).dead_letters
-    else {
+    let image = Arc::clone(&share.node.published.load().image);
+    let Some(config) = share.config(&image, &handle.key.group).dead_letters else {
         return Ok(due.to_vec());
     };
     let source_index = handle.key.partition.index;
-    let (address, destination) = find_destination(node, &image, &config.topic, source_index).await?;
-    let mut letters = read_letters(node, handle, due, config.copies_records).await?;
+    let (address, destination) = find_destination(&share.node, &image, &config.topic, source_index).await?;
+    let mut letters = read_letters(share, handle, due, config.copies_records).await?;
     while letters.iter().any(|letter| letter.is_sent) {
         let source = (&handle.key.group, &handle.replica.name);
-        let batch = DeadLetterBatch::new(destination.clone(), source, &letters, node.clock.wall().0);
-        let has_left = |image: &Image| leader_address(node, image, &destination).as_ref() != Some(&address);
+        let batch = DeadLetterBatch::new(destination.clone(), source, &letters, share.node.clock.wall().0);
+        let has_left =
+            |image: &Image| leader_address(&share.node, image, &destination).as_ref() != Some(&address);
         let code = tokio::select! {
-            result = node.share.dead_letter_queues.call(address.clone(), batch, TIMEOUT) => result.unwrap_or(ErrorCode::NETWORK_EXCEPTION),
-            () = node.wait_for_image(has_left) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+            biased;
+            result = share.dead_letter_queues.call(address.clone(), batch, TIMEOUT) => result.unwrap_or(ErrorCode::NETWORK_EXCEPTION),
+            () = share.node.wait_for_image(has_left) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
         };
         match code {
             ErrorCode::NONE => break,
@@ -114,22 +117,20 @@ async fn attempt(
         }
     }
     let sent = letters.iter().filter(|letter| letter.is_sent).count();
-    node.metrics.share.dead_letters.inc_by(sent as u64);
+    share.node.metrics.share.dead_letters.inc_by(sent as u64);
     Ok(letters.into_iter().map(|letter| letter.source).collect())
 }
 
 async fn read_letters(
-    node: &Arc<Node>,
+    share: &Arc<ShareRegistry>,
     handle: &SharePartitionHandle,
     due: &[DeadLetters],
     copies_records: bool,
 ) -> Result<Vec<Letter>, Failure> {
-    let (node, replica) = (Arc::clone(node), Arc::clone(&handle.replica));
+    let share = Arc::clone(share);
+    let replica = Arc::clone(&handle.replica);
     let list_from = move |offset, limits| {
-        let log = TieredLog {
-            node: &node,
-            handle: &replica,
-        };
+        let log = share.tiered_log(&replica);
         let listed = log.list_batches(offset..replica.log.bounds().log_end, limits);
         match listed {
             _ if offset < replica.log.bounds().log_start => Ok(None),

@@ -8,8 +8,7 @@ use broker_core::coordinator;
 use broker_core::fetch::FetchIsolation;
 use broker_core::replica::ServingState;
 use broker_core::share::{
-    DeadLetters, EpochStarts, OffsetReset, Operation, Refusal, Reply, ShareConfig, SharePartition,
-    StoredState,
+    DeadLetters, EpochStarts, OffsetReset, Operation, Refusal, Reply, SharePartition, StoredState,
 };
 use broker_storage::delayed_fetch::FetchWatcher;
 use broker_storage::partition_handle::PartitionHandle;
@@ -20,10 +19,10 @@ use tracing::{debug, warn};
 use wire::ErrorCode;
 
 use super::handle::{Inactive, Session, SharePartitionHandle};
+use super::registry::ShareRegistry;
 use super::{dead_letters, state_client};
 use crate::errors;
 use crate::node::Node;
-use crate::tiering::reads::TieredLog;
 
 /// The delay before a failed load is reported, because clients retry without a backoff.
 const LOAD_ERROR_BACKOFF: Duration = Duration::from_millis(100);
@@ -59,26 +58,26 @@ pub fn find_leader(
 /// # Errors
 /// This broker does not lead the partition.
 pub(super) fn open(
-    node: &Arc<Node>,
+    share: &Arc<ShareRegistry>,
     session: &Arc<Session>,
     id: PartitionId,
 ) -> Result<Arc<SharePartitionHandle>, ErrorCode> {
-    let leader = find_leader(node, &node.published.load().image, id)?;
-    Ok(node.share.get_or_create(session, leader, |handle| {
-        drop(task::spawn(run(Arc::clone(node), handle)))
+    let leader = find_leader(&share.node, &share.node.published.load().image, id)?;
+    Ok(share.get_or_create(session, leader, |handle| {
+        task::detach(run(Arc::clone(share), handle))
     }))
 }
 
-async fn run(node: Arc<Node>, handle: Arc<SharePartitionHandle>) {
-    let reason = drive(&node, &handle).await;
+async fn run(share: Arc<ShareRegistry>, handle: Arc<SharePartitionHandle>) {
+    let reason = drive(&share, &handle).await;
     debug!(group = %handle.key.group, partition = %handle.replica.name, ?reason, "share partition unloaded");
     handle.set_partition(Err(reason));
-    node.share.remove(&handle);
+    share.remove(&handle);
 }
 
-async fn drive(node: &Arc<Node>, handle: &Arc<SharePartitionHandle>) -> Inactive {
+async fn drive(share: &Arc<ShareRegistry>, handle: &Arc<SharePartitionHandle>) -> Inactive {
     let watcher = FetchWatcher::new(None, Moment::START);
-    let mut loading = Some(load(node, handle).boxed());
+    let mut loading = Some(load(share, handle).boxed());
     let mut write: Option<BoxFuture<'_, Reply>> = None;
     let mut letters: Option<BoxFuture<'_, Vec<DeadLetters>>> = None;
     let mut timer = Timer::default();
@@ -92,18 +91,18 @@ async fn drive(node: &Arc<Node>, handle: &Arc<SharePartitionHandle>) -> Inactive
         if !is_leader || handle.unload_if_idle() {
             return Inactive::Unloaded;
         }
-        let now = node.now();
+        let now = share.node.now();
         handle.drive(|partition| {
             partition.tick(now);
             timer.set(partition.next_tick(), now);
             if let Some(update) = partition.start_write(now) {
                 write = Some(
-                    state_client::call_until_decided(node, &handle.key, Operation::Write(update)).boxed(),
+                    state_client::call_until_decided(share, &handle.key, Operation::Write(update)).boxed(),
                 );
             }
             if letters.is_none() {
                 let due = Some(partition.next_dead_letters()).filter(|due| !due.is_empty());
-                letters = due.map(|due| dead_letters::write(node, handle, due).boxed());
+                letters = due.map(|due| dead_letters::write(share, handle, due).boxed());
             }
         });
         tokio::select! {
@@ -151,18 +150,17 @@ async fn finish<T>(slot: &mut Option<BoxFuture<'_, T>>) -> T {
     output
 }
 
-async fn load(node: &Arc<Node>, handle: &SharePartitionHandle) -> Result<SharePartition, ErrorCode> {
+async fn load(
+    share: &Arc<ShareRegistry>,
+    handle: &SharePartitionHandle,
+) -> Result<SharePartition, ErrorCode> {
     let read = Operation::Read(handle.leader_epoch, epoch_starts(handle));
-    let reply = state_client::call_until_decided(node, &handle.key, read).await;
-    let config = ShareConfig::resolve(
-        &node.published.load().image,
-        node.share.defaults,
-        &handle.key.group,
-    );
+    let reply = state_client::call_until_decided(share, &handle.key, read).await;
+    let config = share.config(&share.node.published.load().image, &handle.key.group);
     let loaded = match reply {
-        Ok(Some(stored)) => start_offset(node, handle, &stored, config.offset_reset)
+        Ok(Some(stored)) => start_offset(share, handle, &stored, config.offset_reset)
             .await
-            .map(|start| SharePartition::new(config, &stored, handle.leader_epoch, start, node.now())),
+            .map(|start| SharePartition::new(config, &stored, handle.leader_epoch, start, share.node.now())),
         Err(Refusal::FencedLeaderEpoch) => Err(ErrorCode::NOT_LEADER_OR_FOLLOWER),
         // The group coordinator has not assigned this partition to any member yet.
         Ok(None) | Err(_) => Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION),
@@ -179,7 +177,7 @@ fn epoch_starts(handle: &SharePartitionHandle) -> EpochStarts {
 }
 
 async fn start_offset(
-    node: &Node,
+    share: &ShareRegistry,
     handle: &SharePartitionHandle,
     stored: &StoredState,
     reset: OffsetReset,
@@ -200,7 +198,8 @@ async fn start_offset(
         (None, OffsetReset::Latest) => Ok(bounds.high_watermark),
         (None, OffsetReset::Earliest) => Ok(bounds.log_start),
         (None, OffsetReset::ByDuration(age)) => {
-            let since_ms = node
+            let since_ms = share
+                .node
                 .clock
                 .wall()
                 .0
@@ -209,11 +208,9 @@ async fn start_offset(
             let search = move || log.offset_for_timestamp(since_ms.max(0), bounds.high_watermark);
             let found = task::run_blocking(search).await;
             let found = found.map_err(|fault| errors::code_for_fault(&fault))?;
-            let remote = TieredLog {
-                node,
-                handle: &handle.replica,
-            }
-            .remote_offset_for_timestamp(since_ms.max(0));
+            let remote = share
+                .tiered_log(&handle.replica)
+                .remote_offset_for_timestamp(since_ms.max(0));
             Ok(remote
                 .await?
                 .or(found)

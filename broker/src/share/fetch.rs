@@ -18,9 +18,11 @@ use wire::ErrorCode;
 
 use super::driver;
 use super::handle::{Inactive, Session, SharePartitionHandle};
-use crate::node::Node;
+use super::registry::ShareRegistry;
+use crate::errors;
+use crate::metrics::LockChange;
+use crate::net::disk_read;
 use crate::tiering::reads::{TieredList, TieredLog};
-use crate::{disk_read, errors};
 
 /// How long a fetch waits for a share partition's load, lease or download, even if its own wait is shorter. A client that polls
 /// without waiting would otherwise never get a record from a slow cluster.
@@ -28,7 +30,7 @@ const PREPARATION_WAIT: Duration = Duration::from_secs(1);
 
 /// The parameters of a fetch.
 pub struct ShareFetch<'a> {
-    pub node: &'a Arc<Node>,
+    pub share: &'a Arc<ShareRegistry>,
     pub session: &'a Arc<Session>,
     pub config: &'a ShareConfig,
     pub arrived_at: Moment,
@@ -89,14 +91,14 @@ impl ShareFetch<'_> {
             handles: Vec::new(),
         };
         for id in partitions {
-            match driver::open(self.node, self.session, *id) {
+            match driver::open(self.share, self.session, *id) {
                 Ok(handle) => queued.handles.push(handle),
                 Err(code) => results.push((*id, Err(code))),
             }
         }
         let mut gauge = None;
         loop {
-            let waited = self.node.now().since(self.arrived_at);
+            let waited = self.share.node.now().since(self.arrived_at);
             if self.max_wait <= waited || !results.is_empty() {
                 self.bytes_min = 0;
             }
@@ -104,7 +106,7 @@ impl ShareFetch<'_> {
             if !results.is_empty() || wait <= waited || *self.session.has_ended.borrow() {
                 return results;
             }
-            gauge.get_or_insert_with(|| self.node.metrics.purgatory.share_fetch());
+            gauge.get_or_insert_with(|| self.share.node.metrics.purgatory.share_fetch());
             // The next iteration checks the deadline, so the result is not needed.
             let _ = task::timeout(wait - waited, queued.waker.notified()).await;
         }
@@ -130,7 +132,7 @@ impl ShareFetch<'_> {
                     queued.waker.notify_one();
                 }
                 Ok(Err(code)) | Err(Inactive::Failed(code)) => results.push((id, Err(code))),
-                Err(Inactive::Unloaded) => match driver::open(self.node, session, id) {
+                Err(Inactive::Unloaded) => match driver::open(self.share, session, id) {
                     Ok(reopened) => {
                         *handle = reopened;
                         wait = wait.max(PREPARATION_WAIT);
@@ -218,7 +220,14 @@ impl ShareFetch<'_> {
             Listing::Deleted => return Attempt::Skipped,
         };
         let member = &self.session.key.member;
-        let acquired = partition.acquire(member, &log, bounds.memory, &mut self.budget, self.node.now());
+        let acquired = partition.acquire(
+            member,
+            &log,
+            bounds.memory,
+            &mut self.budget,
+            self.share.node.now(),
+        );
+        handle.observe(member, LockChange::Acquired(&acquired));
         let has_acquired = |batch: &ListedBatch| {
             let offsets = batch.offsets();
             let next = acquired.partition_point(|it| it.offsets.end <= offsets.start);
@@ -267,10 +276,7 @@ impl ShareFetch<'_> {
     }
 
     fn log<'a>(&'a self, handle: &'a SharePartitionHandle) -> TieredLog<'a> {
-        TieredLog {
-            node: self.node,
-            handle: &handle.replica,
-        }
+        self.share.tiered_log(&handle.replica)
     }
 
     fn read_listing(

@@ -19,7 +19,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot, watch};
 use wire::ErrorCode;
 
-use crate::metrics::BrokerMetrics;
+use crate::metrics::{BrokerMetrics, LockChange, Observed};
 
 /// The number of in-flight entries in all share partitions from which they stop growing. They take about 200 MB.
 const ENTRIES_MAX: usize = 2_000_000;
@@ -109,6 +109,9 @@ impl SharePartitionHandle {
             .map_err(|_| AcknowledgeRefusal::NotAcquired)?;
         partition.config.clone_from(config);
         let result = partition.acknowledge(member, acknowledgements, self.metrics.clock.now());
+        if result.is_ok() {
+            self.observe(member, LockChange::Acknowledged(acknowledgements, partition));
+        }
         self.report(inner);
         self.wake_next(inner);
         Ok(result?.map(|change| {
@@ -198,6 +201,7 @@ impl SharePartitionHandle {
             .is_some_and(|session| *session.has_ended.borrow())
         {
             inner.sessions.remove(member);
+            self.observe(member, LockChange::Released);
             inner
                 .partition
                 .iter_mut()
@@ -237,6 +241,15 @@ impl SharePartitionHandle {
             self.replace(inner, Err(Inactive::Unloaded));
         }
         is_idle
+    }
+
+    pub(super) fn observe(&self, member: &MemberId, change: LockChange<'_>) {
+        self.metrics.observe(Observed::ShareLocks {
+            partition: self.key.partition,
+            leader_epoch: self.leader_epoch,
+            member,
+            change,
+        });
     }
 
     fn replace(&self, inner: &mut Inner, partition: Result<SharePartition, Inactive>) {

@@ -6,10 +6,12 @@ use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use broker_core::group::GroupId;
-use broker_core::share::{DeliverySettings, SessionKey, SessionRefusal, SharePartitionKey, ShareSessions};
+use broker_core::share::{
+    DeliverySettings, SessionKey, SessionRefusal, ShareConfig, SharePartitionKey, ShareSessions,
+};
 use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Moment, PartitionId};
-use metadata::config::NodeConfig;
+use metadata::image::Image;
 use observe::log_limiter::KeyedLogLimiter;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
@@ -17,15 +19,21 @@ use tokio::sync::watch;
 use super::dead_letter_batch::DeadLetterBatch;
 use super::handle::{Session, SharePartitionHandle};
 use super::state_api::StateQueues;
-use crate::metrics::BrokerMetrics;
-use crate::peers::{Connector, PeerQueues};
+use crate::node::Node;
+use crate::peers::PeerQueues;
+use crate::tiering::RemoteStorage;
+use crate::tiering::reads::TieredLog;
 
 type GroupPartitions = BTreeMap<PartitionId, Arc<SharePartitionHandle>>;
 
 /// The broker's state as the leader of share partitions.
 #[doc(alias = "SharePartitionManager")]
 pub struct ShareRegistry {
-    pub defaults: DeliverySettings,
+    pub(super) node: Arc<Node>,
+    pub(crate) remote: Option<Arc<RemoteStorage>>,
+    defaults: DeliverySettings,
+    /// Replaces the config of every group.
+    fixed_config: Option<ShareConfig>,
     /// `fetch.max.bytes`
     pub fetch_bytes_max: u32,
     /// The longest wait for a share coordinator. It allows for one write in flight before the caller's own.
@@ -36,18 +44,21 @@ pub struct ShareRegistry {
     partitions: RwLock<BTreeMap<GroupId, GroupPartitions>>,
     total_entries: Arc<AtomicUsize>,
     warnings: Mutex<KeyedLogLimiter<String>>,
-    metrics: Arc<BrokerMetrics>,
 }
 
 impl ShareRegistry {
     /// Creates a registry without sessions.
     pub fn new(
-        config: &NodeConfig,
-        metrics: &Arc<BrokerMetrics>,
-        connector: &Arc<Connector>,
+        node: &Arc<Node>,
+        remote: Option<Arc<RemoteStorage>>,
+        fixed_config: Option<ShareConfig>,
     ) -> ShareRegistry {
+        let config = &node.config;
         let sessions_max = config.integer("group.share.max.share.sessions");
         ShareRegistry {
+            node: Arc::clone(node),
+            remote,
+            fixed_config,
             defaults: DeliverySettings {
                 lock_duration: config.millis("group.share.record.lock.duration.ms"),
                 delivery_count_limit: config
@@ -59,12 +70,25 @@ impl ShareRegistry {
             fetch_bytes_max: config.integer("fetch.max.bytes").try_into().unwrap_or(u32::MAX),
             state_timeout: 2 * config.millis("share.coordinator.write.timeout.ms"),
             sessions: Mutex::new(ShareSessions::new(sessions_max.try_into().unwrap_or(usize::MAX))),
-            state_queues: StateQueues::new(connector),
-            dead_letter_queues: PeerQueues::new(connector),
+            state_queues: StateQueues::new(&node.connector),
+            dead_letter_queues: PeerQueues::new(&node.connector),
             partitions: RwLock::default(),
             total_entries: Arc::default(),
             warnings: Mutex::default(),
-            metrics: Arc::clone(metrics),
+        }
+    }
+
+    /// Returns a group's effective config.
+    pub fn config(&self, image: &Image, group: &GroupId) -> ShareConfig {
+        self.fixed_config
+            .clone()
+            .unwrap_or_else(|| ShareConfig::resolve(image, self.defaults, group))
+    }
+
+    pub(super) fn tiered_log<'a>(&'a self, handle: &'a Arc<PartitionHandle>) -> TieredLog<'a> {
+        TieredLog {
+            remote: self.remote.as_ref(),
+            handle,
         }
     }
 
@@ -169,7 +193,7 @@ impl ShareRegistry {
             key,
             (replica, epoch),
             &self.total_entries,
-            &self.metrics,
+            &self.node.metrics,
         ));
         handle.add_session(session);
         of_group.insert(partition, Arc::clone(&handle));

@@ -11,18 +11,19 @@ use ids::PartitionId;
 use metadata::image::Image;
 use tracing::warn;
 
+use super::registry::ShareRegistry;
 use super::state_api::{Delete, Initialize, Read, Summarize, UNAVAILABLE, Write};
 use crate::auto_create;
 use crate::node::Node;
-use crate::replication::broker_client::BrokerAddress;
+use crate::peers::broker_client::BrokerAddress;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
 /// Sends each request of a group coordinator's job once.
-pub async fn run_job(node: &Arc<Node>, job: ShareStateJob) -> ShareStateResult {
+pub async fn run_job(share: &Arc<ShareRegistry>, job: ShareStateJob) -> ShareStateResult {
     let calls = Request::for_job(&job).map(|request| async move {
-        let reply = call(node, request.clone()).await;
+        let reply = call(share, request.clone()).await;
         reply
             .is_err_and(|refusal| !request.is_settled_by(refusal))
             .then_some(request.key.partition)
@@ -36,20 +37,24 @@ pub async fn run_job(node: &Arc<Node>, job: ShareStateJob) -> ShareStateResult {
 }
 
 /// Retries a request until a share coordinator accepts or rejects it.
-pub async fn call_until_decided(node: &Arc<Node>, key: &SharePartitionKey, operation: Operation) -> Reply {
+pub async fn call_until_decided(
+    share: &Arc<ShareRegistry>,
+    key: &SharePartitionKey,
+    operation: Operation,
+) -> Reply {
     let request = Request {
         key: key.clone(),
         operation,
     };
-    let (started_at, mut backoff) = (node.now(), BACKOFF_MIN);
+    let (started_at, mut backoff) = (share.node.now(), BACKOFF_MIN);
     loop {
-        match call(node, request.clone()).await {
+        match call(share, request.clone()).await {
             // The coordinator's metadata may not have a new partition yet.
             Err(Refusal::WriteFailed(_) | Refusal::UnknownPartition) => {}
             reply => return reply,
         }
-        if node.share.state_timeout < node.now().since(started_at)
-            && node.share.should_warn("share coordinator", node.now()).is_some()
+        if share.state_timeout < share.node.now().since(started_at)
+            && share.should_warn("share coordinator", share.node.now()).is_some()
         {
             warn!(
                 group = %key.group,
@@ -81,35 +86,37 @@ pub async fn call_local(
     }
 }
 
-async fn call(node: &Arc<Node>, request: Request) -> Reply {
-    let image = Arc::clone(&node.published.load().image);
+async fn call(share: &Arc<ShareRegistry>, request: Request) -> Reply {
+    let image = Arc::clone(&share.node.published.load().image);
     let key = request.key.coordinator_key();
     let Some((id, partition)) = coordinator::coordinator_partition(&image, CoordinatorType::Share, &key)
     else {
         if matches!(request.operation, Operation::Summarize | Operation::Delete) {
             return Ok(None);
         }
-        auto_create::create_internal_topic(node, CoordinatorType::Share);
+        auto_create::create_internal_topic(&share.node, CoordinatorType::Share);
         return UNAVAILABLE;
     };
     let leader = partition.leader;
-    if leader == Some(node.id) {
-        return call_local(node, Some(id), request).await.unwrap_or(UNAVAILABLE);
+    if leader == Some(share.node.id) {
+        return call_local(&share.node, Some(id), request)
+            .await
+            .unwrap_or(UNAVAILABLE);
     }
-    let listener = &node.settings.inter_broker_listener;
+    let listener = &share.node.settings.inter_broker_listener;
     let Some(address) = leader.and_then(|leader| BrokerAddress::from_image(&image, leader, listener)) else {
         return UNAVAILABLE;
     };
     let has_moved = |image: &Image| image.partition(id).is_none_or(|now| now.leader != leader);
     tokio::select! {
         biased;
-        reply = call_remote(node, address, request) => reply,
-        () = node.wait_for_image(has_moved) => UNAVAILABLE,
+        reply = call_remote(share, address, request) => reply,
+        () = share.node.wait_for_image(has_moved) => UNAVAILABLE,
     }
 }
 
-async fn call_remote(node: &Node, address: BrokerAddress, request: Request) -> Reply {
-    let (queues, timeout) = (&node.share.state_queues, node.share.state_timeout);
+async fn call_remote(share: &ShareRegistry, address: BrokerAddress, request: Request) -> Reply {
+    let (queues, timeout) = (&share.state_queues, share.state_timeout);
     let result = match request.operation {
         Operation::Initialize(..) | Operation::Reset(..) => {
             queues

@@ -9,9 +9,8 @@ use metadata::image::Image;
 use metadata::record::ConfigResource;
 use parking_lot::Mutex;
 use regex::bytes::Regex;
+use server::full_match;
 use tracing::warn;
-
-use crate::full_match;
 
 const DEFAULT_INTERVAL: Duration = Duration::from_mins(5);
 /// The entry of `metrics` that stands for all metrics.

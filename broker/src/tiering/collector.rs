@@ -11,11 +11,12 @@ use remote_log::{ClusterName, Collector, CollectorContext, CollectorStep, StoreR
 use tracing::error;
 
 use super::commits::Committer;
+use super::remote_storage::RemoteStorage;
 use crate::node::Node;
-use crate::remote::RemoteStorage;
 
 /// Runs until it is cancelled.
-pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
+pub(super) async fn run(remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
+    let node = Arc::clone(&remote.node);
     let mut collector = Collector::new(node.id, remote.settings);
     node.wait_for_next_image(MetadataOffset(0)).await;
     loop {

@@ -36,6 +36,7 @@ impl Committer {
         loop {
             let wait = self.queue.lock().due_at().map(|due| due.since(node.now()));
             tokio::select! {
+                biased;
                 () = sleep_or_pending(wait) => {}
                 () = self.queued.notified() => {}
             }

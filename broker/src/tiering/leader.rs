@@ -22,10 +22,11 @@ use tracing::warn;
 
 use super::commits::Committer;
 use super::packs::Packer;
+use super::remote_storage::RemoteStorage;
 use super::{restart, wal};
 use crate::cleaner;
+use crate::metrics::Observed;
 use crate::node::Node;
-use crate::remote::RemoteStorage;
 
 /// The interval at which a task checks whether its replica is ready, or whether the copy quota was raised.
 const RECHECK_INTERVAL: Duration = Duration::from_millis(200);
@@ -47,12 +48,12 @@ impl Drop for Leader {
 
 /// Runs until it is cancelled.
 pub(super) async fn run(
-    node: Arc<Node>,
     remote: Arc<RemoteStorage>,
     committer: Arc<Committer>,
     packer: Arc<Packer>,
     (partition, leader_epoch): (PartitionId, LeaderEpoch),
 ) {
+    let node = Arc::clone(&remote.node);
     let handle = wait_for_replica(&node, partition, leader_epoch).await;
     let mut task = LeaderTask::new(leader_epoch, remote.settings, node.now());
     let leader = Leader {
@@ -153,6 +154,7 @@ impl Leader {
                 random: node.entropy.next_u64(),
             })
         });
+        node.metrics.observe(Observed::LeaderStep(handle.id, &step));
         if task.take_pointer_replaced() {
             handle.remote.forget_unreadable();
         }

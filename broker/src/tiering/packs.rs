@@ -9,8 +9,7 @@ use remote_log::{Outcome, PackQueue, RemoteSettings};
 use task::sleep_or_pending;
 use tokio::sync::{Notify, oneshot};
 
-use crate::node::Node;
-use crate::remote::RemoteStorage;
+use super::remote_storage::RemoteStorage;
 
 /// The items that wait for this broker's next pack.
 pub(super) struct Packer {
@@ -36,13 +35,14 @@ impl Packer {
     }
 
     /// Starts the upload of each pack when it is due, until it is cancelled.
-    pub async fn run(&self, node: &Node, remote: &Arc<RemoteStorage>) {
+    pub async fn run(&self, remote: &Arc<RemoteStorage>) {
+        let node = &remote.node;
         loop {
             while let Some((request, senders)) =
                 self.queue.lock().take_due(node.now(), || node.entropy.next_u64())
             {
                 let storage = Arc::clone(remote);
-                remote.start_task(async move {
+                remote.detach(async move {
                     let is_stored = storage.client.send(&request).await == Outcome::Done;
                     for (sender, position) in senders.into_iter().filter(|_| is_stored) {
                         // The partition may have another leader by now.
@@ -52,6 +52,7 @@ impl Packer {
             }
             let wait = self.queue.lock().due_at().map(|due| due.since(node.now()));
             tokio::select! {
+                biased;
                 () = sleep_or_pending(wait) => {}
                 () = self.queued.notified() => {}
             }

@@ -6,18 +6,19 @@ use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use millrace_proto::v1::TieringProblem;
 
+use super::remote_storage::RemoteStorage;
 use crate::node::Node;
 
 const CHECK_STORE: &str = "run `millrace store check` with the broker's configuration";
 
 /// Returns the problem that affects all tiered partitions of this broker.
-pub fn store_problem(node: &Node, image: &Image) -> Option<TieringProblem> {
+pub fn store_problem(node: &Node, remote: Option<&RemoteStorage>, image: &Image) -> Option<TieringProblem> {
     let problem = |cause: String, next_step: &str| TieringProblem {
         partition: None,
         cause,
         next_step: next_step.to_owned(),
     };
-    let Some(remote) = &node.remote else {
+    let Some(remote) = remote else {
         let topic = image.tiered_topics().next()?;
         let next_step = "restart the broker with remote.log.storage.system.enable=true and object.store.url";
         return Some(problem(

@@ -11,8 +11,8 @@ use partition_log::{BatchBuffer, BatchList, ListLimits, TimestampedOffset};
 use remote_log::{RemoteBatches, RemoteError, RemoteRead, RemoteReader};
 use wire::ErrorCode;
 
+use super::remote_storage::RemoteStorage;
 use crate::errors;
-use crate::node::Node;
 
 /// A lookup that waits for memory in the cache is woken by nothing, so it is repeated at this interval.
 pub(super) const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -20,7 +20,8 @@ pub(super) const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Both tiers of a local replica's log.
 #[derive(Clone, Copy)]
 pub struct TieredLog<'a> {
-    pub node: &'a Node,
+    /// `None` if the broker has no object store.
+    pub remote: Option<&'a Arc<RemoteStorage>>,
     pub handle: &'a Arc<PartitionHandle>,
 }
 
@@ -43,14 +44,14 @@ impl TieredLog<'_> {
         self,
         lookup: impl FnOnce(&mut RemoteReader<'_>) -> Result<T, RemoteError>,
     ) -> Result<Option<T>, ErrorCode> {
-        let remote = self.node.remote.as_ref().ok_or(errors::REMOTE_UNREADABLE)?;
-        let image = &self.node.published.load().image;
+        let remote = self.remote.ok_or(errors::REMOTE_UNREADABLE)?;
+        let image = &remote.node.published.load().image;
         match remote.with_cache(self.handle, |cache| {
             lookup(&mut RemoteReader::new(
                 cache,
                 image,
                 self.handle.id,
-                self.node.now(),
+                remote.node.now(),
             ))
         }) {
             Ok(found) => Ok(Some(found)),
@@ -75,12 +76,13 @@ impl TieredLog<'_> {
 
     /// Reads remote batches. Returns `None` while they are being downloaded or the fetch quota is exceeded.
     pub fn read_remote(self, from: Offset, wanted_bytes: u32) -> Result<Option<RemoteRead>, ErrorCode> {
-        if self
-            .node
-            .remote
-            .as_ref()
-            .is_some_and(|it| !it.limits.fetch_quota.throttle_time(self.node.now()).is_zero())
-        {
+        if self.remote.is_some_and(|remote| {
+            !remote
+                .limits
+                .fetch_quota
+                .throttle_time(remote.node.now())
+                .is_zero()
+        }) {
             return Ok(None);
         }
         let mut read = self.try_lookup(|reader| reader.read(from, wanted_bytes))?;
@@ -96,11 +98,11 @@ impl TieredLog<'_> {
 
     /// Charges remote bytes that a client gets to the fetch quota.
     pub fn record_remote_bytes(self, size_bytes: u32) {
-        if let Some(remote) = &self.node.remote {
+        if let Some(remote) = self.remote {
             remote
                 .limits
                 .fetch_quota
-                .record(size_bytes.into(), self.node.now());
+                .record(size_bytes.into(), remote.node.now());
             self.handle
                 .traffic
                 .remote

@@ -13,7 +13,7 @@ use partition_log::RestartPoint;
 use tokio::sync::oneshot;
 
 use super::reads::TieredLog;
-use crate::node::Node;
+use super::remote_storage::RemoteStorage;
 
 /// After this time the fetcher asks the leader again, whose local start may have moved. The downloads continue.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -21,18 +21,15 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Restarts a follower at or after its leader's local start. Returns `None` if the replica's role has changed.
 #[doc(alias = "TierStateMachine")]
 pub async fn restart_follower(
-    node: &Node,
+    remote: Option<&Arc<RemoteStorage>>,
     handle: &Arc<PartitionHandle>,
     leader_epoch: LeaderEpoch,
     leader_local_start: Offset,
 ) -> Option<LogWriteOutcome> {
     let bounds = handle.log.bounds();
     let starts_at_remote_end = bounds.log_start == bounds.log_end
-        && node
-            .remote
-            .as_ref()
-            .is_some_and(|it| it.limits.current().starts_at_remote_end);
-    let lookup = TieredLog { node, handle }.wait_for(|reader| {
+        && remote.is_some_and(|remote| remote.limits.current().starts_at_remote_end);
+    let lookup = TieredLog { remote, handle }.wait_for(|reader| {
         reader.restart_point(if starts_at_remote_end {
             leader_local_start.max(reader.end())
         } else {

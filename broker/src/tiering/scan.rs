@@ -5,48 +5,64 @@ use std::sync::Arc;
 
 use broker_storage::partition_handle::PartitionHandle;
 use bytes::Bytes;
+use futures::stream::{self, BoxStream, StreamExt as _};
 use ids::Offset;
 use metadata::image::Image;
 use remote_log::{RemoteError, RemoteRead, RemoteReader};
 
 use super::reads::RECHECK_INTERVAL;
-use crate::node::Node;
+use super::remote_storage::RemoteStorage;
 
-/// An iterator over runs of batches, which blocks during downloads. It reads one version of the remote log, because a
-/// compaction could otherwise remove the tombstone of a value that it has seen. The last run may exceed the offsets.
-pub struct RemoteScan {
-    node: Arc<Node>,
+/// Returns the runs of batches at these offsets. The last run may exceed them.
+pub fn remote_runs(
+    remote: Option<Arc<RemoteStorage>>,
+    handle: Arc<PartitionHandle>,
+    offsets: Range<Offset>,
+) -> BoxStream<'static, Result<Bytes, String>> {
+    if offsets.is_empty() {
+        return stream::empty().boxed();
+    }
+    let Some(remote) = remote else {
+        return stream::iter([Err("the broker has no object store".to_owned())]).boxed();
+    };
+    let image = Arc::clone(&remote.node.published.load().image);
+    let scan = RemoteScan {
+        remote,
+        handle,
+        image,
+        offsets,
+    };
+    let next_run = |mut scan: RemoteScan| async move {
+        if scan.offsets.is_empty() {
+            return None;
+        }
+        Some((scan.read().await, scan))
+    };
+    stream::unfold(scan, next_run).boxed()
+}
+
+/// A scan reads one version of the remote log, because a compaction could otherwise remove the tombstone of a value that it
+/// has seen.
+struct RemoteScan {
+    remote: Arc<RemoteStorage>,
     handle: Arc<PartitionHandle>,
     image: Arc<Image>,
     offsets: Range<Offset>,
 }
 
 impl RemoteScan {
-    /// Starts a scan of the current version.
-    pub fn new(node: Arc<Node>, handle: Arc<PartitionHandle>, offsets: Range<Offset>) -> Self {
-        Self {
-            image: Arc::clone(&node.published.load().image),
-            node,
-            handle,
-            offsets,
-        }
-    }
-
     async fn read(&mut self) -> Result<Bytes, String> {
         let Self {
-            node,
+            remote,
             handle,
             image,
             offsets,
         } = self;
-        let (remote, log) = (
-            node.remote.as_ref().ok_or("the broker has no object store")?,
-            image.remote.log(handle.id),
-        );
+        let log = image.remote.log(handle.id);
         while handle.is_leader() && offsets.end <= log.start.max(log.end) {
             let changed = handle.remote.changed.notified();
             let read = remote.with_cache(handle, |cache| {
-                RemoteReader::new(cache, image, handle.id, node.now()).read(offsets.start, u32::MAX)
+                RemoteReader::new(cache, image, handle.id, remote.node.now()).read(offsets.start, u32::MAX)
             });
             let (batches, next) = match read {
                 Ok(RemoteRead::Batches(read)) => (read.buffer.0, read.end),
@@ -62,13 +78,5 @@ impl RemoteScan {
             return Ok(batches);
         }
         Err("the partition's metadata has changed".to_owned())
-    }
-}
-
-impl Iterator for RemoteScan {
-    type Item = Result<Bytes, String>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        (!self.offsets.is_empty()).then(|| tokio::runtime::Handle::current().block_on(self.read()))
     }
 }

@@ -1,49 +1,36 @@
 //! Runs one task for each tiered partition that this broker leads, and the broker-wide tasks.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use ids::{LeaderEpoch, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use remote_log::LeaderTask;
-use task::OwnedTask;
+use task::TaskGuard;
 
 use super::commits::Committer;
 use super::packs::Packer;
+use super::remote_storage::RemoteStorage;
 use super::{collector, leader, wal};
 use crate::node::Node;
-use crate::remote::RemoteStorage;
 
-/// Runs until it is cancelled. Returns at once if the broker has no object store.
-pub async fn run(node: Arc<Node>) {
-    let Some(remote) = &node.remote else { return };
+/// Runs until it is cancelled.
+pub async fn run(remote: Arc<RemoteStorage>) {
     let committer = Arc::new(Committer::default());
-    let _collector = OwnedTask(remote.start_task(collector::run(
-        Arc::clone(&node),
-        Arc::clone(remote),
-        Arc::clone(&committer),
-    )));
-    let _wal = OwnedTask(remote.start_task(wal::run(
-        Arc::clone(&node),
-        Arc::clone(remote),
-        Arc::clone(&committer),
-    )));
+    let _collector = remote.spawn_guarded(collector::run(Arc::clone(&remote), Arc::clone(&committer)));
+    let _wal = remote.spawn_guarded(wal::run(Arc::clone(&remote), Arc::clone(&committer)));
     let packer = Arc::new(Packer::new(remote.settings));
     tokio::join!(
-        committer.run(&node),
-        packer.run(&node, remote),
-        follow_metadata(&node, remote, &committer, &packer)
+        committer.run(&remote.node),
+        packer.run(&remote),
+        follow_metadata(&remote, &committer, &packer)
     );
 }
 
-async fn follow_metadata(
-    node: &Arc<Node>,
-    remote: &Arc<RemoteStorage>,
-    committer: &Arc<Committer>,
-    packer: &Arc<Packer>,
-) {
-    let mut leaders: HashMap<(PartitionId, LeaderEpoch), OwnedTask> = HashMap::new();
+async fn follow_metadata(remote: &Arc<RemoteStorage>, committer: &Arc<Committer>, packer: &Arc<Packer>) {
+    let node = &remote.node;
+    let mut leaders: BTreeMap<(PartitionId, LeaderEpoch), TaskGuard> = BTreeMap::new();
     let mut before = Arc::<Image>::default();
     loop {
         node.wait_for_next_image(before.next_offset).await;
@@ -63,13 +50,12 @@ async fn follow_metadata(
             let mut previous = std::mem::take(&mut leaders);
             for leadership in leaderships(node, &image) {
                 let start = || {
-                    OwnedTask(remote.start_task(leader::run(
-                        Arc::clone(node),
+                    remote.spawn_guarded(leader::run(
                         Arc::clone(remote),
                         Arc::clone(committer),
                         Arc::clone(packer),
                         leadership,
-                    )))
+                    ))
                 };
                 leaders.insert(leadership, previous.remove(&leadership).unwrap_or_else(start));
             }

@@ -8,17 +8,15 @@ use broker_core::replica::ServingState;
 use broker_storage::event::Event;
 use futures::future::BoxFuture;
 use ids::{LeaderEpoch, PartitionId};
-use remote_log::{
-    EncodeJob, LocalReplica, LogCommand, Outcome, WalContext, WalManager, WalSettings, WalStatus, WalStep,
-};
+use remote_log::{EncodeJob, LocalReplica, LogCommand, Outcome, WalContext, WalManager, WalStatus, WalStep};
 use task::sleep_or_pending;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{error, warn};
 
 use super::commits::Committer;
 use super::reads::TieredLog;
+use super::remote_storage::RemoteStorage;
 use crate::node::Node;
-use crate::remote::RemoteStorage;
 
 /// Under load, appends are collected for this long, so that the cost of a poll does not fall on each of them.
 const APPEND_BATCHING: Duration = Duration::from_millis(5);
@@ -26,14 +24,9 @@ const APPEND_BATCHING: Duration = Duration::from_millis(5);
 const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs until it is cancelled.
-pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
-    let settings = WalSettings {
-        interval: node.config.millis("diskless.wal.interval.ms"),
-        flush_interval: node.config.millis("diskless.flush.interval.ms"),
-        cache_bytes: node.config.integer("diskless.cache.bytes").unsigned_abs(),
-        ..WalSettings::default()
-    };
-    let mut manager = WalManager::new(node.id, settings, node.entropy.next_u64());
+pub(super) async fn run(remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
+    let node = Arc::clone(&remote.node);
+    let mut manager = WalManager::new(node.id, remote.wal_settings, node.entropy.next_u64());
     let (completions, mut completed) = mpsc::unbounded_channel();
     let (mut appends, mut outcomes) = (Vec::new(), Vec::new());
     loop {
@@ -54,16 +47,9 @@ pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: 
             now: node.now(),
         });
         for (ticket, step) in steps {
-            let (outcome, completions) = (
-                start(
-                    Arc::clone(&node),
-                    Arc::clone(&remote),
-                    Arc::clone(&committer),
-                    step,
-                ),
-                completions.clone(),
-            );
-            remote.start_task(async move { drop(completions.send((ticket, outcome.await))) });
+            let outcome = start(Arc::clone(&remote), Arc::clone(&committer), step);
+            let completions = completions.clone();
+            remote.detach(async move { drop(completions.send((ticket, outcome.await))) });
         }
         publish_status(&node, manager.status());
         let timers = [
@@ -71,6 +57,7 @@ pub(super) async fn run(node: Arc<Node>, remote: Arc<RemoteStorage>, committer: 
             is_busy.then_some(APPEND_BATCHING),
         ];
         tokio::select! {
+            biased;
             _ = completed.recv_many(&mut outcomes, usize::MAX) => {}
             () = node.wal.appended.notified(), if !is_busy => {}
             () = node.wait_for_next_image(image.next_offset) => {}
@@ -93,7 +80,6 @@ fn local_replica(node: &Node, id: PartitionId) -> Option<LocalReplica> {
 }
 
 fn start(
-    node: Arc<Node>,
     remote: Arc<RemoteStorage>,
     committer: Arc<Committer>,
     step: WalStep,
@@ -101,11 +87,11 @@ fn start(
     match step {
         WalStep::Store(request) => Box::pin(async move { remote.client.send(&request).await }),
         WalStep::Commit(change) => Box::pin(async move { committer.commit(change).await }),
-        WalStep::Encode(job) => Box::pin(async move { encode(&node, job) }),
+        WalStep::Encode(job) => Box::pin(async move { encode(&remote.node, job) }),
         WalStep::Restart(id, epoch) => {
-            Box::pin(async move { restart(&node, id, epoch).await.unwrap_or(Outcome::Failed) })
+            Box::pin(async move { restart(&remote, id, epoch).await.unwrap_or(Outcome::Failed) })
         }
-        WalStep::Log(id, epoch, command) => Box::pin(send_command(&node, id, epoch, command)),
+        WalStep::Log(id, epoch, command) => Box::pin(send_command(&remote.node, id, epoch, command)),
     }
 }
 
@@ -136,9 +122,14 @@ fn encode(node: &Node, job: EncodeJob) -> Outcome {
     Outcome::Encoded(object)
 }
 
-async fn restart(node: &Node, id: PartitionId, epoch: LeaderEpoch) -> Option<Outcome> {
+async fn restart(remote: &Arc<RemoteStorage>, id: PartitionId, epoch: LeaderEpoch) -> Option<Outcome> {
+    let node = &remote.node;
     let handle = &node.partitions.get(id)?;
-    let lookup = TieredLog { node, handle }.wait_for(|reader| reader.restart_point(reader.end()));
+    let lookup = TieredLog {
+        remote: Some(remote),
+        handle,
+    }
+    .wait_for(|reader| reader.restart_point(reader.end()));
     let point = task::timeout(RESTART_TIMEOUT, lookup).await.ok()?.ok()?;
     Some(send_command(node, id, epoch, LogCommand::Restart(point)).await)
 }

@@ -22,11 +22,11 @@ use partition_log::AppendOrigin;
 use tracing::warn;
 use wire::ErrorCode;
 
-use super::requests::{PartitionErrors, WriteMarkers};
 use crate::coordinator::CoordinatorHandle;
 use crate::errors;
 use crate::node::Node;
-use crate::replication::broker_client::BrokerAddress;
+use crate::peers::broker_client::BrokerAddress;
+use crate::peers::transactions::{PartitionErrors, WriteMarkers};
 
 /// The maximum wait for a marker to replicate. The sender then retries.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,7 +48,7 @@ pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle:
             id.clone(),
             coordinator_handle.clone(),
         );
-        task::spawn(async move {
+        task::detach(async move {
             let write = write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone()));
             let report = |partitions, codes: &PartitionErrors| {
                 coordinator_handle.on_markers_written(to_marker_result(id.clone(), partitions, codes));

@@ -10,5 +10,4 @@
 //! This module must not make decisions or retry. Clients and the coordinator decide and retry.
 
 pub mod markers;
-pub mod requests;
 pub mod verify;

@@ -22,11 +22,11 @@ use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationS
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
-use super::requests::{PartitionErrors, Verification};
 use crate::errors;
 use crate::node::Node;
 use crate::peers::PeerError;
-use crate::replication::broker_client::BrokerAddress;
+use crate::peers::broker_client::BrokerAddress;
+use crate::peers::transactions::{PartitionErrors, Verification};
 
 /// The timeout for a remote coordinator, in addition to the time for which it may defer a request: twice its own write
 /// timeout.

@@ -47,7 +47,9 @@ pub enum ForwardError {
 /// A controller command and its reply type.
 pub trait ControllerRequest: Message + Clone + Send + 'static {
     /// The controller's reply.
-    type Reply: Send;
+    type Reply: Message + Default + Send;
+    /// The name of the method in the `Admin` service.
+    const METHOD: &str;
 
     /// Sends the command once.
     fn send(
@@ -69,6 +71,7 @@ macro_rules! command {
     ($request:ident, $reply:ident, $method:ident) => {
         impl ControllerRequest for $request {
             type Reply = $reply;
+            const METHOD: &str = stringify!($method);
 
             async fn send(
                 request: Request<Self>,

@@ -13,6 +13,7 @@ pub mod configs;
 mod context;
 pub mod errors;
 pub mod forwarding;
+pub mod full_match;
 pub mod response;
 pub mod sasl;
 pub mod security;

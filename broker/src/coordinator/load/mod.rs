@@ -18,8 +18,9 @@ use ids::{LeaderEpoch, Moment, Offset};
 use tracing::{debug, error, info, warn};
 
 pub use self::replay::LoadOptions;
-use self::replay::{LoadError, LoadedLog};
+use self::replay::{LoadError, LoadedLog, ReplayWatch};
 use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
+use crate::metrics::{BrokerMetrics, Observed};
 
 /// The backoff before retrying a load whose read failed.
 const LOAD_RETRY_BACKOFF: Duration = Duration::from_millis(500);
@@ -31,17 +32,19 @@ pub async fn run(
     options: LoadOptions,
     coordinator_handle: CoordinatorHandle,
     services: Arc<dyn CoordinatorServices>,
+    metrics: Arc<BrokerMetrics>,
 ) {
     let (leader_epoch, kind_name) = (coordinator_handle.leader_epoch, options.kind.label());
     let mut was_logged = false;
     let partition = &handle.name;
+    let id = handle.id;
+    let watch: ReplayWatch = Arc::new(move |record| match record {
+        None => metrics.observe(Observed::ReplayStarted(id, leader_epoch)),
+        Some(record) => metrics.observe(Observed::Replayed(id, leader_epoch, record)),
+    });
     let LoadedLog { shard, end, damaged } = loop {
-        let (options, task_handle, services) = (options.clone(), Arc::clone(&handle), Arc::clone(&services));
-        let read = task::run_blocking(move || {
-            let scan_remote = |offsets| services.scan_remote(Arc::clone(&task_handle), offsets);
-            replay::read(&task_handle.log, &options, scan_remote)
-        });
-        match read.await {
+        let scan_remote = |offsets| services.scan_remote(Arc::clone(&handle), offsets);
+        match replay::read(&handle.log, &options, scan_remote, &watch).await {
             Ok(loaded) => break loaded,
             // The files of a diskless partition disappear with its leadership.
             Err(_) if !coordinator::is_leader_in_epoch(&handle.snapshot.load().view, leader_epoch) => return,

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 
 use broker_core::coordinator::{self, CoordinatorType, Record, Settings, Shard};
 use broker_core::shard::BatchLimit;
@@ -14,13 +15,14 @@ use broker_core::share;
 use broker_core::transaction::TxnResult;
 use broker_storage::convert;
 use bytes::Bytes;
+use futures::StreamExt as _;
 use ids::{Offset, ProducerId};
 use partition_log::{FullScan, LogFault, ReadView};
 use tracing::{debug, warn};
 use wire::batch::{Batch, BatchError, Batches, EndTxnMarker};
 
 use crate::coordinator::event::RemoteRuns;
-use crate::damaged_records::DamagedRecord;
+use crate::metrics::damaged_records::DamagedRecord;
 
 /// The maximum decompressed size of a batch. Only coordinators write to these logs.
 const BATCH_BYTES_MAX: usize = 256 << 20;
@@ -53,18 +55,28 @@ pub struct LoadedLog {
     pub damaged: Vec<DamagedRecord>,
 }
 
-/// Reads a log. `scan_remote` returns the batches that only the object store has.
-pub fn read(
+/// Is called with `None` before each pass over the log, and then with each record that the shard gets.
+pub type ReplayWatch = Arc<dyn Fn(Option<&Record>) + Send + Sync>;
+
+/// Reads a log, on blocking threads. `scan_remote` returns the batches that only the object store has.
+pub async fn read(
     log: &ReadView,
     options: &LoadOptions,
     scan_remote: impl Fn(Range<Offset>) -> RemoteRuns,
+    watch: &ReplayWatch,
 ) -> Result<LoadedLog, LoadError> {
     let mut excluded = BTreeSet::new();
     loop {
-        let scan = log.scan_all(options.read_bytes).map_err(LoadError::Disk)?;
+        let view = log.clone();
+        let read_bytes = options.read_bytes;
+        let scan = task::run_blocking(move || view.scan_all(read_bytes))
+            .await
+            .map_err(LoadError::Disk)?;
+        watch(None);
         let mut replay = Replay {
-            options,
-            excluded: &excluded,
+            options: options.clone(),
+            excluded: excluded.clone(),
+            watch: Arc::clone(watch),
             start: scan.bounds.log_start,
             shard: Shard::new(options.kind, options.settings.clone()),
             damaged: BTreeMap::new(),
@@ -73,9 +85,14 @@ pub fn read(
             .shard
             .set_batch_limit(BatchLimit::for_log(log.batch_bytes_max()));
         let end = coordinator::load_end_offset(convert::log_offsets(scan.bounds));
-        replay.remote_log(scan_remote(replay.start..scan.local_start), scan.local_start)?;
-        replay.local_log(scan, end)?;
-        let Replay { shard, damaged, .. } = replay;
+        let local_start = scan.local_start;
+        let mut runs = scan_remote(replay.start..local_start);
+        while let Some(run) = runs.next().await {
+            let run = run.map_err(LoadError::Remote)?;
+            replay = task::run_blocking(move || replay.remote_run(run, local_start).map(|()| replay)).await?;
+        }
+        let Replay { shard, damaged, .. } =
+            task::run_blocking(move || replay.local_log(scan, end).map(|()| replay)).await?;
         let mut damaged: Vec<_> = damaged.into_values().collect();
         damaged.sort_by_key(|record| record.offset);
         let owners: BTreeSet<_> = damaged.iter().filter_map(|record| record.owner.clone()).collect();
@@ -87,28 +104,27 @@ pub fn read(
 }
 
 /// One pass over a log.
-struct Replay<'a> {
-    options: &'a LoadOptions,
+struct Replay {
+    options: LoadOptions,
+    watch: ReplayWatch,
     /// The owners whose records are left out.
-    excluded: &'a BTreeSet<String>,
+    excluded: BTreeSet<String>,
     start: Offset,
     shard: Shard,
     /// The undecodable records that no later one has replaced, by [`Replay::identity`].
     damaged: BTreeMap<Bytes, DamagedRecord>,
 }
 
-impl Replay<'_> {
-    fn remote_log(&mut self, runs: RemoteRuns, end: Offset) -> Result<(), LoadError> {
-        for run in runs {
-            for batch in Batches::new(run.map_err(LoadError::Remote)?) {
-                let batch = batch.map_err(|error| LoadError::Remote(error.to_string()))?;
-                // Remote reads do not verify checksums, and a corrupt record must not become a committed offset.
-                match batch.check() {
-                    _ if end.0 <= batch.header.base_offset => {}
-                    Ok(()) => self.batch(&batch)?,
-                    Err(error) => {
-                        self.fail_unless_skipped(Offset(batch.header.base_offset), error.to_string())?
-                    }
+impl Replay {
+    fn remote_run(&mut self, run: Bytes, end: Offset) -> Result<(), LoadError> {
+        for batch in Batches::new(run) {
+            let batch = batch.map_err(|error| LoadError::Remote(error.to_string()))?;
+            // Remote reads do not verify checksums, and a corrupt record must not become a committed offset.
+            match batch.check() {
+                _ if end.0 <= batch.header.base_offset => {}
+                Ok(()) => self.batch(&batch)?,
+                Err(error) => {
+                    self.fail_unless_skipped(Offset(batch.header.base_offset), error.to_string())?
                 }
             }
         }
@@ -223,6 +239,7 @@ impl Replay<'_> {
         let is_excluded = !self.excluded.is_empty()
             && coordinator_records::owner_of(key).is_some_and(|owner| self.excluded.contains(&owner));
         if !is_excluded {
+            (self.watch)(Some(&record));
             self.shard.replay(record, producer);
         }
         Ok(())

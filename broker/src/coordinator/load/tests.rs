@@ -16,7 +16,7 @@ use partition_log::{Log, LogConfig, LogHost, OpenOptions};
 use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, update_checksum};
 use wire::codec::Codec;
 
-use super::replay::{LoadError, LoadOptions, LoadedLog, read};
+use super::replay::{LoadError, LoadOptions, LoadedLog, ReplayWatch, read};
 
 const SETTINGS: Settings = Settings {
     groups: GROUPS,
@@ -125,7 +125,14 @@ fn options(skipped: &[i64]) -> LoadOptions {
 }
 
 fn load(log: &Log, options: &LoadOptions) -> Result<LoadedLog, LoadError> {
-    read(&log.view(), options, |_| Box::new(std::iter::empty()))
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let watch: ReplayWatch = Arc::new(|_| ());
+    runtime.block_on(read(
+        &log.view(),
+        options,
+        |_| Box::pin(futures::stream::empty()),
+        &watch,
+    ))
 }
 
 /// Returns the committed offsets of group `g` by partition.

@@ -55,7 +55,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
 
 async fn mirrors(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Vec<v1::MirrorReport> {
     let node = &ctx.node;
-    let to_sync = node.mirrors.lock().get(&request.sync_mirror).cloned();
+    let to_sync = ctx.services.mirrors.lock().get(&request.sync_mirror).cloned();
     let mut synced = None;
     // A round sends requests to the source, which a client that may only describe the cluster must not cause.
     if let Some(mirror) = to_sync.filter(|_| ctx.authorize_cluster(Operation::Alter)) {
@@ -67,7 +67,7 @@ async fn mirrors(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Vec<v
     } else {
         Detail::Examples
     };
-    let mut reports = report::describe_all(node, &ctx.latest_image(), detail);
+    let mut reports = report::describe_all(node, &ctx.services.mirrors, &ctx.latest_image(), detail);
     reports
         .iter_mut()
         .for_each(|it| it.is_synced = synced == Some(&it.name));
@@ -99,7 +99,11 @@ fn paused_retention(ctx: &RequestContext) -> Option<v1::PausedRetention> {
 }
 
 fn tiering_problems(ctx: &RequestContext) -> Vec<v1::TieringProblem> {
-    let mut problems = Vec::from_iter(store_problem(&ctx.node, &ctx.image));
+    let mut problems = Vec::from_iter(store_problem(
+        &ctx.node,
+        ctx.services.remote.as_deref(),
+        &ctx.image,
+    ));
     ctx.node
         .partitions
         .for_each(|handle| problems.extend(partition_problem(&ctx.node, &ctx.image, handle)));

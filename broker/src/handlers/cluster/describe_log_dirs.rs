@@ -22,7 +22,6 @@ use wire::messages::describe_log_dirs::{
 };
 
 use crate::handlers::context::RequestContext;
-use crate::tiering::reads::TieredLog;
 
 /// How long a dry run of retention waits for the object store.
 const MANIFEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -144,13 +143,14 @@ fn expiring_remote_bytes(
     uncopied_size: i64,
     deadline: Moment,
 ) -> Option<u64> {
-    let (node, uncopied_bytes) = (&*ctx.node, uncopied_size.try_into().ok()?);
+    let node = &ctx.node;
+    let uncopied_bytes = uncopied_size.try_into().ok()?;
     let policy = TopicPolicy {
         retention: limits.ms.map(Duration::from_millis),
         retention_bytes: limits.bytes,
         ..TopicPolicy::default()
     };
-    let lookup = TieredLog { node, handle }.wait_for(|reader| {
+    let lookup = ctx.services.tiered_log(handle).wait_for(|reader| {
         reader.expiry(
             policy,
             handle.log.bounds().log_start,

@@ -17,6 +17,7 @@ use wire::messages::incremental_alter_configs::{
 use crate::handlers::context::RequestContext;
 use crate::mirror::source::Source;
 use crate::node::Node;
+use crate::services::Services;
 
 const TIMEOUT_MS: i32 = 20_000;
 /// More than a source can lose at once and still serve.
@@ -65,7 +66,7 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
             .map_err(|reason| (ErrorCode::INVALID_REQUEST, reason))?;
     }
     if let MirrorAction::Recopy(partitions) = &command.action {
-        check_source_has(&ctx.node, &command.mirror, partitions)
+        check_source_has(&ctx.services, &command.mirror, partitions)
             .await
             .map_err(|reason| {
                 (
@@ -88,13 +89,17 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
 }
 
 /// The local records may be the only ones left, so they are deleted only if the source serves the same partitions.
-async fn check_source_has(node: &Node, mirror: &str, partitions: &[(String, i32)]) -> Result<(), String> {
-    let running = node.mirrors.lock().get(mirror).cloned();
+async fn check_source_has(
+    services: &Services,
+    mirror: &str,
+    partitions: &[(String, i32)],
+) -> Result<(), String> {
+    let running = services.mirrors.lock().get(mirror).cloned();
     let running = running.ok_or_else(|| format!("mirror {mirror} is not running"))?;
     let topics: BTreeSet<String> = partitions.iter().map(|(topic, _)| topic.clone()).collect();
     let metadata = running.source.metadata(Some(topics.into_iter().collect())).await;
     let metadata = metadata.map_err(|reason| format!("cannot describe the source: {reason}"))?;
-    let image = node.published.load().image.clone();
+    let image = services.node.published.load().image.clone();
     for (topic, index) in partitions {
         let found = metadata
             .partition(topic, *index)
@@ -115,7 +120,7 @@ async fn check_source_has(node: &Node, mirror: &str, partitions: &[(String, i32)
 /// Returns the source's cluster ID, and adds its brokers to the settings.
 async fn identify_source(node: &Node, settings: &mut MirrorSettings) -> Result<String, String> {
     settings.known_brokers.clear();
-    let source = Source::new(settings, None, Arc::clone(&node.clock));
+    let source = Source::new(settings, None, Arc::clone(&node.connector));
     let metadata = source.metadata(Some(Vec::new())).await;
     let cluster_id = metadata
         .map_err(|reason| format!("broker {} cannot use the source: {reason}", node.id))?

@@ -5,6 +5,7 @@
 use broker_core::group::{ConsumerHeartbeat, Generation, HeartbeatResult, Reply, Request};
 use coordinator_records::{group_by_topic_id, partition_ids};
 use metadata::security::{Operation, ResourceType};
+use server::full_match;
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::consumer_group_heartbeat::{
@@ -13,8 +14,8 @@ use wire::messages::consumer_group_heartbeat::{
 
 use super::rebalance_protocol::CONSUMER;
 use super::{group, topic_regex};
+use crate::errors;
 use crate::handlers::context::RequestContext;
-use crate::{errors, full_match};
 
 /// First version in which the client generates its member ID (KIP-1082).
 const CLIENT_MEMBER_ID_MIN_VERSION: i16 = 1;

@@ -2,7 +2,7 @@
 //!
 //! This module must not call the coordinator if no partition remains.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker_core::group::{CommittedOffset, Generation, OffsetCommit, Reply, Request};
@@ -87,7 +87,7 @@ pub(super) async fn handle_with<F: Future<Output = Vec<ErrorCode>>>(
 struct ResponseBuilder<'a> {
     topics: Vec<OffsetCommitResponseTopic>,
     /// An index, because a linear search over hundreds of thousands of topics would take minutes.
-    topic_indexes: HashMap<(&'a str, Uuid), usize>,
+    topic_indexes: BTreeMap<(&'a str, Uuid), usize>,
 }
 
 impl<'a> ResponseBuilder<'a> {

@@ -2,7 +2,7 @@
 //!
 //! This module must not reveal whether a topic exists to a client that may not read it.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use broker_core::group::{Refusal, Reply, Request, TopicName};
 use metadata::security::{Operation, ResourceType};
@@ -94,7 +94,7 @@ fn split_partitions(ctx: &RequestContext, topic: &OffsetDeleteRequestTopic) -> (
 }
 
 fn merge_topics(parts: impl Iterator<Item = Topic>) -> Vec<Topic> {
-    let (mut topics, mut indexes) = (Vec::<Topic>::new(), HashMap::new());
+    let (mut topics, mut indexes) = (Vec::<Topic>::new(), BTreeMap::new());
     for part in parts {
         let index = *indexes.entry(part.name.clone()).or_insert(topics.len());
         match topics.get_mut(index) {

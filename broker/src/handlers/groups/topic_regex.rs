@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use broker_core::group::{RegexMatches, Request, TopicName};
 use metadata::security::{Operation, ResourceType};
 use server::Authorize as _;
+use server::full_match::compile;
 
 use super::group;
-use crate::full_match::compile;
 use crate::handlers::context::RequestContext;
 
 /// Finds the matching topics that the client may describe, and reports them to the group's coordinator.

@@ -24,9 +24,9 @@ use wire::ErrorCode;
 
 use super::fetch_from_follower::RackRole;
 use super::fetch_slice::{self, SliceRead};
+use crate::errors;
 use crate::handlers::context::RequestContext;
-use crate::tiering::reads::TieredLog;
-use crate::{disk_read, errors};
+use crate::net::disk_read;
 
 /// The parameters that apply to all partitions of a fetch.
 pub(super) struct FetchParams {
@@ -295,10 +295,7 @@ async fn read_records(
         }
         _ if offsets.is_empty() => Ok(SliceRead::default()),
         _ => {
-            let log = TieredLog {
-                node: &ctx.node,
-                handle,
-            };
+            let log = ctx.services.tiered_log(handle);
             disk_read::run(|| fetch_slice::read(log, reader, offsets.clone(), size_max)).await
         }
     };

@@ -13,7 +13,6 @@ use super::fetch_throttle::FollowerThrottle;
 use crate::handlers::context::RequestContext;
 use crate::handlers::response::HandlerResult;
 use crate::metrics::Requester;
-use crate::tiering::reads::TieredLog;
 
 type Reads = Vec<Result<PartitionRead, PartitionFetchError>>;
 
@@ -27,8 +26,9 @@ pub(super) async fn complete_fetch(
     let reads = read_or_wait(&ctx, &mut fetch_ctx, &params, max_wait).await;
     reads.iter().for_each(|read| record_traffic(params.reader, read));
     for read in reads.iter().flatten().filter(|read| read.is_remote) {
-        let (node, handle) = (&*ctx.node, &read.handle);
-        TieredLog { node, handle }.record_remote_bytes(read.size() as u32);
+        ctx.services
+            .tiered_log(&read.handle)
+            .record_remote_bytes(read.size() as u32);
     }
     if let Some(follower_throttle) = FollowerThrottle::for_reader(&ctx, params.reader) {
         reads
@@ -159,7 +159,7 @@ async fn read_all(
 /// for the store than the client allows.
 fn wait_limit(ctx: &RequestContext, reads: &Reads, max_wait: Duration) -> Duration {
     let Some(remote) = ctx
-        .node
+        .services
         .remote
         .as_ref()
         .filter(|_| reads.iter().flatten().any(PartitionRead::awaits_store))
@@ -192,8 +192,9 @@ async fn read_or_wait(
     tokio::pin!(deadline);
     loop {
         let remaining = tokio::select! {
-            () = params.watcher.woken() => max_wait,
+            biased;
             () = &mut deadline => Duration::ZERO,
+            () = params.watcher.woken() => max_wait,
         };
         ctx.node.fetch_sessions.add_changed(fetch_ctx, &params.watcher);
         let (reads, is_complete) =

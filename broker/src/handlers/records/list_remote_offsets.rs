@@ -10,7 +10,6 @@ use wire::ErrorCode;
 use wire::messages::list_offsets::{ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse};
 
 use crate::handlers::context::RequestContext;
-use crate::tiering::reads::TieredLog;
 
 pub(super) const MAX_TIMESTAMP: i64 = -3;
 
@@ -31,7 +30,7 @@ pub(super) async fn search(
         let searches = topic.partitions.iter().filter(|it| is_search(it.timestamp));
         timestamps.extend(searches.map(|it| ((topic.name.as_str(), it.partition_index), it.timestamp)));
     }
-    let timeout = match (request.timeout_ms, &ctx.node.remote) {
+    let timeout = match (request.timeout_ms, &ctx.services.remote) {
         (..=0, Some(remote)) => remote.limits.current().list_offsets_timeout,
         (given, _) => Duration::from_millis(given.unsigned_abs().into()),
     };
@@ -91,10 +90,7 @@ async fn search_partition(
         .partitions
         .get(id)
         .ok_or(ErrorCode::NOT_LEADER_OR_FOLLOWER)?;
-    let log = TieredLog {
-        node: &ctx.node,
-        handle,
-    };
+    let log = ctx.services.tiered_log(handle);
     match timestamp {
         _ if log.remote_offsets().is_empty() => Ok(None),
         // The local record with the highest timestamp is not visible to the client yet (L-48).

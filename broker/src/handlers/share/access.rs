@@ -50,7 +50,7 @@ pub fn check_group(ctx: &RequestContext, operation: Operation, group: &str) -> R
     if ctx.image.feature_level(SHARE_VERSION) == 0 {
         // Members retry, and librdkafka does so silently.
         if operation == Operation::Read
-            && let Some(requests) = ctx.node.share.should_warn(DISABLED, ctx.node.now())
+            && let Some(requests) = ctx.services.share.should_warn(DISABLED, ctx.node.now())
         {
             let client_id = ctx.client_id.as_deref();
             warn!(group, client_id, client_host = %ctx.client_host, requests, "a client asked for a share group, but {DISABLED}");

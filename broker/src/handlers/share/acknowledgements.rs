@@ -70,7 +70,7 @@ pub async fn apply(
         .into_iter()
         .map(|(id, parsed)| (id, start(ctx, key, config, id, parsed)))
         .collect();
-    let deadline = ctx.node.now().after(ctx.node.share.state_timeout);
+    let deadline = ctx.node.now().after(ctx.services.share.state_timeout);
     let mut results: BTreeMap<PartitionId, ApiError> = BTreeMap::new();
     for (id, started) in started {
         let result = match started {
@@ -100,7 +100,7 @@ fn start(
         return Ok(None);
     }
     let handle = ctx
-        .node
+        .services
         .share
         .get(&key.group, id, leader_epoch)
         .ok_or(AcknowledgeRefusal::NotAcquired);

@@ -25,7 +25,7 @@ use wire::messages::describe_share_group_offsets::{
 use super::access::{self, ApiError};
 use super::in_flight;
 use crate::handlers::context::RequestContext;
-use crate::leader_offsets;
+use crate::replication::leader_offsets;
 use crate::share::state_client;
 
 /// First version with the lag.
@@ -143,10 +143,11 @@ async fn read_states(
             group: group.into(),
             partition: *partition,
         };
-        let reply = state_client::call_until_decided(&ctx.node, &key, share::Operation::Summarize).await;
+        let reply =
+            state_client::call_until_decided(&ctx.services.share, &key, share::Operation::Summarize).await;
         Some((*partition, reply.ok()??))
     });
-    let states = task::timeout(ctx.node.share.state_timeout, join_all(reads)).await;
+    let states = task::timeout(ctx.services.share.state_timeout, join_all(reads)).await;
     let unavailable = |_| {
         ApiError::new(
             ErrorCode::COORDINATOR_NOT_AVAILABLE,

@@ -14,7 +14,7 @@ use crate::handlers::groups::group::optional_millis;
 
 /// Describes the share partitions of a group that this broker has in memory, with one topic entry for each.
 pub fn describe(ctx: &RequestContext, group: &str) -> Vec<ResponseTopic> {
-    let handles = ctx.node.share.group_partitions(&group.into()).into_iter();
+    let handles = ctx.services.share.group_partitions(&group.into()).into_iter();
     let visible = handles.filter(|handle| {
         ctx.authorize_quietly(
             Operation::Describe,

@@ -37,21 +37,19 @@ pub fn key(ctx: &RequestContext, group: Option<&str>, member: Option<&str>) -> R
 
 /// Opens a session, which ends with the request's connection at the latest.
 pub fn open(ctx: &RequestContext, key: SessionKey) -> Result<Arc<Session>, SessionRefusal> {
-    let session = ctx.node.share.open_session(key)?;
-    let (node, mut connection, watched) = (
-        Arc::clone(&ctx.node),
-        ctx.connection.clone(),
-        Arc::clone(&session),
-    );
-    task::spawn(async move {
+    let session = ctx.services.share.open_session(key)?;
+    let services = Arc::clone(&ctx.services);
+    let mut connection = ctx.connection.clone();
+    let watched = Arc::clone(&session);
+    task::detach(async move {
         let mut has_ended = watched.has_ended.subscribe();
         tokio::select! {
             biased;
             _ = has_ended.wait_for(|has_ended| *has_ended) => return,
             _ = connection.changed() => {}
         }
-        node.metrics.share.session_evictions.inc();
-        node.share.close_session(&watched);
+        services.node.metrics.share.session_evictions.inc();
+        services.share.close_session(&watched);
     });
     Ok(session)
 }
@@ -62,5 +60,5 @@ pub fn resume(
     key: &SessionKey,
     epoch: SessionEpoch,
 ) -> Result<Arc<Session>, SessionRefusal> {
-    ctx.node.share.sessions.lock().advance(key, epoch).cloned()
+    ctx.services.share.sessions.lock().advance(key, epoch).cloned()
 }

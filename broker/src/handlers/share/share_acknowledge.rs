@@ -1,6 +1,6 @@
 //! ShareAcknowledge (H-7 to H-9).
 
-use broker_core::share::{SessionEpoch, ShareConfig};
+use broker_core::share::SessionEpoch;
 use ids::{PartitionId, PartitionIndex, TopicId};
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -26,10 +26,10 @@ async fn acknowledge(
     let key = session::key(ctx, request.group_id.as_deref(), request.member_id.as_deref())?;
     let epoch = SessionEpoch(request.share_session_epoch);
     let session = session::resume(ctx, &key, epoch)?;
-    let config = ShareConfig::resolve(&ctx.image, ctx.node.share.defaults, &key.group);
+    let config = ctx.services.share.config(&ctx.image, &key.group);
     let results = acknowledgements::apply(ctx, &key, &config, parse(request)).await;
     if epoch == SessionEpoch::CLOSE {
-        ctx.node.share.close_session(&session);
+        ctx.services.share.close_session(&session);
     }
     let (mut responses, mut hints): (Vec<ShareAcknowledgeTopicResponse>, _) =
         (Vec::new(), LeaderHints::default());

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::share::{AcquireBudget, AcquireMode, SessionEpoch, SessionKey, SessionRefusal, ShareConfig};
+use broker_core::share::{AcquireBudget, AcquireMode, SessionEpoch, SessionKey, SessionRefusal};
 use bytes::Bytes;
 use coordinator_records::partition_ids;
 use ids::{PartitionId, PartitionIndex, TopicId};
@@ -65,11 +65,11 @@ async fn fetch(
         task::sleep(max_wait).await;
     }
     let (session, partitions) = joined?;
-    let config = ShareConfig::resolve(&ctx.image, ctx.node.share.defaults, &key.group);
+    let config = ctx.services.share.config(&ctx.image, &key.group);
     let acknowledged = acknowledgements::apply(ctx, &key, &config, acknowledgements).await;
     let mut fetched = FetchResults::new();
     if epoch == SessionEpoch::CLOSE {
-        ctx.node.share.close_session(&session);
+        ctx.services.share.close_session(&session);
     } else if 0 < request.max_records && 0 < request.max_bytes {
         let mut allowed = partitions;
         allowed.retain(|id| {
@@ -78,7 +78,7 @@ async fn fetch(
                 .is_ok()
         });
         let fetch = ShareFetch {
-            node: &ctx.node,
+            share: &ctx.services.share,
             session: &session,
             config: &config,
             arrived_at,
@@ -91,7 +91,7 @@ async fn fetch(
             bytes_left: request
                 .max_bytes
                 .unsigned_abs()
-                .min(ctx.node.share.fetch_bytes_max),
+                .min(ctx.services.share.fetch_bytes_max),
             budget: AcquireBudget::new(mode, request.max_records.into()),
         };
         fetched = fetch.run(&allowed, fetched).await;
@@ -141,13 +141,13 @@ fn join_session(
         .flat_map(|topic| partition_ids(topic.topic_id, &topic.partitions))
         .collect();
     let partitions = ctx
-        .node
+        .services
         .share
         .sessions
         .lock()
         .update_partitions(key, &added, &forgotten);
     partitions
-        .inspect_err(|_| ctx.node.share.close_session(&session))
+        .inspect_err(|_| ctx.services.share.close_session(&session))
         .map(|partitions| (Arc::clone(&session), partitions))
 }
 

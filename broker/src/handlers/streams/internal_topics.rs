@@ -26,6 +26,7 @@ pub fn create_missing(ctx: &RequestContext, status: &StreamsStatus) {
             &ctx.node,
             ctx.caller(),
             allowed.into_iter().map(new_topic).collect(),
+            ctx.find_reserved(),
         );
     }
 }

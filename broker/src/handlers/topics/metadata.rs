@@ -161,7 +161,7 @@ fn by_name(
             .iter()
             .copied()
             .filter(|name| topic_names::is_valid(name));
-        auto_create::create_topics(&ctx.node, ctx.caller(), valid);
+        auto_create::create_topics(&ctx.node, ctx.caller(), valid, ctx.find_reserved());
         missing = creatable;
         unauthorized.extend(not_creatable);
     }

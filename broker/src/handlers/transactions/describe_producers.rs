@@ -20,7 +20,7 @@ use crate::handlers::partitions;
 /// Handles the request. Repeated partitions are omitted because each result can be large.
 pub async fn handle(ctx: RequestContext, request: DescribeProducersRequest) -> DescribeProducersResponse {
     let mut topics = Vec::with_capacity(request.topics.len());
-    let mut named = std::collections::HashSet::new();
+    let mut named = std::collections::BTreeSet::new();
     for requested in &request.topics {
         let resolved = match resolve_topic(&ctx, &requested.name) {
             Ok(resolved) => resolved,

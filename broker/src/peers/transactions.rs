@@ -2,7 +2,7 @@
 //!
 //! This module must not know a connection.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -18,15 +18,16 @@ use wire::messages::write_txn_markers::{
 };
 use wire::{ApiKey, ErrorCode};
 
-use crate::peers::{Connector, PeerQueues, PeerRequest};
+use super::connector::Connector;
+use super::queues::{PeerQueues, PeerRequest};
 
 /// The error codes of a response. A missing partition had no result.
-pub type PartitionErrors = HashMap<TopicPartition, ErrorCode>;
+pub type PartitionErrors = BTreeMap<TopicPartition, ErrorCode>;
 
 /// The queues of transaction calls to all other brokers.
 pub struct PeerClients {
-    pub(super) verifications: PeerQueues<Verification>,
-    pub(super) markers: PeerQueues<WriteMarkers>,
+    pub(crate) verifications: PeerQueues<Verification>,
+    pub(crate) markers: PeerQueues<WriteMarkers>,
 }
 
 impl PeerClients {

@@ -7,25 +7,38 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::coordinator::CoordinatorType;
+use futures::future::{self, BoxFuture};
 use millrace_proto::v1;
 use tracing::{debug, warn};
 
 use crate::controller_client::forwarding;
 use crate::coordinator;
-use crate::mirror::reserved::reserved_names;
 use crate::node::Node;
 
 /// The timeout for an auto-creation, which no client waits for.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Returns those of the names that must not be created automatically.
+pub type FindReserved = Box<dyn FnOnce(Vec<String>) -> BoxFuture<'static, BTreeSet<String>> + Send>;
+
 /// Creates the topics that are not already being created, in one command with the client's identity.
-pub fn create_topics<'a>(node: &Arc<Node>, caller: v1::Caller, names: impl IntoIterator<Item = &'a str>) {
-    send_create(node, Some(caller), names);
+pub fn create_topics<'a>(
+    node: &Arc<Node>,
+    caller: v1::Caller,
+    names: impl IntoIterator<Item = &'a str>,
+    find_reserved: FindReserved,
+) {
+    send_create(node, Some(caller), names, find_reserved);
 }
 
 /// Creates a coordinator's internal topic with the broker's identity, regardless of the client's permissions.
 pub fn create_internal_topic(node: &Arc<Node>, kind: CoordinatorType) {
-    send_create(node, None, [kind.topic()]);
+    send_create(
+        node,
+        None,
+        [kind.topic()],
+        Box::new(|_| Box::pin(future::ready(BTreeSet::new()))),
+    );
 }
 
 /// Creates a topic with this configuration and the broker's identity. After an error that may pass, it does not exist yet.
@@ -57,34 +70,49 @@ pub async fn create_configured_topic(
 }
 
 /// Creates the topics that are not already being created, as they are defined and with the client's identity.
-pub fn create_defined_topics(node: &Arc<Node>, caller: v1::Caller, mut topics: Vec<v1::NewTopic>) {
+pub fn create_defined_topics(
+    node: &Arc<Node>,
+    caller: v1::Caller,
+    mut topics: Vec<v1::NewTopic>,
+    find_reserved: FindReserved,
+) {
     let requested = BTreeSet::from_iter(
         node.auto_creations
             .begin(topics.iter().map(|topic| topic.name.as_str())),
     );
     topics.retain(|topic| requested.contains(&topic.name));
-    send_command(node, Some(caller), topics);
+    send_command(node, Some(caller), topics, find_reserved);
 }
 
-fn send_create<'a>(node: &Arc<Node>, caller: Option<v1::Caller>, names: impl IntoIterator<Item = &'a str>) {
+fn send_create<'a>(
+    node: &Arc<Node>,
+    caller: Option<v1::Caller>,
+    names: impl IntoIterator<Item = &'a str>,
+    find_reserved: FindReserved,
+) {
     let requested = node.auto_creations.begin(names);
     send_command(
         node,
         caller,
         requested.iter().map(|name| new_topic(node, name, &[])).collect(),
+        find_reserved,
     );
 }
 
 /// Sends the creation of topics that are marked as in flight.
-fn send_command(node: &Arc<Node>, caller: Option<v1::Caller>, mut topics: Vec<v1::NewTopic>) {
+fn send_command(
+    node: &Arc<Node>,
+    caller: Option<v1::Caller>,
+    mut topics: Vec<v1::NewTopic>,
+    find_reserved: FindReserved,
+) {
     if topics.is_empty() {
         return;
     }
     let requested: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
     let node = Arc::clone(node);
-    task::spawn(async move {
-        let image = Arc::clone(&node.published.load().image);
-        let reserved = reserved_names(&image, &node.mirrors, &requested).await;
+    task::detach(async move {
+        let reserved = find_reserved(requested.clone()).await;
         topics.retain(|topic| !reserved.contains(&topic.name));
         if !topics.is_empty() {
             forward_creation(&node, create_command(caller, topics)).await;

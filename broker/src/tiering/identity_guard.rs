@@ -10,7 +10,9 @@ use parking_lot::Mutex;
 use remote_log::format::{FormatError, StoreIdentity};
 use remote_log::keys::IDENTITY;
 use remote_log::{Outcome, StoreRequest};
-use store::{Store, StoreError, StoreErrorKind};
+use store::{StoreError, StoreErrorKind};
+
+use super::object_store::ObjectStore;
 
 /// The store that the broker has verified.
 #[derive(Default)]
@@ -34,19 +36,18 @@ impl IdentityGuard {
     /// Runs a request, and fails it unless the cluster's store has served it.
     pub(super) async fn run(
         &self,
-        store: &Store,
+        store: &dyn ObjectStore,
         request: &StoreRequest,
-        execute: impl Future<Output = Result<Outcome, StoreError>>,
     ) -> Result<Outcome, StoreError> {
         let expected = *self.expected.lock();
         let Some(expected) = expected else {
-            return execute.await;
+            return store.execute(request).await;
         };
         let is_read = matches!(request, StoreRequest::Get { .. });
         if !is_read && self.is_replaced() {
             self.check(store, expected).await?;
         }
-        let outcome = execute.await?;
+        let outcome = store.execute(request).await?;
         // The contents of an object have checksums, and keys are never used twice.
         if !matches!(outcome, Outcome::Read(Some(_))) {
             self.check(store, expected).await?;
@@ -54,11 +55,14 @@ impl IdentityGuard {
         Ok(outcome)
     }
 
-    async fn check(&self, store: &Store, expected: Uuid) -> Result<(), StoreError> {
-        let identity = match store.get(IDENTITY, 0..StoreIdentity::BYTES_MAX).await {
-            Ok(bytes) => StoreIdentity::decode(&bytes),
-            Err(error) if error.kind == StoreErrorKind::NotFound => Err(FormatError::Missing),
-            Err(error) => return Err(error),
+    async fn check(&self, store: &dyn ObjectStore, expected: Uuid) -> Result<(), StoreError> {
+        let read = StoreRequest::Get {
+            key: IDENTITY.to_owned(),
+            range: 0..StoreIdentity::BYTES_MAX,
+        };
+        let identity = match store.execute(&read).await? {
+            Outcome::Read(Some(bytes)) => StoreIdentity::decode(&bytes),
+            _ => Err(FormatError::Missing),
         };
         let finding = match identity {
             Ok(identity) if identity.store_id == expected => None,

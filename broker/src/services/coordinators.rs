@@ -14,59 +14,72 @@ use metadata::config::SkipOffsets;
 use metadata::delta::Delta;
 use metadata::image::Image;
 
-use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices, Event, RemoteRuns};
-use crate::damaged_records::DamagedRecords;
+use crate::coordinator::event::{
+    CoordinatorHandle, CoordinatorReport, CoordinatorServices, Event, RemoteRuns,
+};
+use crate::metrics::damaged_records::DamagedRecords;
 use crate::node::Node;
+use crate::share::registry::ShareRegistry;
 use crate::share::state_client;
-use crate::tiering::scan::RemoteScan;
+use crate::tiering::scan;
 use crate::transactions::markers;
 
 /// Implements [`CoordinatorServices`] on the node.
-struct NodeServices(Arc<Node>);
+struct NodeServices {
+    node: Arc<Node>,
+    share: Arc<ShareRegistry>,
+}
 
 impl CoordinatorServices for NodeServices {
     fn image(&self) -> Arc<Image> {
-        Arc::clone(&self.0.published.load().image)
+        Arc::clone(&self.node.published.load().image)
     }
 
     fn scan_remote(&self, handle: Arc<PartitionHandle>, offsets: std::ops::Range<ids::Offset>) -> RemoteRuns {
-        Box::new(RemoteScan::new(Arc::clone(&self.0), handle, offsets))
+        scan::remote_runs(self.share.remote.clone(), handle, offsets)
     }
 
     fn skip_offsets(&self) -> SkipOffsets {
         // An older controller stores the value without checking it.
-        SkipOffsets::parse(&self.0.dynamic_value(&self.image(), SkipOffsets::KEY)).unwrap_or_default()
+        SkipOffsets::parse(&self.node.dynamic_value(&self.image(), SkipOffsets::KEY)).unwrap_or_default()
     }
 
     fn damaged_records(&self) -> &DamagedRecords {
-        &self.0.health.damaged_records
+        &self.node.health.damaged_records
     }
 
     fn next_producer_id(&self) -> Option<ProducerId> {
-        self.0.producer_ids.take(&self.0.published.load().image).ok()
+        self.node
+            .producer_ids
+            .take(&self.node.published.load().image)
+            .ok()
     }
 
     fn send_markers(&self, marker_request: MarkerRequest, coordinator_handle: CoordinatorHandle) {
-        markers::send(&self.0, marker_request, &coordinator_handle);
+        markers::send(&self.node, marker_request, &coordinator_handle);
     }
 
     fn change_share_state(&self, job: ShareStateJob, coordinator_handle: CoordinatorHandle) {
-        let node = Arc::clone(&self.0);
-        task::spawn(async move {
-            let result = state_client::run_job(&node, job).await;
+        let share = Arc::clone(&self.share);
+        task::detach(async move {
+            let result = state_client::run_job(&share, job).await;
             coordinator_handle.report(CoordinatorReport::ShareStateChanged(result));
         });
     }
 }
 
 /// Follows the metadata until the node stops.
-pub async fn run(node: Arc<Node>) {
+pub async fn run(node: Arc<Node>, share: Arc<ShareRegistry>) {
+    let services = Arc::new(NodeServices {
+        node: Arc::clone(&node),
+        share,
+    });
     let mut visible = node.applied_offset();
     let mut before: Arc<Image> = Arc::default();
     let mut contexts = CoordinatorContexts::default();
     loop {
         let image = Arc::clone(&node.published.load().image);
-        reconcile(&node, &image, &mut contexts);
+        reconcile(&services, &image, &mut contexts);
         if !Arc::ptr_eq(&before, &image) {
             let delta = Delta::between(&before, &image);
             let deleted: BTreeSet<TopicId> = delta.topics_deleted.keys().copied().collect();
@@ -78,6 +91,7 @@ pub async fn run(node: Arc<Node>) {
             before = image;
         }
         tokio::select! {
+            biased;
             // The sender lives in the node.
             _ = visible.changed() => {}
             () = node.wal.taken_over.notified() => {}
@@ -85,7 +99,8 @@ pub async fn run(node: Arc<Node>) {
     }
 }
 
-fn reconcile(node: &Arc<Node>, image: &Arc<Image>, contexts: &mut CoordinatorContexts) {
+fn reconcile(services: &Arc<NodeServices>, image: &Arc<Image>, contexts: &mut CoordinatorContexts) {
+    let node = &services.node;
     let mut found = BTreeMap::new();
     let leads = |id: PartitionId, epoch: LeaderEpoch| {
         let handle = node
@@ -99,15 +114,14 @@ fn reconcile(node: &Arc<Node>, image: &Arc<Image>, contexts: &mut CoordinatorCon
             CoordinatorChange::Resign(id) => node.coordinators.send(id, Event::Resigned(id)),
             CoordinatorChange::Elect(kind, id, leader_epoch) => {
                 if let Some(handle) = found.remove(&id) {
-                    let (image, services) = (Arc::clone(image), Arc::new(NodeServices(Arc::clone(node))));
                     node.coordinators.send(
                         id,
                         Event::Elected {
                             kind,
                             leader_epoch,
                             handle,
-                            image,
-                            services,
+                            image: Arc::clone(image),
+                            services: Arc::<NodeServices>::clone(services),
                         },
                     );
                 }

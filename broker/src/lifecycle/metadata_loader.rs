@@ -3,29 +3,26 @@
 //!
 //! This module must not decide what may be published, or wait for a lane.
 
-use std::num::NonZeroUsize;
 use std::sync::Arc;
 
 use broker_core::metadata_loader::{
     ChunkPosition, Effect, Event, Lineage, LoaderFault, MetadataLoader, SnapshotChunk, StreamId,
 };
-use broker_core::{replica_changes, rollback};
-use broker_storage::event::{Event as LaneEvent, LaneHandle};
-use broker_storage::shared::configured_min_isr;
+use broker_storage::event::LaneHandle;
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
-use metadata::config::OverriddenKeys;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
 use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;
+use server::forwarding::MESSAGE_BYTES_MAX;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;
 use tracing::{debug, error, info};
 
-use super::MESSAGE_BYTES_MAX;
 use super::events::LifecycleInput;
+use super::publisher::ImagePublisher;
 use crate::node::Node;
 use crate::node::stop::StopReason;
 
@@ -39,16 +36,13 @@ enum Incoming {
 pub struct MetadataStream {
     node: Arc<Node>,
     loader: MetadataLoader,
-    lanes: Vec<LaneHandle>,
-    lane_count: NonZeroUsize,
+    publisher: ImagePublisher,
     session: UnboundedSender<LifecycleInput>,
     /// The address of the controller that was followed last.
     last_address: String,
     sender: UnboundedSender<Incoming>,
     incoming: UnboundedReceiver<Incoming>,
     stream: Option<JoinHandle<()>>,
-    is_first_image: bool,
-    overridden_keys: OverriddenKeys,
 }
 
 impl MetadataStream {
@@ -60,19 +54,15 @@ impl MetadataStream {
         session: UnboundedSender<LifecycleInput>,
     ) -> MetadataStream {
         let (sender, incoming) = unbounded_channel();
-        let lane_count = NonZeroUsize::new(lanes.len()).expect("the broker must have at least one lane");
         MetadataStream {
+            publisher: ImagePublisher::new(Arc::clone(&node), lanes),
             node,
             loader,
-            lanes,
-            lane_count,
             session,
             last_address: String::new(),
             sender,
             incoming,
             stream: None,
-            is_first_image: true,
-            overridden_keys: OverriddenKeys::default(),
         }
     }
 
@@ -177,63 +167,13 @@ impl MetadataStream {
         }));
     }
 
-    /// Waits for the broker's first registration, because it may raise the cluster-wide `min.insync.replicas`.
-    fn warn_of_overridden_keys(&mut self, before: &Image, after: &Image) {
-        let is_registered = |image: &Image| image.brokers.contains_key(&self.node.id);
-        let is_unchanged = is_registered(before)
-            && before.configs.ptr_eq(&after.configs)
-            && before.security.acls.is_empty() == after.security.acls.is_empty();
-        if is_registered(after) && !is_unchanged {
-            for warning in self.overridden_keys.new_warnings(&self.node.config, after) {
-                tracing::warn!("{warning}");
-            }
-        }
-    }
-
     async fn publish(&mut self, before: &Arc<Image>, after: &Arc<Image>) {
-        if std::mem::take(&mut self.is_first_image) {
-            self.node.rename_stray_logs(after);
-        }
-        let adopted = rollback::adopted_partitions(before, after, self.node.id);
-        if !adopted.is_empty()
-            && let Err(fault) = self.node.dirs.restore_strays(&adopted)
-        {
-            // An empty log must not take the place of the records that the metadata expects here.
-            return self.node.stop.request(StopReason::Rejoin(fault.to_string()));
-        }
-        if !before.configs.ptr_eq(&after.configs) {
-            self.node.update_throttles(after);
-        }
-        self.warn_of_overridden_keys(before, after);
-        let configured = configured_min_isr(&self.node.config);
-        let mut actions_by_lane: Vec<Vec<replica_changes::ReplicaChange>> =
-            vec![Vec::new(); self.lanes.len()];
-        for action in replica_changes::replica_changes(before, after, self.node.id, configured) {
-            actions_by_lane[replica_changes::lane_for(action.partition(), self.lane_count)].push(action);
-        }
-        self.node.lineage_file().advance(before, after);
-        let is_created = |action: &_| matches!(action, replica_changes::ReplicaChange::Create(_));
-        if actions_by_lane.iter().flatten().any(is_created) {
-            // After a crash and a rollback, a log that is newer than the stored lineage would pass for a deleted topic's.
-            self.node.lineage_file().flush().await;
-        }
-        for (index, actions) in actions_by_lane.into_iter().enumerate() {
-            let (sender, next_offset) = (self.sender.clone(), after.next_offset);
-            let done = Box::new(move || {
-                // The receiver lives as long as the node.
-                let _ = sender.send(Incoming::Core(Event::LaneApplied {
-                    lane: index,
-                    next_offset,
-                }));
-            });
-            self.lanes[index].send(LaneEvent::Metadata {
-                actions,
-                image: Arc::clone(after),
-                done,
-            });
-        }
-        // Notify lanes first, so an event sent on the basis of this image reaches a lane after the image.
-        self.node.publish(Arc::clone(after));
+        let sender = self.sender.clone();
+        let next_offset = after.next_offset;
+        // The receiver lives as long as the node.
+        let on_applied =
+            move |lane| drop(sender.send(Incoming::Core(Event::LaneApplied { lane, next_offset })));
+        self.publisher.publish(before, after, on_applied).await;
     }
 }
 

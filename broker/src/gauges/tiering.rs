@@ -12,7 +12,8 @@ use observe::{Collected, Metrics};
 use remote_log::RequestKind;
 
 use crate::node::Node;
-use crate::remote::RemoteStorage;
+use crate::services::Services;
+use crate::tiering::RemoteStorage;
 use crate::tiering::problems::{partition_problem, store_problem};
 
 /// Kafka's gauges of the partitions that a broker leads, in the order of [`leader_values`].
@@ -40,19 +41,22 @@ const GAUGES: [(&str, &str); 6] = [
 type Values = [u64; GAUGES.len()];
 
 /// Registers the metrics for the lifetime of the node.
-pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
-    let node = Arc::downgrade(node);
+pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
+    let services = Arc::downgrade(services);
     metrics.register_collector(move |collected| {
-        let Some(node) = node.upgrade() else { return };
+        let Some(services) = services.upgrade() else {
+            return;
+        };
+        let node = &services.node;
         let image = Arc::clone(&node.published.load().image);
         let mut problems = 0_u32;
-        if let Some(remote) = &node.remote {
+        if let Some(remote) = &services.remote {
             node.partitions
-                .for_each(|handle| problems += u32::from(partition_problem(&node, &image, handle).is_some()));
-            collect_store(&node, remote, collected);
-            collect_topics(&node, &image, collected);
+                .for_each(|handle| problems += u32::from(partition_problem(node, &image, handle).is_some()));
+            collect_store(node, remote, collected);
+            collect_topics(node, &image, collected);
         }
-        let is_failing = store_problem(&node, &image).is_some();
+        let is_failing = store_problem(node, services.remote.as_deref(), &image).is_some();
         collected.gauge(
             "millrace_broker_object_store_failing",
             "1 if this broker cannot use the object store that it needs.",

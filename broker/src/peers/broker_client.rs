@@ -3,9 +3,12 @@
 //! This module must not retry, or cache a resolved address.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::FutureExt;
+use futures::future::BoxFuture;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
@@ -13,13 +16,13 @@ use net::NodeSecurity;
 use sasl::SaslClient;
 use tls::Tls;
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
-use wire::{ApiVersion, CorrelationId, Request, frame};
+use wire::{ApiVersion, CorrelationId, Encoded, Request, frame};
 
+use super::identity::verify_broker;
 use crate::net::reader::{FrameReader, ReadOutcome};
 use crate::net::response::Response;
 use crate::net::socket::Socket;
 use crate::net::writer;
-use crate::node::identity::verify_broker;
 
 /// The client ID that brokers use with each other.
 pub const CLIENT_ID: &str = "millrace-replica";
@@ -59,12 +62,43 @@ impl BrokerAddress {
     }
 }
 
+/// A network that carries requests to other brokers in place of TCP.
+pub trait Network: Send + Sync {
+    /// Sends a request frame, and returns the response frame without its length prefix.
+    fn exchange(&self, to: &BrokerAddress, request: Encoded) -> BoxFuture<'static, io::Result<Bytes>>;
+}
+
+enum Transport {
+    Socket(Socket, Box<FrameReader>),
+    Network(Arc<dyn Network>),
+}
+
+impl Transport {
+    fn socket(socket: Socket, frame_bytes_max: usize) -> Transport {
+        Transport::Socket(socket, Box::new(FrameReader::new(frame_bytes_max)))
+    }
+
+    async fn exchange(&mut self, to: &BrokerAddress, request: Encoded) -> io::Result<Bytes> {
+        let (socket, frame_reader) = match self {
+            Transport::Socket(socket, frame_reader) => (socket, frame_reader),
+            Transport::Network(network) => return network.exchange(to, request).await,
+        };
+        writer::send(socket, &Response::new(request), None, None).await?;
+        loop {
+            if let Some(frame) = frame_reader.take_frame().map_err(invalid)? {
+                return Ok(frame);
+            }
+            if frame_reader.fill(socket).await? == ReadOutcome::Eof {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
+        }
+    }
+}
+
 /// An open connection.
-#[derive(Debug)]
 #[doc(alias = "BrokerBlockingSender")]
-pub struct BrokerClient {
-    socket: Socket,
-    frame_reader: Box<FrameReader>,
+pub(crate) struct BrokerClient {
+    transport: Transport,
     address: BrokerAddress,
     client_id: &'static str,
     next_correlation_id: i32,
@@ -77,7 +111,7 @@ impl BrokerClient {
     ///
     /// # Errors
     /// Socket errors, `TimedOut`, or `PermissionDenied` if the peer is not that broker or rejects this one.
-    pub async fn connect(
+    pub(super) async fn connect(
         address: BrokerAddress,
         node_security: Option<&NodeSecurity>,
         clock: &dyn Clock,
@@ -106,7 +140,7 @@ impl BrokerClient {
     ///
     /// # Errors
     /// Socket errors, `TimedOut`, or `PermissionDenied` if the broker rejects the credentials.
-    pub async fn connect_as_client(
+    pub(super) async fn connect_as_client(
         address: BrokerAddress,
         tls: Option<&Tls>,
         sasl_client: Option<&SaslClient>,
@@ -122,9 +156,8 @@ impl BrokerClient {
                 None => Socket::Plain(stream),
             };
             let mut client = BrokerClient {
-                frame_reader: Box::new(FrameReader::new(SOURCE_FRAME_BYTES_MAX)),
                 client_id: MIRROR_CLIENT_ID,
-                ..BrokerClient::new(socket, address)
+                ..BrokerClient::with_transport(Transport::socket(socket, SOURCE_FRAME_BYTES_MAX), address)
             };
             if let Some(sasl_client) = sasl_client {
                 client.authenticate(sasl_client, "sasl.mechanism", clock).await?;
@@ -135,10 +168,17 @@ impl BrokerClient {
         handshake.map_err(|_| io::ErrorKind::TimedOut)?
     }
 
+    pub(super) fn over_network(network: &Arc<dyn Network>, address: BrokerAddress) -> BrokerClient {
+        BrokerClient::with_transport(Transport::Network(Arc::clone(network)), address)
+    }
+
     fn new(socket: Socket, address: BrokerAddress) -> BrokerClient {
+        BrokerClient::with_transport(Transport::socket(socket, FRAME_BYTES_MAX), address)
+    }
+
+    fn with_transport(transport: Transport, address: BrokerAddress) -> BrokerClient {
         BrokerClient {
-            socket,
-            frame_reader: Box::new(FrameReader::new(FRAME_BYTES_MAX)),
+            transport,
             address,
             client_id: CLIENT_ID,
             next_correlation_id: 0,
@@ -201,7 +241,10 @@ impl BrokerClient {
 
     /// Returns true if the peer closed the idle connection, as a broker does on shutdown or idle timeout.
     pub fn is_closed(&mut self) -> bool {
-        self.frame_reader.fill(&mut self.socket).now_or_never().is_some()
+        match &mut self.transport {
+            Transport::Socket(socket, frame_reader) => frame_reader.fill(socket).now_or_never().is_some(),
+            Transport::Network(_) => false,
+        }
     }
 
     /// Sends a request and waits for its response. After an error the connection is unusable.
@@ -222,21 +265,14 @@ impl BrokerClient {
         let correlation = CorrelationId(self.next_correlation_id);
         self.next_correlation_id = self.next_correlation_id.wrapping_add(1);
         let encoded = frame::request(version, correlation, Some(self.client_id), request).map_err(invalid)?;
-        writer::send(&mut self.socket, &Response::new(encoded), None, None).await?;
-        loop {
-            if let Some(frame) = self.frame_reader.take_frame().map_err(invalid)? {
-                let (received_id, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
-                if received_id != correlation {
-                    return Err(invalid(
-                        "the correlation ID of the response does not match the request",
-                    ));
-                }
-                return Ok(response);
-            }
-            if self.frame_reader.fill(&mut self.socket).await? == ReadOutcome::Eof {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
+        let frame = self.transport.exchange(&self.address, encoded).await?;
+        let (received_id, response) = frame::parse_response::<R>(version, frame).map_err(invalid)?;
+        if received_id != correlation {
+            return Err(invalid(
+                "the correlation ID of the response does not match the request",
+            ));
         }
+        Ok(response)
     }
 }
 
@@ -251,7 +287,6 @@ fn invalid(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Er
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
-    use std::sync::Arc;
 
     use host::{SimClock, WallMs};
     use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
@@ -374,7 +409,7 @@ mod tests {
 
     #[tokio::test]
     async fn failed_authentication_returns_the_reason() {
-        let refused = open("wrong", 0, &SimClock::new(WallMs(0))).await.unwrap_err();
+        let refused = open("wrong", 0, &SimClock::new(WallMs(0))).await.err().unwrap();
         assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
         assert!(
             refused.to_string().contains("Invalid username or password"),

@@ -7,14 +7,18 @@ use millrace_proto::v1::MirrorReport;
 use observe::{Collected, Metrics};
 
 use crate::mirror::report::{self, Detail};
-use crate::node::Node;
+use crate::services::Services;
 
 /// Registers the metrics for the lifetime of the node.
-pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
-    let node = Arc::downgrade(node);
+pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
+    let services = Arc::downgrade(services);
     metrics.register_collector(move |collected| {
-        let Some(node) = node.upgrade() else { return };
-        let reports = report::describe_all(&node, &node.published.load().image, Detail::All);
+        let Some(services) = services.upgrade() else {
+            return;
+        };
+        let node = &services.node;
+        let reports =
+            report::describe_all(node, &services.mirrors, &node.published.load().image, Detail::All);
         let failing = reports
             .iter()
             .flat_map(|it| &it.partitions)
@@ -25,7 +29,7 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
             "Partitions, topics and groups of mirrors that do not follow their source.",
             problems as f64,
         );
-        let running = node.mirrors.lock().clone();
+        let running = services.mirrors.lock().clone();
         for report in &reports {
             if let Some(mirror) = running.get(&report.name) {
                 collect(report, mirror.fetched_bytes.load(Ordering::Relaxed), collected);

@@ -13,35 +13,12 @@ use millrace_proto::v1::rollback_client::RollbackClient;
 use partition_log::{LogFault, TopicPartition};
 use tracing::{debug, warn};
 
-use super::lineage::LineageFile;
 use crate::node::Node;
 
 /// The interval of offers while the broker has no session.
 const OFFER_INTERVAL: Duration = Duration::from_secs(1);
 const OFFER_TIMEOUT: Duration = Duration::from_secs(2);
 const INVENTORY_TIMEOUT: Duration = Duration::from_secs(30);
-
-impl Node {
-    /// Returns the lineage of the log directories.
-    pub fn lineage_file(&self) -> &Arc<LineageFile> {
-        self.controllers
-            .lineage(&self.dirs.host().disk, &self.settings.log_dirs)
-    }
-
-    /// Returns the lineage for a request. A broker without logs has nothing that another history could destroy.
-    pub fn lineage(&self) -> v1::Lineage {
-        let mut lineage = self.lineage_file().current();
-        lineage.is_discarded |= !self.dirs.may_have_logs();
-        lineage
-    }
-
-    /// Returns the lineage in the form that a controller of an earlier release checks.
-    pub(super) fn followed(&self) -> Option<v1::Followed> {
-        self.lineage_file()
-            .followed()
-            .filter(|_| self.dirs.may_have_logs())
-    }
-}
 
 /// Offers the inventory to every known controller while no controller responds to this broker's heartbeats.
 pub async fn offer_while_without_session(node: Arc<Node>) {
@@ -85,7 +62,7 @@ fn inventory(node: &Node) -> v1::Inventory {
     } = (&node.dirs.list_stored_logs()).into();
     // A power loss can make a classic log look tiered.
     logs.iter_mut()
-        .for_each(|log| log.has_remote_records &= node.remote.is_some());
+        .for_each(|log| log.has_remote_records &= node.settings.object_store.is_some());
     v1::Inventory {
         broker: node.id.0,
         lineage: Some(node.lineage()),

@@ -6,22 +6,21 @@
 //!
 //! This module must not know what an error code means.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use host::Clock;
 use ids::BrokerId;
-use net::NodeSecurity;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tracing::debug;
 use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, Request};
 
-use crate::replication::broker_client::{BrokerAddress, BrokerClient};
+use super::broker_client::{BrokerAddress, BrokerClient};
+use super::connector::Connector;
 
 /// The maximum number of connections per broker and request type.
 const CONNECTIONS_MAX: usize = 8;
@@ -62,16 +61,10 @@ pub trait PeerRequest: Send + Sync + Sized + 'static {
     fn parse_response(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<Self::Output>;
 }
 
-/// What is needed to connect to other brokers.
-pub struct Connector {
-    pub node_security: Option<NodeSecurity>,
-    pub clock: Arc<dyn Clock>,
-}
-
 /// The per-broker queues for one request type.
 pub struct PeerQueues<Q: PeerRequest> {
     connector: Arc<Connector>,
-    by_broker: Mutex<HashMap<BrokerId, Arc<Mutex<PeerQueue<Q>>>>>,
+    by_broker: Mutex<BTreeMap<BrokerId, Arc<Mutex<PeerQueue<Q>>>>>,
 }
 
 type ReplySender<Q> = oneshot::Sender<Result<<Q as PeerRequest>::Output, PeerError>>;
@@ -117,7 +110,7 @@ impl<Q: PeerRequest> PeerQueues<Q> {
             state.waiting.push_back((request, reply_tx));
             if state.busy < CONNECTIONS_MAX {
                 state.busy += 1;
-                task::spawn(drain_queue(
+                task::detach(drain_queue(
                     Arc::clone(&queue),
                     Arc::clone(&self.connector),
                     timeout,
@@ -217,12 +210,7 @@ async fn connect<Q: PeerRequest>(
     address: &BrokerAddress,
     timeout: Duration,
 ) -> io::Result<PeerConnection> {
-    let mut client = BrokerClient::connect(
-        address.clone(),
-        connector.node_security.as_ref(),
-        &*connector.clock,
-    )
-    .await?;
+    let mut client = connector.connect(address.clone()).await?;
     let api_versions = client
         .call(API_VERSIONS_VERSION, &ApiVersionsRequest::default(), timeout)
         .await?;

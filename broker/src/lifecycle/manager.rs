@@ -18,13 +18,13 @@ use metadata::rollback::StoredLogs;
 use metadata::witness_report::WitnessReport;
 use millrace_proto::v1::session_client::SessionClient;
 use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
+use server::forwarding::MESSAGE_BYTES_MAX;
 use tokio::sync::mpsc::{Sender, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio_stream::wrappers::ReceiverStream;
 use tracing::{debug, info, warn};
 
-use super::MESSAGE_BYTES_MAX;
 use super::events::LifecycleInput;
 use super::rollback;
 use crate::node::Node;
@@ -329,8 +329,11 @@ impl LifecycleManager {
             if let Err(status) = run_stream(&node, &address, number, outbound_rx, &sender).await {
                 debug!(%address, %status, "controller session ended");
                 node.controllers.record_call_error(&address, &status);
-                node.controllers
-                    .record_unreachable(&address, &super::describe_status(&status), node.now());
+                node.controllers.record_unreachable(
+                    &address,
+                    &crate::controller_client::describe_status(&status),
+                    node.now(),
+                );
             }
             node.controllers.forget_active(&address, None);
             let _ = sender.send(Incoming::Stream(number, Event::SessionClosed));
@@ -354,7 +357,7 @@ impl LifecycleManager {
             features: millrace_proto::convert::supported_features(),
             rack: self.node.settings.rack.clone(),
             min_insync_replicas: Some(self.node.config.min_isr()),
-            has_object_store: self.node.remote.is_some(),
+            has_object_store: self.node.settings.object_store.is_some(),
             is_ephemeral: self.node.config.boolean("log.dirs.ephemeral"),
             directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
             previous_epoch: clean_shutdown.as_ref().map(|stop| stop.epoch.0),

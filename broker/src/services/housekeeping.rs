@@ -13,9 +13,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 use tracing::warn;
 
-/// The interval for checkpointing recovery points and log start offsets (L-23).
-const RECOVERY_INTERVAL: Duration = Duration::from_secs(60);
-/// The minimum interval, which applies while logs are compacted back to back.
+/// The minimum interval for checkpointing recovery points, which applies while logs are compacted back to back.
 const RECOVERY_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// The interval at which the high watermark checkpoint is rebuilt from all partitions.
 const FULL_HIGH_WATERMARKS_INTERVAL: Duration = Duration::from_secs(300);
@@ -47,11 +45,11 @@ pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
 
 /// Checkpoints recovery points, log start offsets and cleaner offsets until the node stops: periodically, and soon
 /// after a request.
-pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>) {
+pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
     loop {
-        task::sleep(RECOVERY_INTERVAL_MIN).await;
+        task::sleep(RECOVERY_INTERVAL_MIN.min(interval)).await;
         let _ = task::timeout(
-            RECOVERY_INTERVAL - RECOVERY_INTERVAL_MIN,
+            interval.saturating_sub(RECOVERY_INTERVAL_MIN),
             dirs.checkpoint_requested(),
         )
         .await;
@@ -126,6 +124,7 @@ pub async fn run_deletions(
     let mut pending: Vec<(Moment, PendingDeletion)> = Vec::new();
     loop {
         let received = tokio::select! {
+            biased;
             received = deletions_rx.recv() => Some(received),
             () = task::sleep(FULL_DISK_POLL_INTERVAL), if !pending.is_empty() => None,
         };

@@ -1,4 +1,4 @@
-//! Notifies the lifecycle manager as soon as the set of full log directories changes.
+//! Notifies the lifecycle manager as soon as a log directory fails, or the set of full ones changes.
 //!
 //! This module must not wait for a disk on a network thread.
 
@@ -7,15 +7,59 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_storage::dirs::LogDirs;
+use broker_storage::event::{Event, LaneHandle};
 use tokio::sync::mpsc::UnboundedSender;
+use tracing::error;
 
-use crate::controller_client::events::LifecycleInput;
+use super::events::LifecycleInput;
 
 /// The interval for checking whether a full disk has free space again.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Watches the directories until the receiver is dropped.
-pub async fn watch(dirs: Arc<LogDirs>, lifecycle_tx: UnboundedSender<LifecycleInput>) {
+/// Starts to watch the directories.
+pub fn start(dirs: &Arc<LogDirs>, lanes: &[LaneHandle], lifecycle_tx: &UnboundedSender<LifecycleInput>) {
+    task::detach(watch_space(Arc::clone(dirs), lifecycle_tx.clone()));
+    task::detach(watch_failures(
+        Arc::clone(dirs),
+        lanes.to_vec(),
+        lifecycle_tx.clone(),
+    ));
+}
+
+/// Reports failed directories to the lanes too (R1.14, L-55).
+async fn watch_failures(
+    dirs: Arc<LogDirs>,
+    lanes: Vec<LaneHandle>,
+    lifecycle_tx: UnboundedSender<LifecycleInput>,
+) {
+    let mut known = 0;
+    loop {
+        dirs.next_failure().await;
+        let failed = dirs.offline_dirs();
+        if failed.len() == known {
+            // Several failed together and were already reported.
+            continue;
+        }
+        for dir in &failed[known..] {
+            // Stop fetching before notifying the controller, so these replicas cannot appear in sync afterwards.
+            lanes
+                .iter()
+                .for_each(|lane| lane.send(Event::DirectoryFailed(*dir)));
+            // The session lives as long as the node.
+            let _ = lifecycle_tx.send(LifecycleInput::DirectoryFailed(dirs.id(*dir)));
+        }
+        known = failed.len();
+        if known == dirs.count() {
+            error!(
+                "every log directory is offline, so the broker is shutting down; repair the disks \
+                     in log.dirs, then restart it"
+            );
+            let _ = lifecycle_tx.send(LifecycleInput::AllDirectoriesFailed);
+        }
+    }
+}
+
+async fn watch_space(dirs: Arc<LogDirs>, lifecycle_tx: UnboundedSender<LifecycleInput>) {
     let mut known = BTreeSet::new();
     loop {
         match known.is_empty() {
@@ -61,7 +105,7 @@ mod tests {
         let locked = broker_storage::dirs::lock(host, &paths).unwrap();
         let dirs = Arc::new(LogDirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
         let (tell, mut lifecycle_rx) = unbounded_channel();
-        let watching = tokio::spawn(watch(Arc::clone(&dirs), tell));
+        let watching = tokio::spawn(watch_space(Arc::clone(&dirs), tell));
         let mut next = async || match lifecycle_rx.recv().await.unwrap() {
             LifecycleInput::DirectoriesFull(full) => full,
             other => panic!("{other:?}"),

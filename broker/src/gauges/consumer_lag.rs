@@ -15,9 +15,9 @@ use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use super::groups::GroupCounts;
-use crate::leader_offsets::{self, Offsets};
+use crate::metrics::groups::GroupCounts;
 use crate::node::Node;
+use crate::replication::leader_offsets::{self, Offsets};
 
 /// The maximum number of series per broker.
 const SERIES_MAX: usize = 1_000;

@@ -5,18 +5,20 @@ use std::sync::Arc;
 
 use observe::Metrics;
 
-use crate::node::Node;
+use crate::services::Services;
 
 /// The most share partitions that get a series. Those with the most records in flight come first.
 const SERIES_MAX: usize = 1_000;
 
 /// Registers the gauges for the lifetime of the node.
-pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
-    let node = Arc::downgrade(node);
+pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
+    let services = Arc::downgrade(services);
     metrics.register_collector(move |collected| {
-        let Some(node) = node.upgrade() else { return };
+        let Some(services) = services.upgrade() else {
+            return;
+        };
         let (sessions, partitions) = {
-            let sessions = node.share.sessions.lock();
+            let sessions = services.share.sessions.lock();
             (sessions.count(), sessions.partition_count())
         };
         collected.gauge(
@@ -29,7 +31,7 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
             "Partitions in all share sessions.",
             partitions as f64,
         );
-        let handles = node.share.all_partitions().into_iter();
+        let handles = services.share.all_partitions().into_iter();
         let mut in_flight: Vec<_> = handles
             .filter_map(|handle| Some((handle.read(|partition| partition.in_flight_offsets())?, handle)))
             .map(|(offsets, handle)| (offsets.end.0 - offsets.start.0, handle))

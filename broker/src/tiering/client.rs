@@ -8,19 +8,20 @@ use futures::FutureExt;
 use host::{Clock, Entropy};
 use parking_lot::Mutex;
 use remote_log::{Outcome, RequestKind, StoreHealth, StoreRequest};
-use store::{Store, StoreError, StoreErrorKind};
+use store::{StoreError, StoreErrorKind};
 use tokio::sync::Notify;
 use tracing::{debug, info, warn};
 
 use super::identity_guard::IdentityGuard;
 use super::limits::Limits;
+use super::object_store::ObjectStore;
 
 /// After this many attempts the caller decides whether it still needs the request.
 const ATTEMPTS_MAX: usize = 4;
 
 /// A client for one store.
 pub struct StoreClient {
-    store: Store,
+    store: Box<dyn ObjectStore>,
     limits: Arc<Limits>,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn Entropy>,
@@ -55,7 +56,7 @@ impl Drop for Slot<'_> {
 
 impl StoreClient {
     pub(super) fn new(
-        store: Store,
+        store: Box<dyn ObjectStore>,
         limits: Arc<Limits>,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn Entropy>,
@@ -139,41 +140,14 @@ impl StoreClient {
 
     /// No response of a store may end the process.
     async fn attempt(&self, request: &StoreRequest) -> Result<Outcome, StoreError> {
-        AssertUnwindSafe(
-            self.identity
-                .run(&self.store, request, execute(&self.store, request)),
-        )
-        .catch_unwind()
-        .await
-        .unwrap_or_else(|_| {
-            Err(StoreError {
-                kind: StoreErrorKind::Unavailable,
-                message: "the client library panicked".to_owned(),
+        AssertUnwindSafe(self.identity.run(&*self.store, request))
+            .catch_unwind()
+            .await
+            .unwrap_or_else(|_| {
+                Err(StoreError {
+                    kind: StoreErrorKind::Unavailable,
+                    message: "the client library panicked".to_owned(),
+                })
             })
-        })
-    }
-}
-
-async fn execute(store: &Store, request: &StoreRequest) -> Result<Outcome, StoreError> {
-    match request {
-        StoreRequest::Put { key, parts } => store.put(key, parts.clone()).await.map(|()| Outcome::Done),
-        StoreRequest::Create { key, bytes } => match store.create(key, bytes.clone()).await {
-            Err(error) if error.kind != StoreErrorKind::AlreadyExists => Err(error),
-            created => Ok(created.map_or(Outcome::Exists, |()| Outcome::Done)),
-        },
-        StoreRequest::Get { key, range } => match store.get(key, range.clone()).await {
-            Err(error) if error.kind != StoreErrorKind::NotFound => Err(error),
-            read => Ok(Outcome::Read(read.ok())),
-        },
-        StoreRequest::List { prefix, after, limit } => store
-            .list(prefix, after.as_deref(), *limit)
-            .await
-            .map(Outcome::Listed),
-        StoreRequest::ListSizes { prefix, after, limit } => store
-            .list_sizes(prefix, after.as_deref(), *limit)
-            .await
-            .map(Outcome::ListedSizes),
-        StoreRequest::ListFolders { prefix } => store.list_folders(prefix).await.map(Outcome::Listed),
-        StoreRequest::Delete { keys } => store.delete(keys).await.map(|()| Outcome::Done),
     }
 }

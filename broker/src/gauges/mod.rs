@@ -1,5 +1,12 @@
 //! Gauges computed from the node's state at scrape time: partitions, leaders and ISRs.
 
+mod clients;
+mod consumer_lag;
+mod mirrors;
+mod partitions;
+mod share;
+mod tiering;
+
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -10,10 +17,10 @@ use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
-use super::consumer_lag;
-use super::idle::IdleRatio;
-use super::partitions::{self, IsrStatus};
+use self::partitions::IsrStatus;
+use crate::metrics::idle::IdleRatio;
 use crate::node::Node;
+use crate::services::Services;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
 /// A transaction is late, and no coordinator is expected to end it, once it exceeds the maximum timeout by this much
@@ -119,13 +126,14 @@ impl ReplicaCounts {
 }
 
 /// Registers the gauges of a node for its lifetime. Must be called inside the runtime that serves its connections.
-pub fn register_gauges(metrics: &Metrics, node: &Arc<Node>) {
+pub fn register_gauges(metrics: &Metrics, services: &Arc<Services>) {
+    let node = &services.node;
     register_idle_gauges(metrics, node);
     consumer_lag::register(metrics, node);
-    super::share_gauges::register(metrics, node);
-    super::remote_gauges::register(metrics, node);
-    super::mirrors::register(metrics, node);
-    super::clients::register(metrics, node);
+    share::register(metrics, services);
+    tiering::register(metrics, services);
+    mirrors::register(metrics, services);
+    clients::register(metrics, node);
     metrics.add_alias(
         LAST_APPLIED,
         "kafka_server_broker_metadata_metrics_last_applied_record_offset",

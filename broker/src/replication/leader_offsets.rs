@@ -18,7 +18,7 @@ use wire::messages::offset_for_leader_epoch::{
 };
 
 use crate::node::Node;
-use crate::replication::broker_client::{BrokerAddress, BrokerClient};
+use crate::peers::broker_client::{BrokerAddress, BrokerClient};
 
 /// The time for a leader to accept a connection and respond. It is shorter than common scrape intervals.
 const TIMEOUT: Duration = Duration::from_secs(4);
@@ -107,7 +107,7 @@ async fn query_leader(
 ) -> io::Result<Offsets> {
     let address = BrokerAddress::from_image(image, leader, &node.settings.inter_broker_listener)
         .ok_or_else(|| io::Error::other("the broker has no inter-broker listener"))?;
-    let client = BrokerClient::connect(address, node.node_security.as_ref(), &*node.clock).await?;
+    let client = node.connector.connect(address).await?;
     match spec {
         OffsetSpec::HighWatermark => list_offsets(client, image, partitions, LATEST).await,
         OffsetSpec::LogStart => list_offsets(client, image, partitions, EARLIEST).await,
