@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, Moment, Offset,
-    PartitionEpoch, PartitionId, PartitionIndex, Term, TopicId, Uuid,
+    PartitionEpoch, PartitionId, PartitionIndex, StorageMode, Term, TopicId, Uuid,
 };
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::image::{Image, Partition};
@@ -69,7 +69,8 @@ pub fn assignment(me: i32, leader: Option<i32>, replicas: &[i32], min_isr: usize
             ..partition_state(leader, replicas)
         }),
         min_isr: MinIsr(min_isr),
-        stored_log_start: None,
+        storage_mode: StorageMode::Local,
+        stored_log_start: Offset::ZERO,
         is_mirror: false,
         is_promoted: false,
         recopy_epoch: None,

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use host::WallMs;
-use ids::Offset;
+use ids::{Offset, StorageMode};
 use wire::codec::Codec;
 
 /// The timestamp type of a topic's records.
@@ -115,7 +115,7 @@ impl Default for CompactionConfig {
 }
 
 /// The facts about a partition's remote log that decide what its local log may delete.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RemoteTier {
     /// The log start offset is at least this.
     pub start: Offset,
@@ -129,8 +129,23 @@ pub struct RemoteTier {
     pub local_retention_ms: Option<u64>,
     /// `local.retention.bytes`; `None` is unlimited.
     pub local_retention_bytes: Option<u64>,
-    /// The local log is only a cache. It is flushed up to the high watermark, and only the remote log is compacted.
-    pub is_diskless: bool,
+    /// Never `Local`, because such a log has no remote tier. A diskless log is flushed up to the high watermark, and
+    /// only its remote log is compacted.
+    pub storage_mode: StorageMode,
+}
+
+impl Default for RemoteTier {
+    fn default() -> Self {
+        Self {
+            start: Offset::ZERO,
+            end: Offset::ZERO,
+            largest_timestamp: 0,
+            is_stale: false,
+            local_retention_ms: None,
+            local_retention_bytes: None,
+            storage_mode: StorageMode::Tiered,
+        }
+    }
 }
 
 /// Configuration of one log. `Default` gives Kafka's defaults.
@@ -180,9 +195,15 @@ pub struct LogConfig {
 }
 
 impl LogConfig {
+    /// Returns where the log's records are stored.
+    pub fn storage_mode(&self) -> StorageMode {
+        self.remote
+            .map_or(StorageMode::Local, |remote| remote.storage_mode)
+    }
+
     /// Returns true if the log belongs to a diskless partition.
     pub fn is_diskless(&self) -> bool {
-        self.remote.is_some_and(|remote| remote.is_diskless)
+        self.storage_mode() == StorageMode::Diskless
     }
 
     /// Returns the lowest log start offset from which the two tiers have every record.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ids::{LeaderEpoch, Offset, PartitionId};
+use ids::{LeaderEpoch, Offset, PartitionId, StorageMode};
 use metadata::image::Image;
 use partition_log::{LeaderEpochCache, ReadView, RemoteTier};
 
@@ -53,12 +53,13 @@ impl LocalLog {
 /// Adds a partition's pointer to the local retention of its topic. Returns `None` if the topic is not tiered.
 pub fn remote_tier(image: &Image, partition: PartitionId, retention: RemoteTier) -> Option<RemoteTier> {
     let log = image.remote.log(partition);
-    image.is_tiered(partition.topic).then(|| RemoteTier {
+    let storage_mode = image.storage_mode(partition.topic);
+    (storage_mode != StorageMode::Local).then(|| RemoteTier {
         start: log.start,
         end: log.end,
         largest_timestamp: log.largest_timestamp,
         is_stale: image.is_remote_log_stale(partition),
-        is_diskless: image.is_diskless(partition.topic),
+        storage_mode,
         ..retention
     })
 }
@@ -67,15 +68,22 @@ pub fn remote_tier(image: &Image, partition: PartitionId, retention: RemoteTier)
 /// unclean election: its [`crate::LeaderTask`] first restarts its log at the remote end. A diskless partition needs a
 /// takeover by the [`crate::WalManager`] in every leader epoch, unless it has never had a record.
 pub fn may_lead(image: &Image, partition: PartitionId, local: &LocalLog) -> bool {
-    if image.is_diskless(partition.topic) {
-        let log = image.remote.log(partition);
-        let is_new =
-            local.log_end.max(log.start).max(log.end) == Offset::ZERO && !image.has_pending_wals(partition);
-        return is_new || (Offset::ZERO < local.log_end && mutants::is_selected(Mutant::LogKeptAcrossEpochs));
+    match image.storage_mode(partition.topic) {
+        StorageMode::Local => true,
+        StorageMode::Tiered => {
+            mutants::is_selected(Mutant::LeaderIgnoresRemoteLog) || covers_remote_log(image, partition, local)
+        }
+        StorageMode::Diskless => {
+            let log = image.remote.log(partition);
+            let is_new = local.log_end.max(log.start).max(log.end) == Offset::ZERO
+                && !image.has_pending_wals(partition);
+            is_new || (Offset::ZERO < local.log_end && mutants::is_selected(Mutant::LogKeptAcrossEpochs))
+        }
     }
-    if !image.is_tiered(partition.topic) || mutants::is_selected(Mutant::LeaderIgnoresRemoteLog) {
-        return true;
-    }
+}
+
+/// Returns true if the local log of a tiered partition is known to reach the end of the remote log without diverging.
+fn covers_remote_log(image: &Image, partition: PartitionId, local: &LocalLog) -> bool {
     let log = image.remote.log(partition);
     // An empty disk cannot show that the store has no newer manifest.
     let may_lack_records = image.is_remote_log_stale(partition) && local.log_end == Offset::ZERO;

@@ -1,4 +1,4 @@
-//! Asks the controller to auto-create topics that clients request and that do not exist (A-24, R2.60).
+//! Has the controller auto-create topics that clients request and that do not exist (A-24, R2.60).
 //!
 //! This module must not make a client wait for the creation.
 

@@ -61,7 +61,8 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
     let mut started = 0;
     loop {
         while started < settings.threads {
-            let (cleaner, index) = (Arc::clone(&cleaner.0), started);
+            let cleaner = Arc::clone(&cleaner.0);
+            let index = started;
             match task::spawn_thread(format!("cleaner-{index}"), move || cleaner.run_worker(index)) {
                 Ok(_) => started += 1,
                 Err(error) => {
@@ -85,10 +86,8 @@ pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
 /// Returns the cleaner's settings with the overrides of an image.
 pub fn effective_settings(node: &Node, image: &Image) -> CleanerSettings {
     let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let (broker_config, cluster) = (
-        overrides(ConfigResource::Broker(node.id)),
-        overrides(ConfigResource::ClusterDefault),
-    );
+    let broker_config = overrides(ConfigResource::Broker(node.id));
+    let cluster = overrides(ConfigResource::ClusterDefault);
     CleanerSettings::effective(&node.config, &broker_config, &cluster)
 }
 

@@ -59,9 +59,11 @@ pub(super) fn clean(
         Ok(Err(fault)) => return CleaningOutcome::Failed(fault.into()),
         Ok(Ok(None)) | Err(_) => return CleaningOutcome::Skipped,
     };
-    let (started, cancel_token) = (node.clock.now(), cleaning.cancel_token().clone());
-    let (mut last_logged, mut moved_bytes) = (started, 0);
-    let result = run_cleaning(handle, &mut cleaning, &mut |size_bytes| {
+    let started = node.clock.now();
+    let cancel_token = cleaning.cancel_token().clone();
+    let mut last_logged = started;
+    let mut moved_bytes = 0;
+    let result = run_pass(handle, &mut cleaning, &mut |size_bytes| {
         node.metrics.cleaner.io.inc_by(size_bytes);
         moved_bytes += size_bytes;
         let now = node.clock.now();
@@ -93,7 +95,7 @@ pub(super) fn clean(
     }
 }
 
-fn run_cleaning(
+fn run_pass(
     handle: &PartitionHandle,
     cleaning: &mut CleaningPass,
     pacer: partition_log::ThrottleFn<'_>,

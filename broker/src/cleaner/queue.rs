@@ -68,7 +68,10 @@ impl CleanerQueue {
         let cleanable_ranges = receivers
             .into_iter()
             .flat_map(|cleanable_ranges| cleanable_ranges.blocking_recv().unwrap_or_default());
-        let (now, mut needs_cleaning, mut dirtiest_ppm, mut overdue_ms) = (node.now(), BTreeSet::new(), 0, 0);
+        let now = node.now();
+        let mut dirty_logs = BTreeSet::new();
+        let mut dirtiest_ppm = 0;
+        let mut overdue_ms = 0;
         for (id, cleanable) in cleanable_ranges {
             let Some(handle) = node.partitions.get(id) else {
                 continue;
@@ -80,7 +83,7 @@ impl CleanerQueue {
                     continue;
                 }
             }
-            needs_cleaning.insert(id);
+            dirty_logs.insert(id);
             match cleanable {
                 _ if self.failed.get(&id).is_some_and(|failed| now < failed.retry_at) => {}
                 Ok(cleanable) => self.due.push(LogToClean { handle, cleanable }),
@@ -89,10 +92,8 @@ impl CleanerQueue {
         }
         self.due
             .sort_by_key(|due| (due.cleanable.reason, due.cleanable.dirty_ratio_ppm()));
-        self.failed.retain(|id, _| needs_cleaning.contains(id));
-        node.uncleanable
-            .lock()
-            .retain(|id, _| needs_cleaning.contains(id));
+        self.failed.retain(|id, _| dirty_logs.contains(id));
+        node.uncleanable.lock().retain(|id, _| dirty_logs.contains(id));
         node.metrics.cleaner.record_scan(dirtiest_ppm, overdue_ms);
     }
 

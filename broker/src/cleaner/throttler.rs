@@ -74,7 +74,7 @@ impl Throttler {
         &self,
         index: usize,
         size_bytes: u64,
-        cleaning: &CancelToken,
+        cancel_token: &CancelToken,
     ) -> ControlFlow<()> {
         // Yield, or threads that became runnable would wait for the end of this time slice.
         std::thread::yield_now();
@@ -82,9 +82,12 @@ impl Throttler {
         let mut uncharged = size_bytes as f64;
         loop {
             let settings = state.settings.filter(|settings| index < settings.threads);
-            let Some(settings) = settings.filter(|_| !cleaning.is_cancelled()) else {
+            let Some(settings) = settings else {
                 return ControlFlow::Break(());
             };
+            if cancel_token.is_cancelled() {
+                return ControlFlow::Break(());
+            }
             let now = self.clock.now();
             let elapsed = now.since(std::mem::replace(&mut state.updated_at, now));
             let Some(rate) = settings.bytes_per_second.map(|rate| rate as f64) else {

@@ -115,7 +115,8 @@ impl ListenerContext {
     /// client that reconnects immediately would connect even more often.
     fn throttle_connection(&self, stream: TcpStream, host: IpAddr, wait: Duration) {
         let reason = "the client's IP address exceeded its connection_creation_rate quota";
-        let (client_listener, ctx) = (&self.listener, self.clone());
+        let client_listener = &self.listener;
+        let ctx = self.clone();
         client_listener.record_rejection(host, "rate", &reason);
         let Ok(permit) = Arc::clone(&client_listener.throttled_permits).try_acquire_owned() else {
             return;
@@ -156,7 +157,8 @@ impl ListenerContext {
             frame_reader: accepted.frame_reader,
             authenticator: self.listener.authenticator.clone(),
         };
-        let (stopping, client_listener) = (self.stopping.clone(), Arc::clone(&self.listener));
+        let stopping = self.stopping.clone();
+        let client_listener = Arc::clone(&self.listener);
         task::spawn_isolated(async move {
             match connection::serve(transport, services, client, stopping).await {
                 Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),

@@ -144,7 +144,8 @@ pub async fn serve(
         authenticator,
     } = transport;
     let limits = &node.settings.limits;
-    let (idle, pool) = (limits.idle_timeout, Arc::clone(&node.memory_pool));
+    let idle = limits.idle_timeout;
+    let pool = Arc::clone(&node.memory_pool);
     let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
     set_buffer_sizes(&socket, pool.socket_bytes)?;
     let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
@@ -264,7 +265,8 @@ impl Connection {
         if self.muted_until.is_some() || !self.pipeline.can_read_request() {
             return None;
         }
-        let (mut retained, mut size) = (None, 0);
+        let mut retained = None;
+        let mut size = 0;
         let request = match self.frame_reader.take_frame().transpose()? {
             Ok(frame) => {
                 size = frame.len();
@@ -298,7 +300,7 @@ impl Connection {
             first_byte,
             received_at: self.read_at,
             request,
-            frame: retained.filter(|_| kind == RequestKind::Barrier),
+            frame: if is_produce { None } else { retained },
             meter,
             _queued: self.node.metrics.purgatory.queued(),
         });
@@ -322,7 +324,8 @@ impl Connection {
         if published.image.security.quotas.is_empty() || quotas::is_exempt(header.api_key) {
             return QuotaMeter::default();
         }
-        let (peer, client_id) = (self.client.session.peer(), header.client_id.as_deref());
+        let peer = self.client.session.peer();
+        let client_id = header.client_id.as_deref();
         // Only exempt brokers on the inter-broker listener: any client can use a broker's client ID.
         let is_inter_broker = *self.client.listener == *self.node.settings.inter_broker_listener;
         let may_be_node = |node_security: &NodeSecurity| node_security.authorize_peer(&peer).is_ok();

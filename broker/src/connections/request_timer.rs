@@ -53,7 +53,8 @@ impl Future for TimedStep {
             first_yield,
         } = self.get_mut();
         let polled = step.as_mut().poll(context);
-        let (id, first_yield) = (*id, *first_yield.get_or_insert_with(|| clock.now()));
+        let id = *id;
+        let first_yield = *first_yield.get_or_insert_with(|| clock.now());
         polled.map(|step| StepReport {
             id,
             step,

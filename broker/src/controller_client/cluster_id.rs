@@ -1,8 +1,8 @@
 //! Chooses the cluster of a broker that has never followed one, from the controllers at its configured addresses.
 //!
 //! The first controller to respond may belong to another cluster, so the broker looks for the cluster that accounts for
-//! most of those addresses. This module must not give up. A broker that starts before its controllers waits for them
-//! (BC-049).
+//! most of those addresses. This module must not stop retrying. A broker that starts before its controllers waits for
+//! them (BC-049).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ pub async fn fetch_cluster_id(controllers: &Arc<ControllerClient>, clock: &dyn C
 }
 
 /// Sets the identity of a broker that knows its cluster ID. Call it after the lineage is read. If the founding ID is
-/// unknown and there is a choice of controllers, a task asks them first, and all other calls wait for it.
+/// unknown and there is a choice of controllers, a task queries them first, and all other calls wait for it.
 pub fn complete_identity(controllers: &Arc<ControllerClient>, clock: &Arc<dyn Clock>, cluster_id: &str) {
     if controllers.identity.borrow().is_some() {
         return;
@@ -43,7 +43,8 @@ pub fn complete_identity(controllers: &Arc<ControllerClient>, clock: &Arc<dyn Cl
     if known.founding_id.is_some() || controllers.configured.len() == 1 {
         return controllers.set_identity(known);
     }
-    let (controllers, clock) = (Arc::clone(controllers), Arc::clone(clock));
+    let controllers = Arc::clone(controllers);
+    let clock = Arc::clone(clock);
     task::detach(async move { controllers.set_identity(choose_cluster(&controllers, &*clock, known).await) });
 }
 
@@ -53,12 +54,14 @@ async fn choose_cluster(
     clock: &dyn Clock,
     known: ClusterIdentity,
 ) -> ClusterIdentity {
-    let (configured, mut minority_since) = (&controllers.configured, None);
+    let configured = &controllers.configured;
+    let mut minority_since = None;
     loop {
         let query = async |address| (address, query_identified(controllers, address).await);
         let mut queries: FuturesUnordered<_> =
             configured.iter().map(|address| query(address.as_str())).collect();
-        let (mut tally, mut responded) = (ClusterTally::default(), Vec::new());
+        let mut tally = ClusterTally::default();
+        let mut responded = Vec::new();
         let has_majority = |tally: &ClusterTally| {
             tally
                 .best(configured)
@@ -109,8 +112,9 @@ async fn query_identified(controllers: &ControllerClient, address: &str) -> Resu
     let reply = controllers.query_status(address, STATUS_TIMEOUT).await;
     let reply = reply.map_err(|status| super::describe_status(&status))?;
     let has_joined = reply.founding.is_some() || reply.active || !reply.voters.is_empty();
-    match has_joined && !reply.cluster_id.is_empty() {
-        true => Ok(reply),
-        false => Err("the controller does not know its cluster ID yet".to_owned()),
+    if has_joined && !reply.cluster_id.is_empty() {
+        Ok(reply)
+    } else {
+        Err("the controller does not know its cluster ID yet".to_owned())
     }
 }

@@ -41,12 +41,13 @@ impl ControllerClient {
     }
 
     /// Returns the identity to require for the session and the metadata stream. If its quorum was replaced, the broker
-    /// requires none. The checks of its cluster ID and lineage then let it rejoin, or tell the operator what to do.
+    /// requires none. The checks of its cluster ID and lineage then let it rejoin, or report the next step.
     pub(crate) async fn required_identity(&self) -> ClusterIdentity {
         let identity = self.identity().await;
-        match self.is_quorum_replaced() {
-            true => ClusterIdentity::default(),
-            false => identity,
+        if self.is_quorum_replaced() {
+            ClusterIdentity::default()
+        } else {
+            identity
         }
     }
 
@@ -75,7 +76,7 @@ impl ControllerClient {
         difference
     }
 
-    /// Asks the controller at `address` whether it belongs to another cluster.
+    /// Queries the controller at `address` to find out if it belongs to another cluster.
     pub(crate) async fn is_foreign(&self, address: &str) -> bool {
         match self.query_status(address, STATUS_TIMEOUT).await {
             Ok(reply) => self.check_identity(address, &(&reply).into()).await.is_some(),
@@ -83,7 +84,7 @@ impl ControllerClient {
         }
     }
 
-    /// Checks the first message of a metadata stream. The controller cannot tell that a broker without logs is foreign.
+    /// Checks the first message of a metadata stream. The controller cannot detect a foreign broker without logs.
     pub(crate) fn check_hello(
         &self,
         address: &str,

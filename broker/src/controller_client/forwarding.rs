@@ -50,7 +50,8 @@ pub async fn forward<C: ControllerRequest>(
 }
 
 async fn send_with_retries<C: ControllerRequest>(controllers: &ControllerClient, command: C) -> C::Reply {
-    let (mut unavailable, mut check_timeout) = (0, ACTIVE_CHECK_TIMEOUT);
+    let mut unavailable = 0;
+    let mut check_timeout = ACTIVE_CHECK_TIMEOUT;
     loop {
         let address = controllers.candidate();
         let result = match &controllers.network {

@@ -59,12 +59,15 @@ impl LineageFile {
             .filter_map(|dir| lineage_format::read(disk.as_ref(), dir))
             .collect();
         // A directory may have been offline for a while, so take the newest.
-        let newest = stored
-            .iter()
-            .max_by_key(|it| (it.seen_offset, it.followed.as_ref().map(|it| it.end)));
+        let newest = stored.iter().max_by_key(|file| {
+            (
+                file.seen_offset,
+                file.followed.as_ref().map(|followed| followed.end),
+            )
+        });
         let newest = newest.cloned().unwrap_or_default();
         let current = BrokerLineage {
-            is_discarded: !stored.is_empty() && stored.iter().all(|it| it.is_discarded),
+            is_discarded: !stored.is_empty() && stored.iter().all(|file| file.is_discarded),
             ..newest.decode_for("")
         };
         let state = State {
@@ -209,7 +212,8 @@ mod tests {
         let lineage = lineage_file(dirs);
         lineage.set_founding_id(Some("here".into())).await;
         let mut image = Image::default();
-        (image.next_offset, image.next_producer_id) = (MetadataOffset(42), ProducerId(5_000));
+        image.next_offset = MetadataOffset(42);
+        image.next_producer_id = ProducerId(5_000);
         lineage.advance(&Image::default(), &Arc::new(image));
         lineage.flush().await;
         lineage
@@ -223,7 +227,7 @@ mod tests {
         let expected = followed_to_42(&dirs).await.followed();
 
         std::fs::remove_file(dirs[0].join(lineage_format::LINEAGE_FILE)).unwrap();
-        assert_eq!(expected.as_ref().map(|it| it.end), Some(42));
+        assert_eq!(expected.as_ref().map(|followed| followed.end), Some(42));
         assert_eq!(lineage_file(&dirs).followed(), expected);
 
         std::fs::remove_file(dirs[1].join(lineage_format::LINEAGE_FILE)).unwrap();

@@ -28,7 +28,7 @@ pub fn render(lineage: &v1::Lineage) -> [(&'static str, String); 2] {
     let terms = lineage
         .terms
         .iter()
-        .map(|it| format!("{}/{}/{}", it.term, it.offset, it.id));
+        .map(|term| format!("{}/{}/{}", term.term, term.offset, term.id));
     let details = [
         ("terms", terms.collect::<Vec<_>>().join(",")),
         ("seen.offset", lineage.seen_offset.to_string()),
@@ -52,17 +52,21 @@ pub fn render(lineage: &v1::Lineage) -> [(&'static str, String); 2] {
 
 /// Reads the lineage of a log directory. Returns `None` if both files are missing or corrupt.
 pub fn read(disk: &dyn Disk, dir: &Path) -> Option<v1::Lineage> {
-    let followed = Properties::read(disk, &dir.join(LINEAGE_FILE)).and_then(|it| it.followed());
-    let Some(mut lineage) = Properties::read(disk, &dir.join(EPOCHS_FILE)).and_then(|it| it.lineage()) else {
+    let followed =
+        Properties::read(disk, &dir.join(LINEAGE_FILE)).and_then(|properties| properties.followed());
+    let Some(mut lineage) =
+        Properties::read(disk, &dir.join(EPOCHS_FILE)).and_then(|properties| properties.lineage())
+    else {
         return followed.map(Into::into);
     };
     // A damaged file is no decision of an operator.
     lineage.is_discarded = disk
         .read_file(&dir.join(LINEAGE_FILE), FILE_BYTES_MAX)
-        .is_err_and(|it| it.kind() == std::io::ErrorKind::NotFound);
+        .is_err_and(|error| error.kind() == std::io::ErrorKind::NotFound);
     if followed.is_some() && followed != lineage.followed {
         // An earlier release has run since, or the broker crashed between the two writes.
-        (lineage.followed, lineage.terms) = (followed, Vec::new());
+        lineage.followed = followed;
+        lineage.terms = Vec::new();
     }
     Some(lineage)
 }

@@ -50,7 +50,8 @@ mod tests {
             socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
             socket
         };
-        let (stopped, hangs) = (bound(), bound());
+        let stopped = bound();
+        let hangs = bound();
         let address = |socket: &TcpSocket| ControllerAddress {
             id: None,
             host: "127.0.0.1".into(),

@@ -1,6 +1,6 @@
 //! Builds the broker's report for `millrace status`, whose caller may be unable to connect to the controllers.
 //!
-//! This module must not judge the responses of the controllers. The tool does, so that it reaches the same result
+//! This module must not evaluate the responses of the controllers. The tool does, so that it reaches the same result
 //! through a broker as it does directly.
 
 use std::collections::BTreeSet;

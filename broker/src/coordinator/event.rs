@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
 use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request, Shard};
-use broker_core::group::{self, ComputedAssignment, GroupListing, ShareStateJob, ShareStateResult};
+use broker_core::group::{ComputedAssignment, ShareStateJob, ShareStateResult};
 use broker_core::shard::{WriteId, WriteOutcome};
 use broker_core::transaction::{MarkerRequest, MarkerResult};
 use broker_storage::partition_handle::PartitionHandle;
@@ -20,21 +20,27 @@ use tokio::sync::oneshot;
 use crate::metrics::damaged_records::{DamagedRecord, DamagedRecords};
 
 /// The combined list replies of this broker's shards of one type.
-#[derive(Debug, Default)]
-pub struct ShardListing {
+#[derive(Debug)]
+pub struct ShardListing<R> {
     /// One reply from each available shard.
-    pub replies: Vec<Reply>,
+    pub replies: Vec<R>,
     /// Set if a shard is unavailable, which makes the listing incomplete.
     pub unavailable: Option<CoordinatorUnavailable>,
 }
 
-impl ShardListing {
-    /// Returns the groups of a listing of group shards.
-    pub fn into_groups(self) -> impl Iterator<Item = GroupListing> {
-        self.replies.into_iter().flat_map(|reply| match reply {
-            Reply::Group(group::Reply::List(groups)) => groups,
-            _ => Vec::new(),
-        })
+impl<R> Default for ShardListing<R> {
+    fn default() -> Self {
+        ShardListing {
+            replies: Vec::new(),
+            unavailable: None,
+        }
+    }
+}
+
+impl<T> ShardListing<Vec<T>> {
+    /// Returns the groups or transactional IDs of all shards.
+    pub fn into_items(self) -> impl Iterator<Item = T> {
+        self.replies.into_iter().flatten()
     }
 }
 
@@ -44,7 +50,7 @@ pub trait CoordinatorServices: Send + Sync {
     fn image(&self) -> Arc<Image>;
     /// Reads the records of a diskless partition that only the object store has.
     fn scan_remote(&self, handle: Arc<PartitionHandle>, offsets: std::ops::Range<ids::Offset>) -> RemoteRuns;
-    /// Returns the damaged records that an operator has given up.
+    /// Returns the damaged records that an operator has chosen to skip.
     fn skip_offsets(&self) -> SkipOffsets;
     /// Returns the place for the records that could not be loaded.
     fn damaged_records(&self) -> &DamagedRecords;
@@ -88,7 +94,7 @@ pub enum Event {
         request: Request,
         reply_tx: oneshot::Sender<Result<Reply, CoordinatorUnavailable>>,
     },
-    List(CoordinatorType, oneshot::Sender<ShardListing>),
+    List(CoordinatorType, Request, oneshot::Sender<ShardListing<Reply>>),
     /// This broker became the partition's leader. `image` lists the existing topics.
     Elected {
         kind: CoordinatorType,

@@ -9,10 +9,9 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::time::Duration;
 
 use broker_core::coordinator::{
-    self, CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Request, Settings,
+    self, CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, Settings,
 };
 use broker_core::shard::{Now, ReplyId};
-use broker_core::{group, transaction};
 use broker_storage::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::config::NodeConfig;
@@ -163,7 +162,7 @@ impl CoordinatorLane {
                     None => drop(reply_tx.send(Err(CoordinatorUnavailable::NotCoordinator))),
                 }
             }
-            Event::List(kind, reply_tx) => drop(reply_tx.send(self.list(now, kind))),
+            Event::List(kind, request, reply_tx) => drop(reply_tx.send(self.list(now, kind, &request))),
             Event::Elected {
                 kind,
                 leader_epoch,
@@ -193,12 +192,7 @@ impl CoordinatorLane {
         }
     }
 
-    fn list(&mut self, now: Now, kind: CoordinatorType) -> ShardListing {
-        let request = match kind {
-            CoordinatorType::Groups => Request::Group(group::Request::List),
-            CoordinatorType::Transactions => Request::Transaction(transaction::Request::List),
-            CoordinatorType::Share => return ShardListing::default(),
-        };
+    fn list(&mut self, now: Now, kind: CoordinatorType, request: &Request) -> ShardListing<Reply> {
         let reply = |effect| match effect {
             Effect::Reply(_, reply) => Some(reply),
             _ => None,

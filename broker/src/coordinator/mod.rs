@@ -24,7 +24,7 @@ mod writes;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request, Settings};
+use broker_core::coordinator::{CoordinatorRequest, CoordinatorUnavailable, ListRequest, Settings};
 pub use event::CoordinatorHandle;
 use ids::{BrokerId, PartitionId};
 use metadata::config::NodeConfig;
@@ -94,44 +94,49 @@ impl Coordinators {
     ///
     /// # Errors
     /// This broker is not the coordinator, or is still loading.
-    pub async fn call(
+    pub async fn call<R: CoordinatorRequest>(
         &self,
         partition_id: Option<PartitionId>,
-        request: Request,
-    ) -> Result<Reply, CoordinatorUnavailable> {
+        request: R,
+    ) -> Result<R::Reply, CoordinatorUnavailable> {
         let partition_id = partition_id.ok_or(CoordinatorUnavailable::NotCoordinator)?;
         let (reply_tx, reply_rx) = oneshot::channel();
         self.send(
             partition_id,
             Event::Request {
                 partition: partition_id,
-                request,
+                request: request.into_request(),
                 reply_tx,
             },
         );
         match reply_rx.await {
-            // The image says that this broker leads it, so loading is about to start.
+            // This broker leads it in the image, so loading is about to start.
             Ok(Err(CoordinatorUnavailable::NotCoordinator)) => Err(CoordinatorUnavailable::LoadInProgress),
-            Ok(reply_tx) => reply_tx,
+            Ok(reply) => reply.map(R::from_reply),
             // Leadership was lost while the request was pending.
             Err(_) => Err(CoordinatorUnavailable::NotCoordinator),
         }
     }
 
     /// Lists all groups, or all transactional IDs, that this broker coordinates.
-    pub async fn list(&self, image: &Image, broker_id: BrokerId, kind: CoordinatorType) -> ShardListing {
+    pub async fn list<R: ListRequest>(
+        &self,
+        image: &Image,
+        broker_id: BrokerId,
+        request: R,
+    ) -> ShardListing<R::Reply> {
         let mut all = ShardListing::default();
         for lane in &self.lanes {
             let (reply_tx, reply_rx) = oneshot::channel();
             // A lane only stops when the process exits.
-            let _ = lane.send(Event::List(kind, reply_tx));
+            let _ = lane.send(Event::List(R::COORDINATOR_TYPE, request.into_request(), reply_tx));
             if let Ok(listing) = reply_rx.await {
-                all.replies.extend(listing.replies);
+                all.replies.extend(listing.replies.into_iter().map(R::from_reply));
                 all.unavailable = all.unavailable.or(listing.unavailable);
             }
         }
         let partitions = image
-            .topic_by_name(kind.topic())
+            .topic_by_name(R::COORDINATOR_TYPE.topic())
             .into_iter()
             .flat_map(|topic| topic.partitions.values());
         // The image has this broker leading more partitions than it has loaded.

@@ -16,8 +16,9 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
     metrics.register_collector(move |collected| {
         let Some(node) = node.upgrade() else { return };
         let clients = node.telemetry.lock().metrics(node.now());
-        let total =
-            |count: fn(&ClientMetrics) -> usize| clients.iter().map(|it| count(it)).sum::<usize>() as f64;
+        let total = |count: fn(&ClientMetrics) -> usize| {
+            clients.iter().map(|client| count(client)).sum::<usize>() as f64
+        };
         collected.gauge(
             "millrace_client_telemetry_clients",
             "Client instances whose pushed metrics have not expired.",
@@ -26,19 +27,20 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
         collected.gauge(
             "millrace_client_telemetry_series",
             "Series of pushed client metrics that are exported.",
-            total(|it| it.series.len()),
+            total(|client| client.series.len()),
         );
         collected.gauge(
             "millrace_client_telemetry_series_dropped",
             "Series in the clients' latest pushes that are not exported because they exceed a limit.",
-            total(|it| it.dropped),
+            total(|client| client.dropped),
         );
         clients.iter().for_each(|client| collect(client, collected));
     });
 }
 
 fn collect(metrics: &ClientMetrics, collected: &mut Collected) {
-    let (client, instance) = (&metrics.client, metrics.client.instance.to_string());
+    let client = &metrics.client;
+    let instance = metrics.client.instance.to_string();
     let identity = [
         ("client_id", &*client.client_id),
         ("client_instance_id", &instance),
@@ -47,9 +49,10 @@ fn collect(metrics: &ClientMetrics, collected: &mut Collected) {
     for (key, value) in &metrics.series {
         let labels: Vec<_> = identity.into_iter().chain(key.labels()).collect();
         // The name alone decides the type, because all series of a name must have the same one.
-        match key.name().ends_with("_total") {
-            true => collected.float_counter_with_labels(key.name(), HELP, &labels, *value),
-            false => collected.gauge_with_labels(key.name(), HELP, &labels, *value),
+        if key.name().ends_with("_total") {
+            collected.float_counter_with_labels(key.name(), HELP, &labels, *value)
+        } else {
+            collected.gauge_with_labels(key.name(), HELP, &labels, *value)
         }
     }
 }

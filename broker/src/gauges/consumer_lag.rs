@@ -7,8 +7,8 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{CoordinatorType, Reply, Request, local_coordinator_partition};
-use broker_core::group::{self, FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
+use broker_core::coordinator::{CoordinatorType, ListGroups, local_coordinator_partition};
+use broker_core::group::{FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
 use ids::{Moment, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use observe::{Collected, Metrics};
@@ -59,7 +59,8 @@ struct LagCache {
 
 /// Registers the lag gauges for the lifetime of the node. Must be called inside the runtime.
 pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
-    let (node, runtime) = (Arc::downgrade(node), Handle::current());
+    let node = Arc::downgrade(node);
+    let runtime = Handle::current();
     let shared = Arc::new(Mutex::new(LagCache::default()));
     metrics.register_collector(move |collected| {
         let Some(node) = node.upgrade() else { return };
@@ -79,11 +80,8 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
 
 async fn measure(node: Arc<Node>, cache: Arc<Mutex<LagCache>>) {
     let image = Arc::clone(&node.published.load().image);
-    let listing = node
-        .coordinators
-        .list(&image, node.id, CoordinatorType::Groups)
-        .await;
-    let groups: Vec<_> = listing.into_groups().collect();
+    let listing = node.coordinators.list(&image, node.id, ListGroups).await;
+    let groups: Vec<_> = listing.into_items().collect();
     cache.lock().groups = GroupCounts::new(&groups);
     let offsets = committed_offsets(&node, &image, groups).await;
     let partitions = offsets
@@ -94,7 +92,9 @@ async fn measure(node: Arc<Node>, cache: Arc<Mutex<LagCache>>) {
     let high_watermarks = leader_offsets::high_watermarks(&node, &image, partitions).await;
     let latest = Measurement::new(offsets, &high_watermarks);
     let mut cache = cache.lock();
-    (cache.latest, cache.measured_at, cache.is_measuring) = (latest, Some(node.now()), false);
+    cache.latest = latest;
+    cache.measured_at = Some(node.now());
+    cache.is_measuring = false;
 }
 
 /// Fetches one group at a time, so that heartbeats and commits never queue behind a large request.
@@ -102,15 +102,13 @@ async fn committed_offsets(node: &Node, image: &Image, groups: Vec<GroupListing>
     let mut offsets = Vec::new();
     for GroupListing { group, .. } in groups {
         let partition = local_coordinator_partition(image, node.id, CoordinatorType::Groups, group.as_str());
-        let request = Request::Group(group::Request::Fetch(OffsetFetch {
+        let request = OffsetFetch {
             group: group.clone(),
             topics: None,
             stability: OffsetStability::Any,
             member: None,
-        }));
-        if let Ok(Reply::Group(group::Reply::Fetch(Ok(topics)))) =
-            node.coordinators.call(partition, request).await
-        {
+        };
+        if let Ok(Ok(topics)) = node.coordinators.call(partition, request).await {
             offsets.extend(
                 topics
                     .into_iter()

@@ -21,9 +21,9 @@ pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
             report::describe_all(node, &services.mirrors, &node.published.load().image, Detail::All);
         let failing = reports
             .iter()
-            .flat_map(|it| &it.partitions)
-            .filter(|it| it.needs_operator);
-        let problems = failing.count() + reports.iter().map(|it| it.problems.len()).sum::<usize>();
+            .flat_map(|report| &report.partitions)
+            .filter(|partition| partition.needs_operator);
+        let problems = failing.count() + reports.iter().map(|report| report.problems.len()).sum::<usize>();
         collected.gauge(
             "millrace_broker_mirror_problems",
             "Partitions, topics and groups of mirrors that do not follow their source.",
@@ -39,27 +39,33 @@ pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
 }
 
 fn collect(report: &MirrorReport, fetched_bytes: u64, collected: &mut Collected) {
-    let (labels, partitions) = ([("mirror", report.name.as_str())], &report.partitions);
+    let labels = [("mirror", report.name.as_str())];
+    let partitions = &report.partitions;
     collected.gauge_with_labels(
         "millrace_broker_mirror_lag_records",
         "Offsets that are committed at the source and not yet here.",
         &labels,
         partitions
             .iter()
-            .filter_map(|it| it.lag)
+            .filter_map(|partition| partition.lag)
             .fold(0, u64::saturating_add) as f64,
     );
     collected.gauge_with_labels(
         "millrace_broker_mirror_lag_seconds",
         "The longest time since a partition last had all of the source's records.",
         &labels,
-        partitions.iter().filter_map(|it| it.lag_ms).max().unwrap_or(0) as f64 / 1e3,
+        partitions
+            .iter()
+            .filter_map(|partition| partition.lag_ms)
+            .max()
+            .unwrap_or(0) as f64
+            / 1e3,
     );
     collected.gauge_with_labels(
         "millrace_broker_mirror_stopped_partitions",
         "Partitions that have stopped, because the source has other records.",
         &labels,
-        partitions.iter().filter(|it| it.is_stopped).count() as f64,
+        partitions.iter().filter(|partition| partition.is_stopped).count() as f64,
     );
     collected.counter_with_labels(
         "millrace_broker_mirror_fetched_bytes_total",

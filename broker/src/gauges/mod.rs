@@ -149,7 +149,8 @@ pub fn register_gauges(metrics: &Metrics, services: &Arc<Services>) {
 /// Registers the idle gauges. The runtime's threads correspond to Kafka's network threads, and the lanes to its request
 /// handlers.
 fn register_idle_gauges(metrics: &Metrics, node: &Arc<Node>) {
-    let (clock, counters) = (Arc::clone(&node.clock), Arc::clone(&node.metrics));
+    let clock = Arc::clone(&node.clock);
+    let counters = Arc::clone(&node.metrics);
     let runtime = Handle::current().metrics();
     let shares = Mutex::new((IdleRatio::new(clock.now()), IdleRatio::new(clock.now())));
     // A weak reference, because the counters own this collector.

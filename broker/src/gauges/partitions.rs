@@ -60,8 +60,10 @@ pub struct IsrStatus {
 impl IsrStatus {
     /// Computes the status of a partition that this broker leads.
     pub fn new(assignment: &ReplicaAssignment) -> IsrStatus {
-        let (state, min) = (&assignment.state, assignment.min_isr.0);
-        let (replicas, isr_size) = (state.replicas.len(), state.isr.len());
+        let state = &assignment.state;
+        let min = assignment.min_isr.0;
+        let replicas = state.replicas.len();
+        let isr_size = state.isr.len();
         IsrStatus {
             is_under_replicated: isr_size < replicas.saturating_sub(state.adding_replicas.len()),
             is_under_min_isr: isr_size < min,
@@ -74,7 +76,8 @@ impl IsrStatus {
 
 /// Returns the values in the order of [`SERIES`].
 fn series_values(handle: &PartitionHandle) -> [u64; SERIES.len()] {
-    let (snapshot, bounds) = (handle.snapshot.load(), handle.log.bounds());
+    let snapshot = handle.snapshot.load();
+    let bounds = handle.log.bounds();
     let status = match snapshot.view.serving {
         ServingState::Leader { .. } => IsrStatus::new(&snapshot.assignment),
         ServingState::Follower { .. } | ServingState::Offline => IsrStatus::default(),

@@ -77,7 +77,8 @@ fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected)
         ("cleanup", RequestKind::Cleanup),
         ("wal", RequestKind::Wal),
     ] {
-        let (pool, labels) = (remote.client.pool(kind), [("kind", label)]);
+        let pool = remote.client.pool(kind);
+        let labels = [("kind", label)];
         collected.counter_with_labels(
             "millrace_broker_object_store_requests_total",
             "Requests to the object store, retries included.",
@@ -91,10 +92,10 @@ fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected)
             pool.errors.load(Ordering::Relaxed),
         );
     }
-    for (label, bytes) in node.wal.with_status(|it| {
+    for (label, bytes) in node.wal.with_status(|status| {
         [
-            ("unconfirmed", it.unconfirmed_bytes),
-            ("unflushed", it.unflushed_bytes),
+            ("unconfirmed", status.unconfirmed_bytes),
+            ("unflushed", status.unflushed_bytes),
         ]
     }) {
         collected.gauge_with_labels(
@@ -127,12 +128,13 @@ fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected)
 }
 
 fn collect_topics(node: &Node, image: &Image, collected: &mut Collected) {
-    let (mut total, mut topics) = (Values::default(), BTreeMap::new());
+    let mut total = Values::default();
+    let mut topics = BTreeMap::new();
     for handle in node
         .partitions
         .all()
         .into_iter()
-        .filter(|it| image.is_tiered(it.id.topic))
+        .filter(|handle| image.is_tiered(handle.id.topic))
     {
         let values = if handle.is_leader() {
             leader_values(image, &handle)
@@ -169,13 +171,15 @@ fn collect_gauges(values: Values, labels: &[(&str, &str)], collected: &mut Colle
 }
 
 fn leader_values(image: &Image, handle: &PartitionHandle) -> Values {
-    let (log, status) = (image.remote.log(handle.id), handle.remote.leader.lock());
+    let log = image.remote.log(handle.id);
+    let status = handle.remote.leader.lock();
     let (lag_segments, lag_bytes) = if status.is_copying {
         handle.log.closed_segments_from(log.end)
     } else {
         (0, 0)
     };
-    let (segments, to_delete) = (u64::from(log.segments), status.delete_lag_segments as u64);
+    let segments = u64::from(log.segments);
+    let to_delete = status.delete_lag_segments as u64;
     [
         log.size_bytes,
         segments,

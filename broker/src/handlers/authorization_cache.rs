@@ -87,7 +87,8 @@ mod tests {
 
     #[test]
     fn cache_misses_after_an_acl_change_or_reauthentication() {
-        let (authorization_cache, before) = (AuthorizationCache::default(), version(5));
+        let authorization_cache = AuthorizationCache::default();
+        let before = version(5);
         authorization_cache.insert(before.clone(), Operation::Read, "orders");
         assert!(authorization_cache.contains(&before, Operation::Read, "orders"));
         assert!(!authorization_cache.contains(&before, Operation::Write, "orders"));
@@ -105,7 +106,8 @@ mod tests {
 
     #[test]
     fn the_oldest_of_many_topics_are_forgotten() {
-        let (authorization_cache, under) = (AuthorizationCache::default(), version(5));
+        let authorization_cache = AuthorizationCache::default();
+        let under = version(5);
         let topics: Vec<String> = (0..TOPICS_MAX + 3).map(|n| format!("topic-{n}")).collect();
         for topic in &topics {
             authorization_cache.insert(under.clone(), Operation::Write, topic);

@@ -72,7 +72,7 @@ impl RequestContext {
     }
 
     /// Returns true if the client may act as broker `claimed`. Nodes may, and with an authorizer so may principals with
-    /// ClusterAction. Without an authorizer and with a plaintext inter-broker listener, clients cannot be told apart,
+    /// ClusterAction. Without an authorizer and with a plaintext inter-broker listener, clients all look alike,
     /// so all may.
     pub fn authorize_as_broker(&self, claimed: BrokerId) -> bool {
         let is_node = |node_security| verify_broker(node_security, &self.peer, claimed).is_ok();

@@ -33,7 +33,7 @@ impl RawRequest {
         })
     }
 
-    /// Runs a handler that responds immediately, unless `should_close` says to close the connection. This is for
+    /// Runs a handler that responds immediately, unless `should_close` requires a disconnect. This is for
     /// responses that would list no brokers, as on the last broker to shut down. Clients take an empty list as the
     /// cluster's state and forget every address, whereas after a disconnect they try their other addresses.
     pub fn run_sync_or_close<R: ErrorResponse<RequestContext> + 'static>(
@@ -42,9 +42,10 @@ impl RawRequest {
         handler: fn(&RequestContext, &R) -> R::Response,
     ) -> HandlerState {
         self.dispatch(move |ctx, header, request: R| {
-            HandlerState::Completed(match should_close(&ctx, &request) {
-                true => HandlerResult::Close,
-                false => respond_throttled(&header, ctx.version, &ctx.meter, handler(&ctx, &request)),
+            HandlerState::Completed(if should_close(&ctx, &request) {
+                HandlerResult::Close
+            } else {
+                respond_throttled(&header, ctx.version, &ctx.meter, handler(&ctx, &request))
             })
         })
     }
@@ -58,13 +59,14 @@ impl RawRequest {
     {
         self.dispatch(move |ctx, header, request: R| {
             in_flight(async move {
-                let (version, meter) = (ctx.version, ctx.meter.clone());
+                let version = ctx.version;
+                let meter = ctx.meter.clone();
                 respond_throttled(&header, version, &meter, handler(ctx, request).await)
             })
         })
     }
 
-    /// Runs an asynchronous handler, unless `should_close` says to close the connection.
+    /// Runs an asynchronous handler, unless `should_close` requires a disconnect.
     pub fn run_async_or_close<R, F>(
         self,
         should_close: fn(&R) -> bool,
@@ -75,12 +77,16 @@ impl RawRequest {
         R::Response: Send,
         F: Future<Output = R::Response> + Send + 'static,
     {
-        self.dispatch(move |ctx, header, request: R| match should_close(&request) {
-            true => HandlerState::Completed(HandlerResult::Close),
-            false => in_flight(async move {
-                let (version, meter) = (ctx.version, ctx.meter.clone());
-                respond_throttled(&header, version, &meter, handler(ctx, request).await)
-            }),
+        self.dispatch(move |ctx, header, request: R| {
+            if should_close(&request) {
+                HandlerState::Completed(HandlerResult::Close)
+            } else {
+                in_flight(async move {
+                    let version = ctx.version;
+                    let meter = ctx.meter.clone();
+                    respond_throttled(&header, version, &meter, handler(ctx, request).await)
+                })
+            }
         })
     }
 
@@ -104,7 +110,7 @@ impl RawRequest {
             Ok(request) => request,
             Err(error) => return close_after_decode_error(&ctx, &error),
         };
-        on_panic.protect(std::panic::catch_unwind(AssertUnwindSafe(|| {
+        on_panic.catch_panics(std::panic::catch_unwind(AssertUnwindSafe(|| {
             start(ctx, header, request)
         })))
     }
@@ -126,21 +132,21 @@ struct PanicGuard {
 
 impl PanicGuard {
     /// Turns a panic of the handler, now or in its last pending step, into the error response.
-    fn protect(self, started: std::thread::Result<HandlerState>) -> HandlerState {
+    fn catch_panics(self, started: std::thread::Result<HandlerState>) -> HandlerState {
         match started {
             Err(_) => HandlerState::Completed(self.respond()),
             Ok(completed @ HandlerState::Completed(_)) => completed,
-            Ok(HandlerState::Appended(last)) => HandlerState::Appended(self.protect_step(last)),
+            Ok(HandlerState::Appended(last)) => HandlerState::Appended(self.catch_step_panics(last)),
             Ok(HandlerState::InFlight(mut steps)) => {
                 if let Some(last) = steps.pop() {
-                    steps.push(self.protect_step(last));
+                    steps.push(self.catch_step_panics(last));
                 }
                 HandlerState::InFlight(steps)
             }
         }
     }
 
-    fn protect_step(self, step: PendingStep<HandlerStep>) -> PendingStep<HandlerStep> {
+    fn catch_step_panics(self, step: PendingStep<HandlerStep>) -> PendingStep<HandlerStep> {
         let caught = AssertUnwindSafe(step).catch_unwind();
         Box::pin(caught.map(move |step| step.unwrap_or_else(|_| HandlerStep::Completed(self.respond()))))
     }

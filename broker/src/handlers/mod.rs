@@ -189,13 +189,14 @@ pub fn respond_unsupported(header: &RequestHeader) -> HandlerResult {
     if header.api_key != ApiKey::ApiVersions {
         return HandlerResult::Close;
     }
-    match ApiKey::ApiVersions.versions().contains(&version) {
-        true => respond(header, version, &api_versions::api_versions_only_response()),
-        false => respond(
+    if ApiKey::ApiVersions.versions().contains(&version) {
+        respond(header, version, &api_versions::api_versions_only_response())
+    } else {
+        respond(
             header,
             ApiVersion(0),
             &api_versions::unsupported_version_response(),
-        ),
+        )
     }
 }
 

@@ -5,8 +5,8 @@
 //!
 //! - A batch was pipelined behind one that failed with a transient error. It gets the same error.
 //! - After a leader change, librdkafka's thread for the new leader can send a batch before the thread for the old
-//!   leader has put the previous batch back into the queue. The new leader never saw that batch, so it asks librdkafka
-//!   to retry after every gap that it sees for the first time.
+//!   leader has put the previous batch back into the queue. The new leader never saw that batch, so it has librdkafka
+//!   retry after every gap that it sees for the first time.
 //!
 //! This module must not hide a gap permanently. A retry of the same batch gets the real error.
 
@@ -42,7 +42,7 @@ pub struct PipelinedErrors(Mutex<RecentErrors>);
 struct RecentErrors {
     /// The key of the batch that follows each failed batch, with the error code.
     successors: VecDeque<(BatchKey, ErrorCode)>,
-    /// The batches whose gap was already answered with a retriable error.
+    /// The batches whose gap has already caused a retriable error.
     retried_gaps: VecDeque<BatchKey>,
 }
 

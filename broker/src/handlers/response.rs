@@ -82,7 +82,9 @@ pub fn respond_with_records<M: Message>(
     let mut encoded = encode(&response);
     if let (Requester::Client, Ok(whole)) = (requester, &encoded) {
         throttle = meter.record_fetch(whole.size()).max(meter.throttle_time());
-        if let Some(throttle_ms) = response.throttle_time_ms_mut().filter(|_| !throttle.is_zero()) {
+        if !throttle.is_zero()
+            && let Some(throttle_ms) = response.throttle_time_ms_mut()
+        {
             *throttle_ms = throttle_time_ms(throttle);
             encoded = encode(&response);
         }

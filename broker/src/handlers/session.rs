@@ -61,7 +61,8 @@ impl ClientSession {
 
     /// Returns true if the client's library is librdkafka or one of its common bindings.
     pub fn is_librdkafka(&self) -> bool {
-        self.software()
-            .is_some_and(|it| it.name.contains("rdkafka") || it.name.starts_with("confluent-kafka-"))
+        self.software().is_some_and(|software| {
+            software.name.contains("rdkafka") || software.name.starts_with("confluent-kafka-")
+        })
     }
 }

@@ -50,9 +50,13 @@ impl<E> Schedule<E> {
     /// Returns the next event that may run.
     pub fn pop(&mut self) -> Option<E> {
         // Only one partition at a time overtakes a deferred event. Otherwise overlapping work could delay it forever.
-        while !self.busy.iter().any(|it| it.is_overtaking) {
+        while !self.busy.iter().any(|busy| busy.is_overtaking) {
             let (partition, event) = self.ready.pop_front()?;
-            if let Some(busy) = self.busy.iter_mut().find(|it| Some(it.partition) == partition) {
+            if let Some(busy) = self
+                .busy
+                .iter_mut()
+                .find(|busy| Some(busy.partition) == partition)
+            {
                 busy.backlog.push((partition, event));
             } else if partition.is_none() && !self.busy.is_empty() {
                 self.deferred.push((partition, event));
@@ -74,7 +78,7 @@ impl<E> Schedule<E> {
 
     /// Records that the thread has finished, and releases the events that waited for it.
     pub fn end(&mut self, partition: PartitionId) {
-        let index = self.busy.iter().position(|it| it.partition == partition);
+        let index = self.busy.iter().position(|busy| busy.partition == partition);
         let mut released = self
             .busy
             .swap_remove(index.expect("the partition must be busy"))

@@ -105,7 +105,7 @@ impl StallWatchdog {
         let watched = self.watched.lock();
         watched
             .iter()
-            .map(|it| (it.finished.load(SeqCst), it.started.load(SeqCst)))
+            .map(|progress| (progress.finished.load(SeqCst), progress.started.load(SeqCst)))
             .collect()
     }
 
@@ -172,7 +172,8 @@ mod tests {
             .build()
             .unwrap();
         let watchdog = StallWatchdog::start(runtime.handle().clone()).unwrap();
-        let ((stalls, is_stalled), (heals, is_healed)) = (channel(), channel::<()>());
+        let (stalls, is_stalled) = channel();
+        let (heals, is_healed) = channel::<()>();
         let watch = watchdog.watch_network_threads();
         let mut writer = served(&runtime, move |byte| {
             if byte == 1 {

@@ -198,7 +198,8 @@ impl Follower {
 
     /// Creates [`ORDERS`] and a second partition of its topic, which is returned.
     pub(super) fn create_two_partitions(&self, flush_messages: &str) -> PartitionId {
-        let (mut image, index) = (image(flush_messages), PartitionIndex(1));
+        let mut image = image(flush_messages);
+        let index = PartitionIndex(1);
         let topic = Arc::make_mut(Arc::make_mut(&mut image).topics.get_mut(&ORDERS.topic).unwrap());
         topic
             .partitions

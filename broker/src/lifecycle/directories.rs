@@ -41,7 +41,7 @@ async fn watch_failures(
             continue;
         }
         for dir in &failed[known..] {
-            // Stop fetching before notifying the controller, so these replicas cannot appear in sync afterwards.
+            // Stop fetching before notifying the controller, so these replicas cannot appear caught up afterwards.
             lanes
                 .iter()
                 .for_each(|lane| lane.send(Event::DirectoryFailed(*dir)));
@@ -62,9 +62,10 @@ async fn watch_failures(
 async fn watch_space(dirs: Arc<LogDirs>, lifecycle_tx: UnboundedSender<LifecycleInput>) {
     let mut known = BTreeSet::new();
     loop {
-        match known.is_empty() {
-            true => dirs.wait_for_disk_full().await,
-            false => task::sleep(POLL_INTERVAL).await,
+        if known.is_empty() {
+            dirs.wait_for_disk_full().await
+        } else {
+            task::sleep(POLL_INTERVAL).await
         }
         let dirs_ref = Arc::clone(&dirs);
         let full = task::run_blocking(move || dirs_ref.full_dirs()).await;
@@ -104,8 +105,8 @@ mod tests {
         let paths = [PathBuf::from("/a"), PathBuf::from("/b")];
         let locked = broker_storage::dirs::lock(host, &paths).unwrap();
         let dirs = Arc::new(LogDirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
-        let (tell, mut lifecycle_rx) = unbounded_channel();
-        let watching = tokio::spawn(watch_space(Arc::clone(&dirs), tell));
+        let (lifecycle_tx, mut lifecycle_rx) = unbounded_channel();
+        let watching = tokio::spawn(watch_space(Arc::clone(&dirs), lifecycle_tx));
         let mut next = async || match lifecycle_rx.recv().await.unwrap() {
             LifecycleInput::DirectoriesFull(full) => full,
             other => panic!("{other:?}"),

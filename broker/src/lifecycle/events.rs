@@ -27,6 +27,6 @@ pub enum LifecycleInput {
         /// True if the next heartbeat must be sent immediately.
         is_urgent: bool,
     },
-    /// The process was asked to shut down.
+    /// The process received a shutdown request.
     ShutdownRequested,
 }

@@ -183,7 +183,8 @@ impl LifecycleManager {
 
     /// Returns an event that needs an immediate heartbeat, now that every lane has applied the metadata below `offset`.
     fn event_for_applied(&mut self, offset: MetadataOffset) -> Option<Event> {
-        let (node, image) = (&self.node, Arc::clone(&self.node.published.load().image));
+        let node = &self.node;
+        let image = Arc::clone(&self.node.published.load().image);
         let peer_leaving = is_peer_shutting_down(&image, node.id).then_some(Event::PeerShuttingDown);
         if offset < image.next_offset {
             return peer_leaving;
@@ -266,7 +267,8 @@ impl LifecycleManager {
                 "the metadata was rolled back; reading the end of every log, to report it to the controller"
             );
             self.rejoin = Rejoin::RecoveringLogs;
-            let (dirs, sender) = (Arc::clone(&self.node.dirs), self.sender.clone());
+            let dirs = Arc::clone(&self.node.dirs);
+            let sender = self.sender.clone();
             // The receiver is gone only if the session has ended.
             task::spawn_blocking(move || drop(sender.send(Incoming::Recovered(dirs.recover_stored_logs()))));
         }
@@ -295,7 +297,8 @@ impl LifecycleManager {
     }
 
     fn probe_controllers(&self) {
-        let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
+        let node = Arc::clone(&self.node);
+        let sender = self.sender.clone();
         task::spawn(async move {
             let probe_result = node.controllers.probe().await;
             // The receiver is gone only if the session has ended.
@@ -323,7 +326,8 @@ impl LifecycleManager {
         self.streams_opened += 1;
         let number = self.streams_opened;
         let (outbound, outbound_rx) = channel(SEND_QUEUE_CAPACITY);
-        let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
+        let node = Arc::clone(&self.node);
+        let sender = self.sender.clone();
         let reader = task::spawn(async move {
             let address = node.controllers.session_address(prefer);
             if let Err(status) = run_stream(&node, &address, number, outbound_rx, &sender).await {
@@ -376,7 +380,8 @@ impl LifecycleManager {
     }
 
     fn build_heartbeat(&self, heartbeat: &BrokerHeartbeat) -> v1::Heartbeat {
-        let (node, image) = (&self.node, &self.node.published.load().image);
+        let node = &self.node;
+        let image = &self.node.published.load().image;
         let texts = |ids: Vec<DirectoryId>| v1::Directories {
             ids: ids.iter().map(ToString::to_string).collect(),
         };

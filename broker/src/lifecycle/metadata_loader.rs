@@ -142,7 +142,8 @@ impl MetadataStream {
 
     fn open(&mut self, stream: StreamId, next_offset: MetadataOffset, last_term: Term) {
         self.close();
-        let (node, sender) = (Arc::clone(&self.node), self.sender.clone());
+        let node = Arc::clone(&self.node);
+        let sender = self.sender.clone();
         let request = v1::FollowRequest {
             cluster_id: self.node.known_cluster_id(),
             next_offset: next_offset.0,

@@ -29,7 +29,12 @@ pub async fn offer_while_without_session(node: Arc<Node>) {
             .has_response_within(node.now(), node.settings.heartbeat_interval + OFFER_INTERVAL)
         {
             let addresses = node.controllers.known_addresses();
-            futures::future::join_all(addresses.into_iter().map(|it| offer(Arc::clone(&node), it))).await;
+            futures::future::join_all(
+                addresses
+                    .into_iter()
+                    .map(|address| offer(Arc::clone(&node), address)),
+            )
+            .await;
         }
     }
 }
@@ -84,10 +89,11 @@ pub(super) async fn complete_rejoin(
     let named: std::collections::BTreeSet<_> = rejoined
         .set_aside
         .iter()
-        .map(|it| (it.topic_id.as_str(), it.partition))
+        .map(|log| (log.topic_id.as_str(), log.partition))
         .collect();
-    for stored in logs.iter().filter(|it| !it.is_stray) {
-        let (topic_id, partition) = (stored.partition.topic.to_string(), stored.partition.index.0);
+    for stored in logs.iter().filter(|log| !log.is_stray) {
+        let topic_id = stored.partition.topic.to_string();
+        let partition = stored.partition.index.0;
         if named.contains(&(topic_id.as_str(), partition)) {
             let topic = stored.topic_name.clone();
             let partition = TopicPartition { topic, partition };

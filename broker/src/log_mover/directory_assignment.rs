@@ -18,7 +18,8 @@ const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 pub async fn run(node: Arc<Node>) {
     loop {
         let misplaced = node.dirs.misplaced(&node.published.load().image, node.id);
-        let Some(epoch) = node.epoch().filter(|_| !misplaced.is_empty()) else {
+        let epoch = if misplaced.is_empty() { None } else { node.epoch() };
+        let Some(epoch) = epoch else {
             let _ = task::timeout(RETRY_BACKOFF, node.dirs.wait_for_misplaced()).await;
             continue;
         };

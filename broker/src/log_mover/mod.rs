@@ -144,7 +144,8 @@ async fn run_move(
     mut log_move: LogMove,
 ) -> Result<(), LogFault> {
     let mut copy = FutureLog::new(node.dirs.host(), &log_move.future_dir.path);
-    let (started, mut last_logged) = (node.clock.now(), node.clock.now());
+    let started = node.clock.now();
+    let mut last_logged = node.clock.now();
     while is_still_requested(node, handle, &log_move) {
         let chunk = (throttle_rate(node) / 10).clamp(CHUNK_BYTES.0, CHUNK_BYTES.1) as u32;
         let log = handle.log.clone();
@@ -153,7 +154,8 @@ async fn run_move(
             (copy, progress)
         })
         .await;
-        (copy, log_move.progress) = (returned, progress?);
+        copy = returned;
+        log_move.progress = progress?;
         throttle(node, handle, &log_move).await;
         if PROGRESS_LOG_INTERVAL <= node.clock.now().since(last_logged) {
             last_logged = node.clock.now();
@@ -196,10 +198,8 @@ fn is_still_requested(node: &Node, handle: &Arc<PartitionHandle>, log_move: &Log
 fn throttle_rate(node: &Node) -> u64 {
     let image = &node.published.load().image;
     let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let (broker_config, cluster) = (
-        overrides(ConfigResource::Broker(node.id)),
-        overrides(ConfigResource::ClusterDefault),
-    );
+    let broker_config = overrides(ConfigResource::Broker(node.id));
+    let cluster = overrides(ConfigResource::ClusterDefault);
     let rate = broker_value(
         "replica.alter.log.dirs.io.max.bytes.per.second",
         &node.config,

@@ -37,7 +37,8 @@ impl CleanerMetrics {
             cleaned: CleanerStats::default(),
             elapsed: Duration::ZERO,
         }));
-        let (shown, time) = (Arc::clone(&last), Arc::clone(clock));
+        let shown = Arc::clone(&last);
+        let time = Arc::clone(clock);
         metrics.register_collector(move |collected| shown.lock().collect(time.now(), collected));
         CleanerMetrics {
             io: metrics.counter(
@@ -57,7 +58,9 @@ impl CleanerMetrics {
     /// Records a scan for logs to compact.
     pub fn record_scan(&self, dirtiest_ppm: u32, overdue_ms: u64) {
         let mut last = self.last.lock();
-        (last.scanned_at, last.dirtiest_ppm, last.overdue_ms) = (self.clock.now(), dirtiest_ppm, overdue_ms);
+        last.scanned_at = self.clock.now();
+        last.dirtiest_ppm = dirtiest_ppm;
+        last.overdue_ms = overdue_ms;
     }
 
     /// Records a completed compaction pass.
@@ -65,7 +68,8 @@ impl CleanerMetrics {
         self.removed
             .inc_by(cleaned.before_bytes.saturating_sub(cleaned.after_bytes));
         let mut last = self.last.lock();
-        (last.cleaned, last.elapsed) = (*cleaned, elapsed);
+        last.cleaned = *cleaned;
+        last.elapsed = elapsed;
         self.cleanings.inc();
     }
 }

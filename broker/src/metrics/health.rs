@@ -31,7 +31,7 @@ pub enum HealthStatus {
     Serving,
     /// Fenced by the controller after it had been serving.
     Fenced,
-    /// Asked to shut down, but serving until it gets the restart lease, which is denied for this reason.
+    /// Shutdown is requested, but the broker serves until it gets the restart lease, which is denied for this reason.
     WaitingForLease(String),
     /// Transferring partition leadership.
     ShuttingDown,
@@ -208,7 +208,8 @@ impl Health {
         if let (HealthStatus::Recovering, Some(recovery)) = (&inner.state, &inner.recovery)
             && 0 < recovery.remaining()
         {
-            let (left, of) = (recovery.remaining(), recovery.total());
+            let left = recovery.remaining();
+            let of = recovery.total();
             return Some(format!("starting: recovering logs, {left} of {of} remaining"));
         }
         if let Some(reason) = inner.state.not_serving_reason() {
@@ -218,10 +219,10 @@ impl Health {
             return Some("starting: opening the listeners".to_owned());
         }
         let (at, timeout) = inner.last_response?;
-        let silent = now.since(at);
-        (timeout < silent).then(|| {
-            let silent_s = silent.as_secs();
-            format!("no controller has responded for {silent_s} s, so this broker is probably fenced")
+        let unresponsive_for = now.since(at);
+        (timeout < unresponsive_for).then(|| {
+            let seconds = unresponsive_for.as_secs();
+            format!("no controller has responded for {seconds} s, so this broker is probably fenced")
         })
     }
 }

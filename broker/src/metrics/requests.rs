@@ -234,7 +234,7 @@ impl RequestMetrics {
     /// Returns the bucket counts of the total time of Produce requests. Empty before the first request.
     pub fn produce_latency_buckets(&self) -> Vec<u64> {
         let histograms = self.by_api[api_index(ApiKey::Produce)].get();
-        histograms.map_or_else(Vec::new, |it| it.total.counts())
+        histograms.map_or_else(Vec::new, |histograms| histograms.total.counts())
     }
 
     fn count_errors(&self, slot: usize, errors: &ErrorCounts) {
@@ -290,7 +290,8 @@ fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
             continue;
         };
         for (code, total) in ErrorCode::ALL.iter().zip(totals) {
-            let (count, name) = (total.load(Ordering::Relaxed), code.name().unwrap_or_default());
+            let count = total.load(Ordering::Relaxed);
+            let name = code.name().unwrap_or_default();
             if 0 < count {
                 let labels = [("request", api.name()), ("error", name)];
                 collected.counter_with_labels(ERRORS, "Error codes in responses.", &labels, count);

@@ -119,8 +119,10 @@ fn waiting_requests_are_counted_until_their_guard_drops() {
         )
     };
     let queue = || value(&metrics, "kafka_network_requestchannel_requestqueuesize");
-    let (fetch, _other) = (metrics.purgatory.fetch(), metrics.purgatory.fetch());
-    let (produce, queued) = (metrics.purgatory.produce(), metrics.purgatory.queued());
+    let fetch = metrics.purgatory.fetch();
+    let _other = metrics.purgatory.fetch();
+    let produce = metrics.purgatory.produce();
+    let queued = metrics.purgatory.queued();
     assert_eq!(
         (size("Fetch"), size("Produce"), queue()),
         (Some(2.0), Some(1.0), Some(1.0))

@@ -32,7 +32,7 @@ pub(super) struct SessionResponse {
     /// The partitions that have changed.
     pub partitions: Vec<(PartitionId, Result<Fetched, Problem>)>,
     pub size_bytes: u32,
-    /// The time for which the source's quota asks the mirror to wait.
+    /// The time for which the source's quota throttles the mirror.
     pub throttle: Duration,
 }
 
@@ -53,9 +53,10 @@ pub(super) struct FetchSession {
 impl FetchSession {
     /// Adds a partition to the next fetch, or moves its position.
     pub fn insert(&mut self, led: &LedPartition, fetch: PartitionFetch) {
-        let (id, name) = (led.handle.id, &led.handle.name.topic);
+        let id = led.handle.id;
+        let name = &led.handle.name.topic;
         self.topics.entry(id.topic).or_insert_with(|| {
-            let source_id = led.source_id.map_or(Uuid::ZERO, |it| it.0);
+            let source_id = led.source_id.map_or(Uuid::ZERO, |topic_id| topic_id.0);
             self.by_name.insert(name.clone(), id.topic);
             self.by_source_id.insert(source_id, id.topic);
             (name.clone(), source_id)
@@ -97,10 +98,10 @@ impl FetchSession {
         let created = result
             .as_ref()
             .ok()
-            .filter(|it| !it.error_code.is_error() && it.session_id != 0);
+            .filter(|response| !response.error_code.is_error() && response.session_id != 0);
         self.handler
-            .on_response(created.map(|it| SessionId(it.session_id)));
-        self.last_id = created.map_or(self.last_id, |it| it.session_id);
+            .on_response(created.map(|response| SessionId(response.session_id)));
+        self.last_id = created.map_or(self.last_id, |response| response.session_id);
         let response = result?;
         if response.error_code.is_error() && plan.session.is_some() {
             return Ok(None);

@@ -87,8 +87,10 @@ impl Fetcher {
     }
 
     fn collect_steps(&mut self) {
-        let (mirror, now) = (Arc::clone(&self.mirror), self.node.now());
-        let (mut partitions, changed) = (mirror.partitions.lock(), std::mem::take(&mut self.changed));
+        let mirror = Arc::clone(&self.mirror);
+        let now = self.node.now();
+        let mut partitions = mirror.partitions.lock();
+        let changed = std::mem::take(&mut self.changed);
         if now < self.scan_at {
             for id in changed {
                 if let Some(led) = partitions.get_mut(&id) {
@@ -109,12 +111,16 @@ impl Fetcher {
     }
 
     fn collect_step(&mut self, led: &mut LedPartition, now: Moment) {
-        let (id, bounds, leader_epoch) = (led.handle.id, led.handle.log.bounds(), led.leader_epoch);
+        let id = led.handle.id;
+        let bounds = led.handle.log.bounds();
+        let leader_epoch = led.leader_epoch;
         let is_mine = led
             .state
             .source_leader()
-            .is_some_and(|it| it.broker == self.broker);
-        if let Some(start) = led.state.next_log_start(bounds).filter(|_| is_mine) {
+            .is_some_and(|leader| leader.broker == self.broker);
+        if let Some(start) = led.state.next_log_start(bounds)
+            && is_mine
+        {
             led.handle
                 .lane
                 .send(Event::Mirror(id, leader_epoch, MirrorWrite::LogStart(start)));
@@ -161,11 +167,12 @@ impl Fetcher {
         let writing = std::mem::take(&mut self.writing);
         let results = join_all(writing.iter().map(|(started, write)| append(started, write))).await;
         let now = self.node.now();
-        for ((it, _), result) in writing.into_iter().zip(results) {
-            self.mirror.update(it.handle.id, it.leader_epoch, |state| {
-                state.on_written(it.step_id, result, now)
-            });
-            self.changed.insert(it.handle.id);
+        for ((started, _), result) in writing.into_iter().zip(results) {
+            self.mirror
+                .update(started.handle.id, started.leader_epoch, |state| {
+                    state.on_written(started.step_id, result, now)
+                });
+            self.changed.insert(started.handle.id);
         }
     }
 
@@ -195,29 +202,38 @@ impl Fetcher {
         if locating.is_empty() {
             return;
         }
-        let named = |(it, epoch): &(Started, LeaderEpoch)| {
-            ((it.handle.name.topic.clone(), it.handle.name.partition), *epoch)
+        let named = |(started, epoch): &(Started, LeaderEpoch)| {
+            (
+                (started.handle.name.topic.clone(), started.handle.name.partition),
+                *epoch,
+            )
         };
-        let (partitions, source): (Vec<_>, _) = (locating.iter().map(named).collect(), &self.mirror.source);
+        let partitions: Vec<_> = locating.iter().map(named).collect();
+        let source = &self.mirror.source;
         // The local end is read first, so that it cannot have passed the source's.
         let locals: Vec<_> = task::block_in_place(|| {
             locating
                 .iter()
-                .map(|(it, _)| local_end(self.mirror.remote.as_ref(), &it.handle))
+                .map(|(started, _)| local_end(self.mirror.remote.as_ref(), &started.handle))
                 .collect()
         });
         let list = |timestamp| queries::list_offsets(source, self.broker, &partitions, timestamp);
         let (starts, ends) = tokio::join!(list(EARLIEST), list(LATEST));
         let now = self.now();
-        for (((it, _), local), (start, end)) in locating.iter().zip(locals).zip(starts.into_iter().zip(ends))
+        for (((started, _), local), (start, end)) in
+            locating.iter().zip(locals).zip(starts.into_iter().zip(ends))
         {
             let offsets = start.and_then(|start| Ok(start..end?)).map_err(Problem::Source);
             self.mirror
-                .update(it.handle.id, it.leader_epoch, |state| match (offsets, local) {
-                    (Ok(offsets), Ok(local)) => state.on_offsets(it.step_id, offsets, local, now),
-                    (Err(problem), _) | (_, Err(problem)) => state.on_failed(it.step_id, problem, now.0),
+                .update(started.handle.id, started.leader_epoch, |state| {
+                    match (offsets, local) {
+                        (Ok(offsets), Ok(local)) => state.on_offsets(started.step_id, offsets, local, now),
+                        (Err(problem), _) | (_, Err(problem)) => {
+                            state.on_failed(started.step_id, problem, now.0)
+                        }
+                    }
                 });
-            self.changed.insert(it.handle.id);
+            self.changed.insert(started.handle.id);
         }
     }
 
@@ -272,7 +288,8 @@ impl Fetcher {
 
 /// Returns the new log end offset.
 async fn append(started: &Started, write: &Write) -> Result<Offset, String> {
-    let (handle, epoch) = (&started.handle, started.leader_epoch);
+    let handle = &started.handle;
+    let epoch = started.leader_epoch;
     if write.awaits_followers {
         let committed = task::timeout(
             REPLICATION_TIMEOUT,
@@ -291,14 +308,12 @@ fn local_end(
     handle: &Arc<PartitionHandle>,
 ) -> Result<LocalEnd, Problem> {
     let bounds = handle.log.bounds();
-    let (offset, limits) = (
-        bounds.log_end,
-        ListLimits {
-            offsets_max: 1,
-            bytes_max: 0,
-            first: FirstBatch::Always,
-        },
-    );
+    let offset = bounds.log_end;
+    let limits = ListLimits {
+        offsets_max: 1,
+        bytes_max: 0,
+        first: FirstBatch::Always,
+    };
     if bounds.log_start == offset {
         return Ok(LocalEnd {
             offset,
@@ -308,7 +323,7 @@ fn local_end(
     match (TieredLog { remote, handle }).list_batches(Offset(offset.0 - 1)..offset, limits) {
         Ok(Some(found)) => Ok(LocalEnd {
             offset,
-            last_batch: found.list.batches.first().map(|it| it.header),
+            last_batch: found.list.batches.first().map(|batch| batch.header),
         }),
         Ok(None) => Err(Problem::Local(
             "its last batch is being downloaded from the object store".to_owned(),

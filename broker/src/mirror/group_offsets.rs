@@ -23,7 +23,7 @@ use crate::replication::leader_offsets::{self, Offsets};
 /// The number of groups whose commits wait for their replicas at once.
 const CONCURRENT_GROUPS: usize = 256;
 
-/// What the coordinator of a group at the source has returned for the mirror's partitions.
+/// The offsets that the coordinator of a group at the source has returned for the mirror's partitions.
 struct SourceGroup {
     has_members: bool,
     offsets: BTreeMap<PartitionId, GroupOffset>,

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use broker_core::coordinator::{self, CoordinatorType, GROUP_METADATA_TOPIC};
-use broker_core::group::{
-    CommittedOffset, Generation, OffsetCommit, OffsetFetch, OffsetStability, Refusal, Reply, Request,
+use broker_core::coordinator::{
+    self, CoordinatorRequest, CoordinatorType, DeleteGroup, DeleteOffsets, GROUP_METADATA_TOPIC, ItemResults,
+    ListMirroredGroups,
 };
+use broker_core::group::{CommittedOffset, Generation, OffsetCommit, OffsetFetch, OffsetStability, Refusal};
 use ids::{Offset, PartitionId, PartitionIndex, TopicId};
 use metadata::image::Image;
 use mirror::{GroupOffset, LocalOffset};
@@ -53,10 +54,10 @@ impl LocalGroups<'_> {
                 topic: offsets_topic.id,
                 index: *index,
             };
-            let request = Request::ListMirrored(Arc::clone(&topics));
-            if let Reply::ListMirrored(listed) = self.call(Some(shard), request).await? {
-                groups.extend(listed.iter().map(|group| group.as_str().to_owned()));
-            }
+            let listed = self
+                .call(Some(shard), ListMirroredGroups(Arc::clone(&topics)))
+                .await?;
+            groups.extend(listed.iter().map(|group| group.as_str().to_owned()));
         }
         Ok(groups)
     }
@@ -69,12 +70,7 @@ impl LocalGroups<'_> {
             stability: OffsetStability::Any,
             member: None,
         };
-        let Reply::Fetch(result) = self
-            .call(self.coordinator_of(group), Request::Fetch(fetch))
-            .await?
-        else {
-            return Err(errors::HANDLER_PANICKED.to_string());
-        };
+        let result = self.call(self.coordinator_of(group), fetch).await?;
         let mut offsets = BTreeMap::new();
         for fetched in result.map_err(describe)? {
             let Some(topic) = self.image.topic_by_name(fetched.name.as_str()) else {
@@ -128,7 +124,7 @@ impl LocalGroups<'_> {
             retention: None,
             offsets: offsets.collect(),
         };
-        self.change(group, Request::Commit(commit)).await
+        self.change_offsets(group, commit).await
     }
 
     /// Deletes some offsets of a group. Returns false if its members use them.
@@ -136,41 +132,43 @@ impl LocalGroups<'_> {
         let named = partitions
             .iter()
             .map(|id| (self.image.topics[&id.topic].name.as_str().into(), id.index.0));
-        self.change(group, Request::DeleteOffsets(group.into(), named.collect()))
+        self.change_offsets(group, DeleteOffsets(group.into(), named.collect()))
             .await
     }
 
     /// Deletes a group. Returns false if it has members.
     pub async fn delete(&self, group: &str) -> Result<bool, String> {
-        self.change(group, Request::Delete(group.into())).await
+        is_applied(
+            self.call(self.coordinator_of(group), DeleteGroup(group.into()))
+                .await?,
+        )
     }
 
-    async fn change(&self, group: &str, request: Request) -> Result<bool, String> {
-        let result = match self.call(self.coordinator_of(group), request).await? {
-            Reply::Commit(result) | Reply::DeleteOffsets(result) => {
-                result.and_then(|all| all.into_iter().collect())
-            }
-            Reply::Delete(result) => result,
-            _ => return Err(errors::HANDLER_PANICKED.to_string()),
-        };
-        match result {
-            Ok(()) => Ok(true),
-            Err(Refusal::UnknownMember | Refusal::NonEmptyGroup | Refusal::SubscribedToTopic) => Ok(false),
-            Err(refusal) => Err(describe(refusal)),
-        }
+    async fn change_offsets(
+        &self,
+        group: &str,
+        request: impl CoordinatorRequest<Reply = ItemResults>,
+    ) -> Result<bool, String> {
+        let results = self.call(self.coordinator_of(group), request).await?;
+        is_applied(results.and_then(|all| all.into_iter().collect()))
     }
 
-    async fn call(&self, shard: Option<PartitionId>, request: Request) -> Result<Reply, String> {
-        match self
-            .node
-            .coordinators
-            .call(shard, coordinator::Request::Group(request))
-            .await
-        {
-            Ok(coordinator::Reply::Group(reply)) => Ok(reply),
-            Ok(_) => Err(errors::HANDLER_PANICKED.to_string()),
-            Err(reason) => Err(errors::code_for_coordinator(reason).to_string()),
-        }
+    async fn call<R: CoordinatorRequest>(
+        &self,
+        shard: Option<PartitionId>,
+        request: R,
+    ) -> Result<R::Reply, String> {
+        let reply = self.node.coordinators.call(shard, request).await;
+        reply.map_err(|reason| errors::code_for_coordinator(reason).to_string())
+    }
+}
+
+/// Returns false if the coordinator rejected a change because of the group's members.
+fn is_applied(result: Result<(), Refusal>) -> Result<bool, String> {
+    match result {
+        Ok(()) => Ok(true),
+        Err(Refusal::UnknownMember | Refusal::NonEmptyGroup | Refusal::SubscribedToTopic) => Ok(false),
+        Err(refusal) => Err(describe(refusal)),
     }
 }
 

@@ -64,20 +64,20 @@ pub(super) async fn list_offsets(
             topic
                 .partitions
                 .iter()
-                .map(|it| ((topic.name.as_str(), it.partition_index), it)),
+                .map(|partition| ((topic.name.as_str(), partition.partition_index), partition)),
         );
     }
     let result =
         |((topic, index), _): &(NamedPartition, LeaderEpoch)| match found.get(&(topic.as_str(), *index)) {
-            Some(it) if it.error_code.is_error() || 0 <= it.offset => {
-                check(it.error_code).map(|()| Offset(it.offset))
+            Some(listed) if listed.error_code.is_error() || 0 <= listed.offset => {
+                check(listed.error_code).map(|()| Offset(listed.offset))
             }
             _ => Err("the response has no offset".to_owned()),
         };
     partitions.iter().map(result).collect()
 }
 
-/// Describes the configs of topics. It always asks the same broker, because brokers may differ in their defaults.
+/// Describes the configs of topics. It always queries the same broker, because brokers may differ in their defaults.
 pub(super) async fn topic_configs(
     source: &Source,
     topics: &[&String],
@@ -99,11 +99,11 @@ pub(super) async fn topic_configs(
             .await?
             .results
         {
-            let configs = result.configs.into_iter().filter_map(|it| {
+            let configs = result.configs.into_iter().filter_map(|config| {
                 Some(SourceConfig {
-                    key: it.name,
-                    value: it.value?,
-                    level: ConfigLevel::from_number(it.config_source),
+                    key: config.name,
+                    value: config.value?,
+                    level: ConfigLevel::from_number(config.config_source),
                 })
             });
             described.insert(
@@ -173,7 +173,7 @@ pub(super) async fn groups(source: &Source, broker: BrokerId) -> Result<Vec<List
     check(response.error_code)?;
     response
         .groups
-        .retain(|it| mirror::GROUP_PROTOCOLS.contains(&it.protocol_type.as_str()));
+        .retain(|group| mirror::GROUP_PROTOCOLS.contains(&group.protocol_type.as_str()));
     Ok(response.groups)
 }
 

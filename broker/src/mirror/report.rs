@@ -46,7 +46,7 @@ fn describe(
     let running = mirrors.lock().get(name).cloned();
     let mut sync = running
         .as_ref()
-        .map(|it| it.last_sync.lock().clone())
+        .map(|mirror| mirror.last_sync.lock().clone())
         .unwrap_or_default();
     sync.problems.truncate(EXAMPLES_MAX);
     let is_mirrored = |id: &PartitionId| {
@@ -54,7 +54,7 @@ fn describe(
             .mirrors
             .topics
             .get(&id.topic)
-            .is_some_and(|it| it.mirror == *name)
+            .is_some_and(|topic| topic.mirror == *name)
     };
     let led = image.lookup().led_by(node.id).filter(is_mirrored);
     let partitions = led.filter_map(|id| describe_partition(node, image, running.as_deref(), id));
@@ -71,7 +71,7 @@ fn describe(
     };
     if detail == Detail::Examples {
         report.partitions = partitions
-            .filter(|it| it.needs_operator)
+            .filter(|partition| partition.needs_operator)
             .take(EXAMPLES_MAX)
             .collect();
         return report;
@@ -108,7 +108,7 @@ fn describe_partition(
     running: Option<&RunningMirror>,
     id: PartitionId,
 ) -> Option<MirrorPartitionReport> {
-    let handle = node.partitions.get(id).filter(|it| it.is_leader())?;
+    let handle = node.partitions.get(id).filter(|handle| handle.is_leader())?;
     let bounds = handle.log.bounds();
     let mut report = MirrorPartitionReport {
         topic: handle.name.topic.clone(),
@@ -119,22 +119,21 @@ fn describe_partition(
         has_open_transaction: bounds.last_stable < bounds.high_watermark,
         ..MirrorPartitionReport::default()
     };
-    let mut stop = image
-        .mirrors
-        .stopped
-        .get(&id)
-        .copied()
-        .filter(|_| !report.is_writable);
+    let mut stop = if report.is_writable {
+        None
+    } else {
+        image.mirrors.stopped.get(&id).copied()
+    };
     let mut stale_from = image.mirrors.stale.get(&id).copied();
-    let partitions = running.map(|it| it.partitions.lock());
+    let partitions = running.map(|mirror| mirror.partitions.lock());
     if let Some(led) = partitions.as_ref().and_then(|all| all.get(&id)) {
         let progress = led.state.progress();
-        report.source_start = progress.source.map_or(0, |it| it.log_start.0);
-        report.source_end = progress.source.map(|it| it.high_watermark.0);
+        report.source_start = progress.source.map_or(0, |source| source.log_start.0);
+        report.source_end = progress.source.map(|source| source.high_watermark.0);
         report.lag = progress.lag(bounds.high_watermark);
         report.lag_ms = progress
             .lag_time(node.clock.wall().0)
-            .and_then(|it| u64::try_from(it.as_millis()).ok());
+            .and_then(|lag| u64::try_from(lag.as_millis()).ok());
         report.is_verified = led.state.is_verified();
         if let Some((problem, since)) = &progress.problem {
             report.problem = Some(problem.to_string());
@@ -155,7 +154,9 @@ fn describe_partition(
         report.needs_operator = true;
     }
     if let Some(cause) = stop {
-        (report.problem, report.is_stopped, report.needs_operator) = (Some(cause.to_string()), true, true);
+        report.problem = Some(cause.to_string());
+        report.is_stopped = true;
+        report.needs_operator = true;
     }
     Some(report)
 }

@@ -19,7 +19,7 @@ use super::{fetcher, topics};
 use crate::node::Node;
 
 const TICK: Duration = Duration::from_millis(100);
-/// A leader that has fallen silent fails no request, so only the metadata shows its successor.
+/// An unresponsive leader fails no request, so only the metadata shows its successor.
 const METADATA_MAX_AGE: Duration = Duration::from_secs(2);
 /// The number of partitions that one command stops or marks.
 const STOPS_MAX: usize = 2_000;
@@ -46,7 +46,7 @@ async fn follow_leaders(node: &Arc<Node>, mirror: &Arc<RunningMirror>) {
             .partitions
             .lock()
             .values()
-            .filter_map(|it| Some(it.state.source_leader()?.broker))
+            .filter_map(|led| Some(led.state.source_leader()?.broker))
             .collect();
         // Cancelling a fetcher also ends its wait for a leader that was replaced.
         fetchers.retain(|broker, _| leaders.contains(broker));
@@ -69,9 +69,10 @@ fn update_partitions(node: &Node, mirror: &RunningMirror, image: &Image) -> bool
             && !image.mirrors.stopped.contains_key(id)
     };
     let mut partitions = mirror.partitions.lock();
-    let (mut before, mut is_complete) = (std::mem::take(&mut *partitions), true);
+    let mut before = std::mem::take(&mut *partitions);
+    let mut is_complete = true;
     for id in image.lookup().led_by(node.id).filter(is_mirrored) {
-        let epoch = image.partition(id).map(|it| it.leader_epoch);
+        let epoch = image.partition(id).map(|partition| partition.leader_epoch);
         let handle = node.partitions.get(id).filter(|handle| {
             let view = &handle.snapshot.load().view;
             matches!(view.serving, ServingState::Leader { .. }) && Some(view.leader_epoch) == epoch
@@ -81,7 +82,7 @@ fn update_partitions(node: &Node, mirror: &RunningMirror, image: &Image) -> bool
             continue;
         };
         let source_id = image.mirrors.topics[&id.topic].source_id;
-        let kept = before.remove(&id).filter(|it| it.leader_epoch == leader_epoch);
+        let kept = before.remove(&id).filter(|led| led.leader_epoch == leader_epoch);
         let state = match kept {
             Some(led) => led.state,
             None => MirrorPartition::new(source_id, image.mirrors.copy_started_ms(id)),
@@ -105,15 +106,16 @@ async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
         task::sleep(TICK).await;
         let is_old = METADATA_MAX_AGE <= node.now().since(refreshed_at);
         let topics: BTreeSet<String> = {
-            let (partitions, now) = (mirror.partitions.lock(), node.now());
+            let partitions = mirror.partitions.lock();
+            let now = node.now();
             if partitions.is_empty()
-                || !(is_old || partitions.values().any(|it| it.state.needs_metadata(now)))
+                || !(is_old || partitions.values().any(|led| led.state.needs_metadata(now)))
             {
                 continue;
             }
             partitions
                 .values()
-                .map(|it| it.handle.name.topic.clone())
+                .map(|led| led.handle.name.topic.clone())
                 .collect()
         };
         let result = mirror
@@ -125,7 +127,7 @@ async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
             .partitions
             .lock()
             .values_mut()
-            .filter(|it| topics.contains(&it.handle.name.topic))
+            .filter(|led| topics.contains(&led.handle.name.topic))
         {
             let name = &led.handle.name;
             match &result {
@@ -145,7 +147,10 @@ async fn commit_stops(node: &Node, mirror: &RunningMirror) {
         task::sleep(5 * TICK).await;
         let mut stops = Vec::new();
         for (id, led) in mirror.partitions.lock().iter() {
-            let Some(cause) = led.state.stop_cause().filter(|_| stops.len() < STOPS_MAX) else {
+            if STOPS_MAX <= stops.len() {
+                break;
+            }
+            let Some(cause) = led.state.stop_cause() else {
                 continue;
             };
             if logged.insert(*id, cause).is_none() {

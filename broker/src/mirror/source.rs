@@ -72,7 +72,7 @@ impl SourceMetadata {
         let topic = self.topics.get(topic)?;
         let position = topic
             .partitions
-            .binary_search_by_key(&index, |it| it.partition_index)
+            .binary_search_by_key(&index, |partition| partition.partition_index)
             .ok()?;
         let found = &topic.partitions[position];
         Some(SourcePartition {
@@ -169,25 +169,32 @@ impl Source {
 
     fn accept_metadata(&self, response: MetadataResponse) -> Result<SourceMetadata, String> {
         let cluster_id = response.cluster_id.unwrap_or_default();
-        if let Some(expected) = self.cluster_id.as_ref().filter(|it| **it != cluster_id) {
+        if let Some(expected) = self
+            .cluster_id
+            .as_ref()
+            .filter(|expected| **expected != cluster_id)
+        {
             return Err(format!(
                 "the cluster at the source's address has ID {cluster_id:?}, not {expected:?}"
             ));
         }
-        let brokers = response.brokers.into_iter().filter_map(|it| {
-            let (broker, port) = (BrokerId(it.node_id), u16::try_from(it.port).ok()?);
+        let brokers = response.brokers.into_iter().filter_map(|described| {
+            let broker = BrokerId(described.node_id);
+            let port = u16::try_from(described.port).ok()?;
             Some((
                 broker,
                 BrokerAddress {
                     broker,
-                    host: it.host,
+                    host: described.host,
                     port,
                 },
             ))
         });
         *self.brokers.lock() = brokers.collect();
         let topics = response.topics.into_iter().filter_map(|mut topic| {
-            topic.partitions.sort_by_key(|it| it.partition_index);
+            topic
+                .partitions
+                .sort_by_key(|partition| partition.partition_index);
             Some((topic.name.clone()?, topic))
         });
         Ok(SourceMetadata {
@@ -245,8 +252,9 @@ impl Source {
     fn take_idle(&self, address: &BrokerAddress) -> Option<Connection> {
         let mut idle = self.idle.lock();
         let connections = idle.get_mut(&(address.host.clone(), address.port))?;
-        connections
-            .retain_mut(|it| !it.client.is_expiring(self.connector.clock.now()) && !it.client.is_closed());
+        connections.retain_mut(|connection| {
+            !connection.client.is_expiring(self.connector.clock.now()) && !connection.client.is_closed()
+        });
         connections.pop()
     }
 }
@@ -270,7 +278,8 @@ async fn connect(
     security: &Security,
     connector: &Connector,
 ) -> io::Result<Connection> {
-    let (tls, sasl) = (security.tls.as_deref(), security.sasl.as_deref());
+    let tls = security.tls.as_deref();
+    let sasl = security.sasl.as_deref();
     let mut client = connector.connect_as_client(address.clone(), tls, sasl).await?;
     let response = client
         .call(ApiVersion(0), &ApiVersionsRequest::default(), REQUEST_TIMEOUT)
@@ -278,7 +287,7 @@ async fn connect(
     let versions = response
         .api_keys
         .iter()
-        .map(|it| (it.api_key, (it.min_version, it.max_version)));
+        .map(|api| (api.api_key, (api.min_version, api.max_version)));
     let connection = Connection {
         client,
         versions: versions.collect(),

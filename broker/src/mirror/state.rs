@@ -91,7 +91,7 @@ impl RunningMirror {
             .partitions
             .lock()
             .get_mut(&id)
-            .filter(|it| it.leader_epoch == leader_epoch)
+            .filter(|led| led.leader_epoch == leader_epoch)
         {
             update(&mut led.state);
         }

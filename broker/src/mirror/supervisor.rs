@@ -25,7 +25,7 @@ pub async fn run(node: Arc<Node>, remote: Option<Arc<RemoteStorage>>, mirrors: A
             node.producer_ids.on_image(&image);
         }
         let mut running = mirrors.lock();
-        running.retain(|name, it| image.mirrors.by_name.get(name) == Some(&it.mirror));
+        running.retain(|name, started| image.mirrors.by_name.get(name) == Some(&started.mirror));
         tasks.retain(|name, _| running.contains_key(name));
         for (name, mirror) in &image.mirrors.by_name {
             if mirror.state == MirrorState::Running && !running.contains_key(name) {

@@ -35,7 +35,9 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>) {
             .problems
             .into_iter()
             .next();
-        if let Some(why) = problem.as_ref().filter(|_| problem != logged) {
+        if let Some(why) = &problem
+            && problem != logged
+        {
             warn!(mirror = mirror.name, why, "a mirror does not follow its source");
         }
         logged = problem;

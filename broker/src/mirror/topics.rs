@@ -19,7 +19,8 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Compares the source with the image, and sends the differences to the controller. Returns the problems of single topics.
 pub(super) async fn follow(node: &Node, mirror: &RunningMirror) -> Result<Vec<String>, String> {
-    let (settings, mut problems) = (&mirror.mirror.settings, Vec::new());
+    let settings = &mirror.mirror.settings;
+    let mut problems = Vec::new();
     let unreadable = |reason| format!("cannot describe the source: {reason}");
     let metadata = mirror.source.metadata(None).await.map_err(unreadable)?;
     let missing = settings
@@ -108,7 +109,11 @@ async fn describe(
         let topic = &metadata.topics[*name];
         let count = |length: usize| i32::try_from(length).unwrap_or(i32::MAX);
         // A reassignment adds replicas for a while.
-        let replicas = topic.partitions.iter().map(|it| it.replica_nodes.len()).min();
+        let replicas = topic
+            .partitions
+            .iter()
+            .map(|partition| partition.replica_nodes.len())
+            .min();
         let described = configs
             .remove(*name)
             .unwrap_or_else(|| Err("the response has no configs".to_owned()));

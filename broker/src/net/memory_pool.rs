@@ -101,8 +101,8 @@ impl MemoryPool {
         let to_usize = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
         let all = bytes.map_or(usize::MAX, to_usize).min(Semaphore::MAX_PERMITS);
         // An unlimited pool also disables the other memory-derived limits.
-        let memory = memory.filter(|_| bytes.is_some());
-        let largest = memory.filter(|_| configured.is_none());
+        let memory = if bytes.is_some() { memory } else { None };
+        let largest = if configured.is_none() { memory } else { None };
         let fetched = memory.and_then(|memory| u32::try_from(memory / FETCH_DIVISOR).ok());
         MemoryPool {
             produce: SubPool::new(all / 2),
@@ -317,7 +317,8 @@ mod tests {
     #[test]
     fn waiters_are_served_before_new_requests() {
         let memory_pool = pool(1000 * KIB);
-        let (large, small) = (RequestClass::Produce(400 * KIB), RequestClass::Produce(100 * KIB));
+        let large = RequestClass::Produce(400 * KIB);
+        let small = RequestClass::Produce(100 * KIB);
         let first = memory_pool.try_reserve(large).unwrap();
         let mut second = memory_pool.reserve(large);
         assert!(second.as_mut().now_or_never().is_none());

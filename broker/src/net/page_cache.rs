@@ -4,7 +4,7 @@
 
 use super::response::FileSlice;
 
-/// `sendfile` cannot be told not to wait, so a slice is probed at the distance of Linux's default readahead.
+/// `sendfile` has no option not to wait, so a slice is probed at the distance of Linux's default readahead.
 const PROBE_INTERVAL: usize = 128 * 1024;
 
 /// Returns true if the slice, which is not empty, seems to be in the page cache.

@@ -125,10 +125,11 @@ impl FrameReader {
             return Ok(None);
         }
         if let Some(class) = self.needed_reservation(size) {
-            let pool = self
-                .memory_pool
-                .as_ref()
-                .filter(|_| self.pending_reservation.is_none());
+            let pool = if self.pending_reservation.is_none() {
+                self.memory_pool.as_ref()
+            } else {
+                None
+            };
             self.reservation = pool.and_then(|pool| pool.try_reserve(class));
             if self.reservation.is_none() {
                 return Ok(None);
@@ -172,7 +173,7 @@ impl FrameReader {
         self.reservation.is_some()
     }
 
-    /// Gives up a pending reservation's place in the queue. The request queues again later.
+    /// Releases a pending reservation's place in the queue. The request queues again later.
     pub fn cancel_pending_reservation(&mut self) {
         self.pending_reservation = None;
     }
@@ -372,10 +373,8 @@ mod tests {
                 }
                 std::future::pending::<()>().await;
             });
-            let (mut frame_reader, buffered) = (
-                FrameReader::with_pool(REQUEST, Arc::clone(&pool)),
-                Arc::clone(&buffered),
-            );
+            let mut frame_reader = FrameReader::with_pool(REQUEST, Arc::clone(&pool));
+            let buffered = Arc::clone(&buffered);
             connections.push(tokio::spawn(async move {
                 let frame = next(&mut frame_reader, &mut stream).await.unwrap();
                 let now = buffered.fetch_add(1, Ordering::SeqCst) + 1;
@@ -395,14 +394,14 @@ mod tests {
     #[tokio::test]
     async fn stalled_request_times_out_when_others_wait_for_memory() {
         let pool = memory_pool(700);
-        let (mut silent, mut silent_stream) = connection().await;
-        silent
+        let (mut unresponsive, mut unresponsive_stream) = connection().await;
+        unresponsive
             .write_all(&request(ApiKey::Produce, REQUEST)[..50 * KIB])
             .await
             .unwrap();
         let mut first = FrameReader::with_pool(REQUEST, Arc::clone(&pool));
         while first.reservation.is_none() {
-            first.fill(&mut silent_stream).await.unwrap();
+            first.fill(&mut unresponsive_stream).await.unwrap();
         }
         let (mut client, mut stream) = connection().await;
         client.write_all(&request(ApiKey::Heartbeat, 100)).await.unwrap();
@@ -421,7 +420,7 @@ mod tests {
         );
 
         let waits = tokio::spawn(async move { next(&mut second, &mut stream).await.unwrap().len() });
-        let lost = next(&mut first, &mut silent_stream).await.unwrap_err();
+        let lost = next(&mut first, &mut unresponsive_stream).await.unwrap_err();
         assert_eq!(lost.kind(), io::ErrorKind::TimedOut);
         drop(first);
         assert_eq!(waits.await.unwrap(), REQUEST);

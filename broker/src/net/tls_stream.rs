@@ -73,9 +73,10 @@ impl TlsConnection {
 
     /// As [`super::socket::Socket::readable`].
     pub async fn readable(&self) -> io::Result<()> {
-        match self.overflow.is_empty() && self.tls.wants_read() {
-            true => self.stream.readable().await,
-            false => Ok(()),
+        if self.overflow.is_empty() && self.tls.wants_read() {
+            self.stream.readable().await
+        } else {
+            Ok(())
         }
     }
 
@@ -126,9 +127,10 @@ impl TlsConnection {
     fn drain_overflow(&mut self, buffer: &mut BytesMut) -> usize {
         let fitting = self.overflow.len().min(spare_capacity(buffer));
         buffer.extend_from_slice(&self.overflow[..fitting]);
-        match fitting == self.overflow.len() {
-            true => self.overflow = BytesMut::new(),
-            false => drop(self.overflow.split_to(fitting)),
+        if fitting == self.overflow.len() {
+            self.overflow = BytesMut::new()
+        } else {
+            drop(self.overflow.split_to(fitting))
         }
         fitting
     }
@@ -218,7 +220,8 @@ impl TlsConnection {
     /// # Errors
     /// Socket errors.
     pub async fn send(&mut self) -> io::Result<usize> {
-        let (stream, tls) = (&self.stream, &mut self.tls);
+        let stream = &self.stream;
+        let tls = &mut self.tls;
         let send = || tls.write_tls(&mut RawSocket(stream));
         stream.async_io(Interest::WRITABLE, send).await
     }
@@ -323,7 +326,8 @@ mod tests {
     async fn requests_are_reassembled_from_any_record_size() {
         for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
             let (server, mut client) = tls_pair(version).await;
-            let (mut socket, mut frame_reader) = (Socket::Tls(Box::new(server)), FrameReader::new(1 << 20));
+            let mut socket = Socket::Tls(Box::new(server));
+            let mut frame_reader = FrameReader::new(1 << 20);
             // Sizes around the first read, a record, the shared buffer, the retained buffer and a chunk.
             let sizes = [
                 1, 4092, 4093, 16_380, 16_381, 20_476, 20_477, 65_532, 65_533, 300_000,

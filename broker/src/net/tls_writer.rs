@@ -42,8 +42,11 @@ fn encrypt_chunk(
     scratch: &mut [u8],
 ) -> io::Result<Cursor> {
     let mut chunks = Vec::new();
-    let (mut remaining, mut free) = (CHUNK_MAX, scratch);
-    while let Some(part) = parts.get(next.part).filter(|_| 0 < remaining) {
+    let mut remaining = CHUNK_MAX;
+    let mut free = scratch;
+    while 0 < remaining
+        && let Some(part) = parts.get(next.part)
+    {
         let size = part.size();
         let len = remaining.min(size - next.offset);
         match part {
@@ -147,7 +150,7 @@ mod tests {
 
     #[tokio::test]
     async fn tls_write_times_out_when_the_peer_stops_reading() {
-        let (mut server, _silent) = tls_pair(TlsVersion::V1_3).await;
+        let (mut server, _unresponsive) = tls_pair(TlsVersion::V1_3).await;
         let parts = vec![ResponsePart::Bytes(Bytes::from(vec![7; 1 << 20])); 100];
         let timeout = WriteTimeout {
             idle: Some(Duration::from_millis(10)),

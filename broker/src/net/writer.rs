@@ -233,7 +233,8 @@ mod tests {
         let written: Vec<u8> = (0..60_000_u32).map(|at| ((at * 31) >> 3) as u8).collect();
         file.write_at(&written, 0).unwrap();
         let bytes = |from: usize, to: usize| ResponsePart::Bytes(written[from..to].to_vec().into());
-        let (at, size) = (17_000, 30_000);
+        let at = 17_000;
+        let size = 30_000;
         let parts = [
             bytes(0, 17_000),
             ResponsePart::File(FileSlice {
@@ -260,23 +261,23 @@ mod tests {
         tokio::join!(sent, client.read_to_end(&mut received)).1.unwrap();
         assert!(received == written.repeat(20), "{} bytes", received.len());
 
-        for cut in [0, 1, 17_000, 17_001, 59_999] {
-            let rest = skip_bytes(&parts, cut);
+        for sent_bytes in [0, 1, 17_000, 17_001, 59_999] {
+            let rest = skip_bytes(&parts, sent_bytes);
             assert_eq!(
                 rest.iter().map(ResponsePart::size).sum::<usize>(),
-                written.len() - cut
+                written.len() - sent_bytes
             );
             let Some(ResponsePart::File(slice)) = rest.first() else {
                 continue;
             };
-            assert_eq!(slice.position, cut as u64);
+            assert_eq!(slice.position, sent_bytes as u64);
         }
     }
 
     #[tokio::test]
     async fn write_to_a_stalled_peer_times_out_when_others_wait_for_memory() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let silent = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+        let unresponsive = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let mut socket = Socket::Plain(listener.accept().await.unwrap().0);
         // Larger than both socket buffers together.
         let group = ListedGroup {
@@ -299,6 +300,6 @@ mod tests {
         assert_eq!(lost.kind(), io::ErrorKind::TimedOut);
         drop(taken);
         next.await;
-        drop(silent);
+        drop(unresponsive);
     }
 }

@@ -11,7 +11,7 @@ use ids::Moment;
 use parking_lot::Mutex;
 use wire::{ApiKey, ApiVersion};
 
-/// The length to which a client's own texts are cut before the broker keeps them.
+/// The length to which a client's own texts are truncated before the broker keeps them.
 const TEXT_BYTES_MAX: usize = 255;
 
 /// A client's library, from its ApiVersions request.
@@ -21,7 +21,7 @@ pub struct Software {
     pub version: String,
 }
 
-/// What is known about one connection.
+/// The details of one connection.
 #[derive(Clone, Debug)]
 pub struct ConnectedClient {
     pub host: IpAddr,
@@ -96,7 +96,7 @@ impl Drop for Registration {
     }
 }
 
-/// Cuts a text that a client has chosen to the length that the broker keeps.
+/// Truncates a text that a client has chosen to the length that the broker keeps.
 pub fn truncated(text: &str) -> &str {
     &text[..text.floor_char_boundary(TEXT_BYTES_MAX)]
 }

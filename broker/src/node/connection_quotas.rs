@@ -59,9 +59,10 @@ impl Node {
                 &broker_config,
                 &cluster,
             )),
-            broker: match self.is_dedicated_inter_broker(listener) {
-                true => None,
-                false => rate(broker_value(RATE, &self.config, &broker_config, &cluster)),
+            broker: if self.is_dedicated_inter_broker(listener) {
+                None
+            } else {
+                rate(broker_value(RATE, &self.config, &broker_config, &cluster))
             },
         };
         self.quotas.record_connection(listener, rates)
@@ -72,11 +73,11 @@ impl Node {
     /// # Errors
     /// The time to hold the connection before closing it.
     pub fn check_ip_connection_rate(&self, listener: &str, host: IpAddr) -> Result<(), Duration> {
-        match self.is_dedicated_inter_broker(listener) {
-            true => Ok(()),
-            false => self
-                .quotas
-                .check_ip_connection_rate(&self.published.load().image, host),
+        if self.is_dedicated_inter_broker(listener) {
+            Ok(())
+        } else {
+            self.quotas
+                .check_ip_connection_rate(&self.published.load().image, host)
         }
     }
 

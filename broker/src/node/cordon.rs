@@ -16,9 +16,10 @@ impl Node {
         let is_supported = RequiredLevel::FOR_DIRECTORY_CORDONS
             .iter()
             .all(|level| level.is_met(image));
-        match is_supported || image.is_cordoned_dynamically(self.id) {
-            true => self.configured_cordons(image),
-            false => Vec::new(),
+        if is_supported || image.is_cordoned_dynamically(self.id) {
+            self.configured_cordons(image)
+        } else {
+            Vec::new()
         }
     }
 
@@ -38,10 +39,10 @@ impl Node {
 
     /// Returns the cordoned directories to report to the controller. The controller reads a `*` override itself.
     pub fn cordoned_dirs_to_report(&self, image: &Image) -> Vec<DirectoryId> {
-        let dirs = self
-            .configured_cordons(image)
-            .into_iter()
-            .filter(|_| !image.is_cordoned_dynamically(self.id));
+        if image.is_cordoned_dynamically(self.id) {
+            return Vec::new();
+        }
+        let dirs = self.configured_cordons(image).into_iter();
         dirs.map(|dir| self.dirs.id(dir)).collect()
     }
 }

@@ -80,7 +80,9 @@ impl FetchSessions {
         }
         let mut context = context?;
         let current = match context {
-            FetchContext::Incremental { session, .. } => watchers.get(&session).filter(|it| it.0 == scope),
+            FetchContext::Incremental { session, .. } => {
+                watchers.get(&session).filter(|watcher| watcher.0 == scope)
+            }
             _ => None,
         };
         if let Some((_, watcher)) = current {

@@ -23,8 +23,7 @@ impl Node {
 
     /// Returns the lineage in the form that a controller of an earlier release checks.
     pub(crate) fn followed(&self) -> Option<v1::Followed> {
-        self.lineage_file()
-            .followed()
-            .filter(|_| self.dirs.may_have_logs())
+        let followed = self.lineage_file().followed()?;
+        self.dirs.may_have_logs().then_some(followed)
     }
 }

@@ -277,9 +277,10 @@ impl Node {
         let next_offset = image.next_offset;
         let cluster_id = Arc::clone(self.cluster_id.get_or_init(|| "".into()));
         let before = self.published.load();
-        let acls_offset = match before.image.security.acls == image.security.acls {
-            true => before.acls_offset,
-            false => next_offset,
+        let acls_offset = if before.image.security.acls == image.security.acls {
+            before.acls_offset
+        } else {
+            next_offset
         };
         self.published.store(Arc::new(PublishedMetadata {
             image,

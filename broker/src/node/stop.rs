@@ -25,7 +25,7 @@ pub struct StopSignal {
 }
 
 impl StopSignal {
-    /// Asks the node to stop.
+    /// Requests that the node stop.
     pub fn request(&self, reason: StopReason) {
         // A later reason is a consequence of the first.
         let _ = self.reason.set(reason);

@@ -358,7 +358,8 @@ mod tests {
             failure_delay: Duration::ZERO,
         };
         let server = SaslServer::open(&settings, Arc::new(NoCredentials), &fetch()).unwrap();
-        let (mut socket, mut frame_reader) = (Socket::Plain(stream), FrameReader::new(1000));
+        let mut socket = Socket::Plain(stream);
+        let mut frame_reader = FrameReader::new(1000);
         let (header, request) = next::<SaslHandshakeRequest>(&mut frame_reader, &mut socket).await;
         let mut exchange = server.start(&request.mechanism).unwrap();
         send_response(&mut socket, &header, &SaslHandshakeResponse::default()).await;
@@ -409,11 +410,11 @@ mod tests {
 
     #[tokio::test]
     async fn failed_authentication_returns_the_reason() {
-        let refused = open("wrong", 0, &SimClock::new(WallMs(0))).await.err().unwrap();
-        assert_eq!(refused.kind(), io::ErrorKind::PermissionDenied);
+        let rejected = open("wrong", 0, &SimClock::new(WallMs(0))).await.err().unwrap();
+        assert_eq!(rejected.kind(), io::ErrorKind::PermissionDenied);
         assert!(
-            refused.to_string().contains("Invalid username or password"),
-            "{refused}"
+            rejected.to_string().contains("Invalid username or password"),
+            "{rejected}"
         );
     }
 }

@@ -10,7 +10,7 @@ use tls::Tls;
 
 use super::broker_client::{BrokerAddress, BrokerClient, Network};
 
-/// What is needed to connect to other brokers.
+/// The settings for connections to other brokers.
 pub struct Connector {
     pub node_security: Option<NodeSecurity>,
     pub clock: Arc<dyn Clock>,

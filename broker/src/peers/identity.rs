@@ -14,7 +14,8 @@ use tls::Peer;
 /// The reason that it may not.
 pub fn verify_broker(node_security: &NodeSecurity, peer: &Peer, broker: BrokerId) -> Result<(), String> {
     node_security.authorize_peer(peer)?;
-    let (principal, named) = (&peer.principal, peer.node);
+    let principal = &peer.principal;
+    let named = peer.node;
     match named {
         None => Ok(()),
         Some((Role::Broker, NodeId(id))) if id == broker.0 => Ok(()),

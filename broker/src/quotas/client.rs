@@ -67,7 +67,7 @@ impl ClientQuotas {
         (before != self.resolved).then(|| {
             self.active
                 .as_ref()
-                .map_or(Duration::ZERO, |it| it.byte_rate_throttle())
+                .map_or(Duration::ZERO, |active| active.byte_rate_throttle())
         })
     }
 

@@ -27,7 +27,8 @@ impl QuotaManager {
             // IP addresses use another entity type, so they never share an account with a listener.
             let account_key = (QuotaKey::ConnectionCreationRate, QuotaEntity::Client(of));
             let account = self.account(account_key, QuotaBucket::full);
-            let (now, mut account) = (self.now(), account.lock());
+            let now = self.now();
+            let mut account = account.lock();
             account.record(1, QuotaRate::from_millionths(u64::from(rate) * 1_000_000), 1, now);
             account.throttle_time(now).min(self.windows.size)
         };

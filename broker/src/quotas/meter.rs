@@ -101,9 +101,9 @@ impl QuotaMeter {
     pub fn fetch_throttle(&self) -> Option<Duration> {
         let (active, quota) = self.select(|active| active.fetch.as_ref())?;
         let throttle = quota.throttle_time(active.quotas.now());
-        let is_refused = !throttle.is_zero() && !active.was_throttled.load(Ordering::Relaxed);
-        active.was_throttled.store(is_refused, Ordering::Relaxed);
-        is_refused.then_some(throttle)
+        let is_rejected = !throttle.is_zero() && !active.was_throttled.load(Ordering::Relaxed);
+        active.was_throttled.store(is_rejected, Ordering::Relaxed);
+        is_rejected.then_some(throttle)
     }
 
     /// Returns the maximum fetch response size: the quota for one window.

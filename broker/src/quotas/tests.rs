@@ -90,7 +90,8 @@ fn default_quota_applies_to_each_entity_separately() {
         QuotaEntity::UserClient(named("u1"), DefaultEntity),
     ] {
         let world = fixture(&[(entity.clone(), QuotaKey::ProducerByteRate, 1000.0)]);
-        let (mut one, mut two) = (ClientQuotas::default(), ClientQuotas::default());
+        let mut one = ClientQuotas::default();
+        let mut two = ClientQuotas::default();
         assert_eq!(world.produces(&mut one, "u1", "c1", 3000), 2, "{entity:?}");
         let second = match entity {
             QuotaEntity::UserClient(Named(_), _) => ("u1", "c2"),
@@ -129,7 +130,8 @@ fn throttled_consumer_is_served_on_its_next_fetch() {
         QuotaKey::ConsumerByteRate,
         1000.0,
     )]);
-    let (mut quick, mut slow) = (ClientQuotas::default(), ClientQuotas::default());
+    let mut quick = ClientQuotas::default();
+    let mut slow = ClientQuotas::default();
     let mut served = 0;
     for _ in 0..10 {
         let meter = world.meter(&mut quick, "alice", "a");

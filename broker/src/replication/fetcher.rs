@@ -173,12 +173,14 @@ impl FetcherTask {
     }
 
     fn next_action(&mut self) -> FetchAction {
-        let (node, now) = (&self.node, self.node.now());
+        let node = &self.node;
+        let now = self.node.now();
         if node.follower_throttle.lock().is_disabled() {
             self.throttles_checked_at = None;
             return self.fetcher.next_action(now);
         }
-        let (throttle, published) = (node.follower_throttle.lock(), node.published.load());
+        let throttle = node.follower_throttle.lock();
+        let published = node.published.load();
         let offset = published.image.next_offset;
         if self.throttles_checked_at.replace(offset) != Some(offset) {
             self.fetcher.recheck_throttles();
@@ -206,7 +208,8 @@ impl FetcherTask {
 
     /// Charges fetched bytes to the follower throttle if the replica is throttled.
     fn record_throttled_bytes(&self, partition: PartitionId, bytes: usize, high_watermark: HighWatermark) {
-        let (mut throttle, replica) = (self.node.follower_throttle.lock(), (partition, self.node.id));
+        let mut throttle = self.node.follower_throttle.lock();
+        let replica = (partition, self.node.id);
         if throttle.is_throttled(&self.node.published.load().image, replica) {
             throttle.record(replica, bytes as u64, high_watermark.0, self.node.now());
         }
@@ -283,7 +286,8 @@ impl FetcherTask {
     }
 
     fn on_completion(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, completion: Completion) {
-        let (fetcher, now) = (&mut self.fetcher, self.node.now());
+        let fetcher = &mut self.fetcher;
+        let now = self.node.now();
         let effects = match completion {
             Completion::Applied(_, None) => Vec::new(),
             Completion::Applied(LogOpKind::Append, Some(outcome)) => {
@@ -486,7 +490,8 @@ impl FetcherTask {
             return;
         };
         let list_offsets = request::list_offsets(self.node.id, name, leader_epoch, timestamp);
-        let (client, address) = (self.clients.pop(), self.address());
+        let client = self.clients.pop();
+        let address = self.address();
         let node = Arc::clone(&self.node);
         let timeout = node.settings.replica_fetch.socket_timeout;
         self.in_flight.push(Box::pin(async move {

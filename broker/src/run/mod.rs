@@ -35,7 +35,7 @@ use crate::node::{Node, NodeParts};
 use crate::services::Services;
 use crate::tiering::{OpenStore, RemoteStorage};
 
-/// Runs a broker until it is asked to stop.
+/// Runs a broker until a stop is requested.
 pub fn run(config: NodeConfig) -> ExitReason {
     let settings = match BrokerSettings::from_config(&config) {
         Ok(settings) => settings,
@@ -126,19 +126,14 @@ async fn run_broker(
         Ok(signals) => signals,
         Err(error) => return ExitReason::Failed(format!("cannot install signal handlers: {error}")),
     };
-    let (clock, entropy): (Arc<dyn Clock>, Arc<dyn Entropy>) =
-        (Arc::new(OsClock::new()), Arc::new(OsEntropy));
+    let clock: Arc<dyn Clock> = Arc::new(OsClock::new());
+    let entropy: Arc<dyn Entropy> = Arc::new(OsEntropy);
     let monitor = Arc::new(BrokerMonitor::new(Arc::clone(&clock)));
     let (stored_id, locked) = match lock_log_dirs(&settings, &entropy) {
         Ok(found) => found,
         Err(error) => return log_dirs_error(&error),
     };
-    let store = match settings
-        .object_store
-        .as_ref()
-        .map(|store| OpenStore::open(store, &config))
-        .transpose()
-    {
+    let store = match open_store(&settings, &config) {
         Ok(store) => store,
         Err(problem) => return ExitReason::StartupFailed(vec![problem]),
     };
@@ -192,6 +187,11 @@ async fn run_broker(
     }
 }
 
+fn open_store(settings: &BrokerSettings, config: &NodeConfig) -> Result<Option<OpenStore>, String> {
+    let store = settings.object_store.as_ref();
+    store.map(|store| OpenStore::open(store, config)).transpose()
+}
+
 fn dir_owner(settings: &BrokerSettings, cluster_id: &str) -> DirOwner {
     DirOwner {
         cluster_id: cluster_id.to_owned(),
@@ -209,7 +209,8 @@ fn lock_log_dirs(
         disk: Arc::new(OsDisk),
         entropy: Arc::clone(entropy),
     };
-    let (paths, configured) = (&settings.log_dirs, &settings.cluster_id);
+    let paths = &settings.log_dirs;
+    let configured = &settings.cluster_id;
     let stored_id = dirs::read_cluster_id(&host, paths, settings.node_id.0, configured.as_deref())?;
     Ok((stored_id.or_else(|| configured.clone()), dirs::lock(host, paths)?))
 }
@@ -225,7 +226,10 @@ fn start_node(
     let authenticators = credentials::build_authenticators(&node, &net::fetcher());
     let authenticators =
         authenticators.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
-    let sasl_servers = authenticators.iter().flatten().map(|it| Arc::clone(&it.server));
+    let sasl_servers = authenticators
+        .iter()
+        .flatten()
+        .map(|authenticator| Arc::clone(&authenticator.server));
     node.health.set_security(SecurityHealth::new(
         sasl_servers.collect(),
         security.brokers.as_ref(),

@@ -57,7 +57,8 @@ impl Security {
     /// # Errors
     /// One line for each problem.
     pub fn open(settings: &BrokerSettings, fetch: &FetchFn) -> Result<Security, Vec<String>> {
-        let (mut security, mut errors) = (Security::default(), Vec::new());
+        let mut security = Security::default();
+        let mut errors = Vec::new();
         let node_security = |tls, sasl: &Option<SaslClientSettings>| match (tls, sasl) {
             (None, None) => None,
             (tls, None) => Some(NodeSecurity::new(tls, &settings.super_users)),
@@ -80,9 +81,10 @@ impl Security {
         );
         let tls = security.tls(settings.controller_tls.as_ref(), &mut errors);
         security.controllers = node_security(tls, &settings.controller_sasl);
-        match errors.is_empty() {
-            true => Ok(security),
-            false => Err(errors),
+        if errors.is_empty() {
+            Ok(security)
+        } else {
+            Err(errors)
         }
     }
 

@@ -26,8 +26,8 @@ const REMOVE_RETRY_BACKOFF: Duration = Duration::from_secs(10);
 /// The interval for checking whether a disk is full.
 const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Checkpoints high watermarks until the node stops. It asks only the partitions that have changed, except for an occasional
-/// full checkpoint that drops the entries of deleted partitions.
+/// Checkpoints high watermarks until the node stops. It queries only the partitions that have changed, except
+/// for an occasional full checkpoint that drops the entries of deleted partitions.
 pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
     let mut last_full = dirs.now();
     loop {
@@ -97,7 +97,8 @@ pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval:
         };
         was_full = is_full;
         if is_due {
-            (last_check, pause) = (dirs.now(), interval);
+            last_check = dirs.now();
+            pause = interval;
             for lane in &lanes {
                 lane.send(Event::ApplyRetention);
             }
@@ -137,7 +138,8 @@ pub async fn run_deletions(
         while let Ok((delay, deletion)) = deletions_rx.try_recv() {
             pending.push((dirs.now().after(delay), deletion));
         }
-        let (now, is_full) = (dirs.now(), dirs.is_any_full());
+        let now = dirs.now();
+        let is_full = dirs.is_any_full();
         let (due, rest): (Vec<_>, _) = pending.into_iter().partition(|(at, _)| is_full || *at <= now);
         pending = rest;
         if due.is_empty() {
@@ -221,7 +223,8 @@ mod tests {
     #[tokio::test]
     async fn deleted_files_are_removed_immediately_on_a_full_disk() {
         for is_full in [false, true] {
-            let (disk, gone) = (SimDisk::new(), Path::new("/logs/0.log.deleted"));
+            let disk = SimDisk::new();
+            let gone = Path::new("/logs/0.log.deleted");
             let dirs = dirs_on(&disk);
             disk.open(gone, OpenMode::CreateNew).unwrap();
             let (deletions_tx, removed) = unbounded_channel();

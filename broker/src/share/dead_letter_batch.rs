@@ -161,10 +161,8 @@ impl DeadLetterBatch {
         let mut builder = BatchBuilder::new(Codec::None);
         let partition = source.partition.to_string();
         for letter in letters.iter().filter(|letter| letter.is_sent) {
-            let (offset, count) = (
-                letter.source.offsets.start.0.to_string(),
-                letter.source.delivery_count.to_string(),
-            );
+            let offset = letter.source.offsets.start.0.to_string();
+            let count = letter.source.delivery_count.to_string();
             // Applications match these texts, so they are the ones that Kafka writes.
             let message = match letter.source.cause {
                 DeadLetterCause::Rejected => "Offset rejected by client.",

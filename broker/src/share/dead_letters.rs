@@ -41,12 +41,17 @@ pub async fn write(
     handle: &SharePartitionHandle,
     due: Vec<DeadLetters>,
 ) -> Vec<DeadLetters> {
-    let (group, partition, started_at) = (&handle.key.group, &handle.replica.name, share.node.now());
+    let group = &handle.key.group;
+    let partition = &handle.replica.name;
+    let started_at = share.node.now();
     loop {
         match attempt(share, handle, &due).await {
             Ok(written) => return written,
             Err(Failure::Misconfigured(why)) => {
-                let records: i64 = due.iter().map(|it| it.offsets.end.0 - it.offsets.start.0).sum();
+                let records: i64 = due
+                    .iter()
+                    .map(|range| range.offsets.end.0 - range.offsets.start.0)
+                    .sum();
                 share
                     .node
                     .metrics

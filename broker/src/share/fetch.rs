@@ -49,7 +49,7 @@ pub struct Delivery {
 /// The partitions that have records or an error.
 pub type FetchResults = Vec<(PartitionId, Result<Delivery, ErrorCode>)>;
 
-/// What an attempt to acquire records has found in one partition.
+/// The result of an attempt to acquire records in one partition.
 enum Attempt {
     Acquired(Delivery),
     /// The listed batches had nothing to deliver, but later ones may.
@@ -117,7 +117,8 @@ impl ShareFetch<'_> {
         let mut wait = self.max_wait;
         let is_enough = self.bytes_min <= 1 || disk_read::run(|| self.has_enough_bytes(queued)).await;
         for handle in &mut queued.handles {
-            let (id, session) = (handle.key.partition, self.session);
+            let id = handle.key.partition;
+            let session = self.session;
             let attempt = if is_enough {
                 self.attempt(handle, &queued.waker).await
             } else {
@@ -150,7 +151,8 @@ impl ShareFetch<'_> {
 
     /// Returns true if the partitions have `MinBytes`, or as many records as the fetch can take.
     fn has_enough_bytes(&self, queued: &Queued) -> bool {
-        let (mut bytes, mut records) = (0, 0);
+        let mut bytes = 0;
+        let mut records = 0;
         for handle in &queued.handles {
             let bounds = handle.bounds(self.config.isolation);
             let Some(from) = handle.read(|partition| partition.next_offset(&bounds)).flatten() else {
@@ -230,10 +232,10 @@ impl ShareFetch<'_> {
         handle.observe(member, LockChange::Acquired(&acquired));
         let has_acquired = |batch: &ListedBatch| {
             let offsets = batch.offsets();
-            let next = acquired.partition_point(|it| it.offsets.end <= offsets.start);
+            let next = acquired.partition_point(|range| range.offsets.end <= offsets.start);
             acquired
                 .get(next)
-                .is_some_and(|it| it.offsets.start < offsets.end)
+                .is_some_and(|range| range.offsets.start < offsets.end)
         };
         match listed.list.slice(has_acquired) {
             Some(slice) => {

@@ -59,7 +59,7 @@ struct Inner {
     fetches: VecDeque<Arc<Notify>>,
     /// The acknowledgements that wait for the share coordinator, oldest first.
     confirmations: VecDeque<(ChangeId, oneshot::Sender<()>)>,
-    /// What `total_entries`, the metrics and the driver's timer know about the share partition.
+    /// The values that `total_entries`, the metrics and the driver's timer know about the share partition.
     reported: (usize, DeliveryCounts, Option<Moment>),
 }
 
@@ -162,9 +162,10 @@ impl SharePartitionHandle {
                 IsolationLevel::ReadCommitted => log.log_start..log.last_stable,
                 IsolationLevel::ReadUncommitted => log.log_start..log.high_watermark,
             },
-            memory: match self.total_entries.load(Ordering::Relaxed) < ENTRIES_MAX {
-                true => MemoryPressure::Normal,
-                false => MemoryPressure::High,
+            memory: if self.total_entries.load(Ordering::Relaxed) < ENTRIES_MAX {
+                MemoryPressure::Normal
+            } else {
+                MemoryPressure::High
             },
         }
     }
@@ -282,8 +283,8 @@ impl SharePartitionHandle {
 
     fn record_usage(&self, inner: &mut Inner) {
         let partition = inner.partition.as_ref();
-        let now = partition.map_or(Default::default(), |it| {
-            (it.entry_count(), it.counts(), it.next_tick())
+        let now = partition.map_or(Default::default(), |partition| {
+            (partition.entry_count(), partition.counts(), partition.next_tick())
         });
         let before = std::mem::replace(&mut inner.reported, now);
         self.total_entries

@@ -169,7 +169,8 @@ impl ShareRegistry {
         (replica, epoch): (Arc<PartitionHandle>, LeaderEpoch),
         start: impl FnOnce(Arc<SharePartitionHandle>),
     ) -> Arc<SharePartitionHandle> {
-        let (group, partition) = (&session.key.group, replica.id);
+        let group = &session.key.group;
+        let partition = replica.id;
         if let Some(handle) = self
             .get(group, partition, epoch)
             .filter(|handle| handle.add_session(session))

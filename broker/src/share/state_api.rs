@@ -85,14 +85,14 @@ macro_rules! state_apis {
 
             fn parse_response(all: &[Self], response: $module::$response) -> Vec<Reply> {
                 let mut results = response.results.iter().flat_map(|topic| &topic.partitions);
-                let mut next = || results.next().map_or(UNAVAILABLE, |it| to_reply(it.error_code, it.state()));
+                let mut next = || results.next().map_or(UNAVAILABLE, |result| to_reply(result.error_code, result.state()));
                 all.iter().map(|_| next()).collect()
             }
         }
 
         impl StateApi for $module::$request {
             fn requests(&self) -> Vec<Option<Request>> {
-                let partitions = self.topics.iter().flat_map(|topic| topic.partitions.iter().map(|it| (topic.topic_id, it)));
+                let partitions = self.topics.iter().flat_map(|topic| topic.partitions.iter().map(|partition| (topic.topic_id, partition)));
                 let requests = partitions.map(|(topic, data)| {
                     let partition = PartitionId { topic: TopicId(topic), index: PartitionIndex(data.partition) };
                     let key = SharePartitionKey { group: self.group_id.as_str().into(), partition };
@@ -107,7 +107,9 @@ macro_rules! state_apis {
                         let (error_code, error_message) = result.as_ref().err().cloned().unwrap_or_default();
                         let state = result.ok().flatten().unwrap_or_default();
                         let mut response: $module::PartitionResult = PartitionResponse::new(&state);
-                        (response.partition, response.error_code, response.error_message) = (data.partition, error_code, error_message);
+                        response.partition = data.partition;
+                        response.error_code = error_code;
+                        response.error_message = error_message;
                         response
                     });
                     $module::$result { topic_id: topic.topic_id, partitions: partitions.collect() }

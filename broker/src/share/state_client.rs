@@ -3,18 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, CoordinatorType, CoordinatorUnavailable};
+use broker_core::coordinator::{self, CoordinatorType};
 use broker_core::group::{ShareStateJob, ShareStateResult};
 use broker_core::share::{Operation, Refusal, Reply, Request, SharePartitionKey};
 use futures::future::join_all;
-use ids::PartitionId;
 use metadata::image::Image;
 use tracing::warn;
 
 use super::registry::ShareRegistry;
 use super::state_api::{Delete, Initialize, Read, Summarize, UNAVAILABLE, Write};
 use crate::auto_create;
-use crate::node::Node;
 use crate::peers::broker_client::BrokerAddress;
 
 const BACKOFF_MIN: Duration = Duration::from_millis(5);
@@ -46,7 +44,8 @@ pub async fn call_until_decided(
         key: key.clone(),
         operation,
     };
-    let (started_at, mut backoff) = (share.node.now(), BACKOFF_MIN);
+    let started_at = share.node.now();
+    let mut backoff = BACKOFF_MIN;
     loop {
         match call(share, request.clone()).await {
             // The coordinator's metadata may not have a new partition yet.
@@ -67,25 +66,6 @@ pub async fn call_until_decided(
     }
 }
 
-/// Sends a request to a share coordinator on this broker.
-///
-/// # Errors
-/// This broker is not the coordinator, or is still loading.
-pub async fn call_local(
-    node: &Node,
-    partition: Option<PartitionId>,
-    request: Request,
-) -> Result<Reply, CoordinatorUnavailable> {
-    match node
-        .coordinators
-        .call(partition, coordinator::Request::Share(request))
-        .await?
-    {
-        coordinator::Reply::Share(reply) => Ok(reply),
-        _ => Err(CoordinatorUnavailable::NotCoordinator),
-    }
-}
-
 async fn call(share: &Arc<ShareRegistry>, request: Request) -> Reply {
     let image = Arc::clone(&share.node.published.load().image);
     let key = request.key.coordinator_key();
@@ -99,7 +79,10 @@ async fn call(share: &Arc<ShareRegistry>, request: Request) -> Reply {
     };
     let leader = partition.leader;
     if leader == Some(share.node.id) {
-        return call_local(&share.node, Some(id), request)
+        return share
+            .node
+            .coordinators
+            .call(Some(id), request)
             .await
             .unwrap_or(UNAVAILABLE);
     }
@@ -116,7 +99,8 @@ async fn call(share: &Arc<ShareRegistry>, request: Request) -> Reply {
 }
 
 async fn call_remote(share: &ShareRegistry, address: BrokerAddress, request: Request) -> Reply {
-    let (queues, timeout) = (&share.state_queues, share.state_timeout);
+    let queues = &share.state_queues;
+    let timeout = share.state_timeout;
     let result = match request.operation {
         Operation::Initialize(..) | Operation::Reset(..) => {
             queues

@@ -4,7 +4,7 @@
 //!  client-metrics configs ─► subscriptions ─► GetTelemetrySubscriptions: what to push, and how often
 //!  PushTelemetry ─► samples ─► store (bounded, expiring) ─► scrape, and the lag in `group describe`
 //! ```
-//! This module must not keep a metric that no subscription asks for, or wait.
+//! This module must not keep a metric that no subscription requests, or wait.
 
 mod samples;
 mod store;

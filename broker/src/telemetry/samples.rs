@@ -11,7 +11,7 @@ const NAME_PREFIX: &str = "kafka_client_";
 /// The labels that the broker adds to every series.
 const RESERVED_LABELS: [&str; 3] = ["client_id", "client_instance_id", "principal"];
 const LABELS_MAX: usize = 12;
-/// The limit for a name together with its labels. It leaves room for the longest topic name.
+/// The limit for a name together with its labels. It is large enough for the longest topic name.
 const KEY_BYTES_MAX: usize = 640;
 /// The metric in which the Java consumer reports its lag in a partition.
 const POSITION_LAG: &str = "kafka_client_consumer_fetch_manager_records_lag";
@@ -56,7 +56,7 @@ pub struct Samples {
     pub dropped: usize,
 }
 
-/// Decodes the metrics that the subscription asks for, up to `count_max` samples. Returns `None` if the payload is
+/// Decodes the metrics that the subscription requests, up to `count_max` samples. Returns `None` if the payload is
 /// malformed.
 pub fn decode_samples(
     payload: &[u8],
@@ -77,7 +77,7 @@ pub fn decode_samples(
             for (point, sample) in points
                 .data_points
                 .iter()
-                .filter_map(|it| Some((it, sample(points, it)?)))
+                .filter_map(|point| Some((point, sample(points, point)?)))
             {
                 let has_room = samples.by_key.len() < count_max && attempts.next().is_some();
                 match has_room
@@ -120,18 +120,17 @@ fn series_key(name: &str, shared: &[KeyValue], own: &[KeyValue]) -> Option<Serie
     if LABELS_MAX < shared.len() + own.len() || KEY_BYTES_MAX < name.len() {
         return None;
     }
-    let (mut labels, mut size) = (BTreeMap::new(), name.len());
+    let mut labels = BTreeMap::new();
+    let mut size = name.len();
     for KeyValue { key, value } in shared.iter().chain(own) {
-        let text = value.as_ref().and_then(|it| it.string_value.as_deref());
+        let text = value.as_ref().and_then(|value| value.string_value.as_deref());
         size += 2 + key.len() + text.map_or(20, str::len);
         if KEY_BYTES_MAX < size {
             return None;
         }
         let number = || Some(value.as_ref()?.int_value?.to_string());
-        let (key, value) = (
-            sanitize(key),
-            text.map(|text| text.replace('\0', " ")).or_else(number),
-        );
+        let key = sanitize(key);
+        let value = text.map(|text| text.replace('\0', " ")).or_else(number);
         // Prometheus treats an empty value as a missing label.
         if key.starts_with(|first: char| first.is_ascii_alphabetic())
             && !RESERVED_LABELS.contains(&key.as_str())
@@ -146,5 +145,5 @@ fn series_key(name: &str, shared: &[KeyValue], own: &[KeyValue]) -> Option<Serie
 }
 
 fn sanitize(name: &str) -> String {
-    name.replace(|it: char| !it.is_ascii_alphanumeric(), "_")
+    name.replace(|character: char| !character.is_ascii_alphanumeric(), "_")
 }

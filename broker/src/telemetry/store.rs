@@ -124,11 +124,9 @@ impl TelemetryStore {
         if is_early && !is_terminating {
             return Err(TelemetryError::Throttled);
         }
-        (
-            instance.last_request,
-            instance.is_terminated,
-            instance.allows_early_get,
-        ) = (Some((now, true)), is_terminating, false);
+        instance.last_request = Some((now, true));
+        instance.is_terminated = is_terminating;
+        instance.allows_early_get = false;
         if is_terminating {
             instance.expires_at = instance.expires_at.min(now.after(TERMINATED_EXPIRY_MAX));
         }
@@ -197,7 +195,8 @@ impl TelemetryStore {
         now: Moment,
     ) -> Result<&mut Instance, TelemetryError> {
         self.sweep(now);
-        let (key, subscription_id) = (key(client), subscription.id(client.instance));
+        let key = key(client);
+        let subscription_id = subscription.id(client.instance);
         if INSTANCES_MAX <= self.instances.len() && !self.instances.contains_key(&key) {
             return Err(TelemetryError::Throttled);
         }

@@ -1,4 +1,4 @@
-//! The `client-metrics` configs, and what they ask of one client (D-7).
+//! The `client-metrics` configs, and what they request from one client (D-7).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,12 +13,12 @@ use server::full_match;
 use tracing::warn;
 
 const DEFAULT_INTERVAL: Duration = Duration::from_mins(5);
-/// The entry of `metrics` that stands for all metrics.
+/// The entry of `metrics` that selects all metrics.
 const ALL_METRICS: &str = "*";
 
 type Configs = Arc<BTreeMap<String, String>>;
 
-/// What the subscriptions that match a client ask of it.
+/// The combined request of the subscriptions that match a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subscription {
     /// The prefixes of metric names.
@@ -90,7 +90,8 @@ impl SubscriptionCache {
             metrics: BTreeSet::new(),
             interval: DEFAULT_INTERVAL,
         };
-        let (rules, mut intervals) = (self.rules(image), Vec::new());
+        let rules = self.rules(image);
+        let mut intervals = Vec::new();
         for rule in rules.iter().filter(|rule| rule.selectors.iter().all(matches)) {
             merged
                 .metrics

@@ -72,10 +72,8 @@ fn payload(metrics: Vec<Metric>) -> Vec<u8> {
 }
 
 fn push(store: &mut TelemetryStore, number: u128, names: &[&str], seconds: u64) {
-    let (all, payload) = (
-        subscription("*"),
-        payload(names.iter().map(|name| metric(name, &[])).collect()),
-    );
+    let all = subscription("*");
+    let payload = payload(names.iter().map(|name| metric(name, &[])).collect());
     store
         .admit_push(&client(number), &all, false, at(seconds))
         .unwrap();
@@ -88,7 +86,7 @@ fn push(store: &mut TelemetryStore, number: u128, names: &[&str], seconds: u64) 
 
 fn exported(store: &mut TelemetryStore, seconds: u64) -> Vec<String> {
     let clients = store.metrics(at(seconds));
-    let series = clients.iter().flat_map(|it| &it.series);
+    let series = clients.iter().flat_map(|client| &client.series);
     series
         .map(|(key, value)| format!("{} {value}", key.name().trim_start_matches("kafka_client_")))
         .collect()
@@ -138,7 +136,8 @@ fn a_changed_subscription_drops_the_metrics_and_lifts_the_throttle() {
 
 #[test]
 fn matching_subscriptions_are_merged() {
-    let (mut image, cache) = (Image::default(), SubscriptionCache::default());
+    let mut image = Image::default();
+    let cache = SubscriptionCache::default();
     let mut set = |name: &str, key: &str, value: &str| {
         let resource = ConfigResource::ClientMetrics(name.to_owned());
         image
@@ -194,7 +193,7 @@ proptest! {
         labels in prop::collection::vec(("(?s)client.id|[a_.=\0é0]{0,3}", "[a=\0\n\"]{0,3}"), 0..6),
     ) {
         let is_valid = |name: &str| {
-            name.starts_with(|it: char| it.is_ascii_alphabetic()) && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
+            name.starts_with(|character: char| character.is_ascii_alphabetic()) && name.chars().all(|character| character.is_ascii_alphanumeric() || character == '_')
         };
         let samples = decode_samples(&payload(vec![metric(&name, &labels)]), |_| true, 1).unwrap();
         let key = samples.by_key.keys().next().unwrap();

@@ -122,7 +122,8 @@ impl StoreClient {
     }
 
     async fn back_off(&self, kind: RequestKind, error: StoreError) {
-        let (pool, now) = (self.pool(kind), self.clock.now());
+        let pool = self.pool(kind);
+        let now = self.clock.now();
         pool.errors.fetch_add(1, Ordering::Relaxed);
         debug!(?kind, %error, "a request to the object store failed");
         if error.kind == StoreErrorKind::Throttled && kind != RequestKind::Wal {

@@ -66,7 +66,9 @@ fn publish_state(remote: &RemoteStorage, collector: &Collector, image: &Image) {
         &mut *remote.identity_problem.lock(),
         collector.problem().map(str::to_owned),
     );
-    if let Some(why) = collector.problem().filter(|_| before.is_none()) {
+    if let Some(why) = collector.problem()
+        && before.is_none()
+    {
         error!(
             url = remote.url,
             why, "this broker does not write to the object store; correct object.store.url"

@@ -66,7 +66,9 @@ pub(super) async fn run(
     };
     let mut scratch = None;
     loop {
-        scratch.take_if(|_| !task.is_compacting());
+        if !task.is_compacting() {
+            scratch = None;
+        }
         let changed = leader.handle.remote.changed.notified();
         let outcome = match leader.next_step(&mut task) {
             LeaderStep::Wait(until) => {
@@ -127,13 +129,16 @@ async fn wait_for_replica(
 
 impl Leader {
     fn next_step(&self, task: &mut LeaderTask) -> LeaderStep {
-        let (node, handle) = (&self.node, &self.handle);
+        let node = &self.node;
+        let handle = &self.handle;
         // The role is read before the log, which a restart replaces just before the replica serves.
-        let (is_serving, local) = (handle.is_leader(), LocalLog::from(&handle.log));
-        let (view, image) = (&handle.snapshot.load().view, &node.published.load().image);
+        let is_serving = handle.is_leader();
+        let local = LocalLog::from(&handle.log);
+        let view = &handle.snapshot.load().view;
+        let image = &node.published.load().image;
         let epochs = [
             Some(view.leader_epoch),
-            image.partition(handle.id).map(|it| it.leader_epoch),
+            image.partition(handle.id).map(|partition| partition.leader_epoch),
         ];
         if view.serving == ServingState::Offline || epochs != [Some(self.leader_epoch); 2] {
             return LeaderStep::Wait(node.now().after(RECHECK_INTERVAL));
@@ -147,7 +152,7 @@ impl Leader {
                 local,
                 is_serving,
                 is_store_verified: self.remote.is_verified.load(Ordering::Relaxed),
-                packs: node.wal.with_status(|it| it.packs.clone()),
+                packs: node.wal.with_status(|status| status.packs.clone()),
                 cache,
                 now: node.now(),
                 wall_ms: node.clock.wall().0,
@@ -160,8 +165,8 @@ impl Leader {
         }
         let mut status = handle.remote.leader.lock();
         status.is_copying = policy.copy_lag.is_some();
-        (status.blocked_by, status.delete_lag_segments) =
-            (task.problem().cloned(), task.delete_lag_segments());
+        status.blocked_by = task.problem().cloned();
+        status.delete_lag_segments = task.delete_lag_segments();
         step
     }
 
@@ -214,15 +219,14 @@ impl Leader {
     }
 
     async fn upload(&self, job: CopyJob, parts: Vec<Bytes>, segment: CopiedSegment) -> Option<CopiedSegment> {
-        let outcome = match job.is_packed {
-            true => self.packer.pack(job.pack_item(parts), self.node.now()).await,
-            false => {
-                self.send(&StoreRequest::Put {
-                    key: job.key(),
-                    parts,
-                })
-                .await
-            }
+        let outcome = if job.is_packed {
+            self.packer.pack(job.pack_item(parts), self.node.now()).await
+        } else {
+            self.send(&StoreRequest::Put {
+                key: job.key(),
+                parts,
+            })
+            .await
         };
         match outcome {
             Outcome::Done => Some(segment),
@@ -232,11 +236,9 @@ impl Leader {
     }
 
     fn compact(&self, step: CompactionStep, scratch: &mut Option<ScratchLog>) -> Outcome {
-        let (node, handle, image) = (
-            &self.node,
-            &self.handle,
-            Arc::clone(&self.node.published.load().image),
-        );
+        let node = &self.node;
+        let handle = &self.handle;
+        let image = Arc::clone(&self.node.published.load().image);
         let env = ScratchEnvironment {
             parent: handle.log.clone(),
             topic: handle.id.topic,
@@ -246,7 +248,9 @@ impl Leader {
             now: node.clock.wall(),
         };
         let result = task::block_in_place(|| step.execute(scratch, &env));
-        if let Some(why) = result.as_ref().err().filter(|_| handle.is_leader()) {
+        if let Err(why) = &result
+            && handle.is_leader()
+        {
             warn!(partition = %handle.name, %why, "cannot compact a diskless partition; it must fit on this broker's disk");
         }
         result.unwrap_or(Outcome::Rejected)

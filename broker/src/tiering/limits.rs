@@ -134,10 +134,8 @@ mod tests {
             )
         });
         let config = NodeConfig::resolve(Some("process.roles=broker\nnode.id=1"), &[], &keys).unwrap();
-        let (quota, later) = (
-            ByteQuota::new(&config, name, Moment::START),
-            Moment::from_start(Duration::from_secs(1000)),
-        );
+        let quota = ByteQuota::new(&config, name, Moment::START);
+        let later = Moment::from_start(Duration::from_secs(1000));
         quota.set_rate(1, later);
         quota.record(100, later);
         quota.throttle_time(later).as_secs()

@@ -43,8 +43,10 @@ impl Packer {
             {
                 let storage = Arc::clone(remote);
                 remote.detach(async move {
-                    let is_stored = storage.client.send(&request).await == Outcome::Done;
-                    for (sender, position) in senders.into_iter().filter(|_| is_stored) {
+                    if storage.client.send(&request).await != Outcome::Done {
+                        return;
+                    }
+                    for (sender, position) in senders {
                         // The partition may have another leader by now.
                         let _ = sender.send(Outcome::Packed(position));
                     }

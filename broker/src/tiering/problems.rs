@@ -45,7 +45,7 @@ pub fn store_problem(node: &Node, remote: Option<&RemoteStorage>, image: &Image)
             next_step,
         ));
     }
-    if node.wal.with_status(|it| it.ignores_conditions) {
+    if node.wal.with_status(|status| status.ignores_conditions) {
         let cause = format!(
             "the object store {} ignores conditional writes, so {effect}",
             remote.url
@@ -83,7 +83,10 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
         cause,
         next_step: next_step.to_owned(),
     };
-    if let Some(why) = node.wal.with_status(|it| it.problems.get(&handle.id).cloned()) {
+    if let Some(why) = node
+        .wal
+        .with_status(|status| status.problems.get(&handle.id).cloned())
+    {
         return Some(problem(
             format!("the new leader does not serve, because {why}"),
             "restore the objects under wal/, or delete the topic",
@@ -108,16 +111,16 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
         let cause = "remote reads wait until the leader has found its newest manifest in the object store after the metadata rollback";
         return Some(problem(cause.to_owned(), CHECK_STORE));
     }
-    let (view, state) = (&handle.snapshot.load().view, image.partition(handle.id)?);
+    let view = &handle.snapshot.load().view;
+    let state = image.partition(handle.id)?;
     let is_deferred = matches!(view.serving, ServingState::Follower { .. })
         && (state.leader, state.leader_epoch) == (Some(node.id), view.leader_epoch);
     is_deferred.then(|| {
-        let cause = match image.is_diskless(handle.id.topic) {
-            true => "the new leader serves once it has read the write-ahead log from the object store",
-            false => {
-                "the leader lacks records that are in the object store, and serves once it has restarted \
+        let cause = if image.is_diskless(handle.id.topic) {
+            "the new leader serves once it has read the write-ahead log from the object store"
+        } else {
+            "the leader lacks records that are in the object store, and serves once it has restarted \
                       its log there"
-            }
         };
         problem(cause.to_owned(), CHECK_STORE)
     })

@@ -75,7 +75,7 @@ impl TieredLog<'_> {
     }
 
     /// Reads remote batches. Returns `None` while they are being downloaded or the fetch quota is exceeded.
-    pub fn read_remote(self, from: Offset, wanted_bytes: u32) -> Result<Option<RemoteRead>, ErrorCode> {
+    pub fn read_remote(self, from: Offset, requested_bytes: u32) -> Result<Option<RemoteRead>, ErrorCode> {
         if self.remote.is_some_and(|remote| {
             !remote
                 .limits
@@ -85,7 +85,7 @@ impl TieredLog<'_> {
         }) {
             return Ok(None);
         }
-        let mut read = self.try_lookup(|reader| reader.read(from, wanted_bytes))?;
+        let mut read = self.try_lookup(|reader| reader.read(from, requested_bytes))?;
         if let Some(RemoteRead::Batches(batches)) = &mut read
             && !batches
                 .add_unflushed_aborts(&self.handle.log)

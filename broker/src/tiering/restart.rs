@@ -15,7 +15,7 @@ use tokio::sync::oneshot;
 use super::reads::TieredLog;
 use super::remote_storage::RemoteStorage;
 
-/// After this time the fetcher asks the leader again, whose local start may have moved. The downloads continue.
+/// After this time the fetcher queries the leader again, whose local start may have moved. The downloads continue.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Restarts a follower at or after its leader's local start. Returns `None` if the replica's role has changed.

@@ -38,10 +38,8 @@ async fn follow_metadata(remote: &Arc<RemoteStorage>, committer: &Arc<Committer>
         let is_reconfigured = !before.configs.ptr_eq(&image.configs);
         if is_reconfigured {
             let overrides = |resource| image.configs.get(&resource).map(|values| &**values);
-            let (broker, cluster) = (
-                overrides(ConfigResource::Broker(node.id)),
-                overrides(ConfigResource::ClusterDefault),
-            );
+            let broker = overrides(ConfigResource::Broker(node.id));
+            let cluster = overrides(ConfigResource::ClusterDefault);
             remote
                 .limits
                 .configure(&node.config, &broker, &cluster, node.now());

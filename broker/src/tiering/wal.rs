@@ -28,14 +28,16 @@ pub(super) async fn run(remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
     let node = Arc::clone(&remote.node);
     let mut manager = WalManager::new(node.id, remote.wal_settings, node.entropy.next_u64());
     let (completions, mut completed) = mpsc::unbounded_channel();
-    let (mut appends, mut outcomes) = (Vec::new(), Vec::new());
+    let mut appends = Vec::new();
+    let mut outcomes = Vec::new();
     loop {
         // The image is loaded after the appends, so that it has their partitions.
         node.wal.swap(&mut appends);
         for check in node.wal.take_checks() {
             manager.check_leadership(check);
         }
-        let (is_busy, image) = (!appends.is_empty(), Arc::clone(&node.published.load().image));
+        let is_busy = !appends.is_empty();
+        let image = Arc::clone(&node.published.load().image);
         appends
             .drain(..)
             .for_each(|appended| manager.on_appended(&appended));
@@ -115,7 +117,7 @@ fn encode(node: &Node, job: EncodeJob) -> Outcome {
     let object = task::block_in_place(|| job.run());
     for (id, _, why) in &object.unreadable {
         // The files of a partition that has moved away are gone.
-        if let Some(handle) = node.partitions.get(*id).filter(|it| it.is_leader()) {
+        if let Some(handle) = node.partitions.get(*id).filter(|handle| handle.is_leader()) {
             warn!(partition = %handle.name, why, "cannot read records for the write-ahead log; giving up the leadership");
         }
     }

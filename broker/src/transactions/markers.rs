@@ -6,8 +6,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, GROUP_METADATA_TOPIC};
-use broker_core::group;
+use broker_core::coordinator::{CompleteTxn, GROUP_METADATA_TOPIC};
 use broker_core::produce::{Acks, ProduceRefusal};
 use broker_core::transaction::{
     self, MarkerRequest, MarkerResult, TopicPartition, TransactionalId, TxnMarker,
@@ -35,19 +34,18 @@ const REPLICATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// the runtime.
 pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle: &CoordinatorHandle) {
     let image = Arc::clone(&node.published.load().image);
-    let (id, marker) = (marker_request.id.clone(), marker_request.marker);
+    let id = marker_request.id.clone();
+    let marker = marker_request.marker;
     let routes = transaction::route_markers(&image, marker_request);
     routes
         .unsent
         .into_iter()
         .for_each(|marker_result| coordinator_handle.on_markers_written(marker_result));
     for (leader, partitions) in routes.leaders {
-        let (node, image, id, coordinator_handle) = (
-            Arc::clone(node),
-            Arc::clone(&image),
-            id.clone(),
-            coordinator_handle.clone(),
-        );
+        let node = Arc::clone(node);
+        let image = Arc::clone(&image);
+        let id = id.clone();
+        let coordinator_handle = coordinator_handle.clone();
         task::detach(async move {
             let write = write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone()));
             let report = |partitions, codes: &PartitionErrors| {
@@ -74,13 +72,15 @@ async fn await_markers(
         let codes = tokio::select! {
             biased;
             codes = &mut write => Some(codes),
-            () = node.wait_for_image(|image| waiting.iter().any(|it| has_moved(image, it))) => None,
+            () = node.wait_for_image(|image| waiting.iter().any(|pending| has_moved(image, pending))) => None,
         };
         if let Some(codes) = codes {
             return report(waiting, &codes);
         }
         let image = Arc::clone(&node.published.load().image);
-        let moved = waiting.extract_if(.., |it| has_moved(&image, it)).collect();
+        let moved = waiting
+            .extract_if(.., |pending| has_moved(&image, pending))
+            .collect();
         report(moved, &PartitionErrors::new());
     }
 }
@@ -191,12 +191,12 @@ async fn write_one(
 
 /// Writes the marker through the group coordinator, because it makes the pending offsets take effect (BC-106).
 async fn write_via_group_coordinator(node: &Node, partition_id: PartitionId, marker: TxnMarker) -> ErrorCode {
-    let request = coordinator::Request::Group(group::Request::CompleteTxn(marker));
-    match node.coordinators.call(Some(partition_id), request).await {
-        Ok(coordinator::Reply::Group(group::Reply::CompleteTxn(result))) => {
-            result.map_or_else(errors::code_for_group_marker, |()| ErrorCode::NONE)
-        }
-        Ok(_) => errors::HANDLER_PANICKED,
+    match node
+        .coordinators
+        .call(Some(partition_id), CompleteTxn(marker))
+        .await
+    {
+        Ok(result) => result.map_or_else(errors::code_for_group_marker, |()| ErrorCode::NONE),
         Err(_) => ErrorCode::NOT_LEADER_OR_FOLLOWER,
     }
 }

@@ -6,10 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, CoordinatorType};
+use broker_core::coordinator::{self, AddToTransaction, CoordinatorRequest, CoordinatorType};
 use broker_core::transaction::{
-    AddMode, AddPartitions, ProducerIdAndEpoch, Request, TopicPartition, TransactionVersion, TransactionalId,
-    TxnResponse,
+    AddMode, AddPartitions, ProducerIdAndEpoch, Refusal, TopicPartition, TransactionVersion, TransactionalId,
 };
 use broker_storage::convert;
 use broker_storage::event::Event;
@@ -77,9 +76,10 @@ pub async fn verify_partitions(
         partitions: unverified.map(|(handle, _)| name(handle)).collect(),
         mode,
     };
-    let codes = match add.partitions.is_empty() {
-        true => PartitionErrors::new(),
-        false => call_coordinator(node, image, writer.id.into(), add).await,
+    let codes = if add.partitions.is_empty() {
+        PartitionErrors::new()
+    } else {
+        call_coordinator(node, image, writer.id.into(), add).await
     };
     let result = |(handle, guarded): (&Arc<PartitionHandle>, &VerificationStatus)| match *guarded {
         VerificationStatus::NotRequired(guard) => Ok(Some(guard)),
@@ -98,10 +98,8 @@ pub async fn verify_partitions(
 
 fn is_verification_enabled(node: &Node, image: &Image) -> bool {
     let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let (broker_config, cluster) = (
-        overrides(ConfigResource::Broker(node.id)),
-        overrides(ConfigResource::ClusterDefault),
-    );
+    let broker_config = overrides(ConfigResource::Broker(node.id));
+    let cluster = overrides(ConfigResource::ClusterDefault);
     broker_value(
         "transaction.partition.verification.enable",
         &node.config,
@@ -135,7 +133,8 @@ async fn call_coordinator(
     id: TransactionalId,
     add: AddPartitions,
 ) -> PartitionErrors {
-    let (partitions, mode) = (add.partitions.clone(), add.mode);
+    let partitions = add.partitions.clone();
+    let mode = add.mode;
     let all = |code| {
         partitions
             .iter()
@@ -189,8 +188,8 @@ pub async fn add_partitions_local(
     add: AddPartitions,
 ) -> Vec<ErrorCode> {
     let partitions = add.partitions.clone();
-    match call_local_coordinator(node, image, id, |id| Request::Add(id, add)).await {
-        Ok(TxnResponse::MissingPartitions(mut absent)) => {
+    match call_local_coordinator(node, image, id, |id| AddToTransaction(id, add)).await {
+        Ok(mut absent) => {
             absent.sort_unstable();
             let code = |partition| match absent.binary_search(partition) {
                 Ok(_) => ErrorCode::TRANSACTION_ABORTABLE,
@@ -198,7 +197,6 @@ pub async fn add_partitions_local(
             };
             partitions.iter().map(code).collect()
         }
-        Ok(_) => vec![errors::HANDLER_PANICKED; partitions.len()],
         Err(code) => vec![code; partitions.len()],
     }
 }
@@ -208,24 +206,19 @@ pub async fn add_partitions_local(
 /// # Errors
 /// The coordinator's error code, or the code for a coordinator that is elsewhere or still loading. An empty ID is
 /// invalid (T-13).
-pub async fn call_local_coordinator(
+pub async fn call_local_coordinator<T, R: CoordinatorRequest<Reply = Result<T, Refusal>>>(
     node: &Node,
     image: &Image,
     id: TransactionalId,
-    request: impl FnOnce(TransactionalId) -> Request,
-) -> Result<TxnResponse, ErrorCode> {
+    request: impl FnOnce(TransactionalId) -> R,
+) -> Result<T, ErrorCode> {
     if id.is_empty() {
         return Err(ErrorCode::INVALID_REQUEST);
     }
     let partition_id =
         coordinator::local_coordinator_partition(image, node.id, CoordinatorType::Transactions, id.as_str());
-    match node
-        .coordinators
-        .call(partition_id, coordinator::Request::Transaction(request(id)))
-        .await
-    {
-        Ok(coordinator::Reply::Transaction(reply)) => reply.map_err(errors::code_for_transaction),
-        Ok(_) => Err(errors::HANDLER_PANICKED),
+    match node.coordinators.call(partition_id, request(id)).await {
+        Ok(reply) => reply.map_err(errors::code_for_transaction),
         Err(reason) => Err(errors::code_for_coordinator(reason)),
     }
 }

@@ -16,7 +16,8 @@ const CLOSE_BATCH_SIZE: usize = 256;
 
 /// Closes all logs and returns their checkpoint offsets.
 pub fn close_all(local: Vec<LocalPartition>, shared: &LaneContext) -> Vec<CheckpointOffsets> {
-    let (count, mut offsets) = (local.len(), Vec::new());
+    let count = local.len();
+    let mut offsets = Vec::new();
     let mut remaining = local.into_iter();
     loop {
         let chunk: Vec<LocalPartition> = remaining.by_ref().take(CLOSE_BATCH_SIZE).collect();

@@ -1,4 +1,4 @@
-//! Tells fetches which of their partitions have changed. A fetch session subscribes to a partition when it reads it, and
+//! Notifies fetches of changes to their partitions. A fetch session subscribes to a partition when it reads it, and
 //! does no further work for that partition until the partition notifies it (F-14).
 //!
 //! This module must not know what a fetch waits for. A woken fetch reads again.
@@ -82,11 +82,12 @@ impl DelayedFetches {
     ) {
         let inbox = Arc::clone(&watcher.0);
         let mut subscriptions = self.0.lock();
-        // A follower's closed subscription still tells when it last fetched, until the follower fetches again.
-        subscriptions.retain(|it| {
-            let is_replaced = it.inbox.follower.is_none() || it.inbox.follower == inbox.follower;
-            let is_stale = is_replaced && it.inbox.is_closed.load(Ordering::Relaxed);
-            !(is_stale || Arc::ptr_eq(&it.inbox, &inbox))
+        // A follower's closed subscription still records when it last fetched, until the follower fetches again.
+        subscriptions.retain(|subscription| {
+            let is_replaced =
+                subscription.inbox.follower.is_none() || subscription.inbox.follower == inbox.follower;
+            let is_stale = is_replaced && subscription.inbox.is_closed.load(Ordering::Relaxed);
+            !(is_stale || Arc::ptr_eq(&subscription.inbox, &inbox))
         });
         subscriptions.push(Subscription { inbox, bounds, key });
     }
@@ -97,7 +98,7 @@ impl DelayedFetches {
         let mut subscriptions = self.0.lock();
         if let Some(own) = subscriptions
             .iter_mut()
-            .find(|it| Arc::ptr_eq(&it.inbox, &watcher.0))
+            .find(|subscription| Arc::ptr_eq(&subscription.inbox, &watcher.0))
         {
             let closed = FetchWatcher::new(own.inbox.follower, *watcher.0.requested_at.lock());
             own.inbox = Arc::clone(&closed.0);
@@ -106,7 +107,7 @@ impl DelayedFetches {
 
     /// Visits each follower that has seen no append since its last read, with the time of its last request.
     pub fn for_each_idle_follower(&self, mut visit: impl FnMut(BrokerId, Moment)) {
-        for inbox in self.0.lock().iter().map(|it| &it.inbox) {
+        for inbox in self.0.lock().iter().map(|subscription| &subscription.inbox) {
             if let Some(follower) = inbox.follower {
                 visit(follower, *inbox.requested_at.lock());
             }
@@ -115,14 +116,17 @@ impl DelayedFetches {
 
     /// Reports a change to the subscribers, and wakes those whose fetch it may complete.
     pub fn wake(&self, reason: WakeReason) {
-        self.0.lock().retain_mut(|it| {
-            let wakes = it.bounds.iter().any(|bound| should_wake(reason, *bound));
-            if !it.inbox.is_closed.load(Ordering::Relaxed) {
-                if let Some(key) = it.key.take() {
-                    it.inbox.changed.lock().push(key);
+        self.0.lock().retain_mut(|subscription| {
+            let wakes = subscription
+                .bounds
+                .iter()
+                .any(|bound| should_wake(reason, *bound));
+            if !subscription.inbox.is_closed.load(Ordering::Relaxed) {
+                if let Some(key) = subscription.key.take() {
+                    subscription.inbox.changed.lock().push(key);
                 }
                 if wakes {
-                    it.inbox.notify.notify_one();
+                    subscription.inbox.notify.notify_one();
                 }
             }
             !wakes
@@ -155,7 +159,8 @@ mod tests {
 
     #[test]
     fn every_change_is_reported_once_but_only_the_matching_one_wakes() {
-        let (partition, watcher) = (DelayedFetches::default(), FetchWatcher::new(None, second(0)));
+        let partition = DelayedFetches::default();
+        let watcher = FetchWatcher::new(None, second(0));
         partition.subscribe(&watcher, LOG_END, Some(key()));
         let after = |reason| {
             partition.wake(reason);
@@ -172,10 +177,8 @@ mod tests {
 
     #[test]
     fn a_follower_counts_as_fetching_until_its_session_drops_the_partition() {
-        let (partition, watcher) = (
-            DelayedFetches::default(),
-            FetchWatcher::new(Some(BrokerId(2)), second(0)),
-        );
+        let partition = DelayedFetches::default();
+        let watcher = FetchWatcher::new(Some(BrokerId(2)), second(0));
         let idle_followers = || {
             let mut found = Vec::new();
             partition.for_each_idle_follower(|id, at| found.push((id.0, at)));

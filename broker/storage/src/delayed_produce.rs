@@ -160,7 +160,7 @@ impl DelayedProduce {
             .lock()
             .states
             .get(index)
-            .and_then(|(_, it)| it.after_wait(outcome));
+            .and_then(|(_, state)| state.after_wait(outcome));
         if let Some(state) = state {
             self.report(index, state);
         }

@@ -1,4 +1,4 @@
-//! The data fetched from a leader for one partition, on its way to the lane, and the lane's reply.
+//! The data fetched from a leader for one partition, in flight to the lane, and the lane's reply.
 //!
 //! This module must not make decisions. `broker_core::replica_fetcher` makes the decisions.
 

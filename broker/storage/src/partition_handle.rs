@@ -202,6 +202,11 @@ impl PartitionRegistry {
         online(&self.by_id.read()).count()
     }
 
+    /// Returns true if no partition has an open log.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
     /// Registers an opened partition. Returns true if it had been offline.
     pub fn insert(&self, handle: Arc<PartitionHandle>) -> bool {
         let before = self

@@ -69,7 +69,8 @@ impl RecoveryProgress {
         let took_ms = (now.0 - self.started_ms.load(Ordering::Relaxed)).max(1);
         let left_ms = self.time_left_ms(done, took_ms);
         let mib_per_s = (bytes.saturating_mul(1_000) / took_ms.unsigned_abs()) >> 20;
-        let (of, mib) = (self.total, bytes >> 20);
+        let of = self.total;
+        let mib = bytes >> 20;
         info!(
             recovered = done,
             of, mib, mib_per_s, took_ms, left_ms, "recovering logs"

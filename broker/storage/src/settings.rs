@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ids::{BrokerId, PartitionId, TopicId};
+use ids::{BrokerId, PartitionId, StorageMode, TopicId};
 use metadata::config::{
     CleanupPolicy, Compression, ConfigLayer, ConfigLayers, NodeConfig, TimestampType, TopicSettings,
     broker_value,
@@ -115,17 +115,21 @@ pub fn with_remote_log(mut config: LogConfig, image: &Image, partition: Partitio
     config.remote = config
         .remote
         .and_then(|retention| remote_log::remote_tier(image, partition, retention));
-    if config.is_diskless() {
-        // The disk is only a cache, whose limit would not hold if deleted files stayed.
-        config.flush_messages = u64::MAX;
-        config.flush_interval = None;
-        config.file_delete_delay = config.file_delete_delay.min(Duration::from_secs(1));
-    } else if config.remote.is_some() {
-        // A broker's default policy may compact, which the controller cannot reject for the topic.
-        config.cleanup = cleanup(CleanupPolicy {
-            delete: config.cleanup.deletes(),
-            compact: false,
-        });
+    match config.storage_mode() {
+        StorageMode::Local => {}
+        StorageMode::Diskless => {
+            // The disk is only a cache, whose limit would not hold if deleted files stayed.
+            config.flush_messages = u64::MAX;
+            config.flush_interval = None;
+            config.file_delete_delay = config.file_delete_delay.min(Duration::from_secs(1));
+        }
+        StorageMode::Tiered => {
+            // A broker's default policy may compact, which the controller cannot reject for the topic.
+            config.cleanup = cleanup(CleanupPolicy {
+                delete: config.cleanup.deletes(),
+                compact: false,
+            });
+        }
     }
     config
 }

@@ -8,6 +8,7 @@ pub mod meta_properties;
 mod moment;
 mod newtypes;
 pub mod properties;
+mod storage_mode;
 mod uuid;
 
 pub use self::moment::Moment;
@@ -15,4 +16,5 @@ pub use self::newtypes::{
     BrokerEpoch, BrokerId, ControllerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, Offset,
     PartitionEpoch, PartitionId, PartitionIndex, ProducerId, Term, TopicId,
 };
+pub use self::storage_mode::StorageMode;
 pub use self::uuid::{ParseUuidError, Uuid};

@@ -1,6 +1,6 @@
 //! Queries of an image about diskless topics, whose records are in the object store alone.
 
-use ids::{MetadataOffset, PartitionId, TopicId};
+use ids::{MetadataOffset, PartitionId, StorageMode, TopicId};
 
 use crate::feature::RequiredLevel;
 use crate::image::{Image, Topic};
@@ -51,8 +51,7 @@ impl Image {
     /// Returns true if the topic exists and is diskless.
     #[must_use]
     pub fn is_diskless(&self, topic: TopicId) -> bool {
-        self.topic_overrides(topic)
-            .is_some_and(|overrides| is_enabled(overrides, DISKLESS_ENABLE))
+        self.storage_mode(topic) == StorageMode::Diskless
     }
 
     /// Returns true if the topic's remote logs keep their producer snapshots when all records are deleted.

@@ -19,7 +19,7 @@ use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage, RemoteLog};
 use crate::snapshot::snapshot_records;
 use crate::tiering::pointer_records;
 use crate::wal::WalImage;
-use ids::ControllerId;
+use ids::{ControllerId, StorageMode};
 
 /// The features that each controller supports. `None` for a controller that did not respond.
 pub type ControllerFeatures = BTreeMap<ControllerId, Option<SupportedFeatures>>;
@@ -165,11 +165,11 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
         ..MirrorImage::default()
     };
     let mut lost: BTreeMap<RequiredLevel, Vec<Record>> = BTreeMap::new();
-    for topic in image.tiered_topics() {
-        let (requirement, key) = if image.is_diskless(topic.id) {
-            (RequiredLevel::FOR_DISKLESS, DISKLESS_ENABLE)
-        } else {
-            (RequiredLevel::FOR_TIERING, REMOTE_STORAGE_ENABLE)
+    for topic in image.topics.values() {
+        let (requirement, key) = match image.storage_mode(topic.id) {
+            StorageMode::Local => continue,
+            StorageMode::Tiered => (RequiredLevel::FOR_TIERING, REMOTE_STORAGE_ENABLE),
+            StorageMode::Diskless => (RequiredLevel::FOR_DISKLESS, DISKLESS_ENABLE),
         };
         if is_dropped(&requirement) {
             let enabled = config_record(

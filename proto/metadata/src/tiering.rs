@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ids::{MetadataOffset, PartitionId, PartitionIndex, TopicId};
+use ids::{MetadataOffset, PartitionId, PartitionIndex, StorageMode, TopicId};
 
 use crate::image::{Image, Topic};
 pub use crate::internal_topics::INTERNAL_TOPICS;
@@ -26,14 +26,26 @@ pub fn pointer_records(logs: impl IntoIterator<Item = (PartitionId, Option<Remot
 }
 
 impl Image {
+    /// Returns where a topic's records are stored. A topic that does not exist counts as local.
+    #[must_use]
+    pub fn storage_mode(&self, topic: TopicId) -> StorageMode {
+        let Some(overrides) = self.topic_overrides(topic) else {
+            return StorageMode::Local;
+        };
+        let is_internal = || INTERNAL_TOPICS.contains(&self.topics[&topic].name.as_str());
+        if is_enabled(overrides, DISKLESS_ENABLE) {
+            StorageMode::Diskless
+        } else if is_enabled(overrides, REMOTE_STORAGE_ENABLE) && !is_internal() {
+            StorageMode::Tiered
+        } else {
+            StorageMode::Local
+        }
+    }
+
     /// Returns true if the topic exists and has remote logs. That includes diskless topics.
     #[must_use]
     pub fn is_tiered(&self, topic: TopicId) -> bool {
-        self.topic_overrides(topic).is_some_and(|overrides| {
-            let is_internal = || INTERNAL_TOPICS.contains(&self.topics[&topic].name.as_str());
-            is_enabled(overrides, DISKLESS_ENABLE)
-                || (is_enabled(overrides, REMOTE_STORAGE_ENABLE) && !is_internal())
-        })
+        self.storage_mode(topic) != StorageMode::Local
     }
 
     pub(crate) fn topic_overrides(&self, topic: TopicId) -> Option<&BTreeMap<String, String>> {

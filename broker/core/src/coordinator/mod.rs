@@ -7,6 +7,7 @@
 mod any_shard;
 mod context;
 mod partitioning;
+mod requests;
 #[cfg(test)]
 mod tests;
 
@@ -18,4 +19,10 @@ pub use context::{
 pub use partitioning::{
     CoordinatorType, GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, coordinator_partition,
     defines_partition_count, local_coordinator_partition, partition_for,
+};
+pub use requests::{
+    AddToTransaction, AlterShareOffsets, CompleteTxn, CoordinatorRequest, DeleteGroup, DeleteOffsets,
+    DeleteShareOffsets, DescribeClassicGroup, DescribeConsumerGroup, DescribeShareGroup,
+    DescribeStreamsGroup, DescribeTransaction, EndTransaction, InitTransactions, ItemResults, ListGroups,
+    ListMirroredGroups, ListRequest, ListTransactions, TxnOffsetCommit,
 };

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId};
+use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, PartitionId, StorageMode};
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 
@@ -44,8 +44,10 @@ pub struct ReplicaAssignment {
     pub min_isr: MinIsr,
     /// The registrations of the replicas, including `me`. Unregistered brokers are omitted.
     pub registrations: BTreeMap<BrokerId, ReplicaRegistration>,
-    /// For a diskless partition, the log start offset that its next leader would have. `None` for other partitions.
-    pub stored_log_start: Option<Offset>,
+    /// A replica treats `Local` and `Tiered` alike, so a change between these two does not send it a new assignment.
+    pub storage_mode: StorageMode,
+    /// For a diskless partition, the log start offset that its next leader would have. Zero for other partitions.
+    pub stored_log_start: Offset,
     /// Only a mirror may write to the partition.
     pub is_mirror: bool,
     /// A mirror has copied the topic and was promoted, so its source's producers may try to write here.
@@ -76,6 +78,7 @@ impl ReplicaAssignment {
             .replicas
             .iter()
             .filter_map(|id| Some((*id, registration(image, state, *id)?)));
+        let storage_mode = image.storage_mode(partition.topic);
         Some(Self {
             partition,
             me,
@@ -85,9 +88,11 @@ impl ReplicaAssignment {
                 state.replicas.len().saturating_sub(state.adding_replicas.len()),
             ),
             registrations: registrations.collect(),
-            stored_log_start: image
-                .is_diskless(partition.topic)
-                .then(|| image.remote.log(partition).start),
+            storage_mode,
+            stored_log_start: match storage_mode {
+                StorageMode::Local | StorageMode::Tiered => Offset::ZERO,
+                StorageMode::Diskless => image.remote.log(partition).start,
+            },
             is_mirror: image.mirrors.is_read_only(partition.topic),
             is_promoted: image.mirrors.promotion_of(partition.topic).is_some(),
             recopy_epoch: image
@@ -114,7 +119,7 @@ impl ReplicaAssignment {
     /// Returns true if the write-ahead log in the object store takes the place of followers.
     #[must_use]
     pub fn is_diskless(&self) -> bool {
-        self.stored_log_start.is_some()
+        self.storage_mode == StorageMode::Diskless
     }
 
     /// Returns this assignment without its leader, for an elected replica that cannot serve yet.

@@ -89,10 +89,10 @@ impl LeaderState {
             let registered = self.assignment().registrations.get(broker);
             registered.is_some_and(|registered| registered.eligibility != IsrEligibility::Fenced)
         };
-        let mut min = self
-            .assignment()
-            .stored_log_start
-            .map_or(self.log.start, |stored| LogStart(stored).min(self.log.start));
+        let mut min = self.log.start;
+        if self.assignment().is_diskless() {
+            min = min.min(LogStart(self.assignment().stored_log_start));
+        }
         for (_, progress) in self.followers().iter().filter(|(broker, _)| is_alive(broker)) {
             min = min.min(progress.log_start?);
         }

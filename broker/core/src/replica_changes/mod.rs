@@ -178,11 +178,15 @@ fn change_for(
             None => ReplicaChange::Delete(partition),
         });
     };
-    let Some(previous) = previous else {
+    let Some(mut previous) = previous else {
         return Some(ReplicaChange::Create(now));
     };
     let leadership = |state: &Partition| (state.leader, state.leader_epoch);
     if leadership(&previous.state) == leadership(&now.state) {
+        // Turning tiering on or off only reconfigures the log. An update would also force its pending sync.
+        if !previous.is_diskless() && !now.is_diskless() {
+            previous.storage_mode = now.storage_mode;
+        }
         return (previous != now).then_some(ReplicaChange::Update(now));
     }
     Some(if now.is_local_leader() {

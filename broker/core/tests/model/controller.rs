@@ -8,8 +8,8 @@ use broker_core::replica::{
     ReplicaRegistration,
 };
 use ids::{
-    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId,
-    Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionEpoch, PartitionId, PartitionIndex,
+    StorageMode, TopicId, Uuid,
 };
 use metadata::image::Partition;
 use metadata::record::LeaderRecovery;
@@ -62,7 +62,8 @@ impl Controller {
 
     pub fn assignment(&self, me: BrokerId) -> ReplicaAssignment {
         ReplicaAssignment {
-            stored_log_start: None,
+            storage_mode: StorageMode::Local,
+            stored_log_start: Offset::ZERO,
             is_mirror: false,
             is_promoted: false,
             recopy_epoch: None,

@@ -34,7 +34,8 @@ pub async fn run(
     services: Arc<dyn CoordinatorServices>,
     metrics: Arc<BrokerMetrics>,
 ) {
-    let (leader_epoch, kind_name) = (coordinator_handle.leader_epoch, options.kind.label());
+    let leader_epoch = coordinator_handle.leader_epoch;
+    let kind_name = options.kind.label();
     let mut was_logged = false;
     let partition = &handle.name;
     let id = handle.id;

@@ -89,7 +89,8 @@ fn cleaned(base: i64, codec: Codec, remaining: &[(i32, Record)]) -> Vec<u8> {
 
 /// Builds a log from segments and their base offsets.
 fn log_of(disk: &SimDisk, segments: &[(i64, Vec<u8>)]) -> Log {
-    let (disk, dir) = (disk.clone(), Path::new("/logs/__consumer_offsets-0"));
+    let disk = disk.clone();
+    let dir = Path::new("/logs/__consumer_offsets-0");
     disk.create_dir_all(dir).unwrap();
     for (base, bytes) in segments {
         // An empty segment is only recognized if it has index files.

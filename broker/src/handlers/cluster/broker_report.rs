@@ -40,15 +40,17 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         coordinator_problems: ctx.node.health.damaged_records.problems(),
         mirrors: mirrors(ctx, request).await,
         clients: request.include_clients.then(|| client_report::connections(ctx)),
-        position_lags: match request.include_position_lags {
-            true => client_report::position_lags(ctx),
-            false => Vec::new(),
+        position_lags: if request.include_position_lags {
+            client_report::position_lags(ctx)
+        } else {
+            Vec::new()
         },
         traffic: Some(traffic_totals(ctx)),
         controller_addresses: controllers.known_addresses(),
-        controllers: match request.include_controller_statuses {
-            true => controllers.relay_statuses(ctx.cluster_id()).await,
-            false => Vec::new(),
+        controllers: if request.include_controller_statuses {
+            controllers.relay_statuses(ctx.cluster_id()).await
+        } else {
+            Vec::new()
         },
     }
 }
@@ -58,7 +60,9 @@ async fn mirrors(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Vec<v
     let to_sync = ctx.services.mirrors.lock().get(&request.sync_mirror).cloned();
     let mut synced = None;
     // A round sends requests to the source, which a client that may only describe the cluster must not cause.
-    if let Some(mirror) = to_sync.filter(|_| ctx.authorize_cluster(Operation::Alter)) {
+    if let Some(mirror) = to_sync
+        && ctx.authorize_cluster(Operation::Alter)
+    {
         sync::run_once(node, &mirror, Trigger::Request).await;
         synced = Some(&request.sync_mirror);
     }
@@ -70,7 +74,7 @@ async fn mirrors(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Vec<v
     let mut reports = report::describe_all(node, &ctx.services.mirrors, &ctx.latest_image(), detail);
     reports
         .iter_mut()
-        .for_each(|it| it.is_synced = synced == Some(&it.name));
+        .for_each(|report| report.is_synced = synced == Some(&report.name));
     reports
 }
 

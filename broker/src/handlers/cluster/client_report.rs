@@ -15,14 +15,14 @@ pub fn connections(ctx: &RequestContext) -> v1::ConnectedClients {
         .clients
         .list()
         .into_iter()
-        .map(|it| v1::ClientConnection {
-            client_id: it.client_id.clone(),
-            host: it.host.to_string(),
-            principal: it.principal.clone(),
-            listener: it.listener.to_string(),
-            software_name: it.software.name.clone(),
-            software_version: it.software.version.clone(),
-            apis: it
+        .map(|connection| v1::ClientConnection {
+            client_id: connection.client_id.clone(),
+            host: connection.host.to_string(),
+            principal: connection.principal.clone(),
+            listener: connection.listener.to_string(),
+            software_name: connection.software.name.clone(),
+            software_version: connection.software.version.clone(),
+            apis: connection
                 .apis
                 .iter()
                 .map(|(api, version)| v1::UsedApi {
@@ -30,7 +30,7 @@ pub fn connections(ctx: &RequestContext) -> v1::ConnectedClients {
                     version: version.0.into(),
                 })
                 .collect(),
-            age_ms: age_ms(ctx, it.connected_at),
+            age_ms: age_ms(ctx, connection.connected_at),
         });
     v1::ConnectedClients {
         connections: connections.collect(),
@@ -47,7 +47,7 @@ pub fn position_lags(ctx: &RequestContext) -> Vec<v1::PositionLag> {
             .iter()
             .filter_map(move |(key, value)| position_lag(ctx, client, key, *value))
     });
-    lags.filter(|it| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, &it.topic))
+    lags.filter(|lag| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, &lag.topic))
         .collect()
 }
 
@@ -61,13 +61,16 @@ fn position_lag(
     key: &SeriesKey,
     value: f64,
 ) -> Option<v1::PositionLag> {
+    if !key.is_position_lag() {
+        return None;
+    }
     let label = |name| {
         key.labels()
             .find(|(label, _)| *label == name)
             .map(|(_, value)| value)
     };
     Some(v1::PositionLag {
-        topic: label("topic").filter(|_| key.is_position_lag())?.to_owned(),
+        topic: label("topic")?.to_owned(),
         partition: label("partition")?.parse().ok()?,
         client_id: metrics.client.client_id.to_string(),
         host: net::format_like_java(metrics.client.host),

@@ -16,7 +16,7 @@ use crate::handlers::context::RequestContext;
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
-/// Returns true if the request asks for brokers and the response would list none.
+/// Returns true if the request is for brokers and the response would list none.
 pub fn has_no_live_brokers(ctx: &RequestContext, request: &DescribeClusterRequest) -> bool {
     let is_listed = |broker: &Arc<Broker>| {
         (!broker.fenced || request.include_fenced_brokers) && broker.endpoint(&ctx.listener).is_some()

@@ -38,17 +38,17 @@ pub async fn handle(ctx: RequestContext, request: DescribeLogDirsRequest) -> Des
 }
 
 fn describe(ctx: &RequestContext, request: &DescribeLogDirsRequest) -> DescribeLogDirsResponse {
-    let (statuses, cordoned) = (ctx.node.dirs.statuses(), ctx.node.cordoned_dirs(&ctx.image));
-    let (requested, tried, now) = (
-        requested_partitions(request),
-        proposed_retention(request),
-        ctx.node.clock.wall(),
-    );
+    let statuses = ctx.node.dirs.statuses();
+    let cordoned = ctx.node.cordoned_dirs(&ctx.image);
+    let requested = requested_partitions(request);
+    let tried = proposed_retention(request);
+    let now = ctx.node.clock.wall();
     let mut by_dir: BTreeMap<DirIndex, BTreeMap<String, Vec<DescribeLogDirsPartition>>> = BTreeMap::new();
     let moves = ctx.node.moves.all();
     let deadline = ctx.node.now().after(MANIFEST_TIMEOUT);
     for handle in ctx.node.partitions.all() {
-        let (topic, partition) = (&handle.name.topic, handle.name.partition);
+        let topic = &handle.name.topic;
+        let partition = handle.name.partition;
         let is_requested = |requested: &BTreeMap<String, BTreeSet<i32>>| {
             requested
                 .get(topic)
@@ -61,7 +61,9 @@ fn describe(ctx: &RequestContext, request: &DescribeLogDirsRequest) -> DescribeL
             let mut expiring = tried.and_then(|limits| handle.log.expiring_bytes(limits, now).ok());
             if ctx.image.is_tiered(handle.id.topic) {
                 describe_remote_log(ctx, &handle, &mut log);
-                if let Some(limits) = tried.filter(|_| handle.is_leader()) {
+                if let Some(limits) = tried
+                    && handle.is_leader()
+                {
                     let remote = expiring_remote_bytes(ctx, &handle, limits, log.uncopied_size, deadline);
                     expiring = expiring.zip(remote).map(|(local, remote)| local + remote);
                 }

@@ -56,7 +56,8 @@ fn parse_filter(
     let mut filter = BTreeMap::new();
     let mut seen = BTreeSet::new();
     for component in components {
-        let (entity_type, name) = (&component.entity_type, component.r#match.as_deref());
+        let entity_type = &component.entity_type;
+        let name = component.r#match.as_deref();
         if entity_type.is_empty() {
             return invalid("a filter component has an empty entity type".to_owned());
         }
@@ -87,9 +88,10 @@ fn parse_filter(
         };
         filter.insert(kind, part);
     }
-    match filter.contains_key(&EntityKind::Ip) && filter.len() > 1 {
-        true => invalid("an ip filter cannot be combined with user or client-id".to_owned()),
-        false => Ok(filter),
+    if filter.contains_key(&EntityKind::Ip) && filter.len() > 1 {
+        invalid("an ip filter cannot be combined with user or client-id".to_owned())
+    } else {
+        Ok(filter)
     }
 }
 

@@ -1,6 +1,7 @@
 //! ConsumerGroupDescribe (G-41).
 
-use broker_core::group::{ConsumerGroupDescription, ConsumerMemberDescription, Partitions, Reply, Request};
+use broker_core::coordinator::DescribeConsumerGroup;
+use broker_core::group::{ConsumerGroupDescription, ConsumerMemberDescription, Partitions};
 use coordinator_records::group_by_topic_id;
 use ids::PartitionId;
 use metadata::image::Image;
@@ -53,16 +54,13 @@ async fn handle_one(ctx: &RequestContext, group: &str) -> DescribedGroup {
     if group.is_empty() {
         return error_result(group, ErrorCode::INVALID_GROUP_ID, None);
     }
-    match group::call_coordinator(ctx, group, Request::ConsumerDescribe(group.into())).await {
-        Ok(Reply::ConsumerDescribe(Some(found))) => {
-            authorize_topics(ctx, to_response(&ctx.image, group, found))
-        }
-        Ok(Reply::ConsumerDescribe(None)) => {
+    match group::call_coordinator(ctx, group, DescribeConsumerGroup(group.into())).await {
+        Ok(Some(found)) => authorize_topics(ctx, to_response(&ctx.image, group, found)),
+        Ok(None) => {
             // Kafka's tools print this message for an unknown group of any type, and scripts look for it.
             let message = format!("Group {group} not found.");
             error_result(group, ErrorCode::GROUP_ID_NOT_FOUND, Some(message))
         }
-        Ok(_) => error_result(group, group::unexpected_reply(), None),
         Err(code) => error_result(group, code, None),
     }
 }
@@ -118,7 +116,8 @@ fn to_response(image: &Image, group: &str, found: ConsumerGroupDescription) -> D
 }
 
 fn to_member(image: &Image, member: ConsumerMemberDescription) -> Member {
-    let (metadata, current) = (member.metadata, member.current);
+    let metadata = member.metadata;
+    let current = member.current;
     Member {
         member_id: member.member.as_str().to_owned(),
         instance_id: metadata.instance.map(|instance| instance.as_str().to_owned()),

@@ -2,7 +2,7 @@
 //!
 //! This module must not know the members of a group.
 
-use broker_core::group::{ConsumerHeartbeat, Generation, HeartbeatResult, Reply, Request};
+use broker_core::group::{ConsumerHeartbeat, Generation, HeartbeatResult};
 use coordinator_records::{group_by_topic_id, partition_ids};
 use metadata::security::{Operation, ResourceType};
 use server::full_match;
@@ -36,19 +36,16 @@ pub async fn handle(
         return error_response(ErrorCode::TOPIC_AUTHORIZATION_FAILED, None);
     }
     let group = request.group_id.clone();
-    let heartbeat = Request::ConsumerHeartbeat(Box::new(to_heartbeat(&ctx, request)));
+    let heartbeat = to_heartbeat(&ctx, request);
     match group::call_coordinator(&ctx, &group, heartbeat).await {
-        Ok(Reply::ConsumerHeartbeat(Ok(mut result))) => {
+        Ok(Ok(mut result)) => {
             let regexes = std::mem::take(&mut result.regexes_to_resolve);
             if !regexes.is_empty() {
                 task::spawn_isolated(topic_regex::resolve(ctx, group, regexes));
             }
             success_response(result)
         }
-        Ok(Reply::ConsumerHeartbeat(Err(reason))) => {
-            error_response(errors::code_for_group(reason), Some(reason.to_string()))
-        }
-        Ok(_) => error_response(group::unexpected_reply(), None),
+        Ok(Err(reason)) => error_response(errors::code_for_group(reason), Some(reason.to_string())),
         Err(code) => error_response(code, None),
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! This module must not delete a group that a member may rejoin.
 
-use broker_core::group::{Refusal, Reply, Request};
+use broker_core::coordinator::DeleteGroup;
+use broker_core::group::Refusal;
 use metadata::security::Operation;
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -31,9 +32,8 @@ async fn delete(ctx: &RequestContext, group: &str) -> ErrorCode {
     if group.is_empty() {
         return errors::code_for_group(Refusal::InvalidGroupId);
     }
-    match group::call_coordinator(ctx, group, Request::Delete(group.into())).await {
-        Ok(Reply::Delete(result)) => group::result_code(result),
-        Ok(_) => group::unexpected_reply(),
+    match group::call_coordinator(ctx, group, DeleteGroup(group.into())).await {
+        Ok(result) => group::result_code(result),
         Err(code) => code,
     }
 }

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use broker_core::group::{DescribedMember, GroupDescription, Reply, Request};
+use broker_core::coordinator::DescribeClassicGroup;
+use broker_core::group::{DescribedMember, GroupDescription};
 use metadata::security::{Operation, ResourceType};
 use server::{ErrorResponse, authorized_operations};
 use wire::ErrorCode;
@@ -39,28 +40,28 @@ async fn handle_one(ctx: &RequestContext, request: &DescribeGroupsRequest, group
     } else {
         authorized_operations::OMITTED
     };
-    match group::call_coordinator(ctx, group, Request::Describe(group.into())).await {
-        Ok(Reply::Describe(Some(found))) => DescribedGroup {
+    match group::call_coordinator(ctx, group, DescribeClassicGroup(group.into())).await {
+        Ok(Some(found)) => DescribedGroup {
             authorized_operations: operations,
             ..to_response(group, found, request.include_rebalance_details)
         },
-        Ok(Reply::Describe(None)) if GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 => DescribedGroup {
+        Ok(None) if GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 => DescribedGroup {
             error_message: Some(format!("group {group} not found")),
             group_state: "Dead".to_owned(),
             ..error_result(group, ErrorCode::GROUP_ID_NOT_FOUND)
         },
-        Ok(Reply::Describe(None)) => DescribedGroup {
+        Ok(None) => DescribedGroup {
             group_state: "Dead".to_owned(),
             authorized_operations: operations,
             ..error_result(group, ErrorCode::NONE)
         },
-        Ok(_) => error_result(group, group::unexpected_reply()),
         Err(code) => error_result(group, code),
     }
 }
 
 fn to_response(group: &str, found: GroupDescription, with_details: bool) -> DescribedGroup {
-    let detail = |duration: Option<Duration>| group::optional_millis(duration.filter(|_| with_details));
+    let detail =
+        |duration: Option<Duration>| group::optional_millis(if with_details { duration } else { None });
     let member = |member: DescribedMember| DescribedGroupMember {
         member_id: member.member.as_str().to_owned(),
         group_instance_id: member.instance.map(|instance| instance.as_str().to_owned()),

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::coordinator::{self, CoordinatorType};
-use broker_core::group::{ClientInfo, Refusal, Reply, Request};
+use broker_core::coordinator::{self, CoordinatorRequest, CoordinatorType};
+use broker_core::group::{ClientInfo, Refusal};
 use bytes::Bytes;
 use ids::Uuid;
 use metadata::image::Topic;
@@ -26,33 +26,20 @@ pub fn authorize(ctx: &RequestContext, operation: Operation, group: &str) -> boo
 ///
 /// # Errors
 /// The error code if this broker is not the coordinator or is still loading.
-pub async fn call_coordinator(
+pub async fn call_coordinator<R: CoordinatorRequest>(
     ctx: &RequestContext,
     group: &str,
-    request: Request,
-) -> Result<Reply, ErrorCode> {
+    request: R,
+) -> Result<R::Reply, ErrorCode> {
     let partition =
         coordinator::local_coordinator_partition(&ctx.image, ctx.node.id, CoordinatorType::Groups, group);
-    match ctx
-        .node
-        .coordinators
-        .call(partition, coordinator::Request::Group(request))
-        .await
-    {
-        Ok(coordinator::Reply::Group(reply)) => Ok(reply),
-        Ok(_) => Err(unexpected_reply()),
-        Err(reason) => Err(errors::code_for_coordinator(reason)),
-    }
+    let reply = ctx.node.coordinators.call(partition, request).await;
+    reply.map_err(errors::code_for_coordinator)
 }
 
 /// Converts a result to an error code.
 pub fn result_code<T>(result: Result<T, Refusal>) -> ErrorCode {
     result.map_or_else(errors::code_for_group, |_| ErrorCode::NONE)
-}
-
-/// Returns the code for a coordinator reply of the wrong type, which is a bug.
-pub fn unexpected_reply() -> ErrorCode {
-    errors::HANDLER_PANICKED
 }
 
 /// Returns the client ID and host that a group stores. Like Kafka, it prefixes the address with a slash.

@@ -2,7 +2,7 @@
 //!
 //! This module must not decide which members are alive.
 
-use broker_core::group::{Generation, GroupHeartbeat, Reply, Request};
+use broker_core::group::{Generation, GroupHeartbeat};
 use metadata::security::Operation;
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -23,13 +23,8 @@ pub async fn handle(ctx: RequestContext, request: HeartbeatRequest) -> Heartbeat
         instance: request.group_instance_id.map(Into::into),
         generation: Generation(request.generation_id),
     };
-    error_response(
-        match group::call_coordinator(&ctx, &group, Request::Heartbeat(heartbeat)).await {
-            Ok(Reply::Heartbeat(result)) => group::result_code(result),
-            Ok(_) => group::unexpected_reply(),
-            Err(code) => code,
-        },
-    )
+    let reply = group::call_coordinator(&ctx, &group, heartbeat).await;
+    error_response(reply.map_or_else(|code| code, group::result_code))
 }
 
 fn error_response(error_code: ErrorCode) -> HeartbeatResponse {

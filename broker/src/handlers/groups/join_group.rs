@@ -2,9 +2,7 @@
 //!
 //! This module must not know the members of a group.
 
-use broker_core::group::{
-    JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult, MemberId, Protocol, Reply, Request,
-};
+use broker_core::group::{JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult, MemberId, Protocol};
 use ids::Uuid;
 use metadata::security::Operation;
 use server::ErrorResponse;
@@ -17,7 +15,7 @@ use crate::handlers::context::RequestContext;
 
 /// First version in which a new member receives its ID before it joins.
 const MEMBER_ID_REQUIRED_MIN_VERSION: i16 = 4;
-/// First version in which the group leader can be asked to skip the assignment.
+/// First version in which the group leader can be instructed to skip the assignment.
 const SKIP_ASSIGNMENT_MIN_VERSION: i16 = 9;
 /// First version with a separate rebalance timeout.
 const REBALANCE_TIMEOUT_MIN_VERSION: i16 = 1;
@@ -31,12 +29,11 @@ pub async fn handle(ctx: RequestContext, request: JoinGroupRequest) -> JoinGroup
     }
     let group = request.group_id.clone();
     // No member ID is returned if the coordinator is unavailable.
-    match group::call_coordinator(&ctx, &group, Request::Join(to_join(&ctx, request))).await {
-        Ok(Reply::Join(Ok(joined))) => success_response(joined),
-        Ok(Reply::Join(Err(JoinGroupError { reason, member }))) => {
+    match group::call_coordinator(&ctx, &group, to_join(&ctx, request)).await {
+        Ok(Ok(joined)) => success_response(joined),
+        Ok(Err(JoinGroupError { reason, member })) => {
             error_response(&ctx, errors::code_for_group(reason), &member)
         }
-        Ok(_) => error_response(&ctx, group::unexpected_reply(), &MemberId::default()),
         Err(code) => error_response(&ctx, code, &MemberId::default()),
     }
 }

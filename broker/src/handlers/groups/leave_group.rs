@@ -2,7 +2,7 @@
 //!
 //! This module must not know the members of a group.
 
-use broker_core::group::{InstanceId, LeaveGroup, MemberId, Reply, Request};
+use broker_core::group::{InstanceId, LeaveGroup, MemberId};
 use metadata::security::Operation;
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -33,10 +33,9 @@ pub async fn handle(ctx: RequestContext, request: LeaveGroupRequest) -> LeaveGro
         group: request.group_id.as_str().into(),
         members,
     };
-    let results = match group::call_coordinator(&ctx, &request.group_id, Request::Leave(leave)).await {
-        Ok(Reply::Leave(Ok(results))) => results,
-        Ok(Reply::Leave(Err(reason))) => return error_response(errors::code_for_group(reason)),
-        Ok(_) => return error_response(group::unexpected_reply()),
+    let results = match group::call_coordinator(&ctx, &request.group_id, leave).await {
+        Ok(Ok(results)) => results,
+        Ok(Err(reason)) => return error_response(errors::code_for_group(reason)),
         Err(code) => return error_response(code),
     };
     if ctx.version.0 < BATCHED_MIN_VERSION {

@@ -2,7 +2,7 @@
 //!
 //! This module must not query other brokers.
 
-use broker_core::coordinator::{CoordinatorType, CoordinatorUnavailable};
+use broker_core::coordinator::{CoordinatorUnavailable, ListGroups};
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
@@ -16,7 +16,7 @@ pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGrou
     let listing = ctx
         .node
         .coordinators
-        .list(&ctx.image, ctx.node.id, CoordinatorType::Groups)
+        .list(&ctx.image, ctx.node.id, ListGroups)
         .await;
     let matches_filter = |filter: &[String], word: &str| {
         filter.is_empty()
@@ -31,7 +31,7 @@ pub async fn handle(ctx: RequestContext, request: ListGroupsRequest) -> ListGrou
     };
     let is_loading = listing.unavailable == Some(CoordinatorUnavailable::LoadInProgress);
     let groups = listing
-        .into_groups()
+        .into_items()
         .filter(|group| is_authorized(group.group.as_str()))
         .filter(|group| matches_filter(&request.types_filter, group.group_type.name()))
         .filter(|group| matches_filter(&request.states_filter, group.state));

@@ -5,7 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::group::{CommittedOffset, Generation, OffsetCommit, Reply, Request};
+use broker_core::coordinator::{CoordinatorRequest, ItemResults};
+use broker_core::group::{CommittedOffset, Generation, OffsetCommit};
 use ids::Uuid;
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
@@ -33,7 +34,7 @@ pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> Offset
             &ctx,
             &request.group_id,
             offsets.len(),
-            Request::Commit(to_commit(&request, supports_member_epoch, offsets)),
+            to_commit(&request, supports_member_epoch, offsets),
         )
     };
     handle_with(&ctx, &request, TOPIC_IDS_MIN_VERSION <= ctx.version.0, commit).await
@@ -56,9 +57,10 @@ pub(super) async fn handle_with<F: Future<Output = Vec<ErrorCode>>>(
     for (position, topic) in request.topics.iter().enumerate() {
         let is_authorized = authorize_read(ctx, topic, has_ids);
         for partition in &topic.partitions {
-            let checked = match is_authorized {
-                true => resolve(ctx, topic, partition, has_ids),
-                false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+            let checked = if is_authorized {
+                resolve(ctx, topic, partition, has_ids)
+            } else {
+                Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
             };
             match checked {
                 Ok(offset) => {
@@ -168,13 +170,12 @@ pub(super) async fn commit_offsets(
     ctx: &RequestContext,
     group: &str,
     count: usize,
-    request: Request,
+    request: impl CoordinatorRequest<Reply = ItemResults>,
 ) -> Vec<ErrorCode> {
     let all = |code: ErrorCode| vec![code; count];
     match group::call_coordinator(ctx, group, request).await {
-        Ok(Reply::Commit(Ok(results))) => results.into_iter().map(group::result_code).collect(),
-        Ok(Reply::Commit(Err(reason))) => all(errors::code_for_group(reason)),
-        Ok(_) => all(group::unexpected_reply()),
+        Ok(Ok(results)) => results.into_iter().map(group::result_code).collect(),
+        Ok(Err(reason)) => all(errors::code_for_group(reason)),
         Err(code) => all(code),
     }
 }

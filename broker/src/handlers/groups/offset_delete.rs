@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::group::{Refusal, Reply, Request, TopicName};
+use broker_core::coordinator::DeleteOffsets;
+use broker_core::group::{Refusal, TopicName};
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
@@ -51,10 +52,8 @@ async fn delete(ctx: &RequestContext, request: &OffsetDeleteRequest) -> Result<V
             .iter()
             .map(move |entry| (name.clone(), entry.partition_index))
     });
-    let delete_request = Request::DeleteOffsets(name.into(), topic_partitions.collect());
-    let Reply::DeleteOffsets(results) = group::call_coordinator(ctx, name, delete_request).await? else {
-        return Err(group::unexpected_reply());
-    };
+    let delete_request = DeleteOffsets(name.into(), topic_partitions.collect());
+    let results = group::call_coordinator(ctx, name, delete_request).await?;
     for (entry, result) in valid
         .iter_mut()
         .flat_map(|topic| &mut topic.partitions)
@@ -94,7 +93,8 @@ fn split_partitions(ctx: &RequestContext, topic: &OffsetDeleteRequestTopic) -> (
 }
 
 fn merge_topics(parts: impl Iterator<Item = Topic>) -> Vec<Topic> {
-    let (mut topics, mut indexes) = (Vec::<Topic>::new(), BTreeMap::new());
+    let mut topics = Vec::<Topic>::new();
+    let mut indexes = BTreeMap::new();
     for part in parts {
         let index = *indexes.entry(part.name.clone()).or_insert(topics.len());
         match topics.get_mut(index) {

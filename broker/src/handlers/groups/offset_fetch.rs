@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use broker_core::group::{
-    FetchedTopic, Generation, OffsetFetch, OffsetFetchTopic, OffsetStability, OffsetValue, Reply, Request,
+    FetchedTopic, Generation, OffsetFetch, OffsetFetchTopic, OffsetStability, OffsetValue,
 };
 use ids::Uuid;
 use metadata::security::{Operation, ResourceType};
@@ -78,7 +78,8 @@ async fn handle_one(
     }
     let requested = group.topics.as_deref();
     // The local error of each topic, and the topics for the coordinator.
-    let (mut local_errors, mut desired) = (Vec::new(), Vec::new());
+    let mut local_errors = Vec::new();
+    let mut desired = Vec::new();
     for topic in requested.unwrap_or_default() {
         match resolve(ctx, topic) {
             Ok(topic) => {
@@ -97,10 +98,9 @@ async fn handle_one(
             (id.into(), Generation(group.member_epoch))
         }),
     };
-    let topics = match group::call_coordinator(ctx, &group.group_id, Request::Fetch(fetch)).await {
-        Ok(Reply::Fetch(Ok(topics))) => topics,
-        Ok(Reply::Fetch(Err(reason))) => return error_response(group, errors::code_for_group(reason)),
-        Ok(_) => return error_response(group, group::unexpected_reply()),
+    let topics = match group::call_coordinator(ctx, &group.group_id, fetch).await {
+        Ok(Ok(topics)) => topics,
+        Ok(Err(reason)) => return error_response(group, errors::code_for_group(reason)),
         Err(code) => return error_response(group, code),
     };
     let mut found = topics.into_iter();
@@ -161,10 +161,8 @@ fn filter_live_topic(ctx: &RequestContext, mut topic: FetchedTopic) -> Option<Of
     if topic.partitions.is_empty() {
         return None;
     }
-    let (name, id) = (
-        topic.name.as_str().to_owned(),
-        current.map(|current| current.id.0),
-    );
+    let name = topic.name.as_str().to_owned();
+    let id = current.map(|current| current.id.0);
     if TOPIC_IDS_MIN_VERSION <= ctx.version.0 && id.is_none() {
         return None;
     }
@@ -181,9 +179,10 @@ fn to_response(name: String, topic_id: Uuid, topic: FetchedTopic) -> OffsetFetch
             committed_offset: offset,
             committed_leader_epoch: epoch.unwrap_or(-1),
             metadata: Some(metadata),
-            error_code: match topic.unstable.contains(&index) {
-                true => ErrorCode::UNSTABLE_OFFSET_COMMIT,
-                false => ErrorCode::NONE,
+            error_code: if topic.unstable.contains(&index) {
+                ErrorCode::UNSTABLE_OFFSET_COMMIT
+            } else {
+                ErrorCode::NONE
             },
         }
     };

@@ -31,7 +31,7 @@ impl RebalanceProtocol {
             .coordinators
             .rebalance_protocols
             .iter()
-            .any(|it| it == name)
+            .any(|protocol| protocol == name)
         {
             Some(format!(
                 "the {name} rebalance protocol is not in the broker's group.coordinator.rebalance.protocols; add \

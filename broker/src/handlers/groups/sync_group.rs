@@ -2,7 +2,7 @@
 //!
 //! This module must not parse an assignment.
 
-use broker_core::group::{Generation, Refusal, Reply, Request, SyncGroup};
+use broker_core::group::{Generation, Refusal, SyncGroup};
 use metadata::security::Operation;
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -25,15 +25,14 @@ pub async fn handle(ctx: RequestContext, request: SyncGroupRequest) -> SyncGroup
         return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let group = request.group_id.clone();
-    match group::call_coordinator(&ctx, &group, Request::Sync(to_sync(request))).await {
-        Ok(Reply::Sync(Ok(synced))) => SyncGroupResponse {
+    match group::call_coordinator(&ctx, &group, to_sync(request)).await {
+        Ok(Ok(synced)) => SyncGroupResponse {
             protocol_type: Some(synced.protocol_type),
             protocol_name: Some(synced.protocol),
             assignment: synced.assignment,
             ..Default::default()
         },
-        Ok(Reply::Sync(Err(reason))) => error_response(errors::code_for_group(reason)),
-        Ok(_) => error_response(group::unexpected_reply()),
+        Ok(Err(reason)) => error_response(errors::code_for_group(reason)),
         Err(code) => error_response(code),
     }
 }

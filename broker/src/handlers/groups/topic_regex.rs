@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::group::{RegexMatches, Request, TopicName};
+use broker_core::group::{RegexMatches, TopicName};
 use metadata::security::{Operation, ResourceType};
 use server::Authorize as _;
 use server::full_match::compile;
@@ -29,8 +29,8 @@ pub async fn resolve(ctx: RequestContext, group: String, patterns: Vec<String>) 
         version: ctx.image.next_offset.0,
         matches: task::run_blocking(lookup).await,
     };
-    // The coordinator asks again if it gets no result.
-    let _ = group::call_coordinator(&ctx, &group, Request::RegexesResolved(result)).await;
+    // The coordinator repeats its request if it gets no result.
+    let _ = group::call_coordinator(&ctx, &group, result).await;
 }
 
 fn matching_topics(ctx: &RequestContext, pattern: &str) -> BTreeSet<TopicName> {

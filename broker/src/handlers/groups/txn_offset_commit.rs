@@ -2,8 +2,8 @@
 //!
 //! This module must not have rules of its own for topics and partitions.
 
-use broker_core::coordinator::{self, CoordinatorType};
-use broker_core::group::{CommittedOffset, OffsetCommit, Request, TxnCommit};
+use broker_core::coordinator::{self, CoordinatorType, TxnOffsetCommit};
+use broker_core::group::{CommittedOffset, OffsetCommit, TxnCommit};
 use broker_core::transaction::{ProducerIdAndEpoch, TransactionVersion, VerificationToken};
 use ids::ProducerId;
 use metadata::security::{Operation, ResourceType};
@@ -70,13 +70,8 @@ async fn commit_pending(
     let count = commit.offsets.len();
     match verify_transaction(ctx, request).await {
         Ok(txn_commit) => {
-            offset_commit::commit_offsets(
-                ctx,
-                &request.group_id,
-                count,
-                Request::TxnCommit(txn_commit, commit),
-            )
-            .await
+            offset_commit::commit_offsets(ctx, &request.group_id, count, TxnOffsetCommit(txn_commit, commit))
+                .await
         }
         Err(code) => vec![code; count],
     }

@@ -33,9 +33,10 @@ pub async fn handle(ctx: RequestContext, request: DeleteRecordsRequest) -> Delet
     for (topic, partitions) in requested_offsets(&request) {
         let is_authorized = ctx.authorize(Operation::Delete, ResourceType::Topic, &topic);
         for (partition, before) in partitions {
-            let work = match is_authorized {
-                true => start_deletion(&ctx, &topic, partition, before).await,
-                false => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+            let work = if is_authorized {
+                start_deletion(&ctx, &topic, partition, before).await
+            } else {
+                Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
             };
             started.push((topic.clone(), partition, work));
         }
@@ -125,9 +126,10 @@ async fn await_deletion(
         }
     };
     let is_known = [ErrorCode::NONE, errors::TIMED_OUT].contains(&error_code);
-    let low_watermark = match is_known {
-        true => low_watermark(ctx, id).await,
-        false => UNKNOWN,
+    let low_watermark = if is_known {
+        low_watermark(ctx, id).await
+    } else {
+        UNKNOWN
     };
     DeleteRecordsPartitionResult {
         partition_index: partition,

@@ -108,7 +108,8 @@ fn resolve_session(
         SessionRequest::Sessionless { .. } | SessionRequest::Incremental { .. } => 0,
     };
     let CacheVersion { acls_offset, peer } = ctx.cache_version();
-    let (rack, is_valid) = (request.rack_id.clone(), validate_params(request).is_none());
+    let rack = request.rack_id.clone();
+    let is_valid = validate_params(request).is_none();
     let scope = ReadScope {
         reader,
         rack,
@@ -116,7 +117,8 @@ fn resolve_session(
         peer,
         acls_offset,
     };
-    let (forgotten, now) = (requested.forgotten.clone(), ctx.node.now());
+    let forgotten = requested.forgotten.clone();
+    let now = ctx.node.now();
     let (fetch_ctx, watcher) = ctx
         .node
         .fetch_sessions

@@ -47,10 +47,8 @@ impl RackRole {
             leader_hint::leader_endpoint(&ctx.image, broker, &ctx.listener)
                 .is_some_and(|(_, broker_rack)| broker_rack == Some(rack))
         };
-        let (snapshot, start) = (
-            handle.snapshot.load(),
-            convert::log_offsets(handle.log.bounds()).start,
-        );
+        let snapshot = handle.snapshot.load();
+        let start = convert::log_offsets(handle.log.bounds()).start;
         let followers = handle.followers.lock();
         followers.preferred_read_replica(&snapshot.assignment, from, start, is_in_rack)
     }

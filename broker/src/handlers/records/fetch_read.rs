@@ -258,7 +258,8 @@ pub async fn read(
         FetchIsolation::LastStable => read.last_stable,
     };
     let records = read_records(ctx, &handle, params.reader, requested.offset..upto, size_max).await?;
-    (read.slice, read.is_remote) = (records.slice, records.is_remote);
+    read.slice = records.slice;
+    read.is_remote = records.is_remote;
     read.aborted = (bound == FetchIsolation::LastStable).then_some(records.aborted);
     read.is_caught_up = upto <= requested.offset && !is_outside_isr(&handle, params.reader);
     Ok(read)

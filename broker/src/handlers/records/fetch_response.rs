@@ -147,15 +147,17 @@ fn error_result(
         failure.code,
         ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::FENCED_LEADER_EPOCH
     );
-    let hint = failure
-        .hint
-        .filter(|_| needs_leader_hint && LEADER_HINTS_MIN_VERSION <= ctx.version.0);
+    let hint = if needs_leader_hint && LEADER_HINTS_MIN_VERSION <= ctx.version.0 {
+        failure.hint
+    } else {
+        None
+    };
     leaders.extend(hint.and_then(|hint| hint.leader));
     PartitionData {
         partition_index: index,
         error_code: failure.code,
-        high_watermark: failure.bounds.map_or(-1, |it| it.high_watermark.0),
-        log_start_offset: failure.bounds.map_or(-1, |it| it.log_start.0),
+        high_watermark: failure.bounds.map_or(-1, |bounds| bounds.high_watermark.0),
+        log_start_offset: failure.bounds.map_or(-1, |bounds| bounds.log_start.0),
         current_leader: hint.map_or_else(LeaderIdAndEpoch::default, |hint| LeaderIdAndEpoch {
             leader_id: hint.leader.map_or(-1, |leader| leader.0),
             leader_epoch: hint.epoch.0,

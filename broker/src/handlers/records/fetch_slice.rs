@@ -71,7 +71,8 @@ fn read_local(
     limit: u32,
     first: FirstBatch,
 ) -> Result<SliceRead, ReadError> {
-    let (log, Range { start, end }) = (&log.handle.log, offsets);
+    let log = &log.handle.log;
+    let Range { start, end } = offsets;
     let FetchClient::Consumer {
         client_metadata,
         isolation,

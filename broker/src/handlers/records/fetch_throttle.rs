@@ -31,19 +31,24 @@ impl<'a> FollowerThrottle<'a> {
 
     /// Drops the records of `read` if they would exceed the quota.
     pub fn maybe_throttle(&mut self, read: &mut PartitionRead, from: Offset) {
-        let (node, replica) = (&self.ctx.node, (read.handle.id, self.follower));
+        let node = &self.ctx.node;
+        let replica = (read.handle.id, self.follower);
         let throttle = node.leader_throttle.lock();
         // Use the latest image: the follower may have joined the ISR while the fetch waited.
         if throttle.is_throttled(&node.published.load().image, replica) {
-            read.slice
-                .take_if(|_| throttle.is_quota_exceeded(replica, from, self.pending_bytes, node.now()));
+            if read.slice.is_some()
+                && throttle.is_quota_exceeded(replica, from, self.pending_bytes, node.now())
+            {
+                read.slice = None;
+            }
             self.pending_bytes += read.size() as u64;
         }
     }
 
     /// Charges the records that are sent to the throttle.
     pub fn record(&self, read: &PartitionRead) {
-        let (node, replica) = (&self.ctx.node, (read.handle.id, self.follower));
+        let node = &self.ctx.node;
+        let replica = (read.handle.id, self.follower);
         let mut throttle = node.leader_throttle.lock();
         if read.slice.is_some() && throttle.is_throttled(&node.published.load().image, replica) {
             throttle.record(replica, read.size() as u64, read.log_end.0, node.now());

@@ -158,18 +158,17 @@ async fn read_all(
 /// As in Kafka, `remote.fetch.max.wait.ms` replaces the client's limit for a remote read. Local records never wait longer
 /// for the store than the client allows.
 fn wait_limit(ctx: &RequestContext, reads: &Reads, max_wait: Duration) -> Duration {
-    let Some(remote) = ctx
-        .services
-        .remote
-        .as_ref()
-        .filter(|_| reads.iter().flatten().any(PartitionRead::awaits_store))
-    else {
+    let Some(remote) = &ctx.services.remote else {
         return max_wait;
     };
+    if !reads.iter().flatten().any(PartitionRead::awaits_store) {
+        return max_wait;
+    }
     let remote_wait = remote.limits.current().fetch_wait;
-    match reads.iter().flatten().any(|read| read.slice.is_some()) {
-        true => remote_wait.min(max_wait),
-        false => remote_wait,
+    if reads.iter().flatten().any(|read| read.slice.is_some()) {
+        remote_wait.min(max_wait)
+    } else {
+        remote_wait
     }
 }
 

@@ -27,8 +27,16 @@ pub(super) async fn search(
 ) {
     let mut timestamps = BTreeMap::new();
     for topic in &request.topics {
-        let searches = topic.partitions.iter().filter(|it| is_search(it.timestamp));
-        timestamps.extend(searches.map(|it| ((topic.name.as_str(), it.partition_index), it.timestamp)));
+        let searches = topic
+            .partitions
+            .iter()
+            .filter(|partition| is_search(partition.timestamp));
+        timestamps.extend(searches.map(|partition| {
+            (
+                (topic.name.as_str(), partition.partition_index),
+                partition.timestamp,
+            )
+        }));
     }
     let timeout = match (request.timeout_ms, &ctx.services.remote) {
         (..=0, Some(remote)) => remote.limits.current().list_offsets_timeout,
@@ -39,7 +47,7 @@ pub(super) async fn search(
         for result in topic
             .partitions
             .iter_mut()
-            .filter(|it| it.error_code == ErrorCode::NONE)
+            .filter(|result| result.error_code == ErrorCode::NONE)
         {
             if let Some(timestamp) = timestamps.get(&(topic.name.as_str(), result.partition_index))
                 && let Some(known) = ctx.image.topic_by_name(&topic.name)
@@ -66,7 +74,8 @@ async fn update_result(
     match searched.unwrap_or(Err(ErrorCode::REQUEST_TIMED_OUT)) {
         Ok(None) => {}
         Ok(Some(found)) => {
-            (result.offset, result.timestamp) = (found.offset.0, found.timestamp);
+            result.offset = found.offset.0;
+            result.timestamp = found.timestamp;
             result.leader_epoch = found.leader_epoch.map_or(-1, |epoch| epoch.0);
         }
         Err(error_code) => {

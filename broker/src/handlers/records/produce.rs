@@ -278,12 +278,13 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
         for partition in &topic.partition_data {
             let parts = &mut topics[topic_index].1;
             let before = named.get(&(topic_index, partition.index)).copied();
-            let checked = match is_authorized[topic_index] {
-                true => validate_partition(ctx, topic, partition, acks),
-                false => Err((
+            let checked = if is_authorized[topic_index] {
+                validate_partition(ctx, topic, partition, acks)
+            } else {
+                Err((
                     ProduceError::without_log_start(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
                     None,
-                )),
+                ))
             };
             let part = match checked {
                 // For a repeated partition, the last entry applies (F-42).
@@ -478,10 +479,10 @@ fn to_result(
                 index,
                 error_code: code,
                 base_offset: if has_offsets { appended.first_offset.0 } else { -1 },
-                log_append_time_ms: appended
-                    .log_append_time
-                    .filter(|_| outcome == WaitOutcome::Replicated)
-                    .map_or(-1, |append_time| append_time.0),
+                log_append_time_ms: match (outcome, appended.log_append_time) {
+                    (WaitOutcome::Replicated, Some(append_time)) => append_time.0,
+                    _ => -1,
+                },
                 log_start_offset: if has_offsets { appended.log_start.0 } else { -1 },
                 current_leader: hints.leader_for(hint),
                 ..Default::default()
@@ -534,7 +535,11 @@ fn error_result(
     hints: &mut LeaderHints<'_>,
     hint: Option<(Option<BrokerId>, LeaderEpoch)>,
 ) -> PartitionProduceResponse {
-    let log_start = log_start.filter(|_| error.log_start == LogStartVisibility::Included);
+    let log_start = if error.log_start == LogStartVisibility::Included {
+        log_start
+    } else {
+        None
+    };
     PartitionProduceResponse {
         index,
         error_code: error.code,
@@ -569,7 +574,10 @@ impl<'a> LeaderHints<'a> {
     }
 
     fn leader_for(&mut self, hint: Option<(Option<BrokerId>, LeaderEpoch)>) -> LeaderIdAndEpoch {
-        let Some((leader, epoch)) = hint.filter(|_| LEADER_HINTS_MIN_VERSION <= self.ctx.version.0) else {
+        if self.ctx.version.0 < LEADER_HINTS_MIN_VERSION {
+            return LeaderIdAndEpoch::default();
+        }
+        let Some((leader, epoch)) = hint else {
             return LeaderIdAndEpoch::default();
         };
         self.leaders.extend(leader);

@@ -25,7 +25,9 @@ pub async fn verify_batches(
     batches: &[(PartitionId, Batch)],
 ) -> Vec<Result<Option<VerificationGuard>, ErrorCode>> {
     let mut guards = vec![Ok(None); batches.len()];
-    let (mut producer, mut indexes, mut partitions) = (None, Vec::new(), Vec::new());
+    let mut producer = None;
+    let mut indexes = Vec::new();
+    let mut partitions = Vec::new();
     for (index, (partition, Batch { header, .. })) in batches.iter().enumerate() {
         if !header.attributes.is_transactional() {
             continue;

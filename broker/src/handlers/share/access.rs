@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::group::{self, Reply, Request, ShareGroupDescription};
+use broker_core::coordinator::DescribeShareGroup;
+use broker_core::group::{self, ShareGroupDescription};
 use broker_core::leader_hint;
 use ids::{BrokerId, PartitionId, TopicId};
 use metadata::feature::SHARE_VERSION;
@@ -12,7 +13,7 @@ use wire::ErrorCode;
 
 use crate::errors;
 use crate::handlers::context::RequestContext;
-use crate::handlers::groups::group::{authorize, call_coordinator, unexpected_reply};
+use crate::handlers::groups::group::{authorize, call_coordinator};
 
 const DISABLED: &str = "share groups need share.version 1; run `millrace features upgrade`";
 
@@ -57,18 +58,20 @@ pub fn check_group(ctx: &RequestContext, operation: Operation, group: &str) -> R
         }
         return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, DISABLED));
     }
-    match authorize(ctx, operation, group) {
-        true => Ok(()),
-        false => Err(ErrorCode::GROUP_AUTHORIZATION_FAILED.into()),
+    if authorize(ctx, operation, group) {
+        Ok(())
+    } else {
+        Err(ErrorCode::GROUP_AUTHORIZATION_FAILED.into())
     }
 }
 
 /// Like [`check_group`], for an administrator's request.
 pub fn check_admin(ctx: &RequestContext, operation: Operation, group: &str) -> Result<(), ApiError> {
     check_group(ctx, operation, group)?;
-    match group.is_empty() {
-        true => Err(group::Refusal::InvalidGroupId.into()),
-        false => Ok(()),
+    if group.is_empty() {
+        Err(group::Refusal::InvalidGroupId.into())
+    } else {
+        Ok(())
     }
 }
 
@@ -81,12 +84,9 @@ pub fn check_topic(ctx: &RequestContext, topic: TopicId) -> Result<(), ErrorCode
         .ok_or(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
 }
 
-/// Asks the group coordinator on this broker for a share group.
+/// Queries the group coordinator on this broker for a share group.
 pub async fn describe(ctx: &RequestContext, group: &str) -> Result<Option<ShareGroupDescription>, ApiError> {
-    match call_coordinator(ctx, group, Request::ShareDescribe(group.into())).await? {
-        Reply::ShareDescribe(found) => Ok(found),
-        _ => Err(unexpected_reply().into()),
-    }
+    Ok(call_coordinator(ctx, group, DescribeShareGroup(group.into())).await?)
 }
 
 /// The leaders that a response names for partitions that this broker does not lead.

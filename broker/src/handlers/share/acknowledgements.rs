@@ -29,7 +29,8 @@ pub type Parsed = Result<Vec<Acknowledgement>, &'static str>;
 
 /// Converts batches, each with its first offset, last offset and type codes (H-8). `may_renew` is `IsRenewAck`.
 pub fn parse<'a>(batches: impl Iterator<Item = (i64, i64, &'a [i8])>, may_renew: bool) -> Parsed {
-    let (mut parsed, mut previous_last) = (Vec::new(), 0);
+    let mut parsed = Vec::new();
+    let mut previous_last = 0;
     for (first, last, codes) in batches {
         if first < previous_last || last < first || last == i64::MAX {
             return Err("the acknowledgement batches are not in offset order");
@@ -78,7 +79,9 @@ pub async fn apply(
             other => other.map(drop),
         };
         let known = results.entry(id).or_default();
-        if let (Err(error), false) = (result, known.code.is_error()) {
+        if let Err(error) = result
+            && !known.code.is_error()
+        {
             metrics.failed_acknowledgements.inc();
             *known = error;
         }
@@ -134,7 +137,7 @@ mod tests {
             let last = first + codes.len() as i64 - 1;
             let parsed = parse([(first, last, &codes[..])].into_iter(), true).unwrap();
 
-            let by_offset = parsed.iter().flat_map(|it| (it.offsets.start.0..it.offsets.end.0).map(|at| (at, it.kind)));
+            let by_offset = parsed.iter().flat_map(|range| (range.offsets.start.0..range.offsets.end.0).map(|at| (at, range.kind)));
             assert!(by_offset.eq((first..).zip(codes.iter().map(|code| TYPES[*code as usize]))));
         }
 
@@ -145,8 +148,8 @@ mod tests {
             let parsed = parse(batches.iter().map(|(first, last, codes)| (*first, *last, &codes[..])), false);
 
             let parsed = parsed.unwrap_or_default();
-            assert!(parsed.iter().all(|it| !it.offsets.is_empty() && it.kind != AcknowledgeType::Renew));
-            assert!(parsed.is_sorted_by_key(|it| it.offsets.start));
+            assert!(parsed.iter().all(|range| !range.offsets.is_empty() && range.kind != AcknowledgeType::Renew));
+            assert!(parsed.is_sorted_by_key(|range| range.offsets.start));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::group::{Reply, Request};
+use broker_core::coordinator::AlterShareOffsets;
 use ids::{Offset, PartitionId, PartitionIndex, Uuid};
 use metadata::security::Operation;
 use server::ErrorResponse;
@@ -32,16 +32,7 @@ async fn alter(ctx: &RequestContext, request: &AlterRequest) -> Result<AlterResp
         .iter()
         .map(|topic| validate_topic(ctx, topic, &mut offsets))
         .collect();
-    match group::call_coordinator(
-        ctx,
-        group,
-        Request::AlterShareOffsets(group.as_str().into(), offsets),
-    )
-    .await?
-    {
-        Reply::AlterShareOffsets(result) => result?,
-        _ => return Err(group::unexpected_reply().into()),
-    }
+    group::call_coordinator(ctx, group, AlterShareOffsets(group.as_str().into(), offsets)).await??;
     Ok(AlterResponse {
         responses,
         ..Default::default()
@@ -55,10 +46,11 @@ fn validate_topic(
     offsets: &mut BTreeMap<PartitionId, Offset>,
 ) -> ResponseTopic {
     let is_authorized = ctx.authorize_topic(Operation::Read, &requested.topic_name);
-    let topic = ctx
-        .image
-        .topic_by_name(&requested.topic_name)
-        .filter(|_| is_authorized);
+    let topic = if is_authorized {
+        ctx.image.topic_by_name(&requested.topic_name)
+    } else {
+        None
+    };
     let partitions = requested.partitions.iter().map(|partition| {
         let index = PartitionIndex(partition.partition_index);
         let error = match topic.filter(|topic| topic.partitions.contains_key(&index)) {

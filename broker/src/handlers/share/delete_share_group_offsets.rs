@@ -1,6 +1,6 @@
 //! DeleteShareGroupOffsets (H-15).
 
-use broker_core::group::{Reply, Request};
+use broker_core::coordinator::DeleteShareOffsets;
 use ids::{TopicId, Uuid};
 use metadata::security::Operation;
 use server::ErrorResponse;
@@ -28,16 +28,8 @@ async fn delete(ctx: &RequestContext, request: &DeleteRequest) -> Result<DeleteR
         .map(|topic| resolve(ctx, &topic.topic_name))
         .collect();
     let ids = topics.iter().flatten().copied().collect();
-    let deleted = match group::call_coordinator(
-        ctx,
-        group,
-        Request::DeleteShareOffsets(group.as_str().into(), ids),
-    )
-    .await?
-    {
-        Reply::DeleteShareOffsets(result) => result?,
-        _ => return Err(group::unexpected_reply().into()),
-    };
+    let deleted =
+        group::call_coordinator(ctx, group, DeleteShareOffsets(group.as_str().into(), ids)).await??;
     let responses = request.topics.iter().zip(topics).map(|(requested, topic)| {
         let (topic_id, error) = match topic {
             Ok(id) if deleted.contains(&id) => (id.0, ApiError::default()),

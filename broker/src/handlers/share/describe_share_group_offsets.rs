@@ -65,19 +65,19 @@ async fn describe(ctx: &RequestContext, requested: &RequestGroup) -> Result<Vec<
         topic: TopicId(topic),
         index: PartitionIndex(index),
     };
-    let wanted = topics.iter().flat_map(|topic| {
+    let partition_ids = topics.iter().flat_map(|topic| {
         topic
             .partitions
             .iter()
-            .map(|it| id(topic.topic_id, it.partition_index))
+            .map(|partition| id(topic.topic_id, partition.partition_index))
     });
-    let wanted = wanted.filter(|id| initialized.contains(id)).collect();
-    let mut states = read_states(ctx, &requested.group_id, &wanted).await?;
+    let partition_ids = partition_ids.filter(|id| initialized.contains(id)).collect();
+    let mut states = read_states(ctx, &requested.group_id, &partition_ids).await?;
     let logs = async {
         if ctx.version.0 < LAG_MIN_VERSION {
             return BTreeMap::new();
         }
-        readable_offsets(ctx, wanted).await
+        readable_offsets(ctx, partition_ids).await
     };
     let (logs, ()) = tokio::join!(logs, forget_lost_records(ctx, &mut states));
     for topic in &mut topics {
@@ -108,10 +108,11 @@ fn visible_topics(ctx: &RequestContext, partitions: &Partitions) -> Vec<RequestT
 /// Returns a topic's result as if the group had never read it. An unknown or unauthorized topic has no ID.
 fn without_offsets(ctx: &RequestContext, requested: RequestTopic) -> ResponseTopic {
     let is_authorized = ctx.authorize(Operation::Describe, ResourceType::Topic, &requested.topic_name);
-    let topic = ctx
-        .image
-        .topic_by_name(&requested.topic_name)
-        .filter(|_| is_authorized);
+    let topic = if is_authorized {
+        ctx.image.topic_by_name(&requested.topic_name)
+    } else {
+        None
+    };
     let partitions = requested
         .partitions
         .into_iter()

@@ -31,8 +31,8 @@ async fn acknowledge(
     if epoch == SessionEpoch::CLOSE {
         ctx.services.share.close_session(&session);
     }
-    let (mut responses, mut hints): (Vec<ShareAcknowledgeTopicResponse>, _) =
-        (Vec::new(), LeaderHints::default());
+    let mut responses: Vec<ShareAcknowledgeTopicResponse> = Vec::new();
+    let mut hints = LeaderHints::default();
     for (id, error) in results {
         let (leader_id, leader_epoch) = hints.add(ctx, id, error.code);
         let partition = PartitionData {

@@ -47,7 +47,8 @@ async fn fetch(
 ) -> Result<(ShareFetchResponse, Vec<FileSlice>), ApiError> {
     let arrived_at = ctx.node.now();
     let key = session::key(ctx, request.group_id.as_deref(), request.member_id.as_deref())?;
-    let (mode, acknowledgements) = (acquire_mode(request)?, parse_acknowledgements(request));
+    let mode = acquire_mode(request)?;
+    let acknowledgements = parse_acknowledgements(request);
     let epoch = SessionEpoch(request.share_session_epoch);
     if epoch == SessionEpoch::OPEN && !acknowledgements.is_empty() {
         return Err(ApiError::new(
@@ -96,9 +97,8 @@ async fn fetch(
         };
         fetched = fetch.run(&allowed, fetched).await;
     }
-    let named = requested_partitions(request)
-        .map(|(id, _)| id)
-        .filter(|_| epoch != SessionEpoch::CLOSE);
+    let requested = (epoch != SessionEpoch::CLOSE).then(|| requested_partitions(request));
+    let named = requested.into_iter().flatten().map(|(id, _)| id);
     let (mut response, slices) = build_response(ctx, named, acknowledged, fetched);
     response.acquisition_lock_timeout_ms = config
         .delivery
@@ -196,9 +196,11 @@ fn build_response(
     let mut partitions: BTreeMap<PartitionId, PartitionData> = named.map(|id| (id, empty())).collect();
     for (id, error) in acknowledged {
         let data = partitions.entry(id).or_insert_with(empty);
-        (data.acknowledge_error_code, data.acknowledge_error_message) = (error.code, error.message);
+        data.acknowledge_error_code = error.code;
+        data.acknowledge_error_message = error.message;
     }
-    let (mut slices, mut hints) = (Vec::new(), LeaderHints::default());
+    let mut slices = Vec::new();
+    let mut hints = LeaderHints::default();
     for (id, result) in fetched {
         let data = partitions.entry(id).or_insert_with(empty);
         match result {
@@ -210,13 +212,11 @@ fn build_response(
                     .failed_fetches
                     .inc_by(code.is_error().into());
                 let (leader_id, leader_epoch) = hints.add(ctx, id, code);
-                (data.error_code, data.current_leader) = (
-                    code,
-                    LeaderIdAndEpoch {
-                        leader_id,
-                        leader_epoch,
-                    },
-                );
+                data.error_code = code;
+                data.current_leader = LeaderIdAndEpoch {
+                    leader_id,
+                    leader_epoch,
+                };
             }
         }
     }

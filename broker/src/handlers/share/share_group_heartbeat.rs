@@ -1,6 +1,6 @@
 //! ShareGroupHeartbeat (H-1).
 
-use broker_core::group::{Generation, HeartbeatResult, Reply, Request, ShareHeartbeat};
+use broker_core::group::{Generation, HeartbeatResult, ShareHeartbeat};
 use coordinator_records::group_by_topic_id;
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
@@ -39,10 +39,7 @@ async fn heartbeat(
         topic_names: (request.subscribed_topic_names)
             .map(|names| names.into_iter().map(Into::into).collect()),
     };
-    match group::call_coordinator(ctx, &group, Request::ShareHeartbeat(Box::new(heartbeat))).await? {
-        Reply::ShareHeartbeat(result) => Ok(result?),
-        _ => Err(group::unexpected_reply().into()),
-    }
+    Ok(group::call_coordinator(ctx, &group, heartbeat).await??)
 }
 
 fn success_response(result: HeartbeatResult) -> ShareGroupHeartbeatResponse {

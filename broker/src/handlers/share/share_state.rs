@@ -15,7 +15,6 @@ use wire::messages::{
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::share::state_api::{StateApi, StateResult};
-use crate::share::state_client;
 
 /// Handles a request of any of the APIs.
 pub async fn handle<R: StateApi>(ctx: RequestContext, request: R) -> R::Response {
@@ -39,7 +38,7 @@ async fn call(ctx: &RequestContext, request: Option<Request>) -> StateResult {
     let key = request.key.coordinator_key();
     let partition =
         coordinator::local_coordinator_partition(&ctx.image, ctx.node.id, CoordinatorType::Share, &key);
-    match state_client::call_local(&ctx.node, partition, request).await {
+    match ctx.node.coordinators.call(partition, request).await {
         Ok(reply) => {
             reply.map_err(|refusal| (errors::code_for_share_state(refusal), Some(refusal.to_string())))
         }

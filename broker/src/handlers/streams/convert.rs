@@ -9,25 +9,29 @@ use wire::messages::streams_group_heartbeat as wire_types;
 /// Converts the topology of a request.
 pub fn to_topology(topology: wire_types::Topology) -> Topology {
     let internal = |topics: Vec<wire_types::TopicInfo>| {
-        let convert = |it: wire_types::TopicInfo| InternalTopic {
-            name: it.name.into(),
-            partitions: it.partitions,
-            replication_factor: it.replication_factor,
-            configs: it
+        let convert = |topic: wire_types::TopicInfo| InternalTopic {
+            name: topic.name.into(),
+            partitions: topic.partitions,
+            replication_factor: topic.replication_factor,
+            configs: topic
                 .topic_configs
                 .into_iter()
-                .map(|it| (it.key, it.value))
+                .map(|config| (config.key, config.value))
                 .collect(),
         };
         topics.into_iter().map(convert).collect()
     };
-    let subtopologies = topology.subtopologies.into_iter().map(|it| Subtopology {
-        id: it.subtopology_id.into(),
-        source_topics: it.source_topics.into_iter().map(Into::into).collect(),
-        repartition_source_topics: internal(it.repartition_source_topics),
-        repartition_sink_topics: it.repartition_sink_topics.into_iter().map(Into::into).collect(),
-        changelog_topics: internal(it.state_changelog_topics),
-        copartition_groups: (it.copartition_groups.into_iter())
+    let subtopologies = topology.subtopologies.into_iter().map(|subtopology| Subtopology {
+        id: subtopology.subtopology_id.into(),
+        source_topics: subtopology.source_topics.into_iter().map(Into::into).collect(),
+        repartition_source_topics: internal(subtopology.repartition_source_topics),
+        repartition_sink_topics: subtopology
+            .repartition_sink_topics
+            .into_iter()
+            .map(Into::into)
+            .collect(),
+        changelog_topics: internal(subtopology.state_changelog_topics),
+        copartition_groups: (subtopology.copartition_groups.into_iter())
             .map(|group| CopartitionGroup {
                 source_topics: group.source_topics,
                 repartition_source_topics: group.repartition_source_topics,
@@ -54,7 +58,7 @@ pub fn to_tasks(
     ] {
         let ids = list
             .iter()
-            .flat_map(|it| task_ids(&it.subtopology_id, &it.partitions));
+            .flat_map(|tasks| task_ids(&tasks.subtopology_id, &tasks.partitions));
         tasks.extend(ids.map(|task| (task, role)));
     }
     tasks
@@ -73,13 +77,13 @@ pub fn from_tasks(tasks: &Tasks, role: TaskRole) -> Vec<wire_types::TaskIds> {
 
 /// Converts the offsets of a request.
 pub fn to_offsets(offsets: Vec<wire_types::TaskOffset>) -> TaskOffsets {
-    let convert = |it: wire_types::TaskOffset| {
+    let convert = |task: wire_types::TaskOffset| {
         (
             TaskId {
-                subtopology: it.subtopology_id.into(),
-                partition: it.partition,
+                subtopology: task.subtopology_id.into(),
+                partition: task.partition,
             },
-            it.offset,
+            task.offset,
         )
     };
     offsets.into_iter().map(convert).collect()

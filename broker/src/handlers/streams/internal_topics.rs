@@ -10,11 +10,11 @@ use crate::handlers::context::RequestContext;
 
 /// Starts to create the topics that a status reports as missing.
 pub fn create_missing(ctx: &RequestContext, status: &StreamsStatus) {
-    let may_create = |topic: &&InternalTopic| {
+    let is_authorized = |topic: &&InternalTopic| {
         ctx.authorize_cluster_quietly(Operation::Create)
             || ctx.authorize(Operation::Create, ResourceType::Topic, topic.name.as_str())
     };
-    let (allowed, denied): (Vec<_>, Vec<_>) = missing_topics(status).iter().partition(may_create);
+    let (allowed, denied): (Vec<_>, Vec<_>) = missing_topics(status).iter().partition(is_authorized);
     for topic in denied {
         let reason = "the application is not authorized; grant it Create on the topic, or create the topic";
         ctx.node

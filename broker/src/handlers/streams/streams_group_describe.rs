@@ -1,8 +1,9 @@
 //! StreamsGroupDescribe (Z-7).
 
+use broker_core::coordinator::DescribeStreamsGroup;
 use broker_core::group::{
-    self as core, InternalTopic, Reply, Request, StreamsGroupDescription, StreamsMemberDescription,
-    StreamsStatus, TaskOffsets, TaskRole, Tasks, TopicName, group_by_subtopology, task_roles, tasks_in_role,
+    self as core, InternalTopic, StreamsGroupDescription, StreamsMemberDescription, StreamsStatus,
+    TaskOffsets, TaskRole, Tasks, TopicName, group_by_subtopology, task_roles, tasks_in_role,
 };
 use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
@@ -52,13 +53,12 @@ async fn find(
     if group.is_empty() {
         return Err((ErrorCode::INVALID_GROUP_ID, None));
     }
-    match group::call_coordinator(ctx, group, Request::StreamsDescribe(group.into())).await {
+    match group::call_coordinator(ctx, group, DescribeStreamsGroup(group.into())).await {
         // Kafka's tools print this message, and scripts look for it.
-        Ok(Reply::StreamsDescribe(found)) => found.ok_or((
+        Ok(found) => found.ok_or((
             ErrorCode::GROUP_ID_NOT_FOUND,
             Some(format!("Group {group} not found.")),
         )),
-        Ok(_) => Err((group::unexpected_reply(), None)),
         Err(code) => Err((code, None)),
     }
 }
@@ -69,16 +69,17 @@ fn to_response(
     group: &str,
     mut found: StreamsGroupDescription,
 ) -> Result<DescribedGroup, (ErrorCode, Option<String>)> {
-    let kept = found
-        .topology_description
-        .take()
-        .filter(|_| request.include_topology_description);
-    let description = kept.and_then(topology_description::to_described);
+    let kept = found.topology_description.take();
+    let description = if request.include_topology_description {
+        kept.and_then(topology_description::to_described)
+    } else {
+        None
+    };
     let topics = found.topology.topics().map(TopicName::as_str);
-    let may_describe = |name| ctx.authorize(Operation::Describe, ResourceType::Topic, name);
+    let is_authorized = |name| ctx.authorize(Operation::Describe, ResourceType::Topic, name);
     if !topics
         .chain(description.iter().flat_map(topology_description::topics))
-        .all(may_describe)
+        .all(is_authorized)
     {
         let message = "the group has topics that the client is not authorized to describe";
         return Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, Some(message.to_owned())));
@@ -128,12 +129,12 @@ fn add_rebalance_details(
         member.rebalance_timeout_left_ms = group::optional_millis(found.rebalance_timeout_left);
         member.session_timeout_left_ms = group::optional_millis(found.session_timeout_left);
     }
-    for it in described
+    for subtopology in described
         .topology
         .iter_mut()
-        .flat_map(|it| it.subtopologies.iter_mut().flatten())
+        .flat_map(|topology| topology.subtopologies.iter_mut().flatten())
     {
-        it.source_partition_counts = it
+        subtopology.source_partition_counts = subtopology
             .source_topics
             .iter()
             .map(|name| partition_count(&ctx.image, name))
@@ -155,26 +156,26 @@ fn to_topology(image: &Image, found: &StreamsGroupDescription) -> Topology {
         names.sort();
         names
     };
-    let topic = |it: &InternalTopic| TopicInfo {
-        name: it.name.to_string(),
+    let topic = |topic: &InternalTopic| TopicInfo {
+        name: topic.name.to_string(),
         partitions: match found.problem {
-            None => partition_count(image, it.name.as_str()),
-            Some(_) => it.partitions,
+            None => partition_count(image, topic.name.as_str()),
+            Some(_) => topic.partitions,
         },
-        replication_factor: it.replication_factor,
-        topic_configs: it.configs.iter().map(to_pair).collect(),
+        replication_factor: topic.replication_factor,
+        topic_configs: topic.configs.iter().map(to_pair).collect(),
     };
     let topics = |topics: &[InternalTopic]| {
         let mut topics: Vec<_> = topics.iter().map(topic).collect();
         topics.sort_by(|one, other| one.name.cmp(&other.name));
         topics
     };
-    let subtopology = |it: &core::Subtopology| Subtopology {
-        subtopology_id: it.id.to_string(),
-        source_topics: names(&it.source_topics),
-        repartition_sink_topics: names(&it.repartition_sink_topics),
-        state_changelog_topics: topics(&it.changelog_topics),
-        repartition_source_topics: topics(&it.repartition_source_topics),
+    let subtopology = |subtopology: &core::Subtopology| Subtopology {
+        subtopology_id: subtopology.id.to_string(),
+        source_topics: names(&subtopology.source_topics),
+        repartition_sink_topics: names(&subtopology.repartition_sink_topics),
+        state_changelog_topics: topics(&subtopology.changelog_topics),
+        repartition_source_topics: topics(&subtopology.repartition_source_topics),
         ..Default::default()
     };
     Topology {
@@ -194,9 +195,9 @@ fn to_member(member: &StreamsMemberDescription) -> Member {
         client_host: metadata.client.host,
         topology_epoch: metadata.topology_epoch,
         process_id: metadata.process,
-        user_endpoint: metadata.endpoint.map(|it| Endpoint {
-            host: it.host,
-            port: it.port,
+        user_endpoint: metadata.endpoint.map(|endpoint| Endpoint {
+            host: endpoint.host,
+            port: endpoint.port,
         }),
         client_tags: metadata.tags.iter().map(to_pair).collect(),
         task_offsets: to_offsets(&member.task_offsets),

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use broker_core::group::{
-    EndpointPartitions, Generation, Reply, Request, StreamsHeartbeat, StreamsHeartbeatResult, TaskRole,
-    TopicName, Topology, UserEndpoint,
+    EndpointPartitions, Generation, StreamsHeartbeat, StreamsHeartbeatResult, TaskRole, TopicName, Topology,
+    UserEndpoint,
 };
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse, topic_names};
@@ -52,11 +52,8 @@ async fn heartbeat(
     let heartbeat = to_heartbeat(ctx, request)
         .map_err(|problem| (ErrorCode::INVALID_REQUEST, Some(problem.to_owned())))?;
     (heartbeat.topology.iter()).try_for_each(|topology| check_topics(ctx, topology))?;
-    match group::call_coordinator(ctx, &group, Request::StreamsHeartbeat(Box::new(heartbeat))).await {
-        Ok(Reply::StreamsHeartbeat(result)) => {
-            result.map_err(|reason| (errors::code_for_group(reason), Some(reason.to_string())))
-        }
-        Ok(_) => Err((group::unexpected_reply(), None)),
+    match group::call_coordinator(ctx, &group, heartbeat).await {
+        Ok(result) => result.map_err(|reason| (errors::code_for_group(reason), Some(reason.to_string()))),
         Err(code) => Err((code, None)),
     }
 }
@@ -84,8 +81,11 @@ fn to_heartbeat(
     ctx: &RequestContext,
     request: StreamsGroupHeartbeatRequest,
 ) -> Result<StreamsHeartbeat, &'static str> {
-    let mut subtopologies = request.topology.iter().flat_map(|it| &it.subtopologies);
-    if subtopologies.any(|it| !it.source_topic_regex.is_empty()) {
+    let mut subtopologies = request
+        .topology
+        .iter()
+        .flat_map(|topology| &topology.subtopologies);
+    if subtopologies.any(|subtopology| !subtopology.source_topic_regex.is_empty()) {
         return Err(
             "a streams group cannot subscribe by pattern; name the source topics, or set group.protocol=classic",
         );
@@ -156,18 +156,18 @@ fn success_response(ctx: &RequestContext, result: &StreamsHeartbeatResult) -> St
     }
 }
 
-fn from_endpoint(it: &EndpointPartitions) -> EndpointToPartitions {
+fn from_endpoint(served: &EndpointPartitions) -> EndpointToPartitions {
     let topic = |(name, partitions): &(TopicName, Vec<i32>)| TopicPartition {
         topic: name.to_string(),
         partitions: partitions.clone(),
     };
     EndpointToPartitions {
         user_endpoint: Endpoint {
-            host: it.endpoint.host.clone(),
-            port: it.endpoint.port,
+            host: served.endpoint.host.clone(),
+            port: served.endpoint.port,
         },
-        active_partitions: it.active.iter().map(topic).collect(),
-        standby_partitions: it.standby.iter().map(topic).collect(),
+        active_partitions: served.active.iter().map(topic).collect(),
+        standby_partitions: served.standby.iter().map(topic).collect(),
     }
 }
 

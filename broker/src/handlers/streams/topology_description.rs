@@ -1,7 +1,7 @@
 //! StreamsGroupTopologyDescriptionUpdate (Z-7). The coordinator keeps the encoded request, and StreamsGroupDescribe
 //! decodes it again.
 
-use broker_core::group::{Reply, Request, TopologyDescriptionUpdate};
+use broker_core::group::TopologyDescriptionUpdate;
 use bytes::Bytes;
 use metadata::security::Operation;
 use server::ErrorResponse;
@@ -30,24 +30,22 @@ pub async fn handle(ctx: RequestContext, request: UpdateRequest) -> UpdateRespon
     let mut writer = Writer::new();
     request.encode(KEPT_VERSION, &mut writer);
     let has_ids = !request.group_id.trim().is_empty() && !request.member_id.trim().is_empty();
-    let Some(encoded) = writer.finish().ok().filter(|_| has_ids) else {
+    let encoded = if has_ids { writer.finish().ok() } else { None };
+    let Some(encoded) = encoded else {
         return response(
             ErrorCode::INVALID_REQUEST,
             Some("the group ID or the member ID is empty".to_owned()),
         );
     };
-    let update = Request::UpdateTopologyDescription(TopologyDescriptionUpdate {
+    let update = TopologyDescriptionUpdate {
         group: request.group_id.as_str().into(),
         member: request.member_id.into(),
         topology_epoch: request.topology_epoch,
         description: encoded.into_bytes(),
-    });
+    };
     match group::call_coordinator(&ctx, &request.group_id, update).await {
-        Ok(Reply::UpdateTopologyDescription(Ok(()))) => response(ErrorCode::NONE, None),
-        Ok(Reply::UpdateTopologyDescription(Err(reason))) => {
-            response(errors::code_for_group(reason), Some(reason.to_string()))
-        }
-        Ok(_) => response(group::unexpected_reply(), None),
+        Ok(Ok(())) => response(ErrorCode::NONE, None),
+        Ok(Err(reason)) => response(errors::code_for_group(reason), Some(reason.to_string())),
         Err(code) => response(code, None),
     }
 }
@@ -61,17 +59,17 @@ pub fn to_described(kept: Bytes) -> Option<described::TopologyDescription> {
         description
             .subtopologies
             .into_iter()
-            .map(|it| described::TopologyDescriptionSubtopology {
-                subtopology_id: it.subtopology_id,
-                nodes: it.nodes.into_iter().map(to_node).collect(),
+            .map(|subtopology| described::TopologyDescriptionSubtopology {
+                subtopology_id: subtopology.subtopology_id,
+                nodes: subtopology.nodes.into_iter().map(to_node).collect(),
             });
     let global_stores =
         description
             .global_stores
             .into_iter()
-            .map(|it| described::TopologyDescriptionGlobalStore {
-                source: to_node(it.source),
-                processor: to_node(it.processor),
+            .map(|store| described::TopologyDescriptionGlobalStore {
+                source: to_node(store.source),
+                processor: to_node(store.processor),
             });
     Some(described::TopologyDescription {
         subtopologies: subtopologies.collect(),
@@ -84,11 +82,11 @@ pub fn topics(description: &described::TopologyDescription) -> impl Iterator<Ite
     let global = description
         .global_stores
         .iter()
-        .flat_map(|it| [&it.source, &it.processor]);
+        .flat_map(|store| [&store.source, &store.processor]);
     let nodes = description
         .subtopologies
         .iter()
-        .flat_map(|it| &it.nodes)
+        .flat_map(|subtopology| &subtopology.nodes)
         .chain(global);
     nodes
         .flat_map(|node| node.source_topics.iter().chain(&node.sink_topic))

@@ -6,14 +6,18 @@ use crate::handlers::context::RequestContext;
 use crate::node::clients::truncated;
 use crate::telemetry::{ClientIdentity, Subscription};
 
-/// Returns the client's identity, and what the subscriptions ask of it.
+/// Returns the client's identity, and what the subscriptions request from it.
 pub fn identify(ctx: &RequestContext, instance: Uuid) -> (ClientIdentity, Subscription) {
     let software = ctx.session.software();
     let attribute = |name: &str| match name {
         "client_id" => ctx.client_id.as_deref().map(str::to_owned),
         "client_instance_id" => Some(instance.to_string()),
-        "client_software_name" => Some(software.map_or("unknown", |it| &it.name).to_owned()),
-        "client_software_version" => Some(software.map_or("unknown", |it| &it.version).to_owned()),
+        "client_software_name" => Some(software.map_or("unknown", |software| &software.name).to_owned()),
+        "client_software_version" => Some(
+            software
+                .map_or("unknown", |software| &software.version)
+                .to_owned(),
+        ),
         "client_source_address" => Some(ctx.client_host.to_string()),
         "client_source_port" => Some(ctx.client_port.to_string()),
         _ => None,

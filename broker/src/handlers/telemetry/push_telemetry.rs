@@ -25,7 +25,8 @@ fn push(ctx: &RequestContext, request: &PushTelemetryRequest) -> Result<(), Tele
     if RESERVED_IDS.contains(&request.client_instance_id) {
         return Err(TelemetryError::InvalidRequest);
     }
-    let (store, now) = (&ctx.node.telemetry, ctx.node.now());
+    let store = &ctx.node.telemetry;
+    let now = ctx.node.now();
     let (client, subscription) = client::identify(ctx, request.client_instance_id);
     store
         .lock()

@@ -237,10 +237,8 @@ fn describe_partition(ctx: &RequestContext, index: i32, partition: &Partition) -
     let leader_status = partitions::leader_status(&ctx.image, &ctx.listener, partition);
     let offline = partitions::offline_replicas(&ctx.image, &ctx.listener, partition);
     let mut code = partitions::code_for_leader_status(leader_status, supports);
-    let (mut replicas, mut isr) = (
-        partitions::broker_ids(&partition.replicas),
-        partitions::broker_ids(&partition.isr),
-    );
+    let mut replicas = partitions::broker_ids(&partition.replicas);
+    let mut isr = partitions::broker_ids(&partition.isr);
     if version == 0 {
         // Version 0 lists only live replicas and returns an error if some are missing.
         if code == ErrorCode::NONE && !offline.is_empty() {

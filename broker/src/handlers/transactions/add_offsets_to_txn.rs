@@ -1,7 +1,7 @@
 //! AddOffsetsToTxn (T-22): the group's partition of `__consumer_offsets` is added like any other.
 
-use broker_core::coordinator::{self, CoordinatorType, GROUP_METADATA_TOPIC};
-use broker_core::transaction::{AddMode, AddPartitions, Request, TransactionVersion};
+use broker_core::coordinator::{self, AddToTransaction, CoordinatorType, GROUP_METADATA_TOPIC};
+use broker_core::transaction::{AddMode, AddPartitions, TransactionVersion};
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
@@ -35,7 +35,7 @@ async fn add(ctx: &RequestContext, request: &AddOffsetsToTxnRequest) -> Result<(
         mode: AddMode::Add(TransactionVersion::Zero),
     };
     let id = request.transactional_id.as_str().into();
-    verify::call_local_coordinator(&ctx.node, &ctx.image, id, |id| Request::Add(id, add))
+    verify::call_local_coordinator(&ctx.node, &ctx.image, id, |id| AddToTransaction(id, add))
         .await
         .map(drop)
 }

@@ -2,7 +2,7 @@
 //!
 //! This module must not name a topic that the client may not describe.
 
-use broker_core::transaction::{Request, TxnResponse};
+use broker_core::coordinator::DescribeTransaction;
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
@@ -11,7 +11,6 @@ use wire::messages::describe_transactions::{
 };
 
 use super::transaction;
-use crate::errors;
 use crate::handlers::context::RequestContext;
 
 /// Handles the request.
@@ -34,11 +33,8 @@ pub async fn handle(
 }
 
 async fn handle_one(ctx: &RequestContext, id: &str) -> Result<TransactionState, ErrorCode> {
-    let TxnResponse::Description(transaction) =
-        transaction::call_coordinator(ctx, Operation::Describe, id, Request::Describe).await?
-    else {
-        return Err(errors::HANDLER_PANICKED);
-    };
+    let transaction =
+        transaction::call_coordinator(ctx, Operation::Describe, id, DescribeTransaction).await?;
     let topics = coordinator_records::group_by_topic(&transaction.partitions).into_iter();
     let topics =
         topics.filter(|(topic, _)| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, topic));

@@ -1,6 +1,7 @@
 //! EndTxn (T-24 to T-26): responds when the commit or abort decision is committed. The markers are written afterwards.
 
-use broker_core::transaction::{EndTxn, Request, TransactionVersion, TxnResult};
+use broker_core::coordinator::EndTransaction;
+use broker_core::transaction::{EndTxn, TransactionVersion, TxnResult};
 use metadata::security::Operation;
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -26,9 +27,9 @@ pub async fn handle(ctx: RequestContext, request: EndTxnRequest) -> EndTxnRespon
         },
     };
     let ended = transaction::call_coordinator(&ctx, Operation::Write, &request.transactional_id, |id| {
-        Request::End(id, end)
+        EndTransaction(id, end)
     });
-    match ended.await.and_then(transaction::expect_producer) {
+    match ended.await {
         Ok(next) => EndTxnResponse {
             producer_id: next.id.0,
             producer_epoch: next.epoch,

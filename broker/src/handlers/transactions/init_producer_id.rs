@@ -3,7 +3,8 @@
 //!
 //! This module must not assign an ID directly to a transactional producer.
 
-use broker_core::transaction::{InitProducerId, ProducerIdAndEpoch, Request, TxnTimeout};
+use broker_core::coordinator::InitTransactions;
+use broker_core::transaction::{InitProducerId, ProducerIdAndEpoch, TxnTimeout};
 use metadata::security::Operation;
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -70,10 +71,8 @@ async fn transactional(
     if request.keep_prepared_txn {
         return Err(ErrorCode::UNSUPPORTED_VERSION);
     }
-    let init = |id| Request::Init(id, InitProducerId { timeout, expected });
-    transaction::expect_producer(
-        verify::call_local_coordinator(&ctx.node, &ctx.image, id.into(), init).await?,
-    )
+    let init = |id| InitTransactions(id, InitProducerId { timeout, expected });
+    verify::call_local_coordinator(&ctx.node, &ctx.image, id.into(), init).await
 }
 
 /// Returns the producer ID and epoch that the client claims. It must set both or neither.

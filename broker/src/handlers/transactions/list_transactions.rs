@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::coordinator::{CoordinatorType, Reply};
-use broker_core::transaction::{TransactionListing, TxnResponse, TxnState};
+use broker_core::coordinator::ListTransactions;
+use broker_core::transaction::{TransactionListing, TxnState};
 use metadata::security::{Operation, ResourceType};
 use regex::Regex;
 use server::{Authorize as _, ErrorResponse};
@@ -28,7 +28,7 @@ pub async fn handle(ctx: RequestContext, request: ListTransactionsRequest) -> Li
     let listing = ctx
         .node
         .coordinators
-        .list(&ctx.image, ctx.node.id, CoordinatorType::Transactions)
+        .list(&ctx.image, ctx.node.id, ListTransactions)
         .await;
     if let Some(reason) = listing.unavailable {
         return error_response(errors::code_for_coordinator(reason));
@@ -65,9 +65,7 @@ pub async fn handle(ctx: RequestContext, request: ListTransactionsRequest) -> Li
             .map(|name| (*name).to_owned())
             .collect(),
         transaction_states: listing
-            .replies
-            .into_iter()
-            .flat_map(listed_transactions)
+            .into_items()
             .filter(matches_filters)
             .map(to_state)
             .collect(),
@@ -86,13 +84,6 @@ fn compile_pattern(pattern: Option<&str>) -> Result<Option<Regex>, regex::Error>
         .filter(|pattern| !pattern.is_empty())
         .map(anchored)
         .transpose()
-}
-
-fn listed_transactions(reply: Reply) -> Vec<TransactionListing> {
-    match reply {
-        Reply::Transaction(Ok(TxnResponse::Listing(all))) => all,
-        _ => Vec::new(),
-    }
 }
 
 fn error_response(error_code: ErrorCode) -> ListTransactionsResponse {

@@ -2,13 +2,13 @@
 //!
 //! This module must not differ by API. API-specific logic belongs in the handler.
 
-use broker_core::transaction::{ProducerIdAndEpoch, Request, TransactionalId, TxnResponse};
+use broker_core::coordinator::CoordinatorRequest;
+use broker_core::transaction::{ProducerIdAndEpoch, Refusal, TransactionalId};
 use ids::ProducerId;
 use metadata::security::{Operation, ResourceType};
 use server::Authorize as _;
 use wire::ErrorCode;
 
-use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::transactions::verify;
 
@@ -16,12 +16,12 @@ use crate::transactions::verify;
 ///
 /// # Errors
 /// The authorization error, or the coordinator's error code.
-pub async fn call_coordinator(
+pub async fn call_coordinator<T, R: CoordinatorRequest<Reply = Result<T, Refusal>>>(
     ctx: &RequestContext,
     operation: Operation,
     id: &str,
-    request: impl FnOnce(TransactionalId) -> Request,
-) -> Result<TxnResponse, ErrorCode> {
+    request: impl FnOnce(TransactionalId) -> R,
+) -> Result<T, ErrorCode> {
     authorize(ctx, operation, id)?;
     verify::call_local_coordinator(&ctx.node, &ctx.image, id.into(), request).await
 }
@@ -31,9 +31,10 @@ pub async fn call_coordinator(
 /// # Errors
 /// The client is not authorized.
 pub fn authorize(ctx: &RequestContext, operation: Operation, id: &str) -> Result<(), ErrorCode> {
-    match ctx.authorize(operation, ResourceType::TransactionalId, id) {
-        true => Ok(()),
-        false => Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
+    if ctx.authorize(operation, ResourceType::TransactionalId, id) {
+        Ok(())
+    } else {
+        Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
     }
 }
 
@@ -41,17 +42,6 @@ pub fn authorize(ctx: &RequestContext, operation: Operation, id: &str) -> Result
 pub fn producer(id: i64, epoch: i16) -> ProducerIdAndEpoch {
     let id = ProducerId(id);
     ProducerIdAndEpoch { id, epoch }
-}
-
-/// Extracts the producer from a coordinator response.
-///
-/// # Errors
-/// The response has another type, which is a bug.
-pub fn expect_producer(response: TxnResponse) -> Result<ProducerIdAndEpoch, ErrorCode> {
-    match response {
-        TxnResponse::Producer(producer) => Ok(producer),
-        _ => Err(errors::HANDLER_PANICKED),
-    }
 }
 
 /// Replaces PRODUCER_FENCED with INVALID_PRODUCER_EPOCH for versions before `min_version` (T-16).

@@ -28,7 +28,7 @@ fn a_partial_checkpoint_has_the_new_high_watermark_and_keeps_the_others() {
     let (reply, changed) = oneshot::channel();
     follower.lane.send(Event::CollectChangedCheckpoints(reply));
     let mut changed = changed.blocking_recv().unwrap();
-    changed.retain(|it| it.partition.partition == 0);
+    changed.retain(|entry| entry.partition.partition == 0);
     follower.dirs.update_high_watermarks(&changed).unwrap();
 
     let stored = follower

@@ -205,7 +205,7 @@ fn partition_whose_log_cannot_be_opened_is_reported_offline() {
         Err(PartitionUnavailable::NotHosted),
         "broker 2 leads"
     );
-    assert_eq!(follower.partitions.len(), 0, "none is served");
+    assert!(follower.partitions.is_empty(), "none is served");
 
     follower.apply_metadata(&image("1"), |assignment| {
         ReplicaChange::Stop(assignment.partition)
@@ -326,7 +326,9 @@ fn a_deletion_that_fails_on_a_full_disk_is_retried_unless_the_replica_returns() 
         let follower = Follower::new();
         let is_in_place = || follower.disk.exists("/logs/orders-0".as_ref()).unwrap();
         follower.disk.set_inodes_exhausted(true);
-        follower.apply_metadata(&image("1"), |it| ReplicaChange::Delete(it.partition));
+        follower.apply_metadata(&image("1"), |assignment| {
+            ReplicaChange::Delete(assignment.partition)
+        });
         assert!(is_in_place());
         if returns {
             follower.apply_metadata(&image("1"), ReplicaChange::Create);

@@ -85,7 +85,8 @@ impl InlineLane for AlwaysInline {
 
 #[test]
 fn inline_events_never_overtake_queued_ones() {
-    let ((handle, queue), (takes, taken)) = (LaneHandle::channel(), channel());
+    let (handle, queue) = LaneHandle::channel();
+    let (takes, taken) = channel();
     let lane: Arc<dyn InlineLane> = Arc::new(AlwaysInline(takes));
     handle.attach(Arc::downgrade(&lane));
     let brought = || {
@@ -114,7 +115,8 @@ fn a_stalled_write_delays_only_its_own_partition() {
         let follower = Follower::with_watchdog(SimDisk::new(), watchdog);
         let other = follower.create_two_partitions(NEVER);
         follower.append(0, 1, 1);
-        let (lane, stall) = (&follower.lane, follower.disk.stall_next_write());
+        let lane = &follower.lane;
+        let stall = follower.disk.stall_next_write();
         let (stalled, stalled_outcome) = fetched(3, batch(3, 1));
         let (next, mut next_outcome) = fetched(6, batch(6, 1));
         let (Event::Fetched(data), other_outcome) = fetched(0, batch(0, 2)) else {
@@ -123,9 +125,12 @@ fn a_stalled_write_delays_only_its_own_partition() {
         let (reply, offsets) = oneshot::channel();
 
         std::thread::scope(|scope| {
-            scope.spawn(|| match stalls_inline {
-                true => lane.send_or_run_inline(stalled),
-                false => lane.send(stalled),
+            scope.spawn(|| {
+                if stalls_inline {
+                    lane.send_or_run_inline(stalled)
+                } else {
+                    lane.send(stalled)
+                }
             });
             stall.wait();
             lane.send_or_run_inline(next);

@@ -14,7 +14,8 @@ use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, ima
 /// Asserts that the log has only complete batches, as appended and without gaps. Truncated batches may reappear: their
 /// epoch reveals them, and the follower truncates them again.
 fn assert_was_written(log: &Log, seed: u64) {
-    let (view, mut offset) = (log.view(), ids::Offset::ZERO);
+    let view = log.view();
+    let mut offset = ids::Offset::ZERO;
     while offset < log.log_end() {
         let slice = view
             .read(offset, log.log_end(), 1_000_000, FirstBatch::Always)
@@ -167,7 +168,8 @@ fn a_log_that_could_not_be_opened_keeps_its_checkpoints_and_its_directory_is_not
         .dirs
         .write_high_watermarks(&follower.checkpoint_offsets())
         .unwrap();
-    let (disk, index) = (follower.killed(), DirIndex(0));
+    let disk = follower.killed();
+    let index = DirIndex(0);
     let before = dirs_on(&disk).checkpointed_recovery_point(&name(), index);
     assert_eq!(before.0, 9);
 

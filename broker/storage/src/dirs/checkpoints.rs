@@ -148,9 +148,9 @@ impl LogDirs {
             let truncations = self.truncations.lock();
             let current = changed
                 .iter()
-                .filter(|it| it.dir == dir && !truncations.is_stale(it));
+                .filter(|entry| entry.dir == dir && !truncations.is_stale(entry));
             let entries = current
-                .map(|it| (it.partition.clone(), it.high_watermark))
+                .map(|entry| (entry.partition.clone(), entry.high_watermark))
                 .collect();
             drop(truncations);
             log_dir.update_high_watermarks(entries)
@@ -218,9 +218,12 @@ impl LogDirs {
         self.write_to_each_dir(operation, |dir, log_dir| {
             let mut entries: Vec<_> = {
                 let truncations = self.truncations.lock();
-                let offset = |entry: &CheckpointOffsets| match truncations.is_stale(entry) {
-                    true => stored(log_dir, &entry.partition),
-                    false => Some(select(entry)),
+                let offset = |entry: &CheckpointOffsets| {
+                    if truncations.is_stale(entry) {
+                        stored(log_dir, &entry.partition)
+                    } else {
+                        Some(select(entry))
+                    }
                 };
                 let entries = offsets.iter().filter(|entry| entry.dir == dir);
                 entries
@@ -282,11 +285,13 @@ impl LogDirs {
         marker: &CleanShutdownMarker,
         loading: LogLoading,
     ) -> Result<(), LogFault> {
-        let (failed, missing) = (self.offline_dirs(), self.incomplete.lock().clone());
+        let failed = self.offline_dirs();
+        let missing = self.incomplete.lock().clone();
         let unopened = self.unopened_logs();
-        let clean_shutdown = match self.misplaced.lock().is_empty() {
-            true => convert::to_clean_shutdown(marker),
-            false => CleanShutdown::default(),
+        let clean_shutdown = if self.misplaced.lock().is_empty() {
+            convert::to_clean_shutdown(marker)
+        } else {
+            CleanShutdown::default()
         };
         let mut result = Ok(());
         for (index, dir) in self.dirs.iter().enumerate() {

@@ -53,7 +53,9 @@ pub(super) fn unique_locations(
     found: BTreeMap<TopicPartition, Vec<DirIndex>>,
     now: WallMs,
 ) -> Result<BTreeMap<TopicPartition, DirIndex>, DuplicateLogs> {
-    let (mut locations, mut listed, mut count) = (BTreeMap::new(), Vec::new(), 0);
+    let mut locations = BTreeMap::new();
+    let mut listed = Vec::new();
+    let mut count = 0;
     for (partition, dirs) in found {
         if let [only] = dirs[..] {
             locations.insert(partition, only);
@@ -71,9 +73,10 @@ pub(super) fn unique_locations(
         let copies = dirs.iter().map(copy).collect();
         listed.push(DuplicatePartition { partition, copies });
     }
-    match listed.is_empty() {
-        true => Ok(locations),
-        false => Err(DuplicateLogs { listed, count }),
+    if listed.is_empty() {
+        Ok(locations)
+    } else {
+        Err(DuplicateLogs { listed, count })
     }
 }
 
@@ -182,7 +185,7 @@ mod tests {
         }
     }
 
-    /// Regression: startup failed on one partition at a time and did not say which copy to keep.
+    /// Regression: startup failed on one partition at a time and did not report which copy to keep.
     #[test]
     fn error_lists_every_duplicate_partition_with_its_copies() {
         let disk = SimDisk::new();

@@ -108,11 +108,11 @@ mod tests {
     #[test]
     fn persistent_disk_full_despite_free_space_is_a_disk_failure() {
         let full = LogFault::DiskFull { path: "t-0".into() };
-        let judged =
+        let classify =
             |seconds, free_bytes| backing_store_fault(&full, Duration::from_secs(seconds), free_bytes);
 
-        assert!(judged(2, MIN_FREE_BYTES).is_some_and(|fault| fault.is_log_dir_failure()));
-        assert!(judged(1, MIN_FREE_BYTES).is_none(), "it may pass");
-        assert!(judged(60, MIN_FREE_BYTES - 1).is_none(), "it is full");
+        assert!(classify(2, MIN_FREE_BYTES).is_some_and(|fault| fault.is_log_dir_failure()));
+        assert!(classify(1, MIN_FREE_BYTES).is_none(), "it may pass");
+        assert!(classify(60, MIN_FREE_BYTES - 1).is_none(), "it is full");
     }
 }

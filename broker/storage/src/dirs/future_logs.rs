@@ -43,7 +43,8 @@ impl LogDirs {
             return Err(self.offline_fault(to));
         }
         // The only place that locks two directories, and only while holding `owners`.
-        let (mut source, mut target) = (self.dirs[from.0].log_dir.lock(), self.dirs[to.0].log_dir.lock());
+        let mut source = self.dirs[from.0].log_dir.lock();
+        let mut target = self.dirs[to.0].log_dir.lock();
         self.truncations.lock().invalidate(&copy.partition);
         let old_path = source.move_partition(&mut target, copy)?;
         drop((source, target));

@@ -222,14 +222,11 @@ impl LogDirs {
             debug!(%directory, what = operation, whom = %subject, %fault, "operation failed in an offline log directory");
             return;
         }
-        match fault.is_log_dir_failure() {
-            true => {
-                error!(what = operation, whom = %subject, %fault, "the disk failed");
-                self.mark_offline(dir);
-            }
-            false => {
-                error!(what = operation, whom = %subject, %fault, "the data on disk is corrupt")
-            }
+        if fault.is_log_dir_failure() {
+            error!(what = operation, whom = %subject, %fault, "the disk failed");
+            self.mark_offline(dir);
+        } else {
+            error!(what = operation, whom = %subject, %fault, "the data on disk is corrupt")
         }
     }
 

@@ -64,7 +64,8 @@ impl LogDirs {
 
     /// Returns each partition directory and whether it is a stray, and true if the list may lack a log.
     fn partition_dirs(&self) -> (Vec<(DirIndex, PartitionDir, bool)>, bool) {
-        let (mut found, mut is_incomplete) = (Vec::new(), self.has_unpromoted_log());
+        let mut found = Vec::new();
+        let mut is_incomplete = self.has_unpromoted_log();
         for dir in (0..self.dirs.len()).map(DirIndex) {
             if self.is_offline(dir) {
                 is_incomplete = true;

@@ -70,9 +70,10 @@ impl LocalPartition {
     fn write_cost(&self, size: usize) -> AppendCost {
         let has_pending_work =
             self.needs_sync || self.awaits_sync() || self.log.recovery_point() < self.checkpointed_point;
-        match size <= SMALL_BYTES && !has_pending_work && self.log.is_single_write(size) {
-            true => AppendCost::SingleWrite,
-            false => AppendCost::Blocking,
+        if size <= SMALL_BYTES && !has_pending_work && self.log.is_single_write(size) {
+            AppendCost::SingleWrite
+        } else {
+            AppendCost::Blocking
         }
     }
 }

@@ -29,7 +29,8 @@ impl LocalPartition {
         options: AppendOptions,
         delayed: (Arc<DelayedProduce>, usize),
     ) {
-        let (acks, start) = (options.acks, shared.clock.now());
+        let acks = options.acks;
+        let start = shared.clock.now();
         let leader_epoch = match self.check_append(shared, batch, options) {
             Ok(epoch) => epoch,
             Err(refusal) => {

@@ -21,7 +21,8 @@ impl LocalPartition {
         if self.is_offline() {
             return None;
         }
-        let (id, now) = (self.handle.id, shared.wall());
+        let id = self.handle.id;
+        let now = shared.wall();
         match self.log.prepare_cleaning(now) {
             Ok(SyncAction::None) => {}
             Ok(SyncAction::Background | SyncAction::BeforeResponse) => self.sync_in_background(shared),
@@ -43,9 +44,10 @@ impl LocalPartition {
     /// Runs one step of a compaction pass. The reply is dropped if the cleaner is gone.
     pub fn clean(&mut self, shared: &LaneContext, step: CleaningStep) {
         match step {
-            CleaningStep::Begin(limits, reply) => drop(reply.send(self.begin_cleaning(shared, limits))),
+            CleaningStep::Begin(limits, reply) => drop(reply.send(self.begin_pass(shared, limits))),
             CleaningStep::Replace(mut replacement, reply) => {
-                let (name, topic) = (&self.handle.name, self.handle.id.topic);
+                let name = &self.handle.name;
+                let topic = self.handle.id.topic;
                 let is_online = !self.is_offline();
                 let replace = || is_online.then(|| self.log.replace_segments(&mut replacement));
                 let replaced = shared.dirs.with_name_owned(name, topic, replace).flatten();
@@ -55,7 +57,7 @@ impl LocalPartition {
         }
     }
 
-    fn begin_cleaning(
+    fn begin_pass(
         &mut self,
         shared: &LaneContext,
         limits: CleanerLimits,

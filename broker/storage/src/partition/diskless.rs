@@ -43,7 +43,8 @@ impl LocalPartition {
         acks: Acks,
         (delayed, index): (Arc<DelayedProduce>, usize),
     ) {
-        let (waiter, log_start) = (shared.new_waiter_id(), self.log.log_start());
+        let waiter = shared.new_waiter_id();
+        let log_start = self.log.log_start();
         if let AppendError::Rejected(refusal) = &error
             && refusal.may_be_outdated()
             && let Some(leader_epoch) = self.replica.await_leadership_check(waiter, acks)

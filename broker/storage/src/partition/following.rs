@@ -34,9 +34,10 @@ impl LocalPartition {
             .apply_follower_op(shared, part.op, part.leader_epoch)
             .unwrap_or_else(|fault| {
                 self.handle_fault(shared, "a follower write failed", &fault);
-                match fault.is_retriable() {
-                    true => LogWriteOutcome::DiskFull,
-                    false => LogWriteOutcome::Failed,
+                if fault.is_retriable() {
+                    LogWriteOutcome::DiskFull
+                } else {
+                    LogWriteOutcome::Failed
                 }
             });
         // The fetcher may have stopped meanwhile.
@@ -179,13 +180,14 @@ impl LocalPartition {
                 .log
                 .epochs()
                 .last_written(bounds.log_end)
-                .map(|it| it.epoch),
+                .map(|entry| entry.epoch),
             recovered_end: self.recovered_end,
         }
     }
 
     fn report_loss(&self, shared: &LaneContext, before: &LogBeforeTruncation, new_end: Offset) {
-        let (partition, from) = (&self.handle.name, new_end.0);
+        let partition = &self.handle.name;
+        let from = new_end.0;
         match before.loss(new_end, self.replica.assignment().state.last_unclean_epoch) {
             Some(TruncationLoss::Exactly(records)) => {
                 shared.metrics.committed_truncated.inc_by(records);

@@ -160,7 +160,7 @@ impl LocalPartition {
                 shared.dirs.mark_unclean(self.dir);
             }
         }
-        // Also after a failed close: the recovery point says how much of the log is durable.
+        // Also after a failed close: the recovery point records how much of the log is durable.
         self.checkpoint_offsets(shared)
     }
 }
@@ -240,7 +240,9 @@ fn report_open_failure(
         // This is reported for the whole directory.
         LogFault::Io { .. } => None,
     };
-    if let Some(next) = next.filter(|_| is_new) {
+    if let Some(next) = next
+        && is_new
+    {
         warn!(partition = %name, why = %fault, next, "cannot open a log: this broker does not serve its partition");
     }
     match fault {

@@ -37,7 +37,8 @@ impl LocalPartition {
         let Some(complete) = self.log.complete_copy(copy, self.handle.id.topic)? else {
             return Ok(false);
         };
-        let (from, mut old_path) = (self.dir, None);
+        let from = self.dir;
+        let mut old_path = None;
         let path = log_move
             .future_dir
             .path
@@ -51,7 +52,8 @@ impl LocalPartition {
             )?);
             Ok(())
         })?;
-        (self.dir, self.checkpointed_point) = (log_move.to, Offset::ZERO);
+        self.dir = log_move.to;
+        self.checkpointed_point = Offset::ZERO;
         self.handle.set_dir(log_move.to);
         if let Some(old_path) = old_path {
             shared.outbox.remove_later(

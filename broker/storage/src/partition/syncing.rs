@@ -47,13 +47,13 @@ impl LocalPartition {
 
     /// Completes any pending sync. Call it before writing, or before a fetch acknowledges data to the leader.
     pub(super) fn ensure_synced(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
-        match self.needs_sync {
-            false => Ok(()),
-            true if self.retry_sync_at.is_some_and(|retry_at| shared.now() < retry_at) => {
-                Err(self.pending_sync_fault())
-            }
-            true => self.make_durable(shared),
+        if !self.needs_sync {
+            return Ok(());
         }
+        if self.retry_sync_at.is_some_and(|retry_at| shared.now() < retry_at) {
+            return Err(self.pending_sync_fault());
+        }
+        self.make_durable(shared)
     }
 
     pub(super) fn pending_sync_fault(&self) -> LogFault {
@@ -83,12 +83,11 @@ impl LocalPartition {
         if self.retry_sync_at.is_none_or(|retry_at| now < retry_at) {
             return;
         }
-        match self.needs_sync {
-            true => self.sync_and_respond(shared),
-            false => {
-                self.retry_sync_at = None;
-                self.sync_in_background(shared);
-            }
+        if self.needs_sync {
+            self.sync_and_respond(shared)
+        } else {
+            self.retry_sync_at = None;
+            self.sync_in_background(shared);
         }
     }
 

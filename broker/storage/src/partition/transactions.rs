@@ -37,7 +37,7 @@ impl LocalPartition {
             .log
             .open_transactions()
             .next()
-            .and_then(|it| it.txn_first_offset);
+            .and_then(|producer| producer.txn_first_offset);
         if self.first_unstable_offset != oldest {
             self.first_unstable_offset = oldest;
             // Use the current time, because record timestamps may be far in the past.

@@ -111,7 +111,9 @@ impl LeaderState {
         self.assignment.min_isr = new.min_isr;
         self.assignment.is_mirror = new.is_mirror;
         self.assignment.is_promoted = new.is_promoted;
-        if self.assignment.stored_log_start < new.stored_log_start {
+        let becomes_diskless = new.is_diskless() && !self.assignment.is_diskless();
+        if becomes_diskless || self.assignment.stored_log_start < new.stored_log_start {
+            self.assignment.storage_mode = new.storage_mode;
             self.assignment.stored_log_start = new.stored_log_start;
             effects.extend(self.complete_delete_records());
         }
