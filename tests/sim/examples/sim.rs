@@ -139,8 +139,10 @@ fn main() -> ExitCode {
         println!("no mutant {mutant} in this build: it needs --features mutants");
         return ExitCode::from(2);
     }
-    // Panic messages are printed with the trace.
-    std::panic::set_hook(Box::new(|_| {}));
+    if !arguments.full_trace {
+        // Panic messages are printed with the trace.
+        std::panic::set_hook(Box::new(|_| {}));
+    }
     let first = arguments.seed.unwrap_or_else(random_seed);
     let count = arguments
         .seeds

@@ -1,26 +1,30 @@
-//! The simulator: a whole cluster from one seed. Controllers and brokers are the production state machines on a
-//! simulated replicated log and simulated disks, in virtual time, over a faulty network, watched by checkers.
+//! The simulator: a whole cluster from one seed. The shipped brokers and the controllers' state machines run on
+//! simulated disks and a simulated replicated log, in virtual time, over a faulty network, watched by checkers.
 //!
-//! Must never: hold cluster logic of its own. Processes here execute effects, as the shells do; the logic under test
-//! lives in the pure crates.
+//! This crate must not hold cluster logic of its own.
 #![deny(clippy::unwrap_used)]
 
 pub mod broker;
 pub mod client;
 pub mod consumer_protocol;
 pub mod controller;
+mod controller_api;
 pub mod corpus;
 pub mod coverage;
 pub mod digest;
 pub mod event_queue;
+mod executor;
+mod frames;
 pub mod invariants;
 pub mod message;
 pub mod mirror_source;
+mod mounts;
 pub mod mutants;
 pub mod network;
 pub mod node;
 pub mod observation;
 pub mod plan;
+mod ports;
 pub mod quorum;
 mod recopy_epochs;
 pub mod rng;
@@ -31,4 +35,5 @@ pub mod share_event;
 pub mod store;
 pub mod streams;
 pub mod streams_event;
+pub mod watch;
 pub mod world;

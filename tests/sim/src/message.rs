@@ -1,7 +1,7 @@
 //! Messages between nodes. Streams are ordered and break as a whole. Calls are a request and a response, either of
 //! which may be lost, late or duplicated.
 //!
-//! Messages are typed values; their encoding is not simulated.
+//! Brokers send each other frames of the Kafka protocol. All other messages are typed values.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,10 @@ use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::IsolationLevel;
 use broker_core::group::{Epoch, JoinGroup, MemberId, OffsetStability, Reply, Request};
 use broker_core::metadata_loader::{Lineage, SnapshotChunk};
-use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
-use broker_core::replica_fetcher::PartitionFetch;
-use broker_core::shard::WriteError;
-use broker_core::share::{self, Acknowledgement, AcquireBudget, AcquiredRecords, SessionEpoch};
-use broker_core::transaction::{
-    self, AddPartitions, ProducerIdAndEpoch, TopicPartition, TransactionVersion, TransactionalId, TxnMarker,
-};
+use broker_core::offsets::HighWatermark;
+use broker_core::produce::Acks;
+use broker_core::share::{Acknowledgement, AcquireMode, AcquiredRecords, SessionEpoch};
+use broker_core::transaction::{self, ProducerIdAndEpoch, TransactionVersion, TransactionalId};
 use bytes::Bytes;
 use controller_core::command::{self, Command, HeartbeatReply};
 use controller_core::refusal::Refusal;
@@ -25,11 +22,15 @@ use ids::{
 use metadata::batch::MetadataBatch;
 use metadata::rollback::{BrokerLineage, TermStart};
 use partition_log::AbortedTransaction;
+use wire::ErrorCode;
 
 use crate::store::StoreError;
 
 /// The topic that transactions write to.
 pub const LEDGER: &str = "ledger";
+/// The dead-letter topic of the share group.
+pub const DEAD_LETTERS: &str = "dlq.jobs";
+
 /// The name of a run's mirror.
 pub const MIRROR: &str = "standby";
 /// The topic of a run's mirror.
@@ -141,12 +142,13 @@ pub struct ClientRequest {
 /// The body of a client request.
 #[derive(Clone, Debug)]
 pub enum RequestBody {
-    /// Append one batch, acks=all.
+    /// Append one batch.
     Produce {
         partition: PartitionId,
         batch: Bytes,
         /// The transactional producer, if any. Its sequence is then 0.
         writer: Option<TxnIdentity>,
+        acks: Acks,
     },
     /// Read as a consumer.
     Fetch {
@@ -178,7 +180,8 @@ pub struct ShareFetch {
     pub epoch: SessionEpoch,
     pub acknowledgements: Vec<(PartitionId, Vec<Acknowledgement>)>,
     pub partitions: Vec<PartitionId>,
-    pub budget: AcquireBudget,
+    pub mode: AcquireMode,
+    pub records_max: i32,
 }
 
 /// The response to a [`ShareFetch`] that fits its session.
@@ -202,6 +205,8 @@ pub struct TxnIdentity {
 pub struct TxnOffsetCommit {
     pub writer: TxnIdentity,
     pub group: String,
+    /// The ID and the epoch of the member whose offset it is, if the group has members.
+    pub member: Option<(MemberId, i32)>,
     pub partition: PartitionId,
     /// A unique name for the commit.
     pub commit: String,
@@ -267,20 +272,14 @@ pub struct FetchedData {
 /// An error returned to a client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientError {
-    /// Find the leader and retry.
-    NotLeader,
-    /// The leader epoch is stale or not known yet: refresh the metadata.
-    LeaderEpochMismatch,
-    /// A temporary error, such as too few replicas in the ISR. Nothing was written.
-    Retriable(&'static str),
-    /// The outcome is unknown to the broker: it is written, but not replicated yet.
-    OutcomeUnknown,
+    /// A temporary error. A write may have happened.
+    Retriable(ErrorCode),
     /// A sequence is missing before this one.
     OutOfOrderSequence,
     /// The offset is outside the log.
     OffsetOutOfRange { log_start: Offset },
     /// A permanent rejection.
-    Refused(String),
+    Refused(ErrorCode),
 }
 
 /// A request from one node to another.
@@ -288,58 +287,16 @@ pub enum ClientError {
 pub enum NodeRequest {
     /// To a controller, through its command queue.
     Command(Box<Command>, Option<Box<BrokerLineage>>),
-    /// A follower fetches.
-    Fetch {
-        follower: BrokerId,
-        epoch: Option<BrokerEpoch>,
-        fetches: Vec<(PartitionId, PartitionFetch)>,
-    },
-    /// A follower requests the leader's log end offset.
-    LogEnd(PartitionId, LeaderEpoch),
-    /// A follower requests the leader's log start offset.
-    LogStart(PartitionId, LeaderEpoch),
-    /// A follower requests the first offset that the leader has on its disk.
-    LocalStart(PartitionId, LeaderEpoch),
-    /// A leader verifies or adds a partition in a transaction.
-    Verify(TransactionalId, AddPartitions),
-    /// A coordinator requests a marker.
-    WriteMarker(TxnMarker, TopicPartition),
-    ShareState(share::Request),
-    /// A witness probe.
-    Probe,
+    /// To a broker: a frame of the Kafka protocol.
+    Kafka(Bytes),
 }
 
 /// The response to a [`NodeRequest`].
 #[derive(Clone, Debug)]
 pub enum NodeResponse {
     Command(Box<Result<command::Reply, Refusal>>),
-    Fetch(BTreeMap<PartitionId, FollowerResponse>),
-    LogEnd(Option<LogEnd>),
-    LogStart(Option<LogStart>),
-    LocalStart(Option<Offset>),
+    /// `None` if the broker does not listen, or closes the connection.
+    Kafka(Option<Bytes>),
     /// From the object store.
     Store(Box<Result<remote_log::Outcome, StoreError>>),
-    /// The transaction coordinator's reply, or `None` if it is unavailable.
-    Verify(Option<transaction::Reply>),
-    WriteMarker(Result<(), WriteError>),
-    /// `None` if the share coordinator is unavailable.
-    ShareState(Option<share::Reply>),
-    /// True if the port is open.
-    Probe(bool),
-}
-
-/// A leader's response to a follower, for one partition.
-#[derive(Clone, Debug)]
-pub enum FollowerResponse {
-    /// Records, perhaps none.
-    Records {
-        /// Whole batches.
-        batches: Bytes,
-        high_watermark: HighWatermark,
-        last_stable: Offset,
-        log_start: LogStart,
-    },
-    /// The follower's log diverges from the leader's.
-    Diverging(EpochEndOffset),
-    Failed(broker_core::replica_fetcher::PartitionError),
 }

@@ -116,6 +116,8 @@ pub enum Output {
     RaiseTerm(Term),
     /// An observation for the checkers.
     Observe(Observation),
+    /// A line of the process's log, for the trace.
+    Log(String),
     /// A rare branch was reached.
     Mark(Mark),
     /// The process ends.

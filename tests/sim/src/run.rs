@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::coverage::Coverage;
 use crate::plan::{Constraints, Extension, Plan};
+use crate::watch::log_lines;
 use crate::world::{RunStats, Violation, World};
 
 /// The result of a run.
@@ -37,6 +38,7 @@ pub fn run(seed: u64, limits: &Constraints) -> RunOutcome {
 #[must_use]
 pub fn run_with_trace(seed: u64, limits: &Constraints, trace_lines: usize) -> RunOutcome {
     let plan = Plan::generate(seed, limits);
+    log_lines::start(TRACE_LINES < trace_lines);
     let mut world = World::new(plan);
     let panicked = catch_unwind(AssertUnwindSafe(|| world.run())).err();
     let violation = match panicked {

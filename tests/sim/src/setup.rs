@@ -8,21 +8,27 @@ use broker_core::lifecycle::LifecycleConfig;
 use broker_core::{group, share, transaction};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
-use ids::{BrokerId, ControllerId, PartitionId};
-use metadata::config::{ConfigLayers, NodeConfig, NodeId, Role, TopicDefaults, TopicSettings};
-use metadata::feature::{MILLRACE_VERSION, SupportedFeatures, TRANSACTION_VERSION};
+use ids::BrokerId;
+use metadata::config::{NodeConfig, NodeId, Role, TopicDefaults, TopicSettings};
+use metadata::feature::{MILLRACE_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
-use metadata::record::ConfigResource;
-use partition_log::{CleanupPolicy, LogConfig, RemoteTier};
+use metadata::record::{ConfigResource, Endpoint, SecurityProtocol};
 
-use crate::broker::{CLUSTER, Config, CoordinatorConfig, LineageFile};
 use crate::client::HEARTBEAT_INTERVAL;
-use crate::message::{LEDGER, MIRRORED};
-use crate::plan::{DisklessPlan, FaultKind, Plan, TieringMode, TopicKind};
+use crate::message::{DEAD_LETTERS, LEDGER, MIRRORED};
+use crate::plan::{CompactionPlan, DisklessPlan, Plan, TieringMode, TopicKind};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
+/// The cluster ID of every run.
+pub const CLUSTER: &str = "sim-cluster";
+/// The name of every broker's listener.
+pub const LISTENER: &str = "PLAINTEXT";
+/// The longest time that a fetch waits for records.
+pub const FETCH_WAIT_MS: i32 = 400;
+/// The bytes per partition in a fetch response. They are few, so that copying a log takes several responses.
+pub const PARTITION_BYTES_MAX: i32 = 1024;
 /// `metadata.max.idle.interval.ms`.
-const IDLE_INTERVAL: Duration = Duration::from_millis(500);
+pub const IDLE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Returns the ID of the controller with this index.
 #[must_use]
@@ -43,97 +49,62 @@ pub const FLUSH_MESSAGES: &str = "flush.messages";
 /// The key for the age at which a segment rolls.
 pub const SEGMENT_MS: &str = "segment.ms";
 /// A batch must fit into a segment, and the snapshot of a share partition can exceed the run's segment size.
-const SHARE_STATE_SEGMENT_BYTES_MIN: u32 = 8 * 1024;
+const SHARE_SEGMENT_BYTES_MIN: u32 = 8 * 1024;
 
-/// Returns a topic's log configuration: the run's broker defaults with the topic's overrides.
-#[must_use]
-pub fn log_config(config: &Config, image: &Image, partition: PartitionId, topic: &str) -> LogConfig {
-    let broker = compacted_log_config(config, topic).unwrap_or(&config.log);
-    let altered = image.configs.get(&ConfigResource::Topic(topic.to_owned()));
-    let number = |key: &str| altered?.get(key)?.trim().parse().ok();
-    let mut log = LogConfig {
-        flush_messages: number(FLUSH_MESSAGES).unwrap_or(broker.flush_messages),
-        segment_ms: number(SEGMENT_MS).unwrap_or(broker.segment_ms),
-        ..broker.clone()
+/// Gives a topic the sizes and the cleanup policy of the run, which are far below the limits of a valid config.
+pub fn adjust_topic(plan: &Plan, topic: &str, settings: &mut TopicSettings) {
+    let kind = plan
+        .tiering
+        .map_or(TopicKind::Classic, |tiering| tiering.kind(topic));
+    settings.segment_bytes = plan.segment_bytes;
+    if let Some(compaction) = plan.compaction
+        && may_be_compacted(topic)
+        && kind != TopicKind::Tiered
+    {
+        compact(compaction, topic, settings);
+    }
+    if let Some(retention) = plan.retention
+        && topic == LEDGER
+    {
+        settings.segment_bytes = retention.segment_bytes;
+        settings.cleanup.delete = true;
+        if kind == TopicKind::Classic {
+            settings.retention_bytes = Some(retention.retention_bytes);
+        }
+    }
+    if let Some(tiering) = plan.tiering
+        && kind != TopicKind::Classic
+    {
+        settings.cleanup.delete |= topic == LEDGER;
+        if is_plain(topic) || [LEDGER, MIRRORED].contains(&topic) || settings.cleanup.compact {
+            settings.segment_bytes = tiering.segment_bytes;
+        }
+    }
+    let segment_bytes_min = match topic {
+        GROUP_METADATA_TOPIC if kind == TopicKind::Diskless => DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN,
+        SHARE_STATE_TOPIC | DEAD_LETTERS => SHARE_SEGMENT_BYTES_MIN,
+        _ => 0,
     };
-    if let Some(retention) = config.retention.filter(|_| topic == LEDGER) {
-        (log.segment_bytes, log.retention_bytes) = (retention.segment_bytes, Some(retention.retention_bytes));
-        if log.cleanup.compacts() {
-            log.cleanup = CleanupPolicy::CompactAndDelete;
-        }
+    settings.segment_bytes = settings.segment_bytes.max(segment_bytes_min);
+    if let Some(group) = plan.consumer_group()
+        && topic == GROUP_METADATA_TOPIC
+    {
+        settings.batch_bytes_max = group.batch_bytes_max;
     }
-    if let Some((plan, settings)) = config.tiering.zip(tiered_topic_settings(config, image, topic)) {
-        let millis = |limit: Duration| limit.as_millis() as u64;
-        if is_plain(topic) || [LEDGER, MIRRORED].contains(&topic) {
-            log.segment_bytes = plan.segment_bytes;
-        }
-        if settings.cleanup.compact && settings.cleanup.delete {
-            log.cleanup = CleanupPolicy::CompactAndDelete;
-        }
-        if settings.is_diskless {
-            log.flush_messages = u64::MAX;
-        }
-        if settings.is_diskless && topic == GROUP_METADATA_TOPIC {
-            log.segment_bytes = log.segment_bytes.max(DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN);
-        }
-        log.retention_bytes = settings.retention_bytes;
-        log.retention_ms = settings.retention.map(millis);
-        log.remote = settings.tiering.and_then(|tiering| {
-            let retention = RemoteTier {
-                local_retention_ms: tiering.local_retention.map(millis),
-                local_retention_bytes: tiering.local_retention_bytes,
-                ..RemoteTier::default()
-            };
-            remote_log::remote_tier(image, partition, retention)
-        });
-    }
-    if image.is_retention_paused(partition.topic) {
-        log.retention_bytes = None;
-        log.compaction.min_lag_ms = u64::MAX;
-        log.compaction.max_lag_ms = None;
-    }
-    if topic == SHARE_STATE_TOPIC {
-        log.segment_bytes = log.segment_bytes.max(SHARE_STATE_SEGMENT_BYTES_MIN);
-    }
-    log
 }
 
-fn compacted_log_config<'a>(config: &'a Config, topic: &str) -> Option<&'a LogConfig> {
-    let is_tiered = config
-        .tiering
-        .is_some_and(|plan| plan.kind(topic) == TopicKind::Tiered);
-    config
-        .compacted_log
-        .as_ref()
-        .filter(|_| may_be_compacted(topic) && !is_tiered)
-}
-
-/// Returns the effective settings of a diskless topic, or of one that the run tiers, even while its tiering is off.
-#[must_use]
-pub fn tiered_topic_settings(config: &Config, image: &Image, topic: &str) -> Option<TopicSettings> {
-    let plan = config
-        .tiering
-        .filter(|plan| plan.kind(topic) != TopicKind::Classic)?;
-    let mut settings = TopicSettings::effective(&ConfigLayers {
-        topic: &image.configs.get(&ConfigResource::Topic(topic.to_owned())),
-        node_dynamic: &(),
-        cluster: &(),
-        node: &config.node,
-    });
-    if let Some(log) = compacted_log_config(config, topic) {
-        // The checkers expect the newest value of each key, except in the transactions' topic.
-        (settings.cleanup.compact, settings.cleanup.delete) = (true, topic == LEDGER);
-        settings.retention = None;
-        settings.retention_bytes.take_if(|_| topic != LEDGER);
-        settings.segment_bytes = plan.segment_bytes;
-        settings.dirty_ppm_min = log.compaction.min_dirty_ppm;
-        settings.compaction_lag_max = log.compaction.max_lag_ms.map(Duration::from_millis);
+/// The checkers expect the newest value of each key, except in the transactions' topic.
+fn compact(plan: CompactionPlan, topic: &str, settings: &mut TopicSettings) {
+    settings.segment_bytes = plan.segment_bytes;
+    settings.cleanup.compact = true;
+    settings.cleanup.delete = false;
+    settings.retention = None;
+    if topic != LEDGER {
+        settings.retention_bytes = None;
     }
-    let id = image.topic_names.get(topic);
-    if id.is_some_and(|id| image.is_retention_paused(*id)) {
-        settings = settings.with_retention_paused();
-    }
-    Some(settings)
+    settings.dirty_ppm_min = plan.policy.min_dirty_ppm;
+    settings.compaction_lag_max = plan.policy.max_lag_ms.map(Duration::from_millis);
+    settings.tombstone_retention = Duration::from_millis(plan.policy.delete_retention_ms);
 }
 
 /// Returns true for topics that plain producers and consumers use, and that may be deleted.
@@ -143,6 +114,7 @@ pub fn is_plain(topic: &str) -> bool {
         GROUP_METADATA_TOPIC,
         TRANSACTION_STATE_TOPIC,
         SHARE_STATE_TOPIC,
+        DEAD_LETTERS,
         LEDGER,
         MIRRORED,
     ]
@@ -196,7 +168,9 @@ const COORDINATORS: Settings = Settings {
     },
 };
 
-fn coordinator_settings(plan: &Plan) -> Settings {
+/// Returns the settings of every coordinator.
+#[must_use]
+pub fn coordinator_settings(plan: &Plan) -> Settings {
     let mut settings = COORDINATORS;
     if let Some(retention) = plan.retention {
         settings.groups.offsets_retention = retention.offsets_retention;
@@ -235,8 +209,8 @@ fn coordinator_settings(plan: &Plan) -> Settings {
             offloads_assignor: false,
         };
         defaults.initial_rebalance_delay = group.assignment_interval;
-        (defaults.standby_replicas, defaults.warmup_replicas) =
-            (group.standby_replicas, group.warmup_replicas);
+        defaults.standby_replicas = group.standby_replicas;
+        defaults.warmup_replicas = group.warmup_replicas;
     }
     settings
 }
@@ -275,63 +249,90 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
     }
 }
 
-/// The configuration of a broker.
+/// Returns the timeouts of a broker's session.
 #[must_use]
-pub fn broker_config(plan: &Plan, id: i32, levels: SupportedFeatures, lineage: LineageFile) -> Config {
-    let controllers = (0..plan.topology.controllers).map(|index| ControllerId(controller_id(index)));
-    let log = LogConfig {
-        segment_bytes: plan.segment_bytes,
-        index_interval_bytes: 256,
-        flush_messages: if plan.flush_every_batch { 1 } else { u64::MAX },
-        retention_ms: None,
-        timestamp_after_max_ms: u64::MAX >> 1,
-        ..LogConfig::default()
-    };
-    Config {
-        me: BrokerId(id),
-        levels,
-        lineage,
-        checks_lineage: plan
-            .faults
-            .iter()
-            .any(|fault| matches!(fault.kind, FaultKind::Rollback | FaultKind::Restore)),
-        controllers: controllers.collect(),
-        lag_max: plan.lag_max,
-        is_witness: plan.witnesses,
-        timing: LifecycleConfig {
-            heartbeat_interval: plan.heartbeat_interval,
-            session_timeout: plan.session_timeout,
-            registration_timeout: Duration::from_secs(60),
-            directory_failure_timeout: Duration::from_secs(30),
-            restart_lease_wait: Duration::from_secs(if plan.leases { 5 } else { 0 }),
-        },
-        idle_interval: IDLE_INTERVAL,
-        compacted_log: plan.compaction.map(|compaction| LogConfig {
-            segment_bytes: compaction.segment_bytes,
-            cleanup: CleanupPolicy::Compact,
-            compaction: compaction.policy,
-            ..log.clone()
-        }),
-        cleaner: plan.compaction.map(|compaction| compaction.limits),
-        retention: plan.retention,
-        tiering: plan.tiering,
-        mirror: None,
-        node: Arc::new(NodeConfig::with_defaults(Role::Broker, NodeId(id))),
-        moves_logs: plan.faults.iter().any(|fault| fault.kind == FaultKind::MoveLogs),
-        log,
-        checkpoint_interval: plan.checkpoint_interval,
-        write_max: Duration::from_micros(500),
-        coordinators: plan.groups.as_ref().map(|groups| CoordinatorConfig {
-            settings: coordinator_settings(plan),
-            write_timeout: groups.commit_timeout,
-            skips_verification: plan.transactions.as_ref().is_some_and(|it| it.skips_verification),
-            consumer_group: groups.consumer_group,
-            has_streams_group: groups.streams_group.is_some(),
-            share_config: groups.share_group.map(|group| group.config()),
-            seed: plan.seed,
-        }),
+pub fn lifecycle_config(plan: &Plan) -> LifecycleConfig {
+    LifecycleConfig {
+        heartbeat_interval: plan.heartbeat_interval,
+        session_timeout: plan.session_timeout,
+        registration_timeout: Duration::from_secs(60),
+        directory_failure_timeout: Duration::from_secs(30),
+        restart_lease_wait: Duration::from_secs(if plan.leases { 5 } else { 0 }),
     }
 }
+
+/// Returns the address of a broker.
+#[must_use]
+pub fn endpoint(broker: BrokerId) -> Endpoint {
+    Endpoint {
+        listener: LISTENER.to_owned(),
+        host: "sim".to_owned(),
+        port: u16::try_from(9092 + broker.0).expect("few brokers"),
+        security: SecurityProtocol::Plaintext,
+    }
+}
+
+/// Returns the config file of a broker.
+#[must_use]
+pub fn node_config(plan: &Plan, broker: BrokerId) -> NodeConfig {
+    let millis = |duration: Duration| duration.as_millis().to_string();
+    let log_dirs: Vec<String> = (0..plan.directories)
+        .map(|index| format!("/{index}/data"))
+        .collect();
+    let mut keys = vec![
+        ("node.id", broker.to_string()),
+        ("log.dirs", log_dirs.join(",")),
+        ("broker.heartbeat.interval.ms", millis(plan.heartbeat_interval)),
+        ("broker.session.timeout.ms", millis(plan.session_timeout)),
+        ("broker.session.witnesses.enable", plan.witnesses.to_string()),
+        ("replica.lag.time.max.ms", millis(plan.lag_max)),
+        ("replica.fetch.wait.max.ms", FETCH_WAIT_MS.to_string()),
+        ("replica.fetch.max.bytes", PARTITION_BYTES_MAX.to_string()),
+        (
+            "replica.high.watermark.checkpoint.interval.ms",
+            millis(plan.checkpoint_interval),
+        ),
+    ];
+    if plan.flush_every_batch {
+        keys.push(("log.flush.interval.messages", "1".to_owned()));
+    }
+    let tiering_interval = plan.tiering.map(|tiering| tiering.check_interval);
+    if let Some(interval) = tiering_interval.or(plan.retention.map(|retention| retention.check_interval)) {
+        keys.push(("log.retention.check.interval.ms", millis(interval)));
+    }
+    if let Some(tiering) = plan.tiering {
+        keys.push((
+            "follower.fetch.last.tiered.offset.enable",
+            tiering.follows_from_remote_end.to_string(),
+        ));
+    }
+    if let Some(groups) = &plan.groups {
+        keys.push(("offsets.commit.timeout.ms", millis(groups.commit_timeout)));
+        keys.push((
+            "share.coordinator.write.timeout.ms",
+            millis(groups.commit_timeout),
+        ));
+    }
+    let keys: Vec<_> = keys
+        .into_iter()
+        .map(|(key, value)| (key.to_owned(), value))
+        .collect();
+    NodeConfig::resolve(Some(BROKER_FILE), &[], &keys).expect("a run's broker config must be valid")
+}
+
+/// The keys that are the same in every run. Records are as old as the run, whatever the clock of a broker shows.
+const BROKER_FILE: &str = "
+process.roles=broker
+listeners=PLAINTEXT://sim:9092
+controller.quorum.bootstrap.servers=controller:9093
+log.index.interval.bytes=256
+log.retention.ms=-1
+log.message.timestamp.after.max.ms=9223372036854775807
+log.segment.delete.delay.ms=0
+log.cleaner.dedupe.buffer.size=100000
+log.cleaner.io.buffer.size=8192
+offsets.load.buffer.size=4096
+";
 
 /// Returns the name and partition count of every topic of a plan, plain topics first. Topics are identified by their
 /// index here.
@@ -342,24 +343,22 @@ pub fn topics(plan: &Plan) -> Vec<(String, usize)> {
         .iter()
         .enumerate()
         .map(|(index, count)| (format!("topic-{index}"), *count));
-    let groups = plan
-        .groups
-        .iter()
-        .map(|groups| (GROUP_METADATA_TOPIC, groups.partitions));
-    let transactions = plan
-        .transactions
-        .iter()
-        .flat_map(|all| [(TRANSACTION_STATE_TOPIC, all.partitions), (LEDGER, 3)]);
+    let mut others = Vec::from_iter(
+        plan.groups
+            .as_ref()
+            .map(|groups| (GROUP_METADATA_TOPIC, groups.partitions)),
+    );
+    if let Some(transactions) = &plan.transactions {
+        others.extend([(TRANSACTION_STATE_TOPIC, transactions.partitions), (LEDGER, 3)]);
+    }
+    if let Some(group) = plan.share_group() {
+        others.push((SHARE_STATE_TOPIC, group.state_partitions));
+        if group.has_dead_letter_topic {
+            others.push((DEAD_LETTERS, 1));
+        }
+    }
     plain
-        .chain(
-            groups
-                .chain(transactions)
-                .chain(
-                    plan.share_group()
-                        .map(|group| (SHARE_STATE_TOPIC, group.state_partitions)),
-                )
-                .map(|(name, count)| (name.to_owned(), count)),
-        )
+        .chain(others.into_iter().map(|(name, count)| (name.to_owned(), count)))
         .collect()
 }
 
@@ -392,18 +391,18 @@ pub fn create_topic_request(plan: &Plan, index: usize, entropy: u128) -> CreateT
 /// Returns the configs with which a topic is created.
 #[must_use]
 pub fn topic_configs(plan: &Plan, index: usize, name: &str) -> Vec<(String, Option<String>)> {
-    let minimum = [(MIN_ISR.to_owned(), Some(plan.min_isr.to_string()))];
-    let unclean = plan.unclean.then(|| {
-        (
-            "unclean.leader.election.enable".to_owned(),
-            Some("true".to_owned()),
-        )
-    });
-    let tiering = plan
-        .tiering
-        .map(|plan| plan.topic_configs(index, name, TieringMode::Enabled))
+    let mut configs = vec![(MIN_ISR.to_owned(), plan.min_isr.to_string())];
+    if plan.unclean {
+        configs.push(("unclean.leader.election.enable".to_owned(), true.to_string()));
+    }
+    if name == DEAD_LETTERS {
+        configs.push(("errors.deadletterqueue.group.enable".to_owned(), true.to_string()));
+    }
+    if let Some(tiering) = plan.tiering {
+        configs.extend(tiering.topic_configs(index, name, TieringMode::Enabled));
+    }
+    configs
         .into_iter()
-        .flatten();
-    let tiering = tiering.map(|(key, value)| (key, Some(value)));
-    minimum.into_iter().chain(unclean).chain(tiering).collect()
+        .map(|(key, value)| (key, Some(value)))
+        .collect()
 }

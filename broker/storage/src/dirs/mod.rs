@@ -240,6 +240,11 @@ impl LogDirs {
         self.incomplete.lock().insert((dir, "a log"));
     }
 
+    /// Returns true if a directory is offline, or the last attempt to close a log or write a checkpoint failed.
+    pub fn has_failed_writes(&self) -> bool {
+        !self.offline_dirs.lock().is_empty() || !self.incomplete.lock().is_empty()
+    }
+
     /// Returns the monotonic time.
     pub fn now(&self) -> Moment {
         self.clock.now()

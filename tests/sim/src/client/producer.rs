@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
+use broker_core::produce::Acks;
 use bytes::Bytes;
 use ids::{BrokerId, Offset, PartitionId, ProducerId};
 use oracle::Outcome;
@@ -103,6 +104,7 @@ pub struct Producer {
     pub has_keys: bool,
     /// If set, timestamps follow the simulation time, but not in order.
     pub has_clock: bool,
+    pub acks: Acks,
     interval: Duration,
     next_at: Duration,
     settling: bool,
@@ -132,6 +134,7 @@ impl Producer {
             sent: Vec::new(),
             has_keys: false,
             has_clock: false,
+            acks: Acks::All,
             interval,
             next_at: Duration::ZERO,
             settling: false,
@@ -283,6 +286,7 @@ impl Producer {
                 partition,
                 batch: batch.bytes.clone(),
                 writer: None,
+                acks: self.acks,
             };
             let number = self.connections.send(key, body, out);
             batch.request_id = Some(number);

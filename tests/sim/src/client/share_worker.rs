@@ -6,7 +6,7 @@ use std::time::Duration;
 use broker_core::group::{
     Epoch, HeartbeatResult, MemberId, Partitions, Refusal, Reply, Request, ShareHeartbeat,
 };
-use broker_core::share::{AcquireBudget, AcquireMode};
+use broker_core::share::AcquireMode;
 use ids::{BrokerId, PartitionId};
 
 use super::coordinator_connection::CoordinatorConnection;
@@ -183,7 +183,8 @@ impl ShareWorker {
             epoch: session.epoch,
             acknowledgements: acknowledgements.clone(),
             partitions,
-            budget: AcquireBudget::new(mode, records_max),
+            mode,
+            records_max,
         };
         let number = self
             .link

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
 use broker_core::group;
+use broker_core::produce::Acks;
 use broker_core::shard::WriteError;
 use broker_core::transaction::{
     AddMode, AddPartitions, EndTxn, InitProducerId, ProducerIdAndEpoch, Refusal, Request, TransactionVersion,
@@ -245,6 +246,7 @@ impl TxnProducer {
             RequestBody::TxnOffsetCommit(Box::new(TxnOffsetCommit {
                 writer,
                 group,
+                member: None,
                 partition,
                 commit,
             })),
@@ -266,6 +268,7 @@ impl TxnProducer {
             partition,
             batch: builder.build(),
             writer: Some(writer),
+            acks: Acks::All,
         }
     }
 

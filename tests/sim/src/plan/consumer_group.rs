@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use broker_core::shard::BatchLimit;
-
 use crate::client::ProtocolMix;
 use crate::rng::Rng;
 
@@ -17,8 +15,8 @@ pub struct ConsumerGroupPlan {
     pub assignment_interval: Duration,
     /// The number of members and partitions from which an assignment is computed in a task of its own.
     pub offload_size_min: usize,
-    /// The size limit of a write to `__consumer_offsets`.
-    pub batch_limit: BatchLimit,
+    /// `max.message.bytes` of the offsets topic. A small one splits the group's records into several writes.
+    pub batch_bytes_max: u32,
 }
 
 impl ConsumerGroupPlan {
@@ -36,7 +34,7 @@ impl ConsumerGroupPlan {
             assignment_interval: Duration::from_millis(*rng.pick(&[0, 100, 500])),
             offload_size_min: *rng.pick(&[0, 6, 1_000]),
             // With the smallest limit, most records are alone in their write, and a downgrade's record does not fit.
-            batch_limit: BatchLimit::for_log(*rng.pick(&[400, 1_400, 1_400, 1 << 20, 1 << 20])),
+            batch_bytes_max: *rng.pick(&[1_024, 1_400, 1_400, 1 << 20, 1 << 20]),
         }
     }
 }

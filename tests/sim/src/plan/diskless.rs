@@ -5,7 +5,7 @@ use std::time::Duration;
 use broker_core::coordinator::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 use remote_log::WalSettings;
 
-use crate::message::{LEDGER, MIRRORED};
+use crate::message::{DEAD_LETTERS, LEDGER, MIRRORED};
 use crate::rng::Rng;
 
 const TOPICS: [&str; 6] = [
@@ -70,7 +70,11 @@ impl DisklessPlan {
     }
 
     pub(super) fn kind(&self, topic: &str) -> TopicKind {
-        let topic = if topic == MIRRORED { "topic-1" } else { topic };
+        let topic = match topic {
+            MIRRORED => "topic-1",
+            DEAD_LETTERS => SHARE_STATE_TOPIC,
+            _ => topic,
+        };
         let index = TOPICS.iter().position(|name| *name == topic);
         self.kinds[index.expect("a run has no other topics")]
     }

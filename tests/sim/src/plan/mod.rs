@@ -24,7 +24,6 @@ pub use self::tiering::{TieringMode, TieringPlan};
 
 use std::time::Duration;
 
-use broker_core::shard::BatchLimit;
 use broker_core::transaction::TransactionVersion;
 use controller_core::feed;
 use partition_log::{CleanerLimits, OffsetMapSize};
@@ -324,7 +323,7 @@ impl Plan {
             groups.member_config.commit_interval += Duration::from_millis(300);
             if let Some(group) = &mut groups.consumer_group {
                 // A coordinator writes one batch at a time. With tiny batches, a rebalance would outlast the tiny sessions.
-                group.batch_limit = BatchLimit::for_log(DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN);
+                group.batch_bytes_max = DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN;
             }
         }
     }

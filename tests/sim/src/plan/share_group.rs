@@ -5,6 +5,7 @@ use std::time::Duration;
 use broker_core::fetch::IsolationLevel;
 use broker_core::share::{self, DeadLetterConfig, DeliverySettings, OffsetReset, ShareConfig};
 
+use crate::message::DEAD_LETTERS;
 use crate::rng::Rng;
 
 /// The workers of the share group, and its configuration.
@@ -46,7 +47,7 @@ impl ShareGroupPlan {
             isolation: IsolationLevel::ReadCommitted,
             allows_renew: true,
             dead_letters: self.has_dead_letter_topic.then(|| DeadLetterConfig {
-                topic: "dlq.jobs".to_owned(),
+                topic: DEAD_LETTERS.to_owned(),
                 copies_records: false,
             }),
         }

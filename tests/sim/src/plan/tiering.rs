@@ -7,7 +7,7 @@ use metadata::tiering::INTERNAL_TOPICS;
 use remote_log::{PackSettings, RemoteSettings};
 
 use super::diskless::{DisklessPlan, TopicKind};
-use crate::message::{LEDGER, MIRRORED};
+use crate::message::{DEAD_LETTERS, LEDGER, MIRRORED};
 use crate::rng::Rng;
 
 /// Two plain topics at most, and the topic of the transactions.
@@ -91,7 +91,7 @@ impl TieringPlan {
     pub fn kind(&self, topic: &str) -> TopicKind {
         match self.diskless {
             Some(plan) => plan.kind(topic),
-            None if INTERNAL_TOPICS.contains(&topic) => TopicKind::Classic,
+            None if is_never_tiered(topic) => TopicKind::Classic,
             None => TopicKind::Tiered,
         }
     }
@@ -99,8 +99,7 @@ impl TieringPlan {
     /// Returns true if the log start offset of a topic may move.
     #[must_use]
     pub fn may_delete_records(&self, topic: &str) -> bool {
-        (self.deletes_plain_records && !INTERNAL_TOPICS.contains(&topic))
-            || [LEDGER, MIRRORED].contains(&topic)
+        (self.deletes_plain_records && !is_never_tiered(topic)) || [LEDGER, MIRRORED].contains(&topic)
     }
 
     /// Returns the overrides that put the topic with this index and name into a mode.
@@ -137,6 +136,10 @@ impl TieringPlan {
                 .collect(),
         }
     }
+}
+
+fn is_never_tiered(topic: &str) -> bool {
+    INTERNAL_TOPICS.contains(&topic) || topic == DEAD_LETTERS
 }
 
 fn pack_settings(seed: u64) -> PackSettings {

@@ -10,13 +10,13 @@ use remote_log::keys::WAL;
 
 use super::World;
 use super::rollback::is_accepted_since;
-use crate::broker::keyed_batch;
 use crate::coverage::Mark;
 use crate::message::NodeId;
 use crate::observation::{Incarnation, Observation};
 use crate::plan::Fault;
 use crate::rng::Rng;
 use crate::store::StoreCall;
+use crate::watch::keyed_batch;
 
 /// The usual time for a takeover, a flush, a release, a metadata copy and a sweep.
 const COLLECTION_TIME: Duration = Duration::from_secs(5);

@@ -98,7 +98,7 @@ impl World {
         self.elect_after_lost_disks();
         let mut brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
         let missing = brokers
-            .find_map(Broker::failed_takeover)
+            .find_map(|broker| broker.watcher.failed_takeover())
             .or_else(|| self.unconverged());
         let has_orphan = || {
             self.tiering

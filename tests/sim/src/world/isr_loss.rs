@@ -141,8 +141,7 @@ impl World {
     }
 
     fn log_end_position(&self, broker: BrokerId, partition: PartitionId) -> Option<LogEndPosition> {
-        self.log_of(broker, partition)
-            .map(crate::broker::log_end_position)
+        self.log_of(broker, partition).map(crate::watch::log_end_position)
     }
 
     /// Returns a partition whose replicas do not hold the same bytes.

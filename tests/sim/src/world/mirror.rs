@@ -27,12 +27,12 @@ const STEP_INTERVAL: Duration = Duration::from_millis(150);
 
 impl World {
     pub(super) fn step_mirror(&mut self) {
-        let (Some(links), Some(plan)) = (self.mirror.clone(), self.plan.mirror) else {
+        let (Some(source), Some(plan)) = (self.mirror_source.clone(), self.plan.mirror) else {
             return;
         };
         self.queue.schedule(self.now + STEP_INTERVAL, WorldEvent::Mirror);
         let wall_ms = self.sim_time(0).wall_ms;
-        let events = links.source.borrow_mut().step(self.now, wall_ms, self.healed);
+        let events = source.lock().step(self.now, wall_ms, self.healed);
         for event in events {
             self.observe(&Observation::MirrorSource(event));
         }
@@ -46,7 +46,7 @@ impl World {
         if !self.latest_image.mirrors.stale.is_empty() {
             self.coverage.hit(Mark::MirrorMarkedStale);
         }
-        let action = self.next_mirror_action(&plan, &links.source.borrow());
+        let action = self.next_mirror_action(&plan, &source.lock());
         let active = self.active().filter(|_| self.unaccepted_rollback.is_none());
         if let Some((active, action)) = active.zip(action) {
             let command = Box::new(MirrorCommand {
@@ -186,14 +186,14 @@ impl World {
     pub(super) fn finish_mirror(&mut self) {
         let image = self.latest_image.clone();
         let is_promoted = image.mirrors.promotions.contains_key(MIRROR);
-        let Some(links) = self.mirror.clone() else {
+        let Some(source) = self.mirror_source.clone() else {
             return;
         };
         if !is_promoted || self.plan.mirror.is_none_or(|plan| !plan.is_compacted) {
             return;
         }
         self.coverage.hit(Mark::MirrorPromotedWithoutForce);
-        let source = links.source.borrow();
+        let source = source.lock();
         for partition in self.mirror_partitions() {
             for &broker in image
                 .partition(partition)
@@ -222,10 +222,11 @@ impl World {
     }
 
     pub(super) fn track_remote_batches(&mut self, id: PartitionId, batches: &[Batch]) {
-        if let Some(links) = &self.mirror {
-            let headers = batches.iter().map(|it| it.header);
-            (links.remote_batches.borrow_mut())
-                .extend(headers.map(|it| ((id, Offset(it.last_offset()).next()), it)));
+        if self.mirror_source.is_some() {
+            for batch in batches {
+                let end = Offset(batch.header.last_offset()).next();
+                self.mirror_remote_batches.insert((id, end), batch.header);
+            }
         }
     }
 
@@ -237,20 +238,13 @@ impl World {
             let epoch = LeaderEpoch(header.partition_leader_epoch);
             0 < header.record_count && !self.tiering.recopies.is_discarded(id, epoch)
         };
-        let Some(links) = &self.mirror else {
-            return false;
-        };
-        is_mirrored
-            && !links
-                .remote_batches
-                .borrow()
-                .range(ends)
-                .any(|(_, header)| has_records(header))
+        let mut batches = self.mirror_remote_batches.range(ends);
+        is_mirrored && !batches.any(|(_, header)| has_records(header))
     }
 
     /// Describes a partition that has neither caught up nor stopped, or that has an open transaction after its promotion.
     pub(super) fn lagging_mirror(&self, image: &Image) -> Option<String> {
-        let source = self.mirror.as_ref()?.source.borrow();
+        let source = self.mirror_source.as_ref()?.lock();
         if let Some(action) = self.next_mirror_action(&self.plan.mirror?, &source) {
             return Some(format!("the mirror still needs {action:?}"));
         }

@@ -40,12 +40,15 @@ use std::time::Duration;
 
 use controller_core::settings::Settings;
 use host::{SimDisk, WallMs};
+use ids::Offset;
 use ids::{BrokerId, ControllerId, MetadataOffset, PartitionId, Term};
 use metadata::image::Image;
+use parking_lot::Mutex;
+use wire::batch::BatchHeader;
 
 use self::node_slot::{Admission, NodeSlot, admit, step, take_stalled};
 use self::tiering_state::{StoreArrival, TieringState};
-use crate::broker::{Broker, LineageFile, MirrorLinks};
+use crate::broker::{self, Broker, LineageFile};
 use crate::client::{Consumer, GroupClient, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
 use crate::coverage::{Coverage, Mark};
@@ -53,8 +56,10 @@ use crate::digest::Digest;
 use crate::event_queue::EventQueue;
 use crate::invariants::{self, Invariant};
 use crate::message::{CallKey, NodeId, NodeResponse, StreamKey};
+use crate::mirror_source::{SharedSource, Source};
 use crate::network::Network;
 use crate::node::{Input, QuorumEvent, SimTime};
+use crate::observation::Incarnation;
 use crate::plan::{Fault, Plan};
 use crate::quorum::{self, Quorum};
 use crate::rng::Rng;
@@ -181,7 +186,9 @@ pub struct World {
     /// The newest committed image.
     latest_image: Arc<Image>,
     tiering: TieringState,
-    mirror: Option<MirrorLinks>,
+    mirror_source: Option<SharedSource>,
+    /// The batches that a mirror has copied to the object store, by their end offset.
+    mirror_remote_batches: BTreeMap<(PartitionId, Offset), BatchHeader>,
     healed: bool,
     done: bool,
     verdict: Option<oracle::Verdict>,
@@ -238,7 +245,10 @@ impl World {
             unclean_elections: BTreeMap::new(),
             latest_image: Arc::default(),
             tiering: TieringState::new(seed),
-            mirror: plan.mirror.map(|it| MirrorLinks::new(it, seed)),
+            mirror_source: plan
+                .mirror
+                .map(|mirror| Arc::new(Mutex::new(Source::new(mirror, seed)))),
+            mirror_remote_batches: BTreeMap::new(),
             healed: false,
             done: false,
             verdict: None,
@@ -319,7 +329,7 @@ impl World {
         for (index, fault) in self.plan.faults.clone().into_iter().enumerate() {
             self.queue.schedule(fault.at, WorldEvent::Fault(index));
         }
-        if self.mirror.is_some() {
+        if self.mirror_source.is_some() {
             self.queue.schedule(Duration::from_secs(1), WorldEvent::Mirror);
         }
         self.queue.schedule(self.plan.safety, WorldEvent::Heal);
@@ -580,13 +590,8 @@ impl World {
     }
 
     fn start_broker(&mut self, id: i32) {
-        let mut config = setup::broker_config(
-            &self.plan,
-            id,
-            self.supported_features(id),
-            self.lineages[&id].clone(),
-        );
-        config.mirror.clone_from(&self.mirror);
+        let levels = self.supported_features(id);
+        let at = self.sim_time(self.brokers.get(&id).map_or(0, |slot| slot.wall_offset_ms));
         let disks = self.disks[&id].clone();
         let now = self.now;
         let Some(slot) = self.brokers.get_mut(&id) else {
@@ -597,9 +602,19 @@ impl World {
         }
         slot.boot += 1;
         let boot = slot.boot;
-        let rng = Rng::new(self.plan.seed, &format!("broker {id} process {boot}"));
         disks.iter().for_each(|disk| disk.set_wall(WallMs(WALL_START_MS)));
-        match Broker::start(config, disks, boot, now, rng) {
+        let config = broker::Config {
+            incarnation: Incarnation {
+                broker: BrokerId(id),
+                boot,
+            },
+            plan: Arc::new(self.plan.clone()),
+            levels,
+            lineage: self.lineages[&id].clone(),
+            source: self.mirror_source.clone(),
+            disks,
+        };
+        match Broker::start(config, at) {
             Ok(process) => {
                 slot.process = Some(process);
                 slot.stalled.clear();

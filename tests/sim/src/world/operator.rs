@@ -68,7 +68,9 @@ impl World {
             return;
         }
         let brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
-        let blocked: Vec<_> = brokers.flat_map(|broker| broker.blocked_recoveries()).collect();
+        let blocked: Vec<_> = brokers
+            .flat_map(|broker| broker.watcher.blocked_recoveries())
+            .collect();
         for (partition, local_start) in blocked {
             self.rebuild_manifest(partition, local_start);
         }

@@ -48,6 +48,7 @@ impl World {
                 }
             }
             Output::Observe(observation) => self.observe(&observation),
+            Output::Log(line) => self.log_trace(format!("{:?} logs: {line}", from.node)),
             Output::Mark(mark) => self.hit_mark(from, mark),
             Output::Exit(exit) => self.on_exit(from, exit),
         }

@@ -97,7 +97,7 @@ impl World {
                 .map(|(_, task, _)| task)
                 .collect::<BTreeSet<_>>()
                 .len()
-                == counts.iter().sum()
+                == counts.iter().sum::<usize>()
             && tasks()
                 .map(|(process, task, _)| (process, task))
                 .collect::<BTreeSet<_>>()

@@ -173,7 +173,7 @@ impl World {
         }
         let mut brokers = self.brokers.values().filter_map(|slot| slot.process.as_ref());
         brokers
-            .find_map(|broker| broker.unfinished_tiering())
+            .find_map(|broker| broker.watcher.unfinished_tiering())
             .or_else(|| self.unflushed_partition())
     }
 }

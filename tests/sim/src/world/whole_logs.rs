@@ -10,8 +10,8 @@ use remote_log::format::{SegmentEntry, SegmentIndex};
 use wire::batch::{Batch, Batches};
 
 use super::World;
-use crate::broker;
 use crate::client::{ConsumedRecord, Consumer};
+use crate::watch;
 
 impl World {
     /// Returns the segments of a partition's remote log, each with its object.
@@ -70,7 +70,7 @@ impl World {
         offsets: Range<Offset>,
     ) -> Option<LogBatches> {
         if log.view().local_start() <= offsets.start {
-            return broker::list_batches(&log.view(), offsets, i64::MAX);
+            return watch::list_batches(&log.view(), offsets, i64::MAX);
         }
         let (mut buffer, mut aborted) = (None, Vec::new());
         for (entry, object) in self.remote_segments(id) {
@@ -85,7 +85,7 @@ impl World {
         }
         aborted.sort_by_key(|it| it.last_offset);
         aborted.dedup();
-        Some(broker::list_remote_batches(&buffer?, &aborted, offsets, i64::MAX))
+        Some(watch::list_remote_batches(&buffer?, &aborted, offsets, i64::MAX))
     }
 
     /// Returns records that retention has deleted. The `RetentionRespected` invariant has checked that it was allowed to.

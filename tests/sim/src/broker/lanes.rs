@@ -1,0 +1,201 @@
+//! Drives the shipped lanes and their syncs, as the broker's threads do. Each batch of events waits for the disk first.
+
+use std::collections::VecDeque;
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+use std::sync::mpsc::Receiver;
+use std::time::Duration;
+
+use broker::node::Node;
+use broker_core::replica_changes::lane_for;
+use broker_storage::event::{Event, LaneHandle};
+use broker_storage::lane::{Lane, TICK};
+use broker_storage::outbox::OutboxReceivers;
+use broker_storage::shared::LaneContext;
+use broker_storage::sync::{DiskJob, SyncQueues};
+use broker_storage::{AppendCost, LocalPartition};
+use ids::PartitionId;
+
+use crate::event_queue::EventQueue;
+use crate::rng::Rng;
+use crate::watch::Watcher;
+
+/// Two, so that one can be ahead of the other.
+pub(super) const LANES: usize = 2;
+/// The longest time that a write takes on a healthy disk.
+pub(super) const WRITE_MAX: Duration = Duration::from_micros(500);
+/// The longest additional time that a lane takes for a metadata change.
+const METADATA_DELAY_MAX: Duration = Duration::from_millis(3);
+
+/// The lanes of a process, and the time that their disks take.
+pub(super) struct Lanes {
+    lanes: Vec<DrivenLane>,
+    shared: Arc<LaneContext>,
+    watcher: Watcher,
+    submitted_jobs: Vec<Receiver<DiskJob>>,
+    running_jobs: EventQueue<DiskJob>,
+    pub disk: DiskTime,
+}
+
+struct DrivenLane {
+    lane: Lane,
+    handle: LaneHandle,
+    receiver: Receiver<Event>,
+    queue: VecDeque<Event>,
+    /// The time at which the queue's next batch is handled.
+    batch_at: Option<Duration>,
+    tick_at: Duration,
+}
+
+/// The disks of a broker write one thing at a time.
+pub(super) struct DiskTime {
+    free_at: Duration,
+    /// The extra latency of a slow disk.
+    pub delay: Duration,
+    pub rng: Rng,
+}
+
+impl DiskTime {
+    /// Returns the time at which a write that is submitted now completes.
+    pub fn next_write_at(&mut self, now: Duration) -> Duration {
+        let cost = self.rng.duration(Duration::from_micros(1), WRITE_MAX) + self.delay;
+        self.free_at = self.free_at.max(now) + cost;
+        self.free_at
+    }
+}
+
+impl Lanes {
+    pub fn new(node: &Node, watcher: &Watcher, now: Duration, rng: Rng) -> (Self, OutboxReceivers) {
+        let (syncs, submitted_jobs) = SyncQueues::new(node.dirs.count());
+        let (shared, outbox) = node.prepare_lanes(syncs);
+        let shared = Arc::new(LaneContext {
+            close_parallelism: 1,
+            observer: Some(Box::new(watcher.clone())),
+            ..shared
+        });
+        let new_lane = |_| {
+            let (handle, receiver) = LaneHandle::channel();
+            let lane = Lane::new(Arc::clone(&shared), handle.clone());
+            DrivenLane {
+                lane,
+                handle,
+                receiver,
+                queue: VecDeque::new(),
+                batch_at: None,
+                tick_at: now + TICK,
+            }
+        };
+        let lanes = Self {
+            lanes: (0..LANES).map(new_lane).collect(),
+            shared,
+            watcher: watcher.clone(),
+            submitted_jobs,
+            running_jobs: EventQueue::default(),
+            disk: DiskTime {
+                free_at: now,
+                delay: Duration::ZERO,
+                rng,
+            },
+        };
+        (lanes, outbox)
+    }
+
+    pub fn handles(&self) -> Vec<LaneHandle> {
+        self.lanes.iter().map(|driven| driven.handle.clone()).collect()
+    }
+
+    pub fn partitions(&self) -> impl Iterator<Item = &LocalPartition> {
+        self.lanes.iter().flat_map(|driven| driven.lane.partitions())
+    }
+
+    pub fn get(&self, partition: PartitionId) -> Option<&LocalPartition> {
+        self.lanes[lane_of(partition)].lane.get(partition)
+    }
+
+    /// Handles a partition's event at once, ahead of the queue.
+    pub fn handle_now(&mut self, event: Event) {
+        let partition = event.partition().expect("the event must be for one partition");
+        self.lanes[lane_of(partition)].handle(&self.watcher, event);
+    }
+
+    /// Handles an event of each whole lane at once.
+    pub fn broadcast_now(&mut self, mut event: impl FnMut() -> Event) {
+        self.lanes
+            .iter_mut()
+            .for_each(|driven| driven.handle(&self.watcher, event()));
+    }
+
+    /// Does one piece of work that is due. Returns false if there is none.
+    pub fn step(&mut self, now: Duration) -> bool {
+        for job in self.submitted_jobs.iter().flat_map(Receiver::try_iter) {
+            self.running_jobs.schedule(self.disk.next_write_at(now), job);
+        }
+        if let Some((_, job)) = self.running_jobs.pop_due(now) {
+            job.run(&*self.shared.clock, &self.shared.metrics);
+            return true;
+        }
+        self.lanes
+            .iter_mut()
+            .any(|driven| driven.step(now, &mut self.disk, &self.watcher))
+    }
+
+    pub fn next_step_at(&self) -> Option<Duration> {
+        let lanes = self
+            .lanes
+            .iter()
+            .map(|driven| driven.batch_at.unwrap_or(driven.tick_at));
+        lanes.chain(self.running_jobs.next_at()).min()
+    }
+}
+
+fn lane_of(partition: PartitionId) -> usize {
+    lane_for(partition, NonZeroUsize::new(LANES).expect("there are lanes"))
+}
+
+impl DrivenLane {
+    fn step(&mut self, now: Duration, disk: &mut DiskTime, watcher: &Watcher) -> bool {
+        self.queue.extend(self.receiver.try_iter());
+        if let Some(batch_at) = self.batch_at {
+            if now < batch_at {
+                return false;
+            }
+            self.batch_at = None;
+            for event in std::mem::take(&mut self.queue) {
+                self.handle(watcher, event);
+            }
+            // The syncs are the next batch, so that the process can crash between an append and its sync.
+            self.queue
+                .extend(self.lane.take_unsynced().into_iter().map(Event::SyncAppends));
+            return true;
+        }
+        if self.tick_at <= now {
+            self.tick_at = now + TICK;
+            self.lane.tick();
+            watcher.report_log_starts(&self.lane);
+            return true;
+        }
+        let Some(event) = self.queue.pop_front() else {
+            return false;
+        };
+        let local = event.partition().and_then(|partition| self.lane.get(partition));
+        if local.is_some_and(|local| local.cost(&event) == AppendCost::InMemory) {
+            self.handle(watcher, event);
+            return true;
+        }
+        let mut batch_at = disk.next_write_at(now);
+        if matches!(event, Event::Metadata { .. }) {
+            batch_at += disk.rng.duration(Duration::ZERO, METADATA_DELAY_MAX);
+        }
+        self.batch_at = Some(batch_at);
+        self.queue.push_front(event);
+        false
+    }
+
+    fn handle(&mut self, watcher: &Watcher, event: Event) {
+        if !self.lane.is_closed() {
+            watcher.before_event(&self.lane, &event);
+            self.lane.handle(event);
+            watcher.report_log_starts(&self.lane);
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Reads logs in the forms that the checkers compare.
+
+use std::ops::Range;
+
+use broker_core::share::{LogBatch, LogBatches};
+use ids::{LeaderEpoch, Offset, ProducerId};
+use metadata::image::LogEndPosition;
+use partition_log::{
+    AbortedTxn, BatchBuffer, BatchList, FirstBatch, ListLimits, Log, LogFault, ReadError, ReadView,
+};
+use wire::batch::{Batch, Batches};
+
+use crate::digest::Digest;
+use crate::observation::{KeyedBatch, KeyedRecord, StoredBatch, TxnBatch};
+
+/// Returns the last epoch and end offset of a log.
+#[must_use]
+pub fn log_end_position(log: &Log) -> LogEndPosition {
+    LogEndPosition {
+        last_epoch: log
+            .view()
+            .epochs()
+            .last_written(log.log_end())
+            .map(|entry| entry.epoch),
+        end_offset: log.log_end().0,
+    }
+}
+
+/// The part of a log below its high watermark that the checkers have not seen.
+#[derive(Default)]
+pub(super) struct NewlyCommitted {
+    pub batches: Vec<Batch>,
+    /// The offset at which reading failed.
+    pub unreadable: Option<Offset>,
+}
+
+/// Reads the local batches from `observed_below` to the high watermark, and advances `observed_below`.
+pub(super) fn newly_committed(log: &Log, observed_below: &mut Offset) -> NewlyCommitted {
+    let view = log.view();
+    let high_watermark = log.bounds().high_watermark;
+    let mut committed = NewlyCommitted::default();
+    loop {
+        let from = view.local_start().max(*observed_below);
+        let read = view.read(from, high_watermark, u32::MAX, FirstBatch::Always);
+        let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
+            Ok(Some(Ok(bytes))) => bytes,
+            Err(ReadError::Fault(LogFault::Corrupt { .. })) => {
+                committed.unreadable = Some(from);
+                return committed;
+            }
+            _ => return committed,
+        };
+        let before = committed.batches.len();
+        for batch in Batches::new(bytes.into()) {
+            let Ok(batch) = batch else {
+                committed.unreadable = Some(*observed_below);
+                return committed;
+            };
+            if high_watermark.0 <= batch.header.last_offset() {
+                return committed;
+            }
+            *observed_below = Offset(batch.header.last_offset() + 1);
+            committed.batches.push(batch);
+        }
+        if committed.batches.len() == before {
+            return committed;
+        }
+    }
+}
+
+/// Compaction rewrites batches, so those of a compacted log are compared without their checksums.
+pub(super) fn stored_batch(batch: &Batch, is_compacted: bool) -> StoredBatch {
+    let header = batch.header;
+    StoredBatch {
+        base: Offset(header.base_offset),
+        last: Offset(header.last_offset()),
+        leader_epoch: LeaderEpoch(header.partition_leader_epoch),
+        crc: if is_compacted { 0 } else { header.crc },
+    }
+}
+
+pub(super) fn txn_batch(batch: &Batch) -> Option<TxnBatch> {
+    let header = batch.header;
+    header.attributes.is_transactional().then_some(TxnBatch {
+        offset: Offset(header.base_offset),
+        producer: ProducerId(header.producer_id),
+        epoch: header.producer_epoch,
+        is_marker: header.attributes.is_control(),
+    })
+}
+
+/// Returns every readable batch, and true if no batch was unreadable.
+pub(super) fn keyed_batches(log: &Log) -> (Vec<KeyedBatch>, bool) {
+    let view = log.view();
+    let mut from = log.log_start();
+    let mut batches = Vec::new();
+    let mut is_complete = true;
+    loop {
+        let read = view.read(from, log.log_end(), u32::MAX, FirstBatch::Always);
+        let bytes = match read.map(|slice| slice.map(|slice| slice.read())) {
+            Ok(None) => return (batches, is_complete),
+            Ok(Some(Ok(bytes))) => bytes,
+            Ok(Some(Err(_))) | Err(_) => return (batches, false),
+        };
+        for batch in Batches::new(bytes.into()) {
+            let Ok(batch) = batch else { return (batches, false) };
+            from = Offset(batch.header.last_offset() + 1);
+            let read = keyed_batch(&batch);
+            is_complete &= read.is_some();
+            batches.extend(read);
+        }
+    }
+}
+
+/// Decodes a batch for the checkers, or returns `None` if it is corrupt.
+#[must_use]
+pub fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
+    let header = &batch.header;
+    let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
+    // Compaction of transactional batches is checked by their readers.
+    let is_checked = !header.attributes.is_transactional();
+    let records = batch.records(&body).filter(|_| is_checked).map(|record| {
+        let record = record.ok()?;
+        let mut digest = Digest::default();
+        digest.update(&(header.base_timestamp + record.timestamp_delta).to_le_bytes());
+        digest.update(record.value.unwrap_or_default());
+        (record.headers).for_each(|header| digest.update(header.value.unwrap_or_default()));
+        Some(KeyedRecord {
+            offset: Offset(header.base_offset + i64::from(record.offset_delta)),
+            key: record.key?.to_vec(),
+            value: record.value.map(|_| digest.value()),
+        })
+    });
+    let txn_records = batch.records(&body).filter(|_| !is_checked);
+    Some(KeyedBatch {
+        producer: Some(header.producer_id).filter(|id| is_checked && 0 <= *id),
+        last: Offset(header.last_offset()),
+        has_delete_horizon: header.attributes.has_delete_horizon(),
+        records: records.collect::<Option<_>>()?,
+        txn_keys: txn_records
+            .filter_map(|record| Some(record.ok()?.key?.to_vec()))
+            .collect(),
+    })
+}
+
+/// Lists batches as the leader of a share partition does under `read_committed`. Returns `None` after a disk fault.
+#[must_use]
+pub fn list_batches(log: &ReadView, offsets: Range<Offset>, offsets_max: i64) -> Option<LogBatches> {
+    let list = log.list_batches(offsets.clone(), limits(offsets_max)).ok()?;
+    Some(log_batches(
+        offsets.start,
+        &list,
+        log.aborted_batches(&list).ok()?,
+    ))
+}
+
+/// Like [`list_batches`], for batches from the object store.
+#[must_use]
+pub fn list_remote_batches(
+    buffer: &BatchBuffer,
+    aborted: &[AbortedTxn],
+    offsets: Range<Offset>,
+    offsets_max: i64,
+) -> LogBatches {
+    let list = buffer.list_batches(offsets.clone(), limits(offsets_max));
+    log_batches(offsets.start, &list, list.aborted_by(aborted))
+}
+
+fn limits(offsets_max: i64) -> ListLimits {
+    ListLimits {
+        offsets_max,
+        bytes_max: u32::MAX,
+        first: FirstBatch::Always,
+    }
+}
+
+fn log_batches(start: Offset, list: &BatchList, aborted: Vec<bool>) -> LogBatches {
+    let batches = list.batches.iter().zip(aborted);
+    let batches = batches.map(|(batch, is_aborted)| LogBatch {
+        offsets: batch.offsets(),
+        is_deliverable: batch.has_user_records() && !is_aborted,
+    });
+    LogBatches {
+        offsets: start..list.end,
+        batches: batches.collect(),
+    }
+}

@@ -1,0 +1,74 @@
+//! Observes the events that a lane is about to handle.
+
+use broker_core::coordinator::SHARE_STATE_TOPIC;
+use broker_core::replica_changes::ReplicaChange;
+use broker_storage::event::{Event, MirrorWrite};
+use broker_storage::fetched_data::FollowerOp;
+use broker_storage::lane::Lane;
+use ids::{Offset, PartitionId};
+use remote_log::LogCommand;
+
+use super::watcher::Watcher;
+use crate::coverage::Mark;
+use crate::observation::Observation;
+use crate::store::TieringEvent;
+
+impl Watcher {
+    /// Reports what an event may delete, before the lane handles it.
+    pub fn before_event(&self, lane: &Lane, event: &Event) {
+        match event {
+            Event::ApplyRetention => {
+                lane.partitions()
+                    .for_each(|local| self.report_retention_check(local.replica().partition()));
+            }
+            Event::DeleteRecords {
+                partition, before, ..
+            } => self.on_delete_records(lane, *partition, *before),
+            Event::Clean(partition, _) => self.report_retention_check(*partition),
+            Event::Mirror(partition, _, MirrorWrite::LogStart(start)) => {
+                self.ports.mark(Mark::MirrorLogStartMoved);
+                self.report_deletion(*partition, *start);
+            }
+            _ => mark_for(event).into_iter().for_each(|mark| self.ports.mark(mark)),
+        }
+    }
+
+    fn on_delete_records(&self, lane: &Lane, partition: PartitionId, before: i64) {
+        let Some(Ok(start)) = lane
+            .get(partition)
+            .map(|local| local.replica().validate_delete_records(before))
+        else {
+            return;
+        };
+        // The log start offset also moves if the disk then fails, and a full disk applies retention at once.
+        self.report_deletion(partition, start.0);
+        self.report_retention_check(partition);
+        if self.state.lock().replicas[&partition].topic == SHARE_STATE_TOPIC {
+            self.ports.mark(Mark::ShareStatePruned);
+        }
+    }
+
+    fn report_deletion(&self, partition: PartitionId, before: Offset) {
+        self.ports
+            .observe(Observation::Tiering(TieringEvent::RecordsDeleted(
+                partition, before,
+            )));
+    }
+}
+
+fn mark_for(event: &Event) -> Option<Mark> {
+    let is_reconfiguration = |change: &ReplicaChange| matches!(change, ReplicaChange::Reconfigure(_));
+    match event {
+        Event::AlterPartitionResponse(_, response) if response.outcome.is_err() => Some(Mark::IsrRefused),
+        Event::Metadata { actions, .. } if actions.iter().any(is_reconfiguration) => {
+            Some(Mark::LogConfigured)
+        }
+        Event::Diskless(_, _, command, _) if matches!(**command, LogCommand::Append(_)) => {
+            Some(Mark::WalReplayed)
+        }
+        Event::Fetched(fetched) if matches!(fetched.op, FollowerOp::RestartFromRemote(_)) => {
+            Some(Mark::FollowerRestartedFromRemote)
+        }
+        _ => None,
+    }
+}

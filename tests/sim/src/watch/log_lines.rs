@@ -1,0 +1,175 @@
+//! Collects what the brokers log. Warnings go into the trace, and some messages are evidence for the checkers.
+
+use std::cell::{Cell, RefCell};
+use std::fmt::{Debug, Write as _};
+use std::sync::Once;
+
+use ids::{Offset, PartitionId, PartitionIndex};
+use partition_log::TopicPartition;
+use tracing::field::{Field, Visit};
+use tracing::level_filters::LevelFilter;
+use tracing::{Event, Level, Metadata, Subscriber, span};
+
+use super::watcher::Watcher;
+use crate::coverage::Mark;
+use crate::node::Output;
+use crate::observation::Observation;
+use crate::store::TieringEvent;
+
+/// The starts of the messages that show a rare branch.
+const MARKS: &[(&str, Mark)] = &[
+    (
+        "cannot append the batches fetched from the leader",
+        Mark::CorruptionRejectedByFollower,
+    ),
+    ("cannot read remote records", Mark::ObjectUnreadable),
+    ("deleting old segments", Mark::SegmentsExpired),
+    (
+        "kept a copy of the records to truncate",
+        Mark::TruncatedRecordsKept,
+    ),
+    (
+        "log deleted, because its mirror copies it again",
+        Mark::DiscardedLogFound,
+    ),
+    ("log moved", Mark::LogMoved),
+    ("the cluster has no such partition", Mark::StrayFound),
+    ("the disk is full", Mark::DiskFull),
+    ("the partition is not assigned to this broker", Mark::StrayFound),
+    ("truncated the whole log", Mark::LogFullyTruncated),
+];
+
+/// The starts of the messages that no fault explains.
+const ALARMS: &[&str] = &[
+    "a request handler panicked",
+    "cannot encode a",
+    "the write-ahead log has an invalid batch",
+];
+
+thread_local! {
+    static LINES: RefCell<Vec<Line>> = const { RefCell::new(Vec::new()) };
+    static TRACES_INFO: Cell<bool> = const { Cell::new(false) };
+}
+
+#[derive(Default)]
+struct Line {
+    is_traced: bool,
+    message: String,
+    /// The fields of a line that is traced.
+    fields: String,
+    /// The name of the partition that the line is about.
+    partition: String,
+}
+
+/// Starts to collect the lines of a run on this thread. A full trace has informational lines too.
+pub fn start(is_full_trace: bool) {
+    static INSTALL: Once = Once::new();
+    INSTALL.call_once(|| {
+        tracing::subscriber::set_global_default(Collector).expect("nothing else collects logs")
+    });
+    TRACES_INFO.set(is_full_trace);
+    LINES.take();
+}
+
+impl Watcher {
+    /// Reports the lines since the last call.
+    pub fn report_log_lines(&self) {
+        for line in LINES.take() {
+            if line.is_traced {
+                self.ports
+                    .emit(Output::Log(format!("{}{}", line.message, line.fields)));
+            }
+            if let Some((_, mark)) = MARKS.iter().find(|(start, _)| line.message.starts_with(start)) {
+                self.ports.mark(*mark);
+            }
+            if ALARMS.iter().any(|start| line.message.starts_with(start)) || line.fields.contains("panicked")
+            {
+                self.ports.alarm(format!("{}{}", line.message, line.fields));
+            }
+            if let Some(observation) = self.evidence_in(&line) {
+                self.ports.observe(observation);
+            }
+        }
+    }
+
+    fn evidence_in(&self, line: &Line) -> Option<Observation> {
+        let by = self.ports.incarnation;
+        if line.message == "the disk failed" {
+            return Some(Observation::LogDirOffline {
+                by,
+                reason: line.fields.clone(),
+            });
+        }
+        let name = TopicPartition::parse(&line.partition)?;
+        let partition = PartitionId {
+            topic: self.image().topic_by_name(&name.topic)?.id,
+            index: PartitionIndex(name.partition),
+        };
+        let is_corrupt = [
+            "the data on disk is corrupt",
+            "cannot load the",
+            "cannot decode some records",
+        ];
+        if is_corrupt.iter().any(|start| line.message.starts_with(start)) {
+            Some(Observation::CorruptBatch {
+                by,
+                partition,
+                at: Offset::ZERO,
+            })
+        } else if line.message.starts_with("cannot compact a diskless partition") {
+            Some(Observation::Tiering(TieringEvent::CompactionFailed(
+                partition,
+                line.fields.clone(),
+            )))
+        } else {
+            None
+        }
+    }
+}
+
+impl Visit for Line {
+    fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
+        if field.name() == "message" {
+            self.message = format!("{value:?}");
+        } else if self.is_traced {
+            write!(self.fields, " {field}={value:?}").expect("a string takes any text");
+            if matches!(field.name(), "partition" | "whom") {
+                self.partition = format!("{value:?}");
+            }
+        }
+    }
+}
+
+struct Collector;
+
+impl Subscriber for Collector {
+    fn enabled(&self, metadata: &Metadata<'_>) -> bool {
+        metadata.is_event() && *metadata.level() <= Level::INFO
+    }
+
+    fn max_level_hint(&self) -> Option<LevelFilter> {
+        Some(LevelFilter::INFO)
+    }
+
+    fn event(&self, event: &Event<'_>) {
+        let is_traced = *event.metadata().level() <= Level::WARN || TRACES_INFO.get();
+        let mut line = Line {
+            is_traced,
+            ..Line::default()
+        };
+        event.record(&mut line);
+        LINES.with_borrow_mut(|lines| lines.push(line));
+    }
+
+    fn new_span(&self, _: &span::Attributes<'_>) -> span::Id {
+        unreachable!("spans are not enabled")
+    }
+
+    fn record(&self, _: &span::Id, _: &span::Record<'_>) {}
+
+    fn record_follows_from(&self, _: &span::Id, _: &span::Id) {}
+
+    fn enter(&self, _: &span::Id) {}
+
+    fn exit(&self, _: &span::Id) {}
+}

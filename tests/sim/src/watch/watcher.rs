@@ -1,0 +1,77 @@
+//! The state of the observer of one broker process.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Weak};
+
+use broker::node::Node;
+use ids::{IncarnationId, LeaderEpoch, Offset, PartitionId};
+use metadata::image::Image;
+use parking_lot::Mutex;
+
+use super::stored_members::StoredMembers;
+use crate::plan::Plan;
+use crate::ports::Ports;
+
+/// The observer of one broker process. Its clones share their state.
+#[derive(Clone)]
+pub struct Watcher {
+    pub(super) ports: Ports,
+    pub(super) plan: Arc<Plan>,
+    /// The ID with which the process registers.
+    pub(super) registered: IncarnationId,
+    node: Weak<Node>,
+    pub(super) state: Arc<Mutex<WatchState>>,
+}
+
+#[derive(Default)]
+pub(super) struct WatchState {
+    pub replicas: BTreeMap<PartitionId, WatchedReplica>,
+    /// The members according to the part of a log that a coordinator has replayed so far.
+    pub replayed_members: BTreeMap<(PartitionId, LeaderEpoch), StoredMembers>,
+    /// This outlives a coordinator, because a queued write can reach the log after its resignation.
+    pub stored_members: BTreeMap<PartitionId, StoredMembers>,
+    /// The leader epoch in which each coordinator last acted.
+    pub coordinator_epochs: BTreeMap<PartitionId, LeaderEpoch>,
+}
+
+/// What the checkers know about a local replica.
+pub(super) struct WatchedReplica {
+    pub topic: String,
+    /// The run tiers the topic or makes it diskless, even if its tiering is off now.
+    pub is_remote: bool,
+    /// Everything below this offset has been reported.
+    pub observed_below: Offset,
+    pub isr_size: usize,
+    /// The log start offset and the local start.
+    pub starts: Option<(Offset, Offset)>,
+}
+
+impl Watcher {
+    /// Creates the observer of a node.
+    #[must_use]
+    pub fn new(ports: Ports, plan: Arc<Plan>, registered: IncarnationId, node: &Arc<Node>) -> Self {
+        Self {
+            ports,
+            plan,
+            registered,
+            node: Arc::downgrade(node),
+            state: Arc::default(),
+        }
+    }
+
+    pub(super) fn node(&self) -> Arc<Node> {
+        self.node.upgrade().expect("only a running node has events")
+    }
+
+    pub(super) fn image(&self) -> Arc<Image> {
+        Arc::clone(&self.node().published.load().image)
+    }
+
+    pub(super) fn is_remote(&self, partition: PartitionId) -> bool {
+        self.state
+            .lock()
+            .replicas
+            .get(&partition)
+            .is_some_and(|watched| watched.is_remote)
+    }
+}
