@@ -8,9 +8,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use millrace_proto::Message as _;
 use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::{Refusal, RefusalKind};
-use prost::Message as _;
 use server::forwarding::{ControllerRequest, ControllerTimeout, ForwardError};
 use tonic::{Response, Status};
 use tracing::debug;

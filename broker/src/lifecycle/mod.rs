@@ -4,7 +4,7 @@
 
 pub mod directories;
 pub mod events;
-pub(crate) mod manager;
+pub(crate) mod lifecycle_manager;
 pub(crate) mod metadata_loader;
 pub mod publisher;
 pub(crate) mod rollback;

@@ -24,7 +24,7 @@ use crate::connections::accept;
 use crate::connections::authenticator::SaslAuthenticator;
 use crate::connections::listener::ClientListener;
 use crate::lifecycle::events::LifecycleInput;
-use crate::lifecycle::manager::LifecycleStatus;
+use crate::lifecycle::lifecycle_manager::LifecycleStatus;
 use crate::metrics::HealthStatus;
 use crate::node::Node;
 use crate::node::stop::StopReason;

@@ -18,7 +18,7 @@ use tokio::sync::watch;
 use crate::lanes;
 use crate::lanes::stall_watchdog::StallWatchdog;
 use crate::lifecycle::events::LifecycleInput;
-use crate::lifecycle::manager::{LifecycleManager, LifecycleStatus};
+use crate::lifecycle::lifecycle_manager::{LifecycleManager, LifecycleStatus};
 use crate::lifecycle::metadata_loader::MetadataStream;
 use crate::lifecycle::rollback;
 use crate::node::Node;

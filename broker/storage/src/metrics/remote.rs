@@ -42,6 +42,7 @@ pub enum RemoteCounter {
     RestartRequests = 8,
 }
 
+/// The current values of the tiered storage counters.
 #[derive(Default)]
 pub struct RemoteCounts([AtomicU64; COUNTERS.len()]);
 
