@@ -12,7 +12,7 @@ use crate::source::{File, Tree};
 type ImportGraph = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 
 /// Crates whose top-level modules still form a cycle. Do not add entries.
-const KNOWN_CYCLIC: &[&str] = &["broker/src/lib.rs", "tests/sim/src/lib.rs"];
+const KNOWN_CYCLIC: &[&str] = &["tests/sim/src/lib.rs"];
 
 /// Returns one violation per cycle, listing its files and the imports between them. If the files form no cycle, the
 /// crate's top-level modules must not form one either.

@@ -4,7 +4,9 @@
 //! so a rule cannot silently stop working. A rule only reads text: it must never build, run or change what it checks.
 
 mod cycles;
+mod determinism;
 mod imports;
+mod layers;
 mod lengths;
 mod links;
 mod manifests;
@@ -117,6 +119,59 @@ fn reexports_and_test_imports_do_not_form_cycles() {
 }
 
 #[test]
+fn broker_folders_import_only_from_earlier_folders() {
+    assert_no_violations(layers::misplaced_files_and_imports(Tree::workspace()));
+}
+
+/// Counts the violations of one file in a broker whose folders are `net`, `node` and `handlers`, in that order.
+fn layer_violations(path: &str, code: &str) -> usize {
+    let root = ("broker/src/lib.rs", "mod net;\npub mod node;\nmod handlers;\n");
+    layers::misplaced_files_and_imports(&Tree::from_files(&[root, (path, code)])).len()
+}
+
+#[test]
+fn import_from_a_later_folder_is_caught_in_every_form() {
+    for planted in [
+        "use crate::handlers::A;",
+        "pub use crate::handlers::A;",
+        "use crate::{net::B, handlers::{self, A}};",
+        "use super::super::handlers::A;",
+        "use super::{B, super::handlers as later};",
+        "use crate::*;",
+        "use crate::Reexported;",
+        "fn f() { crate::handlers::start() }",
+        "fn f() -> impl Sized + use<> { super::super::handlers::start() }",
+        "#[cfg(test)]\nmod tests { use super::super::super::handlers::A; }",
+    ] {
+        assert_eq!(layer_violations("broker/src/node/a.rs", planted), 1, "{planted}");
+    }
+    let from_parent = "use super::handlers::A;";
+    assert_eq!(layer_violations("broker/src/node/mod.rs", from_parent), 1);
+    let in_a_test_file = "use crate::handlers::A;";
+    assert_eq!(layer_violations("broker/src/node/tests.rs", in_a_test_file), 1);
+}
+
+#[test]
+fn import_from_the_same_or_an_earlier_folder_is_allowed() {
+    for allowed in [
+        "use crate::{net::A, node::B};",
+        "use super::super::net::A;",
+        "use super::handlers::A;",
+        "use other::handlers::A;",
+        "/// See [`crate::handlers`].\npub(crate) struct A;",
+        "#[cfg(test)]\nmod tests { use super::super::*; }",
+    ] {
+        assert_eq!(layer_violations("broker/src/node/a.rs", allowed), 0, "{allowed}");
+    }
+}
+
+#[test]
+fn loose_file_or_undeclared_folder_in_the_broker_is_caught() {
+    assert_eq!(layer_violations("broker/src/node.rs", ""), 1);
+    assert_eq!(layer_violations("broker/src/quotas/mod.rs", ""), 1);
+}
+
+#[test]
 fn cli_does_not_import_node_crates() {
     assert_no_violations(imports::node_imports_in_cli(Tree::workspace()));
     let inside = "//! x\nuse broker::run;\n";
@@ -225,6 +280,59 @@ fn unguarded_task_or_thread_is_caught() {
     ] {
         assert_eq!(count(allowed), 0, "{allowed}");
     }
+}
+
+#[test]
+fn simulated_code_is_deterministic() {
+    assert_no_violations(determinism::nondeterministic_code(
+        Tree::workspace(),
+        determinism::EXCEPTIONS,
+    ));
+}
+
+#[test]
+fn nondeterministic_code_is_caught_only_where_it_is_simulated() {
+    let count = |path, code| determinism::nondeterministic_code(&Tree::from_file(path, code), &[]).len();
+    for planted in [
+        "tokio::time::sleep(delay).await",
+        "use tokio::{sync::mpsc, time::sleep};",
+        "tokio::spawn(work)",
+        "task::spawn(work)",
+        "use task::{detach, spawn};",
+        "task::spawn_on(&runtime, work)",
+        "task::spawn_isolated(work)",
+        "task::spawn_thread(name, work)",
+        "Handle::current().block_on(work)",
+        "tokio::select! {\n    () = work => {}\n}",
+        "select! {\n    // biased;\n    () = work => {}\n}",
+        "use std::collections::{BTreeMap, HashMap};",
+        "struct Members(HashSet<u8>);",
+    ] {
+        assert_eq!(count("broker/src/share/a.rs", planted), 1, "{planted}");
+        assert_eq!(count("broker/storage/src/a.rs", planted), 1, "{planted}");
+        assert_eq!(count("broker/src/connections/a.rs", planted), 0, "{planted}");
+    }
+    for allowed in [
+        "task::sleep(delay).await",
+        "task::detach(work)",
+        "task::spawn_guarded(work)",
+        "task::spawn_blocking(work)",
+        "use tokio::{select, sync::mpsc};",
+        "tokio::select! {\n    // Shutdown comes first.\n    biased;\n    () = work => {}\n}",
+        "#[cfg(test)]\nmod tests { use std::collections::HashMap; }",
+    ] {
+        assert_eq!(count("broker/src/share/a.rs", allowed), 0, "{allowed}");
+    }
+}
+
+#[test]
+fn determinism_exception_covers_one_name_and_must_be_needed() {
+    let path = "broker/src/share/a.rs";
+    let count =
+        |code| determinism::nondeterministic_code(&Tree::from_file(path, code), &[(path, "HashMap")]).len();
+    assert_eq!(count("use std::collections::HashMap;"), 0);
+    assert_eq!(count("use std::collections::{HashMap, HashSet};"), 1);
+    assert_eq!(count("use std::collections::BTreeMap;"), 1);
 }
 
 #[test]

@@ -43,6 +43,8 @@ impl<'a> Module<'a> {
         let mut at = 0;
         while let Some(token) = tokens.get(at).copied() {
             let next = tokens.get(at + 1).copied().unwrap_or_default();
+            // `use<…>` lists the lifetimes that an `impl Trait` captures.
+            let is_import = token == "use" && next != "<";
             match token {
                 "{" => depth += 1,
                 "}" => {
@@ -51,7 +53,7 @@ impl<'a> Module<'a> {
                 }
                 "mod" if tokens.get(at + 2) == Some(&"{") => inline.push(depth),
                 "mod" if tokens.get(at + 2) == Some(&";") => declared.push(next.to_owned()),
-                "use" => {
+                "use" if is_import => {
                     let reexported = depth == 0 && at > 0 && [")", "pub"].contains(&tokens[at - 1]);
                     let mut tree = tokens[at + 1..].iter().copied().take_while(|token| *token != ";");
                     let before = module.imports.len();
@@ -74,7 +76,7 @@ impl<'a> Module<'a> {
                 }
                 _ => {}
             }
-            at += if token == "use" {
+            at += if is_import {
                 tokens[at..].iter().take_while(|token| **token != ";").count()
             } else {
                 1

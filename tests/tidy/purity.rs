@@ -37,6 +37,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "controller/src",
     "controller/core/src",
     "broker/src",
+    "broker/storage/src",
     "broker/core/src",
     "proto/wire/src",
     "broker/log/src",
