@@ -3,8 +3,8 @@
 //! This crate is a shell that applies the core's decisions. Each folder imports only from those listed before it, and
 //! `cargo tidy` checks that.
 //!
-//! The simulator runs everything from `metrics` to `handlers` under a seed, which is why those parts are public. It replaces
-//! only the threads, the sockets and the streams to the controllers.
+//! The simulator runs the public modules under a seed. It replaces the threads, the sockets and the streams to the
+//! controllers.
 //!
 //! This module must not contain controller code.
 #![deny(clippy::unwrap_used)]

@@ -70,4 +70,6 @@ metadata::define_mutants! {
     TaskRevocationNotAwaited = "task_revocation_not_awaited",
     /// The leader of a promoted mirror topic does not abort the source's open transactions.
     MirroredTransactionsStayOpen = "mirrored_transactions_stay_open",
+    /// A producer can write to the topic of a running mirror.
+    MirrorTopicWritable = "mirror_topic_writable",
 }

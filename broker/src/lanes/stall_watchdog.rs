@@ -77,7 +77,7 @@ impl StallWatchdog {
             ..StallWatchdog::default()
         });
         let this = Arc::clone(&watchdog);
-        task::spawn_thread("lookout", move || this.run())?;
+        task::spawn_thread("stall-watchdog", move || this.run())?;
         Ok(watchdog)
     }
 

@@ -102,6 +102,8 @@ fn select(name: &str) -> Result<(), String> {
     // Each crate has its own mutants, and one name may exist in several.
     let known = [
         broker_core::mutants::select(name),
+        broker_storage::mutants::select(name),
+        crate::share::mutants::select(name),
         partition_log::mutants::select(name),
         metadata::mutants::select(name),
     ];

@@ -19,6 +19,7 @@ use tracing::{debug, warn};
 use wire::ErrorCode;
 
 use super::handle::{Inactive, Session, SharePartitionHandle};
+use super::mutants::{self, Mutant};
 use super::registry::ShareRegistry;
 use super::{dead_letters, state_client};
 use crate::errors;
@@ -96,9 +97,7 @@ async fn drive(share: &Arc<ShareRegistry>, handle: &Arc<SharePartitionHandle>) -
             partition.tick(now);
             timer.set(partition.next_tick(), now);
             if let Some(update) = partition.start_write(now) {
-                write = Some(
-                    state_client::call_until_decided(share, &handle.key, Operation::Write(update)).boxed(),
-                );
+                write = Some(store(share, handle, Operation::Write(update)).boxed());
             }
             if letters.is_none() {
                 let due = Some(partition.next_dead_letters()).filter(|due| !due.is_empty());
@@ -123,6 +122,13 @@ async fn drive(share: &Arc<ShareRegistry>, handle: &Arc<SharePartitionHandle>) -
             () = watcher.woken() => {}
         }
     }
+}
+
+async fn store(share: &Arc<ShareRegistry>, handle: &SharePartitionHandle, write: Operation) -> Reply {
+    if mutants::is_selected(Mutant::ShareAcknowledgementNotStored) {
+        return Ok(None);
+    }
+    state_client::call_until_decided(share, &handle.key, write).await
 }
 
 /// A sleep that is restarted only when its deadline changes.

@@ -12,6 +12,7 @@ pub mod dead_letters;
 pub mod driver;
 pub mod fetch;
 pub mod handle;
+pub mod mutants;
 pub mod registry;
 pub mod state_api;
 pub mod state_client;

@@ -30,6 +30,7 @@ pub mod fetcher_command;
 pub mod lane;
 pub mod metrics;
 pub mod moves;
+pub mod mutants;
 pub mod observer;
 pub mod outbox;
 mod partition;

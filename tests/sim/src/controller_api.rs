@@ -10,8 +10,8 @@ use ids::{
 use metadata::mirror::MirrorCommand;
 use metadata::record::LeaderRecovery;
 use metadata::remote::RemoteChange;
+use millrace_proto::Message;
 use millrace_proto::v1::{self, RefusalKind};
-use prost::Message;
 
 /// Decodes the request of a method. Returns `None` for the creation of topics, which a run leaves to its operator.
 #[must_use]

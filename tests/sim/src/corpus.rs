@@ -110,6 +110,14 @@ pub const MIRROR_MARKS: &[Mark] = &[
     Mark::MirroredTransactionAborted,
 ];
 
+/// Marks for the workloads that lower seeds do not have, which dedicated runs must reach.
+pub const CLIENT_REQUEST_MARKS: &[Mark] = &[
+    Mark::WriteSentToMirror,
+    Mark::RecordsDeletedByClient,
+    Mark::TxnOffsetOfMember,
+    Mark::TieredTopicsRestored,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -136,6 +144,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             TIERING_MARKS,
             DISKLESS_MARKS,
             MIRROR_MARKS,
+            CLIENT_REQUEST_MARKS,
         ]
         .concat()
         .contains(mark)

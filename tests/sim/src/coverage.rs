@@ -74,8 +74,6 @@ marks! {
     EpochRefused = "epoch_refused",
     /// The disk was full for an append.
     DiskFull = "disk_full",
-    /// A segment was rolled.
-    SegmentRolled = "segment_rolled",
     /// A broker completed a controlled shutdown.
     CleanShutdown = "clean_stop",
     /// A leader was elected from the ELR.
@@ -270,6 +268,14 @@ marks! {
     MirrorLogStartMoved = "mirror_log_start_moved",
     /// A leader aborted a transaction that was open at a promotion.
     MirroredTransactionAborted = "mirrored_transaction_aborted",
+    /// A producer sent a batch to the leader of a mirrored partition.
+    WriteSentToMirror = "write_sent_to_mirror",
+    /// A leader accepted a client's DeleteRecords request.
+    RecordsDeletedByClient = "records_deleted_by_client",
+    /// A member of a consumer group committed an offset in a transaction.
+    TxnOffsetOfMember = "txn_offset_of_member",
+    /// A cluster with tiered topics continued from the object store alone.
+    TieredTopicsRestored = "tiered_topics_restored",
 }
 
 /// Hit counts per mark.

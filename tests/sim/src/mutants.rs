@@ -8,6 +8,8 @@ pub fn select(name: &str) -> bool {
     return [
         controller_core::mutants::select(name),
         broker_core::mutants::select(name),
+        broker_storage::mutants::select(name),
+        broker::share::mutants::select(name),
         partition_log::mutants::select(name),
         remote_log::mutants::select(name),
         mirror::mutants::select(name),

@@ -320,6 +320,13 @@ pub enum Observation {
         /// The offset after the last record.
         end: Offset,
     },
+    /// A leader acknowledged a producer's batch, with any `acks`.
+    BatchAcknowledged {
+        partition: PartitionId,
+        batch: StoredBatch,
+        /// The end of the synced records, if the topic has `flush.messages=1`.
+        recovery_point: Option<Offset>,
+    },
     /// A coordinator appended a committed offset to its log.
     OffsetAppended {
         by: Incarnation,

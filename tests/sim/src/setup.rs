@@ -72,6 +72,12 @@ pub fn adjust_topic(plan: &Plan, topic: &str, settings: &mut TopicSettings) {
             settings.retention_bytes = Some(retention.retention_bytes);
         }
     }
+    if let Some(deletions) = plan.deletions
+        && is_plain(topic)
+    {
+        settings.segment_bytes = deletions.segment_bytes;
+        settings.retention = deletions.retention;
+    }
     if let Some(tiering) = plan.tiering
         && kind != TopicKind::Classic
     {
@@ -296,8 +302,12 @@ pub fn node_config(plan: &Plan, broker: BrokerId) -> NodeConfig {
     if plan.flush_every_batch {
         keys.push(("log.flush.interval.messages", "1".to_owned()));
     }
-    let tiering_interval = plan.tiering.map(|tiering| tiering.check_interval);
-    if let Some(interval) = tiering_interval.or(plan.retention.map(|retention| retention.check_interval)) {
+    let check_intervals = [
+        plan.tiering.map(|tiering| tiering.check_interval),
+        plan.retention.map(|retention| retention.check_interval),
+        plan.deletions.map(|deletions| deletions.check_interval),
+    ];
+    if let Some(interval) = check_intervals.into_iter().flatten().next() {
         keys.push(("log.retention.check.interval.ms", millis(interval)));
     }
     if let Some(tiering) = plan.tiering {

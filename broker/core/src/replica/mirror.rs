@@ -12,7 +12,8 @@ impl Replica {
     /// # Errors
     /// This replica leads a partition of a mirror topic. Other replicas leave the error to [`Self::validate_append`].
     pub fn check_writable(&self) -> Result<(), ProduceRefusal> {
-        if matches!(self.role, Role::Leader(_)) && self.assignment().is_mirror {
+        let is_read_only = self.assignment().is_mirror && !mutants::is_selected(Mutant::MirrorTopicWritable);
+        if matches!(self.role, Role::Leader(_)) && is_read_only {
             Err(ProduceRefusal::MirrorTopic)
         } else {
             Ok(())

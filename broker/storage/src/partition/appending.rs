@@ -16,6 +16,7 @@ use wire::batch::Batch;
 use super::{LocalPartition, UnsyncedAppend};
 use crate::delayed_produce::{AppendState, DelayedProduce};
 use crate::event::AppendOptions;
+use crate::mutants::{self, Mutant};
 use crate::observer::Change;
 use crate::shared::LaneContext;
 use crate::waiter::Waiter;
@@ -54,7 +55,10 @@ impl LocalPartition {
             .and_then(|()| self.log.append_as_leader(options.transaction, batch, params));
         delayed.0.add_write_time(shared.clock.now().since(start));
         match appended {
-            Ok(appended) => {
+            Ok(mut appended) => {
+                if mutants::is_selected(Mutant::AcknowledgedBeforeSync) && appended.sync != SyncAction::None {
+                    appended.sync = SyncAction::Background;
+                }
                 self.record_append(appended);
                 self.observe(shared, Change::Appended(batch, appended));
                 self.report_to_wal(shared, batch, appended);

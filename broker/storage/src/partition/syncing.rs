@@ -9,6 +9,7 @@ use partition_log::{LogFault, OpenReport, SyncReceipt};
 
 use super::LocalPartition;
 use crate::dirs::CheckpointOffsets;
+use crate::mutants::{self, Mutant};
 use crate::observer::Change;
 use crate::shared::LaneContext;
 use crate::sync;
@@ -17,6 +18,13 @@ use crate::sync;
 const RECOVERY_SYNC_MIN_BYTES: u64 = 1 << 20;
 /// The backoff before retrying a sync that ran out of a resource.
 const SYNC_RETRY_BACKOFF: Duration = Duration::from_millis(400);
+
+fn next_retry_at(shared: &LaneContext) -> Moment {
+    if mutants::is_selected(Mutant::FailedSyncNotRetried) {
+        return shared.now().after(Duration::from_secs(3600));
+    }
+    shared.now().after(SYNC_RETRY_BACKOFF)
+}
 
 impl LocalPartition {
     /// Syncs the log and waits for the result.
@@ -29,7 +37,7 @@ impl LocalPartition {
         if result.is_ok() {
             self.not_synced_since = None;
         }
-        self.retry_sync_at = result.is_err().then(|| shared.now().after(SYNC_RETRY_BACKOFF));
+        self.retry_sync_at = result.is_err().then(|| next_retry_at(shared));
         result
     }
 
@@ -160,7 +168,7 @@ impl LocalPartition {
             Ok(None) => false,
             Err(fault) => {
                 self.report_fault(shared, "cannot start a sync", &fault);
-                self.retry_sync_at = Some(shared.now().after(SYNC_RETRY_BACKOFF));
+                self.retry_sync_at = Some(next_retry_at(shared));
                 self.needs_sync |= self.log.needs_rewrite();
                 false
             }
@@ -172,7 +180,7 @@ impl LocalPartition {
         match done {
             Ok(synced) => self.log.finish_sync(synced),
             Err(fault) => {
-                self.retry_sync_at = Some(shared.now().after(SYNC_RETRY_BACKOFF));
+                self.retry_sync_at = Some(next_retry_at(shared));
                 self.needs_sync |= self.log.needs_rewrite();
                 self.on_sync_failed(shared, &fault);
             }

@@ -25,6 +25,8 @@ use crate::{DirEntry, Disk, Entropy, EntryKind, File, LockGuard, OpenMode, Seede
 pub enum SyncFault {
     /// The sync fails once. Its dirty pages are marked clean, so no later sync persists them.
     Fails,
+    /// Like `Fails`, but with ENOSPC, as on a thinly provisioned volume.
+    NoSpace,
     /// The sync reports success but persists nothing, like a faulty drive.
     Lies,
 }
@@ -455,12 +457,13 @@ impl File for SimFile {
                 .lock()
                 .expect("a caller must not panic while it holds the error counter");
             let contents = self.contents(state);
-            if fault == Some(SyncFault::Fails) {
+            if matches!(fault, Some(SyncFault::Fails | SyncFault::NoSpace)) {
                 contents.fail_writeback();
             }
             let has_error = contents.report_error(&mut seen);
             match fault {
                 Some(SyncFault::Lies) => Ok(()),
+                Some(SyncFault::NoSpace) => Err(io::ErrorKind::StorageFull.into()),
                 _ if has_error || fault.is_some() => Err(io_error()),
                 _ => {
                     contents.sync();

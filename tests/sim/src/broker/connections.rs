@@ -78,6 +78,12 @@ impl Broker {
             return;
         };
         connection.handlers.remove(&request);
+        if let Some(ResponseBody::Produce(Ok(base))) = response
+            && let RequestBody::Produce { partition, batch, .. } = &connection.requests[&request].body
+            && let Some(local) = self.lanes.get(*partition)
+        {
+            self.watcher.on_acknowledged(local, batch, base);
+        }
         let outcome = if response.is_some() {
             RequestOutcome::Respond
         } else {

@@ -39,6 +39,8 @@ enum ReplyAudit {
     Fetch(Vec<OffsetKey>),
     /// The SyncGroup request of this member of the consumer group.
     Sync(MemberId),
+    /// A heartbeat of a member of the consumer group.
+    Heartbeat,
 }
 
 impl RequestScope {
@@ -172,7 +174,7 @@ impl RequestScope {
             (ReplyAudit::Sync(member), Reply::Sync(Ok(synced))) => {
                 assign(member, assigned_partitions(&self.image(), &synced.assignment))
             }
-            (_, Reply::ConsumerHeartbeat(Ok(result))) => {
+            (ReplyAudit::Heartbeat, Reply::ConsumerHeartbeat(Ok(result))) => {
                 if let Some(partitions) = &result.assignment {
                     assign(result.member.clone(), partitions.clone());
                 }
@@ -346,6 +348,9 @@ fn to_shard_request(
         GroupRequest::Member(Request::Sync(sync)) if name == CONSUMER_GROUP => {
             let audit = ReplyAudit::Sync(sync.member.clone());
             (Request::Sync(sync), audit)
+        }
+        GroupRequest::Member(request @ Request::ConsumerHeartbeat(_)) if name == CONSUMER_GROUP => {
+            (request, ReplyAudit::Heartbeat)
         }
         GroupRequest::Member(request) => (request, ReplyAudit::Skip),
         GroupRequest::Commit {

@@ -134,9 +134,8 @@ impl RequestScope {
         if result.error_code.is_error() {
             return Some(Err(self.write_error(result.error_code)));
         }
-        if acks == Acks::All
-            && let Some(handle) = self.services.node.partitions.get(partition)
-        {
+        let is_committed = acks == Acks::All || self.image().is_diskless(partition.topic);
+        if is_committed && let Some(handle) = self.services.node.partitions.get(partition) {
             let epoch = handle.snapshot.load().view.leader_epoch;
             let end = Offset(result.base_offset + i64::from(record_count));
             self.ports.observe(Observation::Acknowledged {

@@ -2,6 +2,9 @@
 //! commits or aborts. Sometimes it aborts with records in flight, or pauses until the transaction times out. Two
 //! producers may share an ID and fence each other.
 //!
+//! A producer may commit its offset as a member of a consumer group. It then joins before each commit, and sometimes
+//! leaves while the commit is in flight.
+//!
 //! Before version 2, a late message of one transaction looks the same as a message of the next, so such a producer
 //! takes a new epoch for each transaction, as Flink's does.
 
@@ -22,7 +25,9 @@ use wire::codec::Codec;
 
 use super::pending_requests::{PendingRequest, PendingRequests};
 use crate::coverage::Mark;
-use crate::message::{ClientError, LEDGER, RequestBody, ResponseBody, TxnIdentity, TxnOffsetCommit};
+use crate::message::{
+    ClientError, GroupRequest, LEDGER, RequestBody, ResponseBody, TxnIdentity, TxnOffsetCommit,
+};
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 use crate::observation::{Observation, TransactionName, TransactionPart};
 use crate::rng::Rng;
@@ -46,6 +51,8 @@ pub struct TxnProducerConfig {
     /// If set, the producer often takes a new transactional ID. No later marker of the old producer ID then hides a
     /// transaction that reopened.
     pub changes_id: bool,
+    /// If set, the producer commits offsets as a member of a consumer group.
+    pub is_member: bool,
 }
 
 /// The purpose of a request.
@@ -53,6 +60,8 @@ pub struct TxnProducerConfig {
 enum Task {
     Init,
     Add,
+    Join,
+    Leave,
     Write(TransactionPart),
     End(TxnResult),
 }
@@ -65,6 +74,8 @@ pub struct TxnProducer {
     rng: Rng,
     requests: PendingRequests<Task>,
     producer: Option<ProducerIdAndEpoch>,
+    /// The member epoch from the last response to [`Task::Join`].
+    member_epoch: Option<group::Epoch>,
     /// The writes of the current transaction.
     parts: Vec<TransactionPart>,
     /// Remaining steps: a pause, then requests that are sent together.
@@ -92,6 +103,7 @@ impl TxnProducer {
             rng: Rng::new(seed, &format!("transactor {me}")),
             requests: PendingRequests::new(me, brokers, seed),
             producer: None,
+            member_epoch: None,
             parts: Vec::new(),
             steps: VecDeque::new(),
             settling: false,
@@ -126,11 +138,15 @@ impl TxnProducer {
         let is_old = self.txn_config.version != TransactionVersion::Two;
         self.steps
             .push_back((pause, is_old.then_some(Task::Add).into_iter().collect()));
-        let mut stall = || match self.rng.per_mille(self.txn_config.early_abort_per_mille / 6) {
-            true => STALL,
-            false => Duration::ZERO,
-        };
-        let (before_last, before_end) = (stall(), stall());
+        if self.txn_config.is_member && self.parts.contains(&TransactionPart::Offset) {
+            self.steps.push_back((Duration::ZERO, vec![Task::Join]));
+            if self.rng.per_mille(150) {
+                let position = self.rng.between(0, writes.len() as u64);
+                writes.insert(position as usize, Task::Leave);
+            }
+        }
+        let before_last = self.stall();
+        let before_end = self.stall();
         if self.rng.per_mille(self.txn_config.early_abort_per_mille) {
             writes.push(Task::End(TxnResult::Abort));
             return self.steps.push_back((Duration::ZERO, writes));
@@ -141,6 +157,14 @@ impl TxnProducer {
         let end = Task::End(TxnResult::from_committed(self.rng.per_mille(750)));
         self.steps
             .extend([(before_last, writes), (before_end, vec![end])]);
+    }
+
+    fn stall(&mut self) -> Duration {
+        if self.rng.per_mille(self.txn_config.early_abort_per_mille / 6) {
+            STALL
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Starts the next step once the previous one is done.
@@ -175,6 +199,8 @@ impl TxnProducer {
             .coordinator_partition(CoordinatorType::Groups, &group_of(self.name.client))?;
         let (to, body) = match purpose {
             Task::Write(part) => self.write(part, offsets, wall_ms)?,
+            Task::Join => (offsets, self.heartbeat(group::Epoch::JOIN)),
+            Task::Leave => (offsets, self.heartbeat(group::Epoch::LEAVE)),
             _ => {
                 let coordinator = self
                     .requests
@@ -191,6 +217,25 @@ impl TxnProducer {
             any_replica: false,
             body,
         })
+    }
+
+    fn member_id(&self) -> group::MemberId {
+        format!("member-{}", self.name.client).as_str().into()
+    }
+
+    fn heartbeat(&self, epoch: group::Epoch) -> RequestBody {
+        let group = group_of(self.name.client);
+        let heartbeat = group::ConsumerHeartbeat {
+            group: group.as_str().into(),
+            member: self.member_id(),
+            epoch,
+            rebalance_timeout_ms: Some(TXN_TIMEOUT_MS),
+            topic_names: Some([LEDGER.into()].into()),
+            owned: Some(group::Partitions::default()),
+            ..group::ConsumerHeartbeat::default()
+        };
+        let request = group::Request::ConsumerHeartbeat(Box::new(heartbeat));
+        RequestBody::Group(group, Box::new(GroupRequest::Member(request)))
     }
 
     fn coordinator_request(&self, task: Task, offsets: PartitionId) -> Request {
@@ -246,7 +291,7 @@ impl TxnProducer {
             RequestBody::TxnOffsetCommit(Box::new(TxnOffsetCommit {
                 writer,
                 group,
-                member: None,
+                member: self.member_epoch.map(|epoch| (self.member_id(), epoch.0)),
                 partition,
                 commit,
             })),
@@ -302,6 +347,15 @@ impl TxnProducer {
                     offset,
                 }));
             }
+            (Task::Join, ResponseBody::Group(Ok(group::Reply::ConsumerHeartbeat(Ok(joined))))) => {
+                self.member_epoch = Some(joined.epoch);
+            }
+            (Task::Join, ResponseBody::UnsupportedVersion) => self.member_epoch = None,
+            // The session timeout removes a member whose leave has failed.
+            (Task::Leave, _) => {}
+            (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) if self.member_epoch.is_some() => {
+                out.push(Output::Mark(Mark::TxnOffsetOfMember));
+            }
             (_, ResponseBody::Transaction(Ok(_)) | ResponseBody::Produce(Ok(_)))
             | (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) => {}
             (_, response) if is_fatal(&response) => {
@@ -337,6 +391,8 @@ fn is_fatal(response: &ResponseBody) -> bool {
         ResponseBody::Group(Ok(group::Reply::Commit(Err(group::Refusal::WriteFailed(reason))))) => {
             matches!(reason, WriteError::ProducerFenced | WriteError::InvalidTxnState)
         }
+        // The member has left or has been fenced, and its group may have expired since.
+        ResponseBody::Group(Ok(group::Reply::Commit(Err(_)))) => true,
         _ => false,
     }
 }

@@ -1,6 +1,7 @@
 //! Invariants that must always hold, one per file, each with its source and a synthetic history that it must reject.
 
 mod accepted_not_redelivered;
+mod acknowledgements_are_true;
 mod active_is_caught_up;
 mod applied_by_every_lane;
 mod atomic_across_partitions;
@@ -79,6 +80,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<min_isr_enforced::MinIsrEnforced>::default(),
         Box::<committed_prefix_agrees::CommittedPrefixAgrees>::default(),
         Box::<leader_completeness::LeaderCompleteness>::default(),
+        Box::<acknowledgements_are_true::AcknowledgementsAreTrue>::default(),
         Box::<isr_joiner_caught_up::IsrJoinerCaughtUp>::default(),
         Box::<responses_in_order::ResponsesInOrder>::default(),
         Box::<no_alarm::NoAlarm>::default(),

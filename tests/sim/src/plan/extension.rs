@@ -53,6 +53,12 @@ pub enum Extension {
     StreamsGroups,
     /// All brokers killed at the same moment.
     CrashAll,
+    /// A producer with `acks=1`.
+    AcksOne,
+    /// Retention by time and DeleteRecords for the plain topics.
+    Deletions,
+    /// Transactional producers that commit their offsets as members of a consumer group.
+    TxnMembers,
 }
 
 impl Extension {
@@ -83,6 +89,9 @@ impl Extension {
         Self::Mirror,
         Self::StreamsGroups,
         Self::CrashAll,
+        Self::AcksOne,
+        Self::Deletions,
+        Self::TxnMembers,
     ];
 
     /// The name on the command line.
@@ -114,6 +123,9 @@ impl Extension {
             Self::Mirror => "mirror",
             Self::StreamsGroups => "streams-groups",
             Self::CrashAll => "crash-all",
+            Self::AcksOne => "acks-one",
+            Self::Deletions => "deletions",
+            Self::TxnMembers => "txn-members",
         }
     }
 

@@ -95,6 +95,14 @@ pub enum FaultKind {
     Restore,
     /// All brokers are killed at once. One of them may lose power, and another may crash again while it starts.
     CrashAll,
+    /// A sync of a log fails once for lack of space, and its broker keeps running.
+    NoSpaceAtSync,
+    /// A client deletes the first records of a plain topic's partition.
+    DeleteRecords,
+    /// A producer writes to the topic of a running mirror.
+    WriteToMirror,
+    /// Like `Restore`, for tiered topics. They lose the records that are not copied yet.
+    RestoreTiered,
 }
 
 impl FaultKind {
@@ -145,6 +153,10 @@ impl FaultKind {
         Self::Restore,
         Self::ThreadCrash,
         Self::CrashAll,
+        Self::NoSpaceAtSync,
+        Self::DeleteRecords,
+        Self::WriteToMirror,
+        Self::RestoreTiered,
     ];
 
     /// Returns true for an operator's action. These are selected from their own random stream.
@@ -157,7 +169,9 @@ impl FaultKind {
         match self {
             Self::BitRot => Some(Extension::BitRot),
             Self::AlterConfigs => Some(Extension::Configs),
-            Self::FailedSync => Some(Extension::FailedSyncs),
+            Self::FailedSync | Self::NoSpaceAtSync => Some(Extension::FailedSyncs),
+            Self::DeleteRecords => Some(Extension::Deletions),
+            Self::WriteToMirror => Some(Extension::Mirror),
             Self::NearlyFullDisk => Some(Extension::NearlyFullDisks),
             Self::BrokenDisk => Some(Extension::Directories),
             Self::StopAll => Some(Extension::StopAll),
@@ -171,9 +185,11 @@ impl FaultKind {
             Self::MemberCrash => Some(Extension::ConsumerProtocol),
             Self::WorkerCrash => Some(Extension::ShareGroups),
             Self::ThreadCrash => Some(Extension::StreamsGroups),
-            Self::StoreOutage | Self::FlakyStore | Self::DamageObjects | Self::AlterTiering => {
-                Some(Extension::Tiering)
-            }
+            Self::StoreOutage
+            | Self::FlakyStore
+            | Self::DamageObjects
+            | Self::AlterTiering
+            | Self::RestoreTiered => Some(Extension::Tiering),
             Self::WipeAll | Self::PauseLeader | Self::Restore => Some(Extension::Diskless),
             Self::LoseIsr => Some(Extension::Unclean),
             Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
@@ -230,6 +246,10 @@ impl FaultKind {
             Self::PauseLeader => "pause-leader",
             Self::Restore => "restore",
             Self::CrashAll => "crash-all",
+            Self::NoSpaceAtSync => "no-space-at-sync",
+            Self::DeleteRecords => "delete-records",
+            Self::WriteToMirror => "write-to-mirror",
+            Self::RestoreTiered => "restore-tiered",
         }
     }
 

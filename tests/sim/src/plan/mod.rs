@@ -3,6 +3,7 @@
 
 mod benign_faults;
 mod consumer_group;
+mod deletions;
 mod diskless;
 mod extension;
 mod fault_kind;
@@ -13,6 +14,7 @@ mod streams_group;
 mod tiering;
 
 pub use self::consumer_group::ConsumerGroupPlan;
+pub use self::deletions::DeletionPlan;
 pub use self::diskless::{DisklessPlan, TopicKind};
 pub use self::extension::Extension;
 pub use self::fault_kind::FaultKind;
@@ -44,6 +46,8 @@ const FIRST_COMPACTED_MIRROR_SEED: u64 = 20_170_000;
 const FIRST_STREAMS_SEED: u64 = 20_110_300;
 /// The same for crashes of all brokers.
 const FIRST_CRASH_ALL_SEED: u64 = 20_120_000;
+/// The same for `acks=1`, deletions from plain topics, transactional members and the faults from `no-space-at-sync` on.
+const FIRST_ACKS_ONE_SEED: u64 = 20_175_000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,6 +158,8 @@ pub struct Plan {
     pub idempotent: usize,
     /// Producers without an id.
     pub non_idempotent: usize,
+    /// If set, the last producer without an ID uses `acks=1`.
+    pub has_acks_one: bool,
     pub consumers: usize,
     /// Interval between a producer's batches.
     pub produce_interval: Duration,
@@ -167,6 +173,8 @@ pub struct Plan {
     pub transactions: Option<TransactionPlan>,
     /// Retention and offset expiry; some runs have them.
     pub retention: Option<RetentionPlan>,
+    /// Deletions from classic plain topics; some runs without tiered topics have them.
+    pub deletions: Option<DeletionPlan>,
     /// Tiered topics; some runs have them.
     pub tiering: Option<TieringPlan>,
     /// A mirror; some runs have one.
@@ -229,6 +237,7 @@ impl Plan {
             },
             idempotent: count(&mut rng, 1, 3),
             non_idempotent: count(&mut rng, 0, 1),
+            has_acks_one: false,
             consumers: count(&mut rng, 1, 2),
             produce_interval: millis(*rng.pick(&[20, 50, 100])),
             follower_reads_per_mille: *rng.pick(&[0, 100, 500]),
@@ -238,6 +247,7 @@ impl Plan {
             retention: has_retention(seed, limits).then(|| RetentionPlan::generate(seed)),
             upgrades: is_enabled(seed, limits, FaultKind::Upgrade, 150),
             unclean: false,
+            deletions: None,
             tiering: None,
             mirror: None,
             witnesses: !limits.without.contains(&Extension::Witnesses),
@@ -249,16 +259,52 @@ impl Plan {
             converge_max: Duration::from_secs(60),
             faults: Vec::new(),
         };
-        if is_enabled(seed, limits, FaultKind::LoseIsr, 60) {
-            plan.allow_unclean();
-        }
-        plan.add_object_store(limits);
-        plan.add_mirror(limits);
-        match limits.benign_faults {
-            true => plan.generate_benign_faults(limits),
-            false => plan.generate_faults(seed, limits),
+        plan.add_workloads(limits);
+        if limits.benign_faults {
+            plan.generate_benign_faults(limits);
+        } else {
+            plan.generate_faults(seed, limits);
         }
         plan.restricted(limits)
+    }
+
+    /// Adds the workloads that change the ones before them.
+    fn add_workloads(&mut self, limits: &Constraints) {
+        if is_drawn(self.seed, limits, Extension::AcksOne, 300) {
+            self.has_acks_one = true;
+            self.non_idempotent += 1;
+        }
+        if is_enabled(self.seed, limits, FaultKind::LoseIsr, 60) || restores_tiered_topics(self.seed, limits)
+        {
+            self.allow_unclean();
+        }
+        self.add_object_store(limits);
+        self.add_deletions(limits);
+        self.add_mirror(limits);
+    }
+
+    /// Returns true if the log start offsets of the plain topics may move.
+    #[must_use]
+    pub fn deletes_plain_records(&self) -> bool {
+        self.deletions.is_some() || self.tiering.is_some_and(|tiering| tiering.deletes_plain_records)
+    }
+
+    fn add_deletions(&mut self, limits: &Constraints) {
+        let is_wanted = match &limits.only {
+            Some(only) => only.contains(&FaultKind::DeleteRecords),
+            None => is_drawn(self.seed, limits, Extension::Deletions, 200),
+        };
+        if is_wanted && self.tiering.is_none() && !self.unclean {
+            self.deletions = Some(DeletionPlan::generate(self.seed));
+            self.compaction = None;
+            self.disable_idempotence();
+        }
+    }
+
+    /// As in Kafka, a replica that starts at the log start offset does not know the producers of deleted batches. With a
+    /// retention of seconds, their retries would be duplicates.
+    fn disable_idempotence(&mut self) {
+        self.non_idempotent += std::mem::take(&mut self.idempotent);
     }
 
     /// Returns the group with the consumer protocol, if the run has one.
@@ -348,16 +394,12 @@ impl Plan {
 
     /// Tiers the plain topics and the topic of the transactions. They cannot be compacted, and need the newest feature level.
     fn add_tiering(&mut self) {
-        if self
-            .tiering
-            .insert(TieringPlan::generate(self.seed))
-            .deletes_plain_records
-        {
-            // As in Kafka, a replica that starts at the log start offset does not know the producers of deleted batches.
-            // With a retention of seconds, their retries would be duplicates.
-            self.non_idempotent += std::mem::take(&mut self.idempotent);
+        self.tiering = Some(TieringPlan::generate(self.seed));
+        if self.deletes_plain_records() {
+            self.disable_idempotence();
         }
-        (self.compaction, self.upgrades) = (None, false);
+        self.compaction = None;
+        self.upgrades = false;
         // A leader commits about one tiny page per second, and must be able to keep up.
         let [producers, partitions] = [self.idempotent + self.non_idempotent, self.topics.iter().sum()];
         self.produce_interval = Duration::from_millis((150 * producers / partitions) as u64);
@@ -417,6 +459,10 @@ impl Plan {
                 FaultKind::WorkerCrash => self.share_group().is_some(),
                 FaultKind::ThreadCrash => self.streams_group().is_some(),
                 FaultKind::CrashAll => FIRST_CRASH_ALL_SEED <= seed && rng.per_mille(400),
+                FaultKind::NoSpaceAtSync => FIRST_ACKS_ONE_SEED <= seed && rng.per_mille(300),
+                FaultKind::DeleteRecords => FIRST_ACKS_ONE_SEED <= seed && self.deletes_plain_records(),
+                FaultKind::WriteToMirror => FIRST_ACKS_ONE_SEED <= seed && self.mirror.is_some(),
+                FaultKind::RestoreTiered => restores_tiered_topics(seed, limits),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),
@@ -454,7 +500,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -463,13 +509,14 @@ impl Plan {
             self.replication,
             self.min_isr,
             if self.flush_every_batch {
-                ", synced before the answer"
+                ", flush.messages=1"
             } else {
                 ""
             },
             self.compaction.map_or("", |_| ", compacted"),
             self.transactions.as_ref().map_or("", |_| ", transactions"),
             self.retention.map_or("", |_| ", retention"),
+            self.deletions.map_or("", |_| ", deletions"),
             match self.diskless() {
                 Some(plan) if plan.is_exclusive() => ", diskless",
                 Some(_) => ", partly diskless",
@@ -506,6 +553,22 @@ fn is_enabled(seed: u64, limits: &Constraints, kind: FaultKind, per_mille: u64) 
         Some(only) => only.contains(&kind),
         None => is_allowed && Rng::new(seed, &format!("with {}", kind.name())).per_mille(per_mille),
     }
+}
+
+/// Returns true if this is one of the runs with an extension that lower seeds never have.
+fn is_drawn(seed: u64, limits: &Constraints, extension: Extension, per_mille: u64) -> bool {
+    FIRST_ACKS_ONE_SEED <= seed
+        && !limits.without.contains(&extension)
+        && Rng::new(seed, &format!("with {}", extension.name())).per_mille(per_mille)
+}
+
+/// Such a run loses acknowledged records, like one with unclean elections.
+fn restores_tiered_topics(seed: u64, limits: &Constraints) -> bool {
+    let is_wanted = match &limits.only {
+        Some(only) => only.contains(&FaultKind::RestoreTiered),
+        None => !limits.benign_faults && is_drawn(seed, limits, Extension::Unclean, 120),
+    };
+    is_wanted && is_tiered(seed, limits) && !is_diskless(seed, limits)
 }
 
 fn is_tiered(seed: u64, limits: &Constraints) -> bool {
@@ -595,6 +658,7 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
         pause: Duration::from_millis(*rng.pick(&[30, 100, 400])),
         early_abort_per_mille: *rng.pick(&[30, 100, 200]),
         changes_id: has_retention(seed, limits) && id.is_multiple_of(2),
+        is_member: is_drawn(seed, limits, Extension::TxnMembers, 500),
     };
     Some(TransactionPlan {
         producers: (0..count).map(txn_config).collect(),

@@ -11,6 +11,7 @@ use remote_log::LogCommand;
 use super::watcher::Watcher;
 use crate::coverage::Mark;
 use crate::observation::Observation;
+use crate::setup;
 use crate::store::TieringEvent;
 
 impl Watcher {
@@ -40,12 +41,19 @@ impl Watcher {
         else {
             return;
         };
-        // The log start offset also moves if the disk then fails, and a full disk applies retention at once.
-        self.report_deletion(partition, start.0);
-        self.report_retention_check(partition);
-        if self.state.lock().replicas[&partition].topic == SHARE_STATE_TOPIC {
+        let topic = self.state.lock().replicas[&partition].topic.clone();
+        if setup::is_plain(&topic) {
+            // The world has reported the offset that the client asked for.
+            self.ports.mark(Mark::RecordsDeletedByClient);
+        } else {
+            // The log start offset also moves if the disk then fails.
+            self.report_deletion(partition, start.0);
+        }
+        if topic == SHARE_STATE_TOPIC {
             self.ports.mark(Mark::ShareStatePruned);
         }
+        // A full disk applies retention at once.
+        self.report_retention_check(partition);
     }
 
     fn report_deletion(&self, partition: PartitionId, before: Offset) {

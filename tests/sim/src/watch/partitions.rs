@@ -3,17 +3,19 @@
 use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
 use broker_core::produce::WaitOutcome;
 use broker_core::replica::{Effect, IsrProposal, Replica, Role};
+use broker_storage::LocalPartition;
 use broker_storage::observer::{Change, PartitionObserver};
 use ids::{Offset, PartitionId};
 use partition_log::{AppendInfo, AppendOutcome, Log, OpenReport, TopicPartition};
-use wire::batch::Batch;
+use wire::batch::{Batch, BatchHeader};
 
 use super::batches::{self, keyed_batch};
 use super::watcher::{WatchedReplica, Watcher};
 use crate::coverage::Mark;
 use crate::message::{DEAD_LETTERS, MIRRORED};
-use crate::observation::Observation;
+use crate::observation::{Observation, StoredBatch};
 use crate::plan::TopicKind;
+use crate::setup;
 use crate::store::TieringEvent;
 
 impl PartitionObserver for Watcher {
@@ -55,11 +57,12 @@ impl Watcher {
         let topic = name
             .expect("a log's directory is named after its partition")
             .topic;
+        let is_remote = self
+            .plan
+            .tiering
+            .is_some_and(|plan| plan.kind(&topic) != TopicKind::Classic);
         let watched = WatchedReplica {
-            is_remote: self
-                .plan
-                .tiering
-                .is_some_and(|plan| plan.kind(&topic) != TopicKind::Classic),
+            is_trimmed: is_remote || (self.plan.deletions.is_some() && setup::is_plain(&topic)),
             topic,
             observed_below: Offset::ZERO,
             isr_size: replica.assignment().state.isr.len(),
@@ -162,6 +165,30 @@ impl Watcher {
         }
     }
 
+    /// Reports a batch that the leader has just acknowledged at `base`.
+    pub fn on_acknowledged(&self, local: &LocalPartition, batch: &[u8], base: Offset) {
+        let header = BatchHeader::parse(batch).expect("the broker has accepted the batch");
+        let log = local.log();
+        let last = Offset(base.0 + i64::from(header.last_offset_delta));
+        // The lane may have truncated the batch or deleted it since.
+        let leader_epoch = log.view().epochs().epoch_for_offset(base);
+        let Some(leader_epoch) = leader_epoch.filter(|_| log.log_start() <= base && last < log.log_end())
+        else {
+            return;
+        };
+        let must_be_synced = self.plan.flush_every_batch && !local.replica().assignment().is_diskless();
+        self.ports.observe(Observation::BatchAcknowledged {
+            partition: local.replica().partition(),
+            batch: StoredBatch {
+                base,
+                last,
+                leader_epoch,
+                crc: header.crc,
+            },
+            recovery_point: must_be_synced.then(|| log.recovery_point()),
+        });
+    }
+
     fn on_truncating(&self, replica: &Replica, log: &Log, from: Offset, is_kept: bool) {
         self.ports.mark(Mark::FollowerTruncated);
         if from < log.log_end() {
@@ -215,7 +242,7 @@ impl Watcher {
             partition,
             batches,
         });
-        if self.is_remote(partition) && !all.is_empty() {
+        if self.is_trimmed(partition) && !all.is_empty() {
             self.ports.observe(Observation::Tiering(TieringEvent::Committed(
                 partition,
                 all.clone(),

@@ -35,7 +35,7 @@ impl Watcher {
         let Some(handle) = node.partitions.get(partition) else {
             return;
         };
-        if !self.is_remote(partition) {
+        if !self.is_trimmed(partition) {
             return;
         }
         let image = self.image();
@@ -70,7 +70,7 @@ impl Watcher {
             let Some(watched) = state
                 .replicas
                 .get_mut(&partition)
-                .filter(|watched| watched.is_remote)
+                .filter(|watched| watched.is_trimmed)
             else {
                 continue;
             };

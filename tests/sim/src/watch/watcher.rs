@@ -37,8 +37,8 @@ pub(super) struct WatchState {
 /// What the checkers know about a local replica.
 pub(super) struct WatchedReplica {
     pub topic: String,
-    /// The run tiers the topic or makes it diskless, even if its tiering is off now.
-    pub is_remote: bool,
+    /// The checkers follow the log start offset, because the run tiers the topic, makes it diskless or deletes from it.
+    pub is_trimmed: bool,
     /// Everything below this offset has been reported.
     pub observed_below: Offset,
     pub isr_size: usize,
@@ -67,11 +67,11 @@ impl Watcher {
         Arc::clone(&self.node().published.load().image)
     }
 
-    pub(super) fn is_remote(&self, partition: PartitionId) -> bool {
+    pub(super) fn is_trimmed(&self, partition: PartitionId) -> bool {
         self.state
             .lock()
             .replicas
             .get(&partition)
-            .is_some_and(|watched| watched.is_remote)
+            .is_some_and(|watched| watched.is_trimmed)
     }
 }

@@ -32,6 +32,11 @@ impl World {
         if !self.needs_no_disks() || self.unaccepted_rollback.is_some() {
             return None;
         }
+        self.replace_all_disks(fault);
+        Some("all brokers get empty disks".to_owned())
+    }
+
+    pub(super) fn replace_all_disks(&mut self, fault: Fault) {
         let mut rng = Rng::new(fault.entropy, "wipe-all");
         for id in self.brokers.keys().copied().collect::<Vec<_>>() {
             self.crash(
@@ -41,7 +46,6 @@ impl World {
             self.empty_disk(id);
         }
         self.coverage.hit(Mark::AllDisksWiped);
-        Some("all brokers get empty disks".to_owned())
     }
 
     pub(super) fn pause_leader(&mut self, fault: Fault) -> Option<String> {

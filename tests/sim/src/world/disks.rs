@@ -67,6 +67,19 @@ impl World {
         Some(format!("a disk of broker {broker} {description}"))
     }
 
+    /// Fails the next sync of a log for lack of space. The broker must write the data again by itself.
+    pub(super) fn fail_sync_without_space(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        if !self.may_kill(broker) {
+            return None;
+        }
+        self.may_exit.insert((broker, None));
+        self.pick_disk(broker, fault)
+            .fail_next_sync_for(".log", SyncFault::NoSpace);
+        Some(format!(
+            "a disk of broker {broker} has no space for the next sync of a log"
+        ))
+    }
+
     /// Cuts the power of a broker after a graceful shutdown. No data may be lost.
     pub(super) fn cut_power_of_stopped(&mut self, broker: i32) {
         // There is no marker if a killed process's successor stopped before recovering the logs.

@@ -103,6 +103,10 @@ impl World {
             FaultKind::WipeAll => self.wipe_all(fault),
             FaultKind::PauseLeader => self.pause_leader(fault),
             FaultKind::Restore => self.restore_from_store(fault),
+            FaultKind::RestoreTiered => self.restore_tiered_topics(fault),
+            FaultKind::NoSpaceAtSync => self.fail_sync_without_space(broker, fault),
+            FaultKind::DeleteRecords => self.delete_records(fault),
+            FaultKind::WriteToMirror => self.write_to_mirror(fault),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
     }
@@ -412,12 +416,16 @@ impl World {
 
     /// Sends an operator command to a controller without waiting for the reply.
     pub(super) fn send_command(&mut self, controller: i32, command: Command) {
+        let request = NodeRequest::Command(Box::new(command), None);
+        self.send_request(NodeId::Controller(controller), request);
+    }
+
+    pub(super) fn send_request(&mut self, to: NodeId, request: NodeRequest) {
         let call = CallKey {
             caller: OPERATOR,
             number: self.stats.events,
         };
-        let request = NodeRequest::Command(Box::new(command), None);
-        self.deliver_to_node(NodeId::Controller(controller), Input::Request(call, request));
+        self.deliver_to_node(to, Input::Request(call, request));
     }
 
     /// Deletes a topic, without retries, and recreates it after a while.

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::produce::Acks;
 use controller_core::driver::event::Entry;
 use ids::{BrokerId, Offset, PartitionId};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
-use oracle::{AnomalyClass, History, Partition, Read, Send};
+use oracle::{AnomalyClass, History, Outcome, Partition, Read, Send};
 
+use super::{World, WorldEvent};
 use crate::broker::Broker;
 use crate::client::{self, ProducerKind};
 use crate::message::NodeId;
@@ -18,8 +20,6 @@ use crate::node::{ClientCommand, Input};
 use crate::observation::Observation;
 use crate::setup;
 use crate::streams::Address;
-
-use super::{World, WorldEvent};
 
 /// Interval between convergence checks.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -277,6 +277,9 @@ impl World {
         if let Some(details) = self.diverged_from_remote_log() {
             self.record_violation("replicas agree with the remote log", details);
         }
+        if let Some(details) = self.lost_by_restore() {
+            self.record_violation("a restore keeps the remote log", details);
+        }
         if !self.unclean_elections.is_empty()
             && self.plan.tiering.is_none()
             && let Some(partition) = self.diverged(&self.latest_image)
@@ -351,12 +354,19 @@ impl World {
                 if producer.kind() == ProducerKind::NonIdempotent {
                     histories[history_index].non_idempotent.insert(number);
                 }
+                // Only the leader had such a record. `AcknowledgementsAreTrue` checks its offset.
+                let may_be_lost =
+                    producer.acks == Acks::Leader && !self.latest_image.is_diskless(sent.partition.topic);
+                let outcome = match sent.outcome {
+                    Outcome::Acknowledged(_) if may_be_lost => Outcome::Unknown,
+                    outcome => outcome,
+                };
                 histories[history_index].sends.push(Send {
                     producer: number,
                     partition,
                     payload: sent.payload.clone(),
                     batch: Some(sent.batch),
-                    outcome: sent.outcome,
+                    outcome,
                 });
             }
         }

@@ -81,11 +81,16 @@ impl World {
                 .filter(|was| change.after.was_elected_uncleanly(was))
             {
                 self.track_starting_replicas(id, &was.replicas, before);
-                self.unclean_elections.insert(id, was.last_known_leader);
-                self.invariants
-                    .retain(|invariant| !invariant.is_void_after_unclean_election());
+                self.accept_data_loss(id, was.last_known_leader);
             }
         }
+    }
+
+    /// Stops the checks that acknowledged records are kept.
+    pub(super) fn accept_data_loss(&mut self, partition: PartitionId, last_known_leader: Option<BrokerId>) {
+        self.unclean_elections.insert(partition, last_known_leader);
+        self.invariants
+            .retain(|invariant| !invariant.is_void_after_unclean_election());
     }
 
     /// Reports the replicas that an unclean election had to wait for: their process had registered, has never served,

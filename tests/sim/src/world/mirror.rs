@@ -147,7 +147,7 @@ impl World {
             .then(|| MirrorAction::Promote(Promotion::default()))
     }
 
-    fn mirror_partitions(&self) -> Vec<PartitionId> {
+    pub(super) fn mirror_partitions(&self) -> Vec<PartitionId> {
         // After a rollback, the topic may have been adopted without its mirror.
         let image = &self.latest_image;
         let Some(topic) = image

@@ -6,6 +6,7 @@ mod benign_faults;
 mod bit_rot;
 mod checkpoint_loss;
 mod cleaner_crash;
+mod client_requests;
 mod config_changes;
 mod crash_all;
 mod diskless;
@@ -23,6 +24,7 @@ mod operator;
 mod outputs;
 mod reassignment;
 mod restarts;
+mod restore;
 mod rollback;
 mod share_group;
 mod steps;
@@ -38,6 +40,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::produce::Acks;
 use controller_core::settings::Settings;
 use host::{SimDisk, WallMs};
 use ids::Offset;
@@ -279,8 +282,15 @@ impl World {
             let at = self.jitter();
             self.queue.schedule(at, WorldEvent::Restart(NodeId::Broker(id)));
         }
+        self.populate_clients();
+        self.schedule_plan();
+    }
+
+    fn populate_clients(&mut self) {
         let brokers: Vec<_> = self.brokers.keys().map(|id| BrokerId(*id)).collect();
-        let (seed, interval) = (self.plan.seed, self.plan.produce_interval);
+        let seed = self.plan.seed;
+        let interval = self.plan.produce_interval;
+        let is_trimmed = self.plan.tiering.is_some() || self.plan.deletions.is_some();
         let kinds = [
             (ProducerKind::Idempotent, self.plan.idempotent),
             (ProducerKind::NonIdempotent, self.plan.non_idempotent),
@@ -291,11 +301,16 @@ impl World {
         for (id, kind) in (0..).zip(kinds) {
             let mut producer = Producer::new(id, kind, brokers.clone(), interval, seed);
             producer.has_keys = self.plan.compaction.is_some();
+            producer.has_clock = is_trimmed;
+            if self.plan.has_acks_one && id as usize + 1 == self.plan.idempotent + self.plan.non_idempotent {
+                producer.acks = Acks::Leader;
+            }
             self.producers.insert(id, NodeSlot::running(producer));
         }
         for id in 0..u32::try_from(self.plan.consumers).expect("few") {
             let follower_reads = self.plan.follower_reads_per_mille;
-            let reader = Consumer::new(100 + id, brokers.clone(), follower_reads, seed);
+            let mut reader = Consumer::new(100 + id, brokers.clone(), follower_reads, seed);
+            reader.resets_to_log_start = is_trimmed;
             self.consumers.insert(100 + id, NodeSlot::running(reader));
         }
         self.populate_tiering(&brokers);
@@ -317,7 +332,6 @@ impl World {
             self.queue
                 .schedule(Duration::from_secs(1), WorldEvent::Tick(address));
         }
-        self.schedule_plan();
     }
 
     fn schedule_plan(&mut self) {

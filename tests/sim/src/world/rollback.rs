@@ -29,10 +29,10 @@ const OPERATOR_RETRY: Duration = Duration::from_millis(400);
 const RESUME_DELAY: Duration = Duration::from_secs(3);
 
 /// A point in the committed log.
-struct Point {
+pub(super) struct Point {
     position: usize,
-    term: Term,
-    image: Image,
+    pub term: Term,
+    pub image: Image,
 }
 
 impl World {
@@ -43,7 +43,9 @@ impl World {
         }
         let mut rng = Rng::new(fault.entropy, "rollback");
         let mut points = self.earlier_points();
-        if self.needs_no_disks() && 0 < self.coverage.count(Mark::DiskWiped) {
+        if 0 < self.coverage.count(Mark::ClusterRestored)
+            || (self.needs_no_disks() && 0 < self.coverage.count(Mark::DiskWiped))
+        {
             points.retain(|it| self.has_last_recovery(&it.image));
         }
         // Most rollbacks keep the diskless topics, because the loss of one can end the run.
@@ -71,39 +73,15 @@ impl World {
         Some(format!("{how} rolls the metadata back to offset {offset}"))
     }
 
-    /// Does what `millrace cluster restore` does after the loss of every disk.
-    pub(super) fn restore_from_store(&mut self, fault: Fault) -> Option<String> {
-        let copied = self.tiering.store.bucket.newest_copy()?.lineage();
-        let point = self
-            .earlier_points()
-            .into_iter()
-            .find(|it| it.image.lineage() == copied)?;
-        if !self.has_last_recovery(&point.image) || !self.diskless_topics_missing_in(&point.image).is_empty()
-        {
-            return None;
-        }
-        self.wipe_all(fault)?;
-        let term = recovery_term(point.term, self.sim_time(0).wall_ms);
-        let offset = self.continue_from(
-            Point { term, ..point },
-            fault,
-            &mut Rng::new(fault.entropy, "restore"),
-        );
-        self.coverage.hit(Mark::ClusterRestored);
-        Some(format!(
-            "all disks are lost, and the metadata copy {offset} is restored"
-        ))
-    }
-
     /// Without the brokers' disks, only the clock keeps two recoveries from choosing the same epochs, and a run is too short
     /// for that.
-    fn has_last_recovery(&self, image: &Image) -> bool {
+    pub(super) fn has_last_recovery(&self, image: &Image) -> bool {
         let floor = |image: &Image| image.rollback.last.map(|it| it.floor.next_offset);
         floor(image) == floor(&self.latest_image)
     }
 
     /// Restarts the controllers from a point, and returns its offset.
-    fn continue_from(&mut self, point: Point, fault: Fault, rng: &mut Rng) -> MetadataOffset {
+    pub(super) fn continue_from(&mut self, point: Point, fault: Fault, rng: &mut Rng) -> MetadataOffset {
         let Point {
             position,
             term,
@@ -130,7 +108,7 @@ impl World {
 
     /// Returns the points since the last topic deletion. An earlier one would bring a deleted topic back without its
     /// records, which the checkers would count as lost.
-    fn earlier_points(&self) -> Vec<Point> {
+    pub(super) fn earlier_points(&self) -> Vec<Point> {
         let (mut image, mut points) = (Image::default(), Vec::new());
         for (index, entry) in self.quorum.committed().iter().enumerate() {
             let Entry::Batch(bytes) = &entry.entry else {

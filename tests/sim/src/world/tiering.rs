@@ -24,13 +24,6 @@ impl World {
         if let Some(diskless) = plan.diskless {
             self.observe(&Observation::Tiering(TieringEvent::WalConfigured(diskless.wal)));
         }
-        for producer in self
-            .producers
-            .values_mut()
-            .filter_map(|slot| slot.process.as_mut())
-        {
-            producer.has_clock = true;
-        }
         if !self.plan.unclean {
             let mut reader = Consumer::new(
                 LATE_READER,
@@ -39,14 +32,8 @@ impl World {
                 self.plan.seed,
             );
             reader.starts_at = self.plan.safety * plan.late_reader_percent / 100;
-            self.consumers.insert(LATE_READER, NodeSlot::running(reader));
-        }
-        for reader in self
-            .consumers
-            .values_mut()
-            .filter_map(|slot| slot.process.as_mut())
-        {
             reader.resets_to_log_start = true;
+            self.consumers.insert(LATE_READER, NodeSlot::running(reader));
         }
     }
 

@@ -5,6 +5,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ids::{Offset, PartitionId, TopicId};
+use wire::batch::Batch;
 
 use crate::message::CallKey;
 use crate::plan::Fault;
@@ -25,6 +26,8 @@ pub(super) struct TieringState {
     pub deleted_below: BTreeMap<PartitionId, Offset>,
     /// The offsets that an operator has left out of a rebuilt manifest, in the topics of plain consumers.
     pub accepted_gaps: Vec<(PartitionId, Range<Offset>)>,
+    /// The batches that were remote when the tiered topics were restored.
+    pub restored: BTreeMap<PartitionId, Vec<Batch>>,
     pub recopies: RecopyEpochs,
     /// The diskless topics whose creation the last rollback has lost.
     pub rolled_back_topics: Vec<TopicId>,
@@ -49,6 +52,7 @@ impl TieringState {
             committed: BTreeMap::new(),
             deleted_below: BTreeMap::new(),
             accepted_gaps: Vec::new(),
+            restored: BTreeMap::new(),
             recopies: RecopyEpochs::default(),
             rolled_back_topics: Vec::new(),
         }
