@@ -35,7 +35,7 @@ pub const EXCEPTIONS: &[(&str, &str)] = &[
         "broker/src/handlers/cluster/describe_log_dirs.rs",
         "Handle::current",
     ),
-    // A client's regular expression must not be able to abort the broker. No simulated client subscribes with one.
+    // A client's regular expression must not be able to abort the broker. The simulator does not use this handler.
     (
         "broker/src/handlers/groups/consumer_group_heartbeat.rs",
         "spawn_isolated",
