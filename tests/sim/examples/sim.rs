@@ -174,9 +174,10 @@ fn main() -> ExitCode {
         results.runs.len()
     );
     results.failures.iter().for_each(|failure| println!("{failure}"));
-    match results.failures.is_empty() {
-        true => ExitCode::SUCCESS,
-        false => ExitCode::FAILURE,
+    if results.failures.is_empty() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
     }
 }
 
@@ -197,9 +198,10 @@ fn search(config: &SearchConfig, fail_fast: bool) -> SeedSearch {
                 results.failures.len()
             );
         }
-        match fail_fast && !results.failures.is_empty() {
-            true => ControlFlow::Break(()),
-            false => ControlFlow::Continue(()),
+        if fail_fast && !results.failures.is_empty() {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
         }
     })
 }
@@ -234,7 +236,9 @@ fn random_seed() -> u64 {
 }
 
 fn report_failure(seed: u64, limits: &Constraints, outcome: &RunOutcome, arguments: &Arguments) {
-    if let Some(violation) = outcome.violation.as_ref().filter(|_| arguments.brief) {
+    if arguments.brief
+        && let Some(violation) = &outcome.violation
+    {
         return println!(
             "seed {seed} BROKEN: {}: {}",
             violation.property, violation.details

@@ -327,9 +327,10 @@ impl Controller {
                     last_term,
                 };
                 let follower = Subscription::new(&self.feed, position);
-                let lineage = match follower.lineage_differs() {
-                    true => Lineage::Differs,
-                    false => Lineage::Same,
+                let lineage = if follower.lineage_differs() {
+                    Lineage::Differs
+                } else {
+                    Lineage::Same
                 };
                 self.followers.insert(key, follower);
                 out.push(Output::Send(key, StreamMessage::Hello(lineage)));
@@ -472,7 +473,7 @@ impl Process for Controller {
                 self.submit(
                     at,
                     Origin::Call(call),
-                    (*command, lineage.map(|it| *it)),
+                    (*command, lineage.map(|lineage| *lineage)),
                     &mut out,
                 );
             }

@@ -146,7 +146,8 @@ impl Quorum {
         self.committed.truncate(position);
         for voter in self.voters.values_mut() {
             voter.log.clone_from(&self.committed);
-            (voter.term, voter.voted_for) = (term, None);
+            voter.term = term;
+            voter.voted_for = None;
         }
     }
 
@@ -156,7 +157,8 @@ impl Quorum {
         if term <= voter.term {
             return Vec::new();
         }
-        (voter.term, voter.voted_for) = (term, None);
+        voter.term = term;
+        voter.voted_for = None;
         self.step_down(id)
     }
 
@@ -307,7 +309,8 @@ impl Quorum {
                 .between(0, missing as u64)
                 .max(u64::from(missing < 4) * missing as u64);
             let up_to = same + usize::try_from(sent).expect("it is a length");
-            let (entries, commit) = (source.log[same..up_to].to_vec(), source.commit_index);
+            let entries = source.log[same..up_to].to_vec();
+            let commit = source.commit_index;
             let timeout = self.election_timeout();
             let voter = self.voter(follower);
             if !entries.is_empty() {
@@ -380,7 +383,8 @@ impl Quorum {
         let timeout = self.election_timeout();
         self.voter(candidate).election_deadline = now + timeout;
         let me = &self.voters[&candidate];
-        let (term, last) = (me.term.next(), (me.log.last().map(|e| e.term), me.log.len()));
+        let term = me.term.next();
+        let last = (me.log.last().map(|e| e.term), me.log.len());
         let grants: BTreeSet<i32> = self
             .others(candidate)
             .into_iter()
@@ -415,11 +419,14 @@ impl Quorum {
             events.extend(self.step_down(*granting));
             let timeout = self.election_timeout();
             let voter = self.voter(*granting);
-            (voter.term, voter.voted_for) = (term, Some(candidate));
+            voter.term = term;
+            voter.voted_for = Some(candidate);
             voter.election_deadline = now + timeout;
         }
         let voter = self.voter(candidate);
-        (voter.term, voter.voted_for, voter.leader_term) = (term, Some(candidate), Some(term));
+        voter.term = term;
+        voter.voted_for = Some(candidate);
+        voter.leader_term = Some(term);
         voter.match_index.clear();
         voter.last_response = grants.iter().map(|id| (*id, now)).collect();
         voter.log.push(LogEntry {

@@ -74,7 +74,8 @@ pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constrain
             .as_ref()
             .map(|violation| violation.property.clone())
     };
-    let (mut best, mut shortest) = (limits.clone(), first.clone());
+    let mut best = limits.clone();
+    let mut shortest = first.clone();
     let mut kept: Vec<usize> = limits
         .faults
         .clone()
@@ -95,7 +96,11 @@ pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constrain
                 ..best.clone()
             };
             match attempt(&limits) {
-                Some(outcome) => (kept, best, shortest) = (fewer, limits, outcome),
+                Some(outcome) => {
+                    kept = fewer;
+                    best = limits;
+                    shortest = outcome;
+                }
                 None => at = end,
             }
         }
@@ -108,7 +113,8 @@ pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constrain
         let mut limits = best.clone();
         limits.without.push(*extra);
         if let Some(outcome) = attempt(&limits) {
-            (best, shortest) = (limits, outcome);
+            best = limits;
+            shortest = outcome;
         }
     }
     for tenths in [3, 5, 7, 9] {

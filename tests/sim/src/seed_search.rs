@@ -97,7 +97,8 @@ pub fn search_seeds_with(
     progress: impl Fn(&SeedSearch) -> ControlFlow<()> + Sync,
 ) -> SeedSearch {
     let started = Instant::now();
-    let (next, results) = (AtomicU64::new(0), Mutex::new(SeedSearch::default()));
+    let next = AtomicU64::new(0);
+    let results = Mutex::new(SeedSearch::default());
     let work = || {
         loop {
             let is_late = config.until.is_some_and(|until| until <= Instant::now());
@@ -164,7 +165,8 @@ impl SeedSearch {
     #[must_use]
     pub fn summary(&self) -> Vec<String> {
         let line = |name: &str, metric: fn(&RunStats) -> u64| {
-            let (quarter, median) = (self.percentile(25, metric), self.percentile(50, metric));
+            let quarter = self.percentile(25, metric);
+            let median = self.percentile(50, metric);
             format!("{name}: {quarter} at 25 %, {median} median")
         };
         vec![

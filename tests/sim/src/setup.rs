@@ -143,7 +143,8 @@ pub fn min_isr_altered(before: &Image, after: &Image) -> bool {
     };
     let mut resources = before.configs.keys();
     resources.any(|resource| {
-        let (was, is) = (value_of(before, resource), value_of(after, resource));
+        let was = value_of(before, resource);
+        let is = value_of(after, resource);
         was.is_some() && is.is_some() && was != is
     })
 }
@@ -224,12 +225,16 @@ pub fn coordinator_settings(plan: &Plan) -> Settings {
 /// The settings of every controller.
 #[must_use]
 pub fn controller_settings(plan: &Plan) -> settings::Settings {
+    let initial_levels: &[&str] = if plan.upgrades {
+        &[MILLRACE_VERSION, TRANSACTION_VERSION]
+    } else {
+        &[]
+    };
     settings::Settings {
         authorizer: None,
         initial_credentials: Vec::new(),
-        initial_levels: [MILLRACE_VERSION, TRANSACTION_VERSION]
+        initial_levels: initial_levels
             .iter()
-            .filter(|_| plan.upgrades)
             .map(|name| ((*name).to_owned(), 0))
             .collect(),
         mutation_window: Duration::from_secs(11),

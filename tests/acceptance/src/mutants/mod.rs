@@ -26,8 +26,9 @@ mod tests {
     fn markdown_table() -> String {
         let mut table = "| Bug | Judge | Needs | Command |\n|---|---|---|---|\n".to_owned();
         for Mutant { name, checker } in ALL {
-            let (description, needs, command) =
-                (checker.description(), checker.needs(), checker.command(name));
+            let description = checker.description();
+            let needs = checker.needs();
+            let command = checker.command(name);
             table += &format!("| `{name}` | {description} | {needs} | `{command}` |\n");
         }
         table

@@ -44,6 +44,7 @@ enum ReplyAudit {
 }
 
 impl RequestScope {
+    /// Looks up the broker that coordinates a group.
     pub fn find_coordinator(&self, group: &str) -> ResponseBody {
         let image = self.image();
         let partition = coordinator::coordinator_partition(&image, CoordinatorType::Groups, group);
@@ -91,6 +92,7 @@ impl RequestScope {
         }
     }
 
+    /// Passes a request to the transaction coordinator.
     pub async fn transaction_request(&self, request: transaction::Request) -> ResponseBody {
         use transaction::Request::{Add, Describe, End, Init, List};
         let partition = match &request {
@@ -109,6 +111,7 @@ impl RequestScope {
         }
     }
 
+    /// Passes a request to the group coordinator, unless its protocol is disabled.
     pub async fn group_request(&self, group: String, request: GroupRequest) -> ResponseBody {
         let image = self.image();
         let feature = match request {
@@ -235,6 +238,7 @@ impl RequestScope {
         });
     }
 
+    /// Commits an offset in a transaction.
     pub async fn txn_offset_commit(&self, request: TxnOffsetCommit) -> ResponseBody {
         let node = &self.services.node;
         let image = self.image();

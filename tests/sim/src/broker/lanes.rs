@@ -65,6 +65,7 @@ impl DiskTime {
 }
 
 impl Lanes {
+    /// Creates a node's lanes, and returns them with the receivers of their outbox.
     pub fn new(node: &Node, watcher: &Watcher, now: Duration, rng: Rng) -> (Self, OutboxReceivers) {
         let (syncs, submitted_jobs) = SyncQueues::new(node.dirs.count());
         let (shared, outbox) = node.prepare_lanes(syncs);
@@ -100,14 +101,17 @@ impl Lanes {
         (lanes, outbox)
     }
 
+    /// Returns the handle of each lane.
     pub fn handles(&self) -> Vec<LaneHandle> {
         self.lanes.iter().map(|driven| driven.handle.clone()).collect()
     }
 
+    /// Returns the partitions of all lanes.
     pub fn partitions(&self) -> impl Iterator<Item = &LocalPartition> {
         self.lanes.iter().flat_map(|driven| driven.lane.partitions())
     }
 
+    /// Returns a partition, if its lane hosts it.
     pub fn get(&self, partition: PartitionId) -> Option<&LocalPartition> {
         self.lanes[lane_of(partition)].lane.get(partition)
     }
@@ -139,6 +143,7 @@ impl Lanes {
             .any(|driven| driven.step(now, &mut self.disk, &self.watcher))
     }
 
+    /// Returns the time at which the next batch, tick or sync job is due.
     pub fn next_step_at(&self) -> Option<Duration> {
         let lanes = self
             .lanes

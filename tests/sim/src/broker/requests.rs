@@ -47,6 +47,7 @@ pub(super) struct RequestScope {
 }
 
 impl RequestScope {
+    /// Returns the image that the broker has published.
     pub fn image(&self) -> Arc<Image> {
         Arc::clone(&self.services.node.published.load().image)
     }
@@ -88,6 +89,7 @@ impl RequestScope {
         ResponseBody::Metadata(image.next_offset, partitions)
     }
 
+    /// Sends one batch to the broker's Produce handler.
     pub async fn produce(
         &self,
         partition: PartitionId,
@@ -165,6 +167,7 @@ impl RequestScope {
         }
     }
 
+    /// Reads one partition through the broker's Fetch handler.
     pub async fn fetch(
         &self,
         partition: PartitionId,

@@ -115,7 +115,8 @@ impl CommittedReader {
     /// Reads fetched batches. Like real clients, it skips a producer's records from the start of an aborted transaction
     /// to its marker.
     fn read(&mut self, partition: PartitionId, fetched: FetchedData, out: &mut Vec<Output>) {
-        let (mut pending_aborts, mut aborted) = (fetched.aborted, BTreeSet::new());
+        let mut pending_aborts = fetched.aborted;
+        let mut aborted = BTreeSet::new();
         let next = self.position.entry(partition).or_default();
         for batch in Batches::new(fetched.batches).map_while(Result::ok) {
             let Some(body) = batch.check().and_then(|()| batch.body(BODY_BYTES_MAX)).ok() else {
@@ -172,7 +173,8 @@ impl CommittedReader {
             ) if self.position(partition) < log_start => {
                 let offsets = self.position(partition)..log_start;
                 self.position.insert(partition, log_start);
-                let (reader, partition) = (self.me, partition.index.0);
+                let reader = self.me;
+                let partition = partition.index.0;
                 out.push(Output::Observe(Observation::RecordsSkipped {
                     reader,
                     partition,

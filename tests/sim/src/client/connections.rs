@@ -33,7 +33,8 @@ pub(super) struct Connections {
 impl Connections {
     /// Creates the state with no open connections.
     pub fn new(me: NodeId, brokers: Vec<BrokerId>, rng: Rng) -> Self {
-        let (open, partitions) = (BTreeMap::new(), BTreeMap::new());
+        let open = BTreeMap::new();
+        let partitions = BTreeMap::new();
         Self {
             me,
             brokers,

@@ -49,7 +49,8 @@ pub struct Consumer {
 /// batch, so that offset comes from the header.
 #[must_use]
 pub fn decode_records(partition: PartitionId, from: Offset, bytes: Bytes) -> (Vec<ConsumedRecord>, Offset) {
-    let (mut seen, mut next) = (Vec::new(), from);
+    let mut seen = Vec::new();
+    let mut next = from;
     for batch in Batches::new(bytes).map_while(Result::ok) {
         // Clients stop at a bad checksum.
         let Some(body) = batch.check().and_then(|()| batch.body(BODY_BYTES_MAX)).ok() else {
@@ -116,9 +117,10 @@ impl Consumer {
                 continue;
             }
             let info = self.connections.partitions[&partition].clone();
-            let from = match self.rng.per_mille(self.follower_read_per_mille) {
-                true => Some(*self.rng.pick(&info.replicas)),
-                false => info.leader,
+            let from = if self.rng.per_mille(self.follower_read_per_mille) {
+                Some(*self.rng.pick(&info.replicas))
+            } else {
+                info.leader
             };
             let Some(key) = from.and_then(|broker| self.connections.connect(broker, out)) else {
                 self.pause_until

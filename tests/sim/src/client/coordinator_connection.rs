@@ -135,7 +135,7 @@ impl CoordinatorConnection {
         if self
             .in_flight
             .as_ref()
-            .is_some_and(|it| it.since + REQUEST_TIMEOUT <= now)
+            .is_some_and(|request| request.since + REQUEST_TIMEOUT <= now)
         {
             self.abandon_request(now, out);
         }

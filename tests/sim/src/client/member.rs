@@ -110,7 +110,8 @@ impl Member {
         let body = match &self.state {
             MemberState::Joining => GroupRequest::Join(Box::new(self.join())),
             MemberState::Syncing(parts) => {
-                let (member, assignments) = (self.member.clone(), parts.clone());
+                let member = self.member.clone();
+                let assignments = parts.clone();
                 GroupRequest::Member(Request::Sync(SyncGroup {
                     group: self.link.group.as_str().into(),
                     member,
@@ -156,9 +157,10 @@ impl Member {
     }
 
     fn fetch(&mut self) -> GroupRequest {
-        let stability = match self.link.rng.per_mille(500) {
-            true => OffsetStability::RequireStable,
-            false => OffsetStability::Any,
+        let stability = if self.link.rng.per_mille(500) {
+            OffsetStability::RequireStable
+        } else {
+            OffsetStability::Any
         };
         GroupRequest::Fetch(self.assigned.clone(), stability, None)
     }
@@ -343,7 +345,8 @@ fn decode_assignment(bytes: &[u8]) -> Vec<PartitionId> {
 
 impl Process for Member {
     fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
-        let (mut out, now) = (Vec::new(), at.elapsed);
+        let mut out = Vec::new();
+        let now = at.elapsed;
         if matches!(input, Input::Client(ClientCommand::Settle)) {
             self.settling = true;
         }

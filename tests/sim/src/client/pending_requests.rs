@@ -133,16 +133,20 @@ impl<T> PendingRequests<T> {
         while let Some((_, key)) = self
             .attempts
             .iter()
-            .find_map(|attempt| attempt.sent.filter(|_| attempt.due <= now))
+            .filter(|attempt| attempt.due <= now)
+            .find_map(|attempt| attempt.sent)
         {
             out.push(Output::Close(key));
             self.on_disconnect(now, key);
         }
         for attempt in self.attempts.iter_mut().filter(|attempt| attempt.due <= now) {
             let info = self.connections.partitions.get(&attempt.request.to).cloned();
-            let to = info.and_then(|info| match attempt.request.any_replica {
-                true => Some(*self.connections.rng.pick(&info.replicas)),
-                false => info.leader,
+            let to = info.and_then(|info| {
+                if attempt.request.any_replica {
+                    Some(*self.connections.rng.pick(&info.replicas))
+                } else {
+                    info.leader
+                }
             });
             let key = to.and_then(|broker| self.connections.connect(broker, out));
             attempt.sent =

@@ -221,9 +221,10 @@ impl Producer {
                 base_sequence: queue.next_sequence,
             });
         }
-        let timestamp = match self.has_clock {
-            true => TIME_MS + now.as_millis() as i64 - self.rng.below(1500) as i64,
-            false => TIME_MS,
+        let timestamp = if self.has_clock {
+            TIME_MS + now.as_millis() as i64 - self.rng.below(1500) as i64
+        } else {
+            TIME_MS
         };
         let count = self.rng.between(1, 3);
         let mut records = Vec::new();
@@ -237,13 +238,15 @@ impl Producer {
             )
             .into_bytes();
             let key = self.has_keys.then(|| key(&mut self.rng));
-            match self.has_keys && self.rng.per_mille(200) {
+            if self.has_keys && self.rng.per_mille(200) {
                 // A tombstone carries its unique payload in a header.
-                true => builder.append(timestamp, key.as_deref(), None, &[(b"", Some(&payload))]),
-                false => builder.append(timestamp, key.as_deref(), Some(&payload), &[]),
+                builder.append(timestamp, key.as_deref(), None, &[(b"", Some(&payload))]);
+            } else {
+                builder.append(timestamp, key.as_deref(), Some(&payload), &[]);
             }
             records.push(self.sent.len());
-            let (generation, outcome) = (self.generation, Outcome::Unknown);
+            let generation = self.generation;
+            let outcome = Outcome::Unknown;
             self.sent.push(SentRecord {
                 generation,
                 partition,
@@ -447,10 +450,11 @@ impl Process for Producer {
             .values()
             .map(|queue| queue.retry_at)
             .filter(|at| self.last_poll < *at);
-        let id = self
-            .id_requested_at
-            .map(|at| at + Duration::from_millis(500))
-            .filter(|_| self.id.is_none());
+        let id = if self.id.is_none() {
+            self.id_requested_at.map(|at| at + Duration::from_millis(500))
+        } else {
+            None
+        };
         let next_send = (!self.settling && (self.id.is_some() || self.kind == ProducerKind::NonIdempotent))
             .then_some(self.next_at);
         retries

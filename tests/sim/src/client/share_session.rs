@@ -79,10 +79,10 @@ impl Session {
                 records: (id, records.offsets.clone()),
                 requested_at,
             });
-            self.held.retain(|(other, _), (_, it)| {
+            self.held.retain(|(other, _), (_, held)| {
                 *other != id
-                    || it.offsets.end <= records.offsets.start
-                    || records.offsets.end <= it.offsets.start
+                    || held.offsets.end <= records.offsets.start
+                    || records.offsets.end <= held.offsets.start
             });
             let mut rest = records.offsets;
             while !rest.is_empty() {
@@ -99,8 +99,12 @@ impl Session {
             }
         }
         for (id, acknowledgements) in sent.into_iter().filter(|(id, _)| response.confirmed.contains(id)) {
-            let is_final =
-                |it: &Acknowledgement| matches!(it.kind, AcknowledgeType::Accept | AcknowledgeType::Reject);
+            let is_final = |acknowledgement: &Acknowledgement| {
+                matches!(
+                    acknowledgement.kind,
+                    AcknowledgeType::Accept | AcknowledgeType::Reject
+                )
+            };
             for acknowledgement in acknowledgements.into_iter().filter(is_final) {
                 observe(ShareEvent::Confirmed((id, acknowledgement.offsets), now));
             }

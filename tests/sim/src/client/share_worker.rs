@@ -85,7 +85,9 @@ impl ShareWorker {
     }
 
     fn heartbeat(&mut self, now: Duration, out: &mut Vec<Output>) {
-        if let Some(coordinator) = self.link.poll(now, out).filter(|_| self.next_heartbeat <= now) {
+        if let Some(coordinator) = self.link.poll(now, out)
+            && self.next_heartbeat <= now
+        {
             let heartbeat = ShareHeartbeat {
                 group: SHARE_GROUP.into(),
                 member: self.member.clone(),
@@ -105,7 +107,8 @@ impl ShareWorker {
     fn on_heartbeat(&mut self, now: Duration, result: Result<HeartbeatResult, Refusal>) {
         match result {
             Ok(result) => {
-                (self.epoch, self.next_heartbeat) = (result.epoch, now + result.interval);
+                self.epoch = result.epoch;
+                self.next_heartbeat = now + result.interval;
                 self.assigned = result
                     .assignment
                     .expect("a heartbeat with topic names gets the assignment");
@@ -196,7 +199,8 @@ impl ShareWorker {
 
 impl Process for ShareWorker {
     fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
-        let (mut out, now) = (Vec::new(), at.elapsed);
+        let mut out = Vec::new();
+        let now = at.elapsed;
         match input {
             Input::Client(ClientCommand::Settle) => self.is_settling = true,
             Input::Client(ClientCommand::Restart) => self.restart(now, &mut out),

@@ -78,7 +78,8 @@ impl StreamThread {
                 .any(was_warmup)
                 .then_some(Output::Mark(Mark::WarmupPromoted)),
         );
-        (self.running, self.revoking) = (tasks, None);
+        self.running = tasks;
+        self.revoking = None;
         let event = StreamsEvent::Running(self.member.clone(), active_tasks(&self.running));
         out.push(Output::Observe(Observation::Streams(event)));
     }
@@ -87,7 +88,9 @@ impl StreamThread {
     fn restart(&mut self, now: Duration, out: &mut Vec<Output>) {
         self.link.abandon_request(now, out);
         self.member = format!("thread-{}-{}", self.me, now.as_micros()).into();
-        (self.epoch, self.running, self.revoking) = (Epoch::JOIN, Tasks::new(), None);
+        self.epoch = Epoch::JOIN;
+        self.running = Tasks::new();
+        self.revoking = None;
     }
 
     fn next_request(&mut self, now: Duration, out: &mut Vec<Output>) -> StreamsHeartbeat {
@@ -143,7 +146,8 @@ impl StreamThread {
             Ok(result) => {
                 // The running tasks do not change while a request is in flight.
                 self.reported = Some(self.running.clone());
-                (self.epoch, self.next_heartbeat) = (result.epoch, now + result.interval);
+                self.epoch = result.epoch;
+                self.next_heartbeat = now + result.interval;
                 result
                     .tasks
                     .into_iter()
@@ -185,7 +189,8 @@ impl StreamThread {
 
 impl Process for StreamThread {
     fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
-        let (mut out, now) = (Vec::new(), at.elapsed);
+        let mut out = Vec::new();
+        let now = at.elapsed;
         match input {
             Input::Client(ClientCommand::Settle) => self.is_settling = true,
             Input::Client(ClientCommand::Restart) => self.restart(now, &mut out),
@@ -197,10 +202,8 @@ impl Process for StreamThread {
                 None => {}
             },
         }
-        if let Some(coordinator) = self
-            .link
-            .poll(now, &mut out)
-            .filter(|_| self.next_heartbeat <= now)
+        if let Some(coordinator) = self.link.poll(now, &mut out)
+            && self.next_heartbeat <= now
         {
             if let Some((tasks, _)) = self.revoking.take_if(|(_, ends_at)| *ends_at <= now) {
                 out.push(Output::Mark(Mark::TasksRevoked));

@@ -184,7 +184,8 @@ impl TxnProducer {
             due += pause;
             for task in tasks {
                 if task == Task::End(TxnResult::Commit) {
-                    let (name, parts) = (self.name, self.parts.clone());
+                    let name = self.name;
+                    let parts = self.parts.clone();
                     out.push(Output::Observe(Observation::CommitRequested { name, parts }));
                 }
                 let request = self.build_request(task, at.wall_ms).expect("all is located");
@@ -239,9 +240,11 @@ impl TxnProducer {
     }
 
     fn coordinator_request(&self, task: Task, offsets: PartitionId) -> Request {
-        let (id, version) = (self.id.clone(), self.txn_config.version);
+        let id = self.id.clone();
+        let version = self.txn_config.version;
         let Some(producer) = self.producer else {
-            let (timeout, expected) = (TxnTimeout::After(TXN_TIMEOUT_MS), None);
+            let timeout = TxnTimeout::After(TXN_TIMEOUT_MS);
+            let expected = None;
             return Request::Init(id, InitProducerId { timeout, expected });
         };
         if let Task::End(decision) = task {
@@ -258,7 +261,8 @@ impl TxnProducer {
             TransactionPart::Record(index) => (LEDGER.into(), *index),
             TransactionPart::Offset => (GROUP_METADATA_TOPIC.into(), offsets.index.0),
         });
-        let (partitions, adding) = (named.collect(), AddMode::Add(version));
+        let partitions = named.collect();
+        let adding = AddMode::Add(version);
         Request::Add(
             id,
             AddPartitions {
@@ -285,7 +289,9 @@ impl TxnProducer {
             let partition = *ledger.get(usize::try_from(index).ok()?)?;
             return Some((partition, self.produce(partition, writer, wall_ms)));
         }
-        let (group, partition, commit) = (group_of(self.name.client), ledger[0], self.name.to_string());
+        let group = group_of(self.name.client);
+        let partition = ledger[0];
+        let commit = self.name.to_string();
         Some((
             offsets,
             RequestBody::TxnOffsetCommit(Box::new(TxnOffsetCommit {
@@ -334,9 +340,10 @@ impl TxnProducer {
                     decision,
                 }));
                 self.requests.clear();
-                self.producer = Some(next).filter(|_| self.txn_config.version == TransactionVersion::Two);
+                self.producer = (self.txn_config.version == TransactionVersion::Two).then_some(next);
                 if self.txn_config.changes_id && self.rng.per_mille(500) {
-                    (self.id, self.producer) = (format!("transactor-{}", self.name).into(), None);
+                    self.id = format!("transactor-{}", self.name).into();
+                    self.producer = None;
                 }
             }
             (Task::Write(TransactionPart::Record(partition)), ResponseBody::Produce(Ok(offset))) => {

@@ -29,13 +29,13 @@ impl Invariant for BrokersSupportFeatures {
         for (id, broker) in image
             .brokers
             .iter()
-            .filter(|(_, it)| !it.fenced || since <= it.registered_at)
+            .filter(|(_, broker)| !broker.fenced || since <= broker.registered_at)
         {
             let runs = |name: &str, level| {
                 broker
                     .features
                     .iter()
-                    .any(|(it, levels)| it == name && levels.contains(level))
+                    .any(|(feature, levels)| feature == name && levels.contains(level))
             };
             if let Some((name, level)) = image.features.iter().find(|(name, level)| !runs(name, **level)) {
                 return Err(format!("broker {id} does not run {name} at {level}"));
@@ -76,7 +76,8 @@ mod tests {
         let mut image = Image::default();
         image.brokers.insert(BrokerId(1), broker.into());
         let holds = |image: &Image| {
-            let (controller, image) = (ControllerId(1), image.clone().into());
+            let controller = ControllerId(1);
+            let image = image.clone().into();
             BrokersSupportFeatures
                 .observe(&Observation::Committed { controller, image })
                 .is_ok()

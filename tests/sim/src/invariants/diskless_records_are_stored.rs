@@ -41,10 +41,16 @@ struct DisklessLog {
 impl DisklessRecordsAreStored {
     fn add_object(&mut self, object: WalObject, bytes: &Bytes) {
         self.sizes.insert(object, bytes.len());
-        for (slice, positions) in WalDirectory::decode(bytes).map(|it| it.0).unwrap_or_default() {
+        for (slice, positions) in WalDirectory::decode(bytes)
+            .map(|decoded| decoded.0)
+            .unwrap_or_default()
+        {
             let log = self.logs.entry(slice.partition).or_default();
             let batches = Batches::new(bytes.slice(positions.start as usize..positions.end as usize));
-            for batch in batches.map_while(Result::ok).filter(|it| it.check().is_ok()) {
+            for batch in batches
+                .map_while(Result::ok)
+                .filter(|batch| batch.check().is_ok())
+            {
                 let name = (Offset(batch.header.last_offset()), slice.leader_epoch);
                 log.written_to.entry(name).or_default().push(object);
             }
@@ -89,7 +95,7 @@ impl DisklessRecordsAreStored {
         let is_stored = |name: &_| {
             log.written_to
                 .get(name)
-                .is_some_and(|objects| objects.iter().any(|it| is_read(*it)))
+                .is_some_and(|objects| objects.iter().any(|object| is_read(*object)))
         };
         batches.find(|name| !is_stored(name)).map(|(last, _)| last)
     }
@@ -97,14 +103,18 @@ impl DisklessRecordsAreStored {
     /// Checks the batches from an offset on. `PointersResolve` and `RemoteLogIsCommitted` check those in a remote log.
     fn check(&self, id: PartitionId, from: Offset) -> Result<(), String> {
         let image = &self.newest.image;
-        let end = match self.newest.is_rolled_back(image, id) {
-            true => self.bucket.recoverable_end(id),
-            false => image.remote.log(id).end,
+        let end = if self.newest.is_rolled_back(image, id) {
+            self.bucket.recoverable_end(id)
+        } else {
+            image.remote.log(id).end
         };
         let has_lost_wals = self.newest.has_lost_wals(id);
-        let is_read = |object| match has_lost_wals {
-            true => self.is_read_after_rollback(image, object),
-            false => self.is_read_by_takeover(id, object),
+        let is_read = |object| {
+            if has_lost_wals {
+                self.is_read_after_rollback(image, object)
+            } else {
+                self.is_read_by_takeover(id, object)
+            }
         };
         if let Some(offset) = self.find_unread(id, from.max(end), is_read) {
             return Err(format!("the next leader of {id} would not find offset {offset}"));
@@ -112,9 +122,10 @@ impl DisklessRecordsAreStored {
         let Some(copy) = self.bucket.newest_copy() else {
             return Ok(());
         };
-        let end = match copy.is_remote_log_stale(id) {
-            true => self.bucket.recoverable_end(id),
-            false => copy.remote.log(id).end,
+        let end = if copy.is_remote_log_stale(id) {
+            self.bucket.recoverable_end(id)
+        } else {
+            copy.remote.log(id).end
         };
         match self.find_unread(id, from.max(end), |object| {
             self.is_read_after_rollback(copy, object)
@@ -179,7 +190,7 @@ impl Invariant for DisklessRecordsAreStored {
             } if self.newest.image.is_diskless(partition.topic) => {
                 let log = self.logs.entry(*partition).or_default();
                 log.committed
-                    .extend(batches.iter().map(|it| (it.last, it.leader_epoch)));
+                    .extend(batches.iter().map(|batch| (batch.last, batch.leader_epoch)));
                 batches
                     .first()
                     .map_or(Ok(()), |first| self.check(*partition, first.last))

@@ -40,11 +40,12 @@ impl EveryRecordHandled {
     ) -> Result<(), String> {
         let history = self.0.entry(*partition).or_default();
         if !is_deliverable {
-            return match history.delivered.overlaps(offsets) {
-                true => Err(format!(
+            return if history.delivered.overlaps(offsets) {
+                Err(format!(
                     "{partition}: {offsets:?} is aborted or a control batch, and was delivered"
-                )),
-                false => Ok(()),
+                ))
+            } else {
+                Ok(())
             };
         }
         let ends = if has_dead_letter_topic {
@@ -80,14 +81,14 @@ impl Invariant for EveryRecordHandled {
             return Ok(());
         };
         match event {
-            ShareEvent::Delivered { records, .. } => self.add(records, |it| &mut it.delivered),
+            ShareEvent::Delivered { records, .. } => self.add(records, |state| &mut state.delivered),
             ShareEvent::Submitted(records, AcknowledgeType::Accept) => {
-                self.add(records, |it| &mut it.accepted)
+                self.add(records, |state| &mut state.accepted)
             }
             ShareEvent::Submitted(records, AcknowledgeType::Reject) | ShareEvent::LastAttempt(records) => {
-                self.add(records, |it| &mut it.given_up);
+                self.add(records, |state| &mut state.given_up);
             }
-            ShareEvent::DeadLettered(records) => self.add(records, |it| &mut it.dead_lettered),
+            ShareEvent::DeadLettered(records) => self.add(records, |state| &mut state.dead_lettered),
             ShareEvent::Drained {
                 records,
                 is_deliverable,

@@ -33,10 +33,10 @@ impl Invariant for FinishedTxnStaysClosed {
             } => {
                 let markers = batches.iter().filter(|batch| batch.is_marker);
                 self.markers
-                    .extend(markers.map(|it| (partition, it.producer, it.offset)));
+                    .extend(markers.map(|marker| (partition, marker.producer, marker.offset)));
             }
             Observation::BitRot { broker } => self.corrupted.extend([broker]),
-            Observation::DiskReplaced { broker } => self.corrupted.retain(|it| *it != broker),
+            Observation::DiskReplaced { broker } => self.corrupted.retain(|corrupted| *corrupted != broker),
             Observation::TransactionOpen {
                 by,
                 partition,

@@ -77,7 +77,7 @@ impl GracefulRestartsKeepMinIsr {
                     .before
                     .brokers
                     .get(&change.broker)
-                    .filter(|it| it.is_active())?;
+                    .filter(|registration| registration.is_active())?;
                 self.stopping
                     .get(&(change.broker, broker.epoch))?
                     .then_some(change.broker)
@@ -88,11 +88,14 @@ impl GracefulRestartsKeepMinIsr {
 
     fn check_can_spare(&self, broker: BrokerId) -> Result<(), String> {
         let image = &self.before;
-        for (id, partition) in image.partitions().filter(|(_, it)| it.isr.contains(&broker)) {
+        for (id, partition) in image
+            .partitions()
+            .filter(|(_, partition)| partition.isr.contains(&broker))
+        {
             let topic = ConfigResource::Topic(image.topics[&id.topic].name.clone());
             let min_isr: usize = image
                 .config(&topic, MIN_ISR_CONFIG)
-                .and_then(|it| it.parse().ok())
+                .and_then(|value| value.parse().ok())
                 .unwrap_or(1);
             let stays = |other: &&BrokerId| {
                 **other != broker && !image.restarts.leases.contains_key(&ClusterNode::Broker(**other))

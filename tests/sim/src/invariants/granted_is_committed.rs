@@ -29,14 +29,17 @@ impl Invariant for GrantedIsCommitted {
             Grant::Registration(epoch) => image.brokers.values().any(|broker| broker.epoch == *epoch),
             Grant::ProducerIds(first) => *first < image.next_producer_id,
             Grant::Topic(topic) => image.topics.contains_key(topic),
-            Grant::Isr(partition, epoch) => image.partition(*partition).is_some_and(|it| *epoch <= it.epoch),
+            Grant::Isr(partition, epoch) => image
+                .partition(*partition)
+                .is_some_and(|state| *epoch <= state.epoch),
         };
-        match exists {
-            true => Ok(()),
-            false => Err(format!(
+        if exists {
+            Ok(())
+        } else {
+            Err(format!(
                 "controller {controller} granted {grant:?}, which is not in its image at {}",
                 image.next_offset
-            )),
+            ))
         }
     }
 }

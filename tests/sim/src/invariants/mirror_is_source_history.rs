@@ -54,20 +54,23 @@ impl LocalCopy {
             // An empty batch takes the log to the start offset of an empty source.
             let is_placeholder = source.log_starts.contains(&self.end);
             self.has_own_batches |= !is_placeholder;
-            return match is_placeholder || self.was_writable {
-                true => Ok(()),
-                false => Err(format!("the source never had {id:?}")),
+            return if is_placeholder || self.was_writable {
+                Ok(())
+            } else {
+                Err(format!("the source never had {id:?}"))
             };
         };
-        while let Some(skipped) = previous.filter(|it| Some(*it) != self.last && source.deleted.contains(it))
+        while let Some(skipped) =
+            previous.filter(|candidate| Some(*candidate) != self.last && source.deleted.contains(candidate))
         {
             previous = source.previous[&skipped];
         }
         let last = self.last.replace(id);
         let is_undetectable = std::mem::take(&mut self.is_expired) && source.is_truncated;
-        match (previous == last || is_undetectable) && !self.has_own_batches {
-            true => Ok(()),
-            false => Err(format!("{id:?} follows {last:?}, but {previous:?} at the source")),
+        if (previous == last || is_undetectable) && !self.has_own_batches {
+            Ok(())
+        } else {
+            Err(format!("{id:?} follows {last:?}, but {previous:?} at the source"))
         }
     }
 }
@@ -153,7 +156,7 @@ impl Invariant for MirrorIsSourceHistory {
                     return Ok(());
                 };
                 let source = self.sources.entry(partition.index).or_default();
-                for batch in &batches[batches.partition_point(|it| it.base < copy.end)..] {
+                for batch in &batches[batches.partition_point(|batch| batch.base < copy.end)..] {
                     copy.add(source, batch)
                         .map_err(|error| format!("{partition}: {error}"))?;
                 }

@@ -25,7 +25,8 @@ impl NewestImage {
                 Some(std::mem::replace(&mut self.image, Arc::clone(image)))
             }
             Observation::RolledBack(image) => {
-                (self.image, self.rolled_back_to) = (Arc::clone(image), image.next_offset);
+                self.image = Arc::clone(image);
+                self.rolled_back_to = image.next_offset;
                 None
             }
             _ => None,

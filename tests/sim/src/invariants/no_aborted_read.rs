@@ -35,11 +35,12 @@ impl Invariant for NoAbortedRead {
             } => (reader, name, "the offset"),
             _ => return Ok(()),
         };
-        match self.commit_requested.contains(name) {
-            true => Ok(()),
-            false => Err(format!(
+        if self.commit_requested.contains(name) {
+            Ok(())
+        } else {
+            Err(format!(
                 "client {reader} has read {what} of transaction {name}, which nobody has committed"
-            )),
+            ))
         }
     }
 }

@@ -30,7 +30,8 @@ struct Used {
 
 impl NoReuseAfterRollback {
     fn check_grant(&mut self, grant: &Grant) -> Result<(), String> {
-        let (current, lost) = (&mut self.current, &self.lost);
+        let current = &mut self.current;
+        let lost = &self.lost;
         match *grant {
             Grant::ProducerIds(first) if Some(first) <= lost.last_block => {
                 Err(format!("producer ID {first} is reused"))
@@ -91,7 +92,8 @@ impl Invariant for NoReuseAfterRollback {
             Observation::Granted { grant, .. } => self.check_grant(grant),
             Observation::Committed { image, .. } => self.check_image(image),
             Observation::RolledBack(image) => {
-                (self.lost, self.rolled_back_to) = (self.current.clone(), Some(image.next_offset));
+                self.lost = self.current.clone();
+                self.rolled_back_to = Some(image.next_offset);
                 self.kept_registrations = image.brokers.values().map(|broker| broker.epoch).collect();
                 Ok(())
             }

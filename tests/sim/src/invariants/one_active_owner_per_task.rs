@@ -34,10 +34,10 @@ impl Invariant for OneActiveOwnerPerTask {
             }
             StreamsEvent::Running(member, tasks) => conflicts = self.0.on_reported(member, tasks),
         }
-        conflicts.first().map_or(Ok(()), |it| {
+        conflicts.first().map_or(Ok(()), |conflict| {
             Err(format!(
                 "{} gets task {}_{}, which {} still runs",
-                it.member, it.item.subtopology, it.item.partition, it.owner
+                conflict.member, conflict.item.subtopology, conflict.item.partition, conflict.owner
             ))
         })
     }

@@ -53,11 +53,11 @@ impl Invariant for OneOwnerPerPartition {
         }
         let conflict = conflicts
             .iter()
-            .find(|it| !self.deleted_topics.contains(&it.item.topic));
-        conflict.map_or(Ok(()), |it| {
+            .find(|conflict| !self.deleted_topics.contains(&conflict.item.topic));
+        conflict.map_or(Ok(()), |conflict| {
             Err(format!(
                 "{} gets {}, which {} still owns",
-                it.member, it.item, it.owner
+                conflict.member, conflict.item, conflict.owner
             ))
         })
     }

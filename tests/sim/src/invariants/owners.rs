@@ -37,9 +37,10 @@ struct Member<T> {
 
 impl<T: Ord + Clone> Member<T> {
     fn owned(&self) -> BTreeSet<T> {
-        match self.is_removed {
-            true => BTreeSet::new(),
-            false => &self.assigned & &self.reported,
+        if self.is_removed {
+            BTreeSet::new()
+        } else {
+            &self.assigned & &self.reported
         }
     }
 }
@@ -75,12 +76,14 @@ impl<T: Ord + Clone> Owners<T> {
         let before = std::mem::replace(&mut self.stored, members.clone());
         for removed in before.difference(members) {
             let member = self.member(removed);
-            (member.is_removed, member.has_removal_record) = (true, true);
+            member.is_removed = true;
+            member.has_removal_record = true;
         }
         // A member that rejoins under its old ID does not get its items back.
         for added in members.difference(&before) {
             let member = self.member(added);
-            (member.is_removed, member.has_removal_record) = (false, false);
+            member.is_removed = false;
+            member.has_removal_record = false;
             member.assigned.clear();
         }
     }

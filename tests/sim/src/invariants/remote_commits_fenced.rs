@@ -54,7 +54,7 @@ impl Invariant for RemoteCommitsFenced {
                 .entry(id)
                 .or_default()
                 .iter()
-                .any(|it| (Some(it.0), it.1) == (epoch, log));
+                .any(|request| (Some(request.0), request.1) == (epoch, log));
             // The controller itself empties the pointer when tiering is turned off, and for a recopy.
             if !is_requested
                 && !self.newest.was_recopied(&before, id)

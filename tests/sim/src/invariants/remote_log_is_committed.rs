@@ -66,7 +66,9 @@ impl RemoteLogIsCommitted {
             // No record is left, and the segment holds the producer snapshot alone.
             return Ok(());
         }
-        let (mut next, mut size_bytes, mut last_epoch) = (first.summary.start, 0, None);
+        let mut next = first.summary.start;
+        let mut size_bytes = 0;
+        let mut last_epoch = None;
         for (entry, object) in &segments {
             for batch in Batches::new(object.slice(..entry.summary.size_bytes as usize)).map_while(Result::ok)
             {
@@ -81,7 +83,9 @@ impl RemoteLogIsCommitted {
                     continue;
                 }
                 let mut originals = self.committed.get(&(id, base)).into_iter().flatten();
-                if !originals.any(|it| *it == batch.bytes || (is_compacted && is_cleaned_from(&batch, it))) {
+                if !originals.any(|original| {
+                    *original == batch.bytes || (is_compacted && is_cleaned_from(&batch, original))
+                }) {
                     return Err(format!("no replica has committed the batch of {id} at {base}"));
                 }
                 next = Offset(batch.header.last_offset()).next();
@@ -92,7 +96,8 @@ impl RemoteLogIsCommitted {
             }
             // A leader epoch can begin in a gap.
             if !is_compacted && next < entry.summary.end {
-                (next, last_epoch) = (entry.summary.end, last_epoch.max(log.last_epoch));
+                next = entry.summary.end;
+                last_epoch = last_epoch.max(log.last_epoch);
             }
         }
         let start = first.summary.start;
@@ -106,19 +111,17 @@ impl RemoteLogIsCommitted {
 
     fn check_leader(&self, id: PartitionId, epoch: LeaderEpoch, log_end: Offset) -> Result<(), String> {
         let image = &self.newest.image;
-        let (is_current, end) = (
-            image.partition(id).is_some_and(|it| it.leader_epoch == epoch),
-            image.remote.log(id).end,
-        );
-        match is_current
-            && image.is_tiered(id.topic)
-            && !self.newest.is_rolled_back(image, id)
-            && log_end < end
+        let is_current = image
+            .partition(id)
+            .is_some_and(|state| state.leader_epoch == epoch);
+        let end = image.remote.log(id).end;
+        if is_current && image.is_tiered(id.topic) && !self.newest.is_rolled_back(image, id) && log_end < end
         {
-            true => Err(format!(
+            Err(format!(
                 "the leader of {id} in epoch {epoch} starts at {log_end}, below the remote end {end}"
-            )),
-            false => Ok(()),
+            ))
+        } else {
+            Ok(())
         }
     }
 }
@@ -165,7 +168,8 @@ impl Invariant for RemoteLogIsCommitted {
         };
         let image = &self.newest.image.clone();
         for id in image.remote.changed_since(&before.remote) {
-            let (was, is) = (before.remote.log(id), image.remote.log(id));
+            let was = before.remote.log(id);
+            let is = image.remote.log(id);
             if (is.start < was.start || is.end < was.end)
                 && image.is_tiered(id.topic)
                 && !self.newest.is_rolled_back(&before, id)
@@ -183,14 +187,12 @@ impl Invariant for RemoteLogIsCommitted {
 /// Returns true if a batch differs from the original only by records that it lacks.
 fn is_cleaned_from(batch: &Batch, original: &Bytes) -> bool {
     let contents = |batch: &Batch| {
-        let (header, body) = (
-            batch.header,
-            batch.check().and_then(|()| batch.body(usize::MAX)).ok()?,
-        );
-        let records = batch.records(&body).map_while(Result::ok).map(|it| {
+        let header = batch.header;
+        let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
+        let records = batch.records(&body).map_while(Result::ok).map(|record| {
             (
-                it.offset_delta,
-                [it.key, it.value].map(|part| part.map(<[u8]>::to_vec)),
+                record.offset_delta,
+                [record.key, record.value].map(|part| part.map(<[u8]>::to_vec)),
             )
         });
         let records: BTreeSet<_> = records.collect();
@@ -203,7 +205,7 @@ fn is_cleaned_from(batch: &Batch, original: &Bytes) -> bool {
             records,
         ))
     };
-    let original = Batch::parse(original).ok().and_then(|it| contents(&it));
+    let original = Batch::parse(original).ok().and_then(|batch| contents(&batch));
     contents(batch)
         .zip(original)
         .is_some_and(|(is, was)| is.0 == was.0 && is.1.is_subset(&was.1))

@@ -33,7 +33,7 @@ struct CommittedLog {
 impl CommittedLog {
     fn add(&mut self, header: BatchHeader) {
         let replaced = self.batches.insert(Offset(header.base_offset), header);
-        self.has_diverged |= replaced.is_some_and(|it| it.crc != header.crc);
+        self.has_diverged |= replaced.is_some_and(|previous| previous.crc != header.crc);
     }
 
     fn expire(&mut self, check: &RetentionCheck) {
@@ -42,13 +42,13 @@ impl CommittedLog {
         }
         // The log start offset of a mirror can be within a batch.
         let previous = self.batches.range(..self.deletable_below).next_back();
-        let first = previous.filter(|(_, it)| self.deletable_below.0 <= it.last_offset());
+        let first = previous.filter(|(_, header)| self.deletable_below.0 <= header.last_offset());
         let batches = self
             .batches
             .range(first.map_or(self.deletable_below, |(base, _)| *base)..check.high_watermark)
             .map(|(_, header)| header);
         let mut newer_bytes =
-            check.uncommitted_bytes + batches.clone().map(|it| it.size() as u64).sum::<u64>();
+            check.uncommitted_bytes + batches.clone().map(|header| header.size() as u64).sum::<u64>();
         for header in batches {
             newer_bytes -= header.size() as u64;
             let is_old = |ms| header.max_timestamp.saturating_add_unsigned(ms) < check.wall_ms;
@@ -70,21 +70,22 @@ impl CommittedLog {
             .batches
             .values()
             .next_back()
-            .map_or(0, |it| it.last_offset() + 1);
+            .map_or(0, |header| header.last_offset() + 1);
         !self.is_mirrored && known_end < high_watermark.0
     }
 
     fn check(&self, start: Offset) -> Result<(), String> {
         // The log start offset of a mirror may skip a gap of its source.
         let previous = self.batches.range(..start).next_back();
-        let skips_only_a_gap =
-            self.is_mirrored && previous.is_none_or(|(_, it)| it.last_offset() < self.deletable_below.0);
-        match start <= self.deletable_below || skips_only_a_gap {
-            true => Ok(()),
-            false => Err(format!(
+        let skips_only_a_gap = self.is_mirrored
+            && previous.is_none_or(|(_, header)| header.last_offset() < self.deletable_below.0);
+        if start <= self.deletable_below || skips_only_a_gap {
+            Ok(())
+        } else {
+            Err(format!(
                 "starts at {start}, and must keep the records from {}",
                 self.deletable_below
-            )),
+            ))
         }
     }
 }

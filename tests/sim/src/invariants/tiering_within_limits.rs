@@ -18,9 +18,10 @@ pub struct TieringWithinLimits {
 }
 
 pub(super) fn check(subject: &str, size: u64, limit: u64) -> Result<(), String> {
-    match size <= limit {
-        true => Ok(()),
-        false => Err(format!("{subject} has the size {size}, and the limit is {limit}")),
+    if size <= limit {
+        Ok(())
+    } else {
+        Err(format!("{subject} has the size {size}, and the limit is {limit}"))
     }
 }
 
@@ -54,8 +55,8 @@ impl Invariant for TieringWithinLimits {
             TieringEvent::Written { key, bytes } if key.ends_with(".segment") => {
                 let batches = Batches::new(bytes.clone())
                     .map_while(Result::ok)
-                    .take_while(|it| it.check().is_ok());
-                let mut sizes: Vec<_> = batches.map(|it| it.bytes.len() as u64).collect();
+                    .take_while(|batch| batch.check().is_ok());
+                let mut sizes: Vec<_> = batches.map(|batch| batch.bytes.len() as u64).collect();
                 sizes.pop_if(|_| self.has_diskless_topics);
                 check(key, sizes.iter().sum(), self.settings.segment_bytes.into())?;
             }

@@ -43,7 +43,9 @@ impl WalEndIsFinal {
         }
         let elected_at = self.elected_at.get(&(partition, epoch)).copied();
         let logs = self.newest.image.wal.logs.iter();
-        for (id, wal) in logs.filter(|(_, it)| it.pending.contains(&partition) && it.closed_at < elected_at) {
+        for (id, wal) in
+            logs.filter(|(_, wal)| wal.pending.contains(&partition) && wal.closed_at < elected_at)
+        {
             let mut run = (wal.first_live..).map_while(|number| self.objects.get(&wal_object(*id, number)));
             if !run.any(Bytes::is_empty) {
                 return Err(format!(
@@ -72,7 +74,7 @@ impl Invariant for WalEndIsFinal {
         match observation {
             Observation::Tiering(TieringEvent::Written { key, bytes }) if key.starts_with(WAL) => {
                 let replaced = self.objects.insert(key.clone(), bytes.clone());
-                if replaced.is_some_and(|it| it != bytes) {
+                if replaced.is_some_and(|previous| previous != bytes) {
                     return Err(format!("{key} is overwritten"));
                 }
             }

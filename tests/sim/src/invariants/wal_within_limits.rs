@@ -38,7 +38,7 @@ impl WalWithinLimits {
         // The last batch may exceed the size.
         let batches = bytes.slice(directory_bytes(bytes) as usize..);
         let last = Batches::new(batches.clone()).map_while(Result::ok).last();
-        let size_bytes = batches.len() - last.map_or(0, |it| it.bytes.len());
+        let size_bytes = batches.len() - last.map_or(0, |batch| batch.bytes.len());
         check(key, size_bytes as u64, self.settings.object_bytes.into())
     }
 }

@@ -58,10 +58,13 @@ impl LeaderLog {
         }
         let from = self
             .batches
-            .partition_point(|it| it.header.last_offset() < offset.0);
+            .partition_point(|batch| batch.header.last_offset() < offset.0);
         let rest = &self.batches[from..];
-        let size = bytes_max.max(rest.first().map_or(0, |it| it.bytes.len()));
-        let bytes = rest.iter().flat_map(|it| it.bytes.iter().copied()).take(size);
+        let size = bytes_max.max(rest.first().map_or(0, |batch| batch.bytes.len()));
+        let bytes = rest
+            .iter()
+            .flat_map(|batch| batch.bytes.iter().copied())
+            .take(size);
         let offsets = SourceOffsets {
             log_start: self.offsets.start,
             last_stable: self.last_stable(),
@@ -72,7 +75,9 @@ impl LeaderLog {
 
     /// Returns the highest epoch up to `epoch`, and its end offset.
     fn end_of_epoch(&self, epoch: LeaderEpoch) -> Option<(LeaderEpoch, Offset)> {
-        let next = self.epochs.partition_point(|(it, _)| *it <= epoch);
+        let next = self
+            .epochs
+            .partition_point(|(entry_epoch, _)| *entry_epoch <= epoch);
         let end = self
             .epochs
             .get(next)
@@ -87,9 +92,9 @@ impl LeaderLog {
             .transactional
             .iter()
             .rev()
-            .filter(|it| it.producer_id == producer);
-        let open = own.take_while(|it| !it.attributes.is_control());
-        open.last().map(|it| Offset(it.base_offset))
+            .filter(|header| header.producer_id == producer);
+        let open = own.take_while(|header| !header.attributes.is_control());
+        open.last().map(|header| Offset(header.base_offset))
     }
 
     pub(super) fn last_stable(&self) -> Offset {

@@ -145,7 +145,7 @@ impl Partition {
         self.log.batches.truncate(kept);
         self.log
             .transactional
-            .retain(|it| it.base_offset < self.log.offsets.end.0);
+            .retain(|header| header.base_offset < self.log.offsets.end.0);
         self.last_written = self.log.batches.last().map(BatchId::of);
         self.elect(deposed, until);
         Some(SourceEvent::Truncated(self.index, self.log.offsets.end))
@@ -162,7 +162,9 @@ impl Partition {
     /// Removes batches without a producer. Like Kafka's cleaner, it keeps the last batch.
     fn compact(&mut self, rng: &mut Rng) -> SourceEvent {
         let last = self.log.offsets.end.0 - 1;
-        self.remove(|it| it.header.producer_id < 0 && it.header.last_offset() < last && rng.per_mille(600))
+        self.remove(|batch| {
+            batch.header.producer_id < 0 && batch.header.last_offset() < last && rng.per_mille(600)
+        })
     }
 
     /// Compacts by key.

@@ -109,8 +109,11 @@ impl Source {
         leader: SourceLeader,
         now: Duration,
     ) -> Result<&LeaderLog, Problem> {
-        let partition = self.partition(index).filter(|_| topic == Some(self.topic_id));
-        let log = partition.ok_or(Problem::Missing)?.served_log(leader, now);
+        if topic != Some(self.topic_id) {
+            return Err(Problem::Missing);
+        }
+        let partition = self.partition(index).ok_or(Problem::Missing)?;
+        let log = partition.served_log(leader, now);
         log.ok_or_else(|| Problem::Source("the broker does not lead the partition".to_owned()))
     }
 

@@ -22,20 +22,24 @@ const BENIGN_FAULTS: [(FaultKind, RangeMs, RangeMs); 6] = [
 impl Plan {
     /// Turns the plan into one minute of benign faults.
     pub(super) fn generate_benign_faults(&mut self, limits: &Constraints) {
-        let (mut rng, millis) = (Rng::new(self.seed, "trouble"), Duration::from_millis);
+        let mut rng = Rng::new(self.seed, "trouble");
+        let millis = Duration::from_millis;
         if limits.topology.is_none() {
             self.topology.brokers = *rng.pick(&[3, 3, 4, 5, 7]);
             self.replication = 3;
         }
-        (
-            self.has_benign_faults,
-            self.witnesses,
-            self.upgrades,
-            self.unclean,
-        ) = (true, true, false, false);
-        (self.groups, self.transactions, self.compaction) = (None, None, None);
-        (self.heartbeat_interval, self.session_timeout) = (millis(2_000), millis(9_000));
-        (self.safety, self.produce_interval, self.refused_per_mille) = (millis(60_000), millis(200), 0);
+        self.has_benign_faults = true;
+        self.witnesses = true;
+        self.upgrades = false;
+        self.unclean = false;
+        self.groups = None;
+        self.transactions = None;
+        self.compaction = None;
+        self.heartbeat_interval = millis(2_000);
+        self.session_timeout = millis(9_000);
+        self.safety = millis(60_000);
+        self.produce_interval = millis(200);
+        self.refused_per_mille = 0;
         // Processes that wait for a CPU delay every message.
         let delay_max = millis(*rng.pick(&[1, 10, 40]));
         self.link_profile = LinkProfile {
@@ -46,7 +50,8 @@ impl Plan {
         for (kind, duration, gap) in BENIGN_FAULTS {
             let mut at = millis(3_000 + rng.between(0, gap.1));
             while at < self.safety {
-                let (duration, entropy) = (millis(rng.between(duration.0, duration.1)), rng.next_u64());
+                let duration = millis(rng.between(duration.0, duration.1));
+                let entropy = rng.next_u64();
                 self.faults.push(Fault {
                     kind,
                     at,

@@ -38,7 +38,8 @@ impl DisklessPlan {
 
     pub(super) fn generate(seed: u64) -> Self {
         use TopicKind::{Classic, Diskless, Tiered};
-        let (mut rng, millis) = (Rng::new(seed, "diskless"), Duration::from_millis);
+        let mut rng = Rng::new(seed, "diskless");
+        let millis = Duration::from_millis;
         let is_mixed = rng.per_mille(300);
         Self {
             kinds: TOPICS.map(|name| match name {

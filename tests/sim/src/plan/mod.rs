@@ -241,7 +241,11 @@ impl Plan {
             consumers: count(&mut rng, 1, 2),
             produce_interval: millis(*rng.pick(&[20, 50, 100])),
             follower_reads_per_mille: *rng.pick(&[0, 100, 500]),
-            groups: groups(seed, limits).filter(|_| !limits.without.contains(&Extension::Groups)),
+            groups: if limits.without.contains(&Extension::Groups) {
+                None
+            } else {
+                groups(seed, limits)
+            },
             compaction: compaction(seed, limits),
             transactions: transactions(seed, limits),
             retention: has_retention(seed, limits).then(|| RetentionPlan::generate(seed)),
@@ -387,9 +391,15 @@ impl Plan {
     /// Allows unclean elections, with only clients that tolerate data loss, and with short timeouts.
     fn allow_unclean(&mut self) {
         self.unclean = true;
-        (self.groups, self.transactions, self.compaction) = (None, None, None);
-        (self.idempotent, self.non_idempotent, self.consumers, self.min_isr) = (0, 2, 0, 1);
-        (self.lag_max, self.session_timeout) = (Duration::from_secs(1), Duration::from_millis(1500));
+        self.groups = None;
+        self.transactions = None;
+        self.compaction = None;
+        self.idempotent = 0;
+        self.non_idempotent = 2;
+        self.consumers = 0;
+        self.min_isr = 1;
+        self.lag_max = Duration::from_secs(1);
+        self.session_timeout = Duration::from_millis(1500);
     }
 
     /// Tiers the plain topics and the topic of the transactions. They cannot be compacted, and need the newest feature level.
@@ -476,9 +486,10 @@ impl Plan {
             }
             let latest = u64::try_from(self.safety.as_millis()).expect("short");
             // Without other faults, a reassignment finishes within milliseconds.
-            let (shortest, longest) = match kind == FaultKind::Reassign && rng.per_mille(500) {
-                true => (5, 40),
-                false => (50, 6_000),
+            let (shortest, longest) = if kind == FaultKind::Reassign && rng.per_mille(500) {
+                (5, 40)
+            } else {
+                (50, 6_000)
             };
             for _ in 0..rng.between(1, 2) {
                 self.faults.push(Fault {
@@ -529,15 +540,16 @@ impl Plan {
             self.groups
                 .as_ref()
                 .map_or(&[][..], |groups| groups.members.as_slice()),
-            self.consumer_group().map_or(String::new(), |it| format!(
+            self.consumer_group().map_or(String::new(), |group| format!(
                 " and {} {:?}",
-                it.members, it.protocols
-            )) + &self
-                .share_group()
-                .map_or(String::new(), |it| format!(" and {} share workers", it.workers))
-                + &self
-                    .streams_group()
-                    .map_or(String::new(), |it| format!(" and {} stream threads", it.members)),
+                group.members, group.protocols
+            )) + &self.share_group().map_or(String::new(), |group| format!(
+                " and {} share workers",
+                group.workers
+            )) + &self.streams_group().map_or(String::new(), |group| format!(
+                " and {} stream threads",
+                group.members
+            )),
             self.safety.as_secs_f32(),
             faults.join(" "),
         )
@@ -597,7 +609,7 @@ fn is_diskless(seed: u64, limits: &Constraints) -> bool {
                 && Rng::new(seed, "with diskless").per_mille(250)
         }
     };
-    let is_left_out = |it: &Extension| matches!(it, Extension::Tiering | Extension::Diskless);
+    let is_left_out = |extension: &Extension| matches!(extension, Extension::Tiering | Extension::Diskless);
     (limits.diskless || is_selected) && !limits.without.iter().any(is_left_out)
 }
 
@@ -606,9 +618,10 @@ fn has_retention(seed: u64, limits: &Constraints) -> bool {
 }
 
 fn directories(seed: u64, limits: &Constraints) -> usize {
-    match limits.without.contains(&Extension::Directories) {
-        true => 1,
-        false => usize::try_from(Rng::new(seed, "directories").between(1, 3)).expect("few"),
+    if limits.without.contains(&Extension::Directories) {
+        1
+    } else {
+        usize::try_from(Rng::new(seed, "directories").between(1, 3)).expect("few")
     }
 }
 
@@ -645,7 +658,9 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
         .iter()
         .all(|extra| !limits.without.contains(extra));
     let mut rng = Rng::new(seed, "transactions");
-    groups(seed, limits).filter(|_| is_enabled && rng.per_mille(700))?;
+    if groups(seed, limits).is_none() || !is_enabled || !rng.per_mille(700) {
+        return None;
+    }
     let count = u32::try_from(rng.between(1, 3)).expect("few");
     let txn_config = |id: u32| TxnProducerConfig {
         // A producer may share its ID with the previous one.

@@ -143,7 +143,8 @@ fn is_never_tiered(topic: &str) -> bool {
 }
 
 fn pack_settings(seed: u64) -> PackSettings {
-    let (mut rng, millis) = (Rng::new(seed, "packs"), Duration::from_millis);
+    let mut rng = Rng::new(seed, "packs");
+    let millis = Duration::from_millis;
     PackSettings {
         item_bytes_max: *rng.pick(&[300, 1000, 4000]),
         linger: millis(*rng.pick(&[5, 40])),

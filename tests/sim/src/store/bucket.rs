@@ -42,7 +42,7 @@ impl Bucket {
                 let directory =
                     keys::parse_pack(key).and_then(|pack| PackDirectory::decode(pack, bytes).ok());
                 self.packed_manifests
-                    .extend(directory.map(|it| (key.clone(), it.0)));
+                    .extend(directory.map(|decoded| (key.clone(), decoded.0)));
             }
             TieringEvent::MetadataCopied { key, image } => {
                 self.objects.insert(key.clone(), Bytes::new());
@@ -94,7 +94,7 @@ impl Bucket {
         let invalid = |error| format!("the manifest of {partition} or one of its pages {error}");
         let bytes = get(
             ObjectKind::Manifest.named(object.id),
-            log.packs.map(|it| it.manifest),
+            log.packs.map(|packs| packs.manifest),
             object.size_bytes.into(),
         )?;
         let manifest = Manifest::decode(&bytes).map_err(invalid)?;
@@ -136,8 +136,8 @@ impl Bucket {
             .packed_manifests
             .values()
             .flatten()
-            .filter(|it| it.partition == partition);
-        let manifests = own.chain(packed.map(|it| (it.object, Some(it.position))));
+            .filter(|packed| packed.partition == partition);
+        let manifests = own.chain(packed.map(|packed| (packed.object, Some(packed.position))));
         let ends = manifests.filter_map(|(object, position)| {
             let log = RemoteLog {
                 manifest: Some(object),
@@ -165,12 +165,12 @@ impl Bucket {
         let oldest_in_use = named
             .iter()
             .filter_map(|key| keys::parse_pack(key))
-            .map(|it| it.written_at)
+            .map(|object| object.written_at)
             .min();
         let is_kept = |key: &&String| {
             keys::parse_pack(key)
                 .zip(oldest_in_use)
-                .is_some_and(|(it, oldest)| oldest <= it.written_at)
+                .is_some_and(|(object, oldest)| oldest <= object.written_at)
         };
         named.extend(self.keys_under(keys::PACKS).filter(is_kept).cloned());
         named.extend([keys::IDENTITY, keys::PROBE].map(str::to_owned));
@@ -206,11 +206,11 @@ fn is_kept_after_rollback(key: &str, image: &Image) -> bool {
             .topics
             .values()
             .find(|topic| key.starts_with(&keys::topic_prefix(topic.id)));
-        let is_known = topic.is_some_and(|it| {
+        let is_known = topic.is_some_and(|topic| {
             image
-                .config(&ConfigResource::Topic(it.name.clone()), REMOTE_STORAGE_ENABLE)
+                .config(&ConfigResource::Topic(topic.name.clone()), REMOTE_STORAGE_ENABLE)
                 .is_some()
-                || image.is_diskless(it.id)
+                || image.is_diskless(topic.id)
         });
         (is_older && !is_known) || (image.remote.store.is_none() && image.tiered_topics().next().is_none())
     })

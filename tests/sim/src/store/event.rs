@@ -74,10 +74,15 @@ impl TieringEvent {
     pub fn trace_line(&self) -> Option<String> {
         Some(match self {
             Self::Written { key, bytes } if key.starts_with(WAL) => {
-                let slices = WalDirectory::decode(bytes).map(|it| it.0).unwrap_or_default();
-                let parts = slices
-                    .iter()
-                    .map(|(it, _)| format!("{} {}..{}", it.partition, it.offsets.start, it.offsets.end));
+                let slices = WalDirectory::decode(bytes)
+                    .map(|decoded| decoded.0)
+                    .unwrap_or_default();
+                let parts = slices.iter().map(|(slice, _)| {
+                    format!(
+                        "{} {}..{}",
+                        slice.partition, slice.offsets.start, slice.offsets.end
+                    )
+                });
                 format!(
                     "the store writes {key} [{}]",
                     parts.collect::<Vec<_>>().join(", ")

@@ -171,9 +171,10 @@ impl Watcher {
         let log = local.log();
         let last = Offset(base.0 + i64::from(header.last_offset_delta));
         // The lane may have truncated the batch or deleted it since.
-        let leader_epoch = log.view().epochs().epoch_for_offset(base);
-        let Some(leader_epoch) = leader_epoch.filter(|_| log.log_start() <= base && last < log.log_end())
-        else {
+        if base < log.log_start() || log.log_end() <= last {
+            return;
+        }
+        let Some(leader_epoch) = log.view().epochs().epoch_for_offset(base) else {
             return;
         };
         let must_be_synced = self.plan.flush_every_batch && !local.replica().assignment().is_diskless();

@@ -24,7 +24,7 @@ impl StoredMembers {
             {
                 self.classic = value
                     .as_ref()
-                    .map(|value| value.members.iter().map(|it| it.member.clone()).collect());
+                    .map(|value| value.members.iter().map(|member| member.member.clone()).collect());
             }
             // A removal may span several batches. Its first tombstone, that of the assignment, fences the member.
             coordinator::Record::Group(Record::Consumer {

@@ -25,7 +25,8 @@ impl World {
         if hosts < 2 {
             return Vec::new();
         }
-        let (first_host, second_host) = (on(one % hosts), on((one + 1 + step % (hosts - 1)) % hosts));
+        let first_host = on(one % hosts);
+        let second_host = on((one + 1 + step % (hosts - 1)) % hosts);
         let pairs = first_host
             .iter()
             .flat_map(|one| second_host.iter().map(move |other| (*one, *other)));
@@ -52,9 +53,10 @@ impl World {
             .collect();
         let is_killed = fault.entropy.is_multiple_of(2);
         for id in &half {
-            match is_killed {
-                true => drop(self.kill(NodeId::Broker(*id), fault.duration)),
-                false => self.queue.schedule(self.now, WorldEvent::Stop(*id)),
+            if is_killed {
+                self.kill(NodeId::Broker(*id), fault.duration);
+            } else {
+                self.queue.schedule(self.now, WorldEvent::Stop(*id));
             }
         }
         let verb = if is_killed { "killed" } else { "stopped" };
@@ -69,22 +71,25 @@ impl World {
         }
         let id = expired.broker.0;
         let process = self.brokers.get(&id).and_then(|slot| slot.process.as_ref());
-        if !self.plan.has_benign_faults || process.is_none_or(|it| it.epoch() != Some(expired.epoch)) {
+        if !self.plan.has_benign_faults
+            || process.is_none_or(|process| process.epoch() != Some(expired.epoch))
+        {
             return;
         }
         // The session timeout still applies to a broker that is partitioned only from the controller.
         let is_partitioned = |fault: &Fault| {
             let is_recent =
                 fault.at < self.now && self.now < fault.at + fault.duration + self.plan.session_timeout;
-            let is_session_link = |link: &(NodeId, NodeId)| matches!(link, (NodeId::Broker(it), NodeId::Controller(_)) if *it == id);
+            let is_session_link = |link: &(NodeId, NodeId)| matches!(link, (NodeId::Broker(broker), NodeId::Controller(_)) if *broker == id);
             is_recent && self.affected_links(*fault).iter().any(is_session_link)
         };
-        match expired.cause == FenceCause::SessionLapsed && self.plan.faults.iter().any(is_partitioned) {
-            true => self.coverage.hit(Mark::IsolatedUntilTimeout),
-            false => self.record_violation(
+        if expired.cause == FenceCause::SessionLapsed && self.plan.faults.iter().any(is_partitioned) {
+            self.coverage.hit(Mark::IsolatedUntilTimeout);
+        } else {
+            self.record_violation(
                 "no broker that serves is given up",
                 format!("broker {id}: {}", expired.evidence()),
-            ),
+            );
         }
     }
 }

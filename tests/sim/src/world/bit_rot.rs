@@ -95,7 +95,8 @@ fn pick_record_byte(disk: &SimDisk, rng: &mut Rng) -> Option<(PathBuf, u64)> {
     }
     let path = rng.pick(&files).clone();
     let bytes = disk.read_file(&path, LOG_BYTES_MAX).ok()?;
-    let (mut records, mut begin) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut begin = 0;
     for batch in Batches::new(bytes.into()).map_while(Result::ok) {
         let end = begin + batch.bytes.len() as u64;
         records.push((begin + HEADER_SIZE as u64, end));

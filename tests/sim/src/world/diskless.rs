@@ -65,7 +65,7 @@ impl World {
         let mark = match call {
             StoreCall::Request(StoreRequest::Create { key, bytes }) if key.starts_with(WAL) => {
                 let existing = self.tiering.store.bucket.objects.get(key);
-                match (bytes.is_empty(), existing.map(|it| it.is_empty())) {
+                match (bytes.is_empty(), existing.map(|existing| existing.is_empty())) {
                     (true, None) => Mark::WalSealed,
                     (true, Some(false)) => Mark::WalSealRaceLost,
                     (false, Some(true)) => Mark::WalWriterFenced,
@@ -111,9 +111,11 @@ impl World {
             let [was, is] = [before, after].map(|image| {
                 image
                     .partition(id)
-                    .and_then(|it| Some((it.leader?, it.leader_epoch)))
+                    .and_then(|state| Some((state.leader?, state.leader_epoch)))
             });
-            if let Some((leader, epoch)) = is.filter(|_| was != is) {
+            if was != is
+                && let Some((leader, epoch)) = is
+            {
                 let topic = &after.topics[&id.topic].name;
                 self.log_trace(format!(
                     "broker {leader} is elected for {id} of {topic} in epoch {epoch}"
@@ -141,7 +143,8 @@ impl World {
     }
 
     fn report_compacted_remote_log(&mut self, partition: PartitionId) {
-        let (by, end) = (Incarnation::STORE, self.latest_image.remote.log(partition).end);
+        let by = Incarnation::STORE;
+        let end = self.latest_image.remote.log(partition).end;
         let batches: Vec<_> = self
             .remote_batches(partition, end)
             .iter()
@@ -164,10 +167,8 @@ impl World {
     pub(super) fn unflushed_partition(&self) -> Option<String> {
         let image = &self.latest_image;
         image.diskless_partitions().find_map(|id| {
-            let (log, remote) = (
-                self.log_of(image.partition(id)?.leader?, id)?,
-                image.remote.log(id),
-            );
+            let log = self.log_of(image.partition(id)?.leader?, id)?;
+            let remote = image.remote.log(id);
             // Coordinators also write without clients.
             let is_idle = !INTERNAL_TOPICS.contains(&image.topics[&id.topic].name.as_str());
             let is_unflushed = is_idle && remote.start.max(remote.end) < log.log_end();

@@ -40,10 +40,8 @@ impl World {
         self.observe(&Observation::DiskFailed {
             broker: BrokerId(broker),
         });
-        let (disk, mut rng) = (
-            self.pick_disk(broker, fault),
-            Rng::new(fault.entropy, "failed-sync"),
-        );
+        let disk = self.pick_disk(broker, fault);
+        let mut rng = Rng::new(fault.entropy, "failed-sync");
         let mut at = self.now;
         for delay_ms in [50, RESTART_DELAY_MS] {
             at += Duration::from_millis(delay_ms + rng.below(500));
@@ -108,10 +106,8 @@ impl World {
             return None;
         }
         self.may_exit.insert((broker, Some(fault.entropy)));
-        let (disk, mut rng) = (
-            self.pick_disk(broker, fault),
-            Rng::new(fault.entropy, "cramped-disk"),
-        );
+        let disk = self.pick_disk(broker, fault);
+        let mut rng = Rng::new(fault.entropy, "cramped-disk");
         let free_bytes = rng.below(FREE_BYTES_MAX);
         disk.set_capacity(Some(disk.used_bytes() + free_bytes));
         disk.set_inodes_exhausted(rng.per_mille(400));

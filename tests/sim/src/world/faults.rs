@@ -63,12 +63,7 @@ impl World {
             | FaultKind::PartitionControllers
             | FaultKind::PartitionBrokers
             | FaultKind::PartitionHosts
-            | FaultKind::ExpireLease => {
-                let links = self.affected_links(fault);
-                links.iter().for_each(|(from, to)| self.network.block(*from, *to));
-                (!links.is_empty())
-                    .then(|| format!("{} for {:?}: {links:?}", fault.kind.name(), fault.duration))
-            }
+            | FaultKind::ExpireLease => self.block_links(fault),
             FaultKind::TransferLeadership => self.transfer_leadership(),
             FaultKind::RestartInPlace => self.restart_in_place(),
             FaultKind::RefuseProposals => {
@@ -109,6 +104,12 @@ impl World {
             FaultKind::WriteToMirror => self.write_to_mirror(fault),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
+    }
+
+    fn block_links(&mut self, fault: Fault) -> Option<String> {
+        let links = self.affected_links(fault);
+        links.iter().for_each(|(from, to)| self.network.block(*from, *to));
+        (!links.is_empty()).then(|| format!("{} for {:?}: {links:?}", fault.kind.name(), fault.duration))
     }
 
     fn slow_down_disk(&mut self, broker: i32, fault: Fault) -> Option<String> {
@@ -220,7 +221,8 @@ impl World {
 
     /// Returns the directed links that a fault blocks.
     pub(super) fn affected_links(&self, fault: Fault) -> Vec<(NodeId, NodeId)> {
-        let (nodes, node) = (self.nodes(), self.pick_node(fault.entropy));
+        let nodes = self.nodes();
+        let node = self.pick_node(fault.entropy);
         let broker = NodeId::Broker(self.pick_broker(fault.entropy));
         let both = |one: NodeId, others: Vec<NodeId>| -> Vec<(NodeId, NodeId)> {
             let others = others.into_iter().filter(|other| *other != one);
@@ -522,13 +524,13 @@ impl World {
                     .topics
                     .get(&topic.id)
                     .and_then(|topic| topic.partitions.get(index));
-                if let Some(new) = was
-                    .and_then(|was| was.adding_replicas.first())
-                    .filter(|_| !state.is_reassigning())
+                if let Some(new) = was.and_then(|was| was.adding_replicas.first())
+                    && !state.is_reassigning()
                 {
-                    self.coverage.hit(match state.replicas.contains(new) {
-                        true => Mark::Reassigned,
-                        false => Mark::ReassignmentCancelled,
+                    self.coverage.hit(if state.replicas.contains(new) {
+                        Mark::Reassigned
+                    } else {
+                        Mark::ReassignmentCancelled
                     });
                 }
                 if let (Some(was), Some(leader)) = (was, state.leader)

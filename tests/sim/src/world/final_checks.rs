@@ -206,7 +206,8 @@ impl World {
                 let leader = image.partition(partition)?.leader?;
                 let process = self.brokers.get(&leader.0)?.process.as_ref()?;
                 let (_, _, log) = process.partitions().find(|(id, ..)| *id == partition)?;
-                let (next, end) = (reader.position(partition), log.bounds().high_watermark);
+                let next = reader.position(partition);
+                let end = log.bounds().high_watermark;
                 if next.0 < end.0 {
                     return Some(format!("client {id} has read {partition} up to {next} of {end}"));
                 }

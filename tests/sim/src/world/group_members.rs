@@ -18,7 +18,8 @@ impl World {
         let Some(groups) = &self.plan.groups else {
             return;
         };
-        let (config, seed) = (groups.member_config, self.plan.seed);
+        let config = groups.member_config;
+        let seed = self.plan.seed;
         let group_sizes = groups.members.iter().enumerate();
         let classic = group_sizes.flat_map(|(group, count)| std::iter::repeat_n(group, *count));
         for (id, group) in (200..).zip(classic) {

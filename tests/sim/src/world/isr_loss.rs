@@ -123,9 +123,14 @@ impl World {
         let reported = election
             .replicas
             .iter()
-            .filter(|it| it.can_lead && it.log_end.is_some());
+            .filter(|candidate| candidate.can_lead && candidate.log_end.is_some());
         let logs: Vec<(BrokerId, LogEndPosition)> = reported
-            .filter_map(|it| Some((it.broker, self.log_end_position(it.broker, election.id)?)))
+            .filter_map(|candidate| {
+                Some((
+                    candidate.broker,
+                    self.log_end_position(candidate.broker, election.id)?,
+                ))
+            })
             .collect();
         let Some(leader) = election.chosen.filter(|leader| Some(*leader) != last_known) else {
             return;
@@ -153,7 +158,9 @@ impl World {
     pub(super) fn diverged(&self, image: &Image) -> Option<String> {
         let bytes = |broker: &BrokerId, id| {
             let log = self.log_of(*broker, id)?;
-            let (view, mut from, mut all) = (log.view(), log.log_start(), Vec::new());
+            let view = log.view();
+            let mut from = log.log_start();
+            let mut all = Vec::new();
             while let Some(slice) = view
                 .read(from, log.log_end(), u32::MAX, FirstBatch::Always)
                 .ok()?

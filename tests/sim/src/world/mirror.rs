@@ -47,8 +47,10 @@ impl World {
             self.coverage.hit(Mark::MirrorMarkedStale);
         }
         let action = self.next_mirror_action(&plan, &source.lock());
-        let active = self.active().filter(|_| self.unaccepted_rollback.is_none());
-        if let Some((active, action)) = active.zip(action) {
+        if self.unaccepted_rollback.is_none()
+            && let Some(active) = self.active()
+            && let Some(action) = action
+        {
             let command = Box::new(MirrorCommand {
                 mirror: MIRROR.to_owned(),
                 source_cluster_id: "source".to_owned(),
@@ -90,7 +92,7 @@ impl World {
         }
         let is_outdated = image.topic_by_name(MIRRORED).is_none_or(|topic| {
             let origin = image.mirrors.topics.get(&topic.id);
-            origin.is_some_and(|it| it.source_id == Some(source.topic_id))
+            origin.is_some_and(|origin| origin.source_id == Some(source.topic_id))
                 && topic.partitions.len() < source.partition_count() as usize
         });
         let topics = vec![SourceTopic {
@@ -256,13 +258,14 @@ impl World {
             };
             let process = self.brokers.get(&state.leader?.0)?.process.as_ref()?;
             let (_, _, log) = process.partitions().find(|(hosted, ..)| *hosted == id)?;
-            let problem = match image.mirrors.is_read_only(topic.id) {
-                true if image.mirrors.stopped.contains_key(&id) => None,
-                true => self.difference_from_source(id, log, &source),
-                false => log
-                    .open_transactions()
+            let problem = if !image.mirrors.is_read_only(topic.id) {
+                log.open_transactions()
                     .next()
-                    .map(|it| format!("{it:?} is still open")),
+                    .map(|transaction| format!("{transaction:?} is still open"))
+            } else if image.mirrors.stopped.contains_key(&id) {
+                None
+            } else {
+                self.difference_from_source(id, log, &source)
             };
             Some(format!("{MIRRORED}-{index}: {}", problem?))
         })
@@ -274,21 +277,22 @@ impl World {
             return Some("it has not noticed the source's new topic".to_owned());
         }
         // The topic's own retention may have deleted more than the source's.
-        let (start, end) = (log.log_start(), log.log_end());
+        let start = log.log_start();
+        let end = log.log_end();
         if start < expected.offsets.start || end != expected.offsets.end {
             return Some(format!(
                 "it has {start}..{end}, and the source {:?}",
                 expected.offsets
             ));
         }
-        let last = expected
-            .batches
-            .last()
-            .filter(|_| start.max(self.retained_from(id)) < end)?;
+        let last = expected.batches.last()?;
+        if end <= start.max(self.retained_from(id)) {
+            return None;
+        }
         let served = self.served_batches(id, log);
         let is_same = served
             .last()
-            .is_some_and(|it| it.header.crc == mirrored_header(last).crc);
+            .is_some_and(|batch| batch.header.crc == mirrored_header(last).crc);
         (!is_same).then(|| "its last batch is not the source's".to_owned())
     }
 }

@@ -499,7 +499,9 @@ impl World {
     }
 
     fn quorum_round(&mut self) {
-        let (network, controllers, now) = (&self.network, &self.controllers, self.now);
+        let network = &self.network;
+        let controllers = &self.controllers;
+        let now = self.now;
         let runs = |id: &i32| {
             controllers
                 .get(id)
@@ -576,7 +578,9 @@ impl World {
     }
 
     fn start_controller(&mut self, id: i32) {
-        let (now, settings, feed) = (self.now, self.settings.clone(), self.plan.feed);
+        let now = self.now;
+        let settings = self.settings.clone();
+        let feed = self.plan.feed;
         let (image, position) = self.snapshots.get(&id).cloned().unwrap_or_default();
         let Some(slot) = self.controllers.get_mut(&id) else {
             return;

@@ -37,7 +37,8 @@ impl World {
         self.calls.insert(key);
         self.queue
             .schedule(self.now + REQUEST_TIMEOUT, WorldEvent::CallTimeout(key));
-        let (handling, sent_at) = (self.choose_handling(key.caller), self.now);
+        let handling = self.choose_handling(key.caller);
+        let sent_at = self.now;
         let arrival = |responds_to| {
             WorldEvent::Store(Box::new(StoreArrival {
                 call: call.clone(),
@@ -97,7 +98,8 @@ impl World {
 
     /// Damages about a fifth of the objects, so that readers meet some of them.
     pub(super) fn damage_objects(&mut self, fault: Fault) -> Option<String> {
-        let (store, mut rng) = (&mut self.tiering.store, Rng::new(fault.entropy, "damage"));
+        let store = &mut self.tiering.store;
+        let mut rng = Rng::new(fault.entropy, "damage");
         for (key, bytes) in &store.bucket.objects {
             if !bytes.is_empty() && rng.per_mille(200) {
                 let position = rng.below(bytes.len() as u64) as usize;
@@ -126,13 +128,14 @@ impl World {
                 .tiering
                 .faults
                 .iter()
-                .filter(|it| it.kind == kind && self.now < it.at + it.duration);
-            faults.any(|it| self.store_fault_target(*it).is_none_or(|node| node == caller))
+                .filter(|fault| fault.kind == kind && self.now < fault.at + fault.duration);
+            faults.any(|fault| self.store_fault_target(*fault).is_none_or(|node| node == caller))
         };
         let is_down = is_active(FaultKind::StoreOutage);
-        let failed_per_mille = match is_active(FaultKind::FlakyStore) {
-            true => 500,
-            false => self.plan.tiering.map_or(0, |plan| plan.failed_per_mille),
+        let failed_per_mille = if is_active(FaultKind::FlakyStore) {
+            500
+        } else {
+            self.plan.tiering.map_or(0, |plan| plan.failed_per_mille)
         };
         let choices: &[Handling] = if self.healed {
             &[Handling::Served]

@@ -85,11 +85,11 @@ impl World {
             return self.schedule_deliveries(deliveries);
         }
         // A closed port fails at once, and a network partition only after a timeout.
-        let after = match self.network.is_connected(from.node, to) {
-            true => self.network.delay(),
-            false => self
-                .rng
-                .duration(Duration::from_millis(200), Duration::from_secs(1)),
+        let after = if self.network.is_connected(from.node, to) {
+            self.network.delay()
+        } else {
+            self.rng
+                .duration(Duration::from_millis(200), Duration::from_secs(1))
         };
         let closed = Input::StreamClosed(key, StreamEnd::Broken);
         self.queue

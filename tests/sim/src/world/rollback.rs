@@ -46,11 +46,11 @@ impl World {
         if 0 < self.coverage.count(Mark::ClusterRestored)
             || (self.needs_no_disks() && 0 < self.coverage.count(Mark::DiskWiped))
         {
-            points.retain(|it| self.has_last_recovery(&it.image));
+            points.retain(|point| self.has_last_recovery(&point.image));
         }
         // Most rollbacks keep the diskless topics, because the loss of one can end the run.
         if !fault.entropy.is_multiple_of(3) {
-            points.retain(|it| self.diskless_topics_missing_in(&it.image).is_empty());
+            points.retain(|point| self.diskless_topics_missing_in(&point.image).is_empty());
         }
         let index = usize::try_from(rng.below(points.len().max(1) as u64)).expect("few");
         let point = (index < points.len()).then(|| points.swap_remove(index))?;
@@ -58,15 +58,16 @@ impl World {
         let is_noticed = self
             .lineages
             .values()
-            .all(|it| point.image.next_offset < it.get().lineage.next_offset);
+            .all(|file| point.image.next_offset < file.get().lineage.next_offset);
         let is_restored_volume = is_noticed && rng.per_mille(500);
-        let (mark, how, term) = match is_restored_volume {
-            true => (Mark::VolumeRestored, "a restored volume", point.term),
-            false => (
+        let (mark, how, term) = if is_restored_volume {
+            (Mark::VolumeRestored, "a restored volume", point.term)
+        } else {
+            (
                 Mark::QuorumRecovered,
                 "a recovery",
                 recovery_term(point.term, self.sim_time(0).wall_ms),
-            ),
+            )
         };
         let offset = self.continue_from(Point { term, ..point }, fault, &mut rng);
         self.coverage.hit(mark);
@@ -76,7 +77,7 @@ impl World {
     /// Without the brokers' disks, only the clock keeps two recoveries from choosing the same epochs, and a run is too short
     /// for that.
     pub(super) fn has_last_recovery(&self, image: &Image) -> bool {
-        let floor = |image: &Image| image.rollback.last.map(|it| it.floor.next_offset);
+        let floor = |image: &Image| image.rollback.last.map(|rollback| rollback.floor.next_offset);
         floor(image) == floor(&self.latest_image)
     }
 
@@ -99,7 +100,8 @@ impl World {
         self.upgrade_all_brokers();
         self.tiering.rolled_back_topics = self.diskless_topics_missing_in(&image);
         let offset = image.next_offset;
-        (self.latest_image, self.unaccepted_rollback) = (Arc::new(image), Some(offset));
+        self.latest_image = Arc::new(image);
+        self.unaccepted_rollback = Some(offset);
         self.observe(&Observation::RolledBack(Arc::clone(&self.latest_image)));
         self.queue
             .schedule(self.now + fault.duration, WorldEvent::AcceptRollback);
@@ -109,7 +111,8 @@ impl World {
     /// Returns the points since the last topic deletion. An earlier one would bring a deleted topic back without its
     /// records, which the checkers would count as lost.
     pub(super) fn earlier_points(&self) -> Vec<Point> {
-        let (mut image, mut points) = (Image::default(), Vec::new());
+        let mut image = Image::default();
+        let mut points = Vec::new();
         for (index, entry) in self.quorum.committed().iter().enumerate() {
             let Entry::Batch(bytes) = &entry.entry else {
                 continue;
@@ -148,7 +151,9 @@ impl World {
         let brokers = self.brokers.values();
         let inventories: Option<Vec<_>> = brokers
             .map(|slot| Some(self.without_unrecognisable_leftovers(slot.process.as_ref()?.inventory())))
-            .map(|inventory| inventory.filter(|it| !may_have_unlisted_topics(&self.latest_image, it)))
+            .map(|inventory| {
+                inventory.filter(|inventory| !may_have_unlisted_topics(&self.latest_image, inventory))
+            })
             .collect();
         if let Some((active, inventories)) = self.active().zip(inventories) {
             let policy = AdoptionPolicy {
@@ -197,7 +202,7 @@ impl World {
             inventory
                 .logs
                 .found
-                .retain(|it| !self.deleted_topics.contains(&it.partition.topic));
+                .retain(|entry| !self.deleted_topics.contains(&entry.partition.topic));
         }
         inventory
     }

@@ -45,7 +45,8 @@ impl World {
         self.share_partitions(image)
             .into_iter()
             .find_map(|(id, leader, log)| {
-                let (start, end) = (leader.share_start_offset(id), log.bounds().last_stable);
+                let start = leader.share_start_offset(id);
+                let end = log.bounds().last_stable;
                 (start < Some(end)).then(|| format!("the share group is at {start:?} of {end} in {id}"))
             })
     }
@@ -101,10 +102,8 @@ impl World {
                 .map(|(index, state)| (topic.id, *index, state))
         });
         let led = partitions.filter_map(|(topic, index, state)| {
-            let (id, leader) = (
-                PartitionId { topic, index },
-                self.brokers.get(&state.leader?.0)?.process.as_ref()?,
-            );
+            let id = PartitionId { topic, index };
+            let leader = self.brokers.get(&state.leader?.0)?.process.as_ref()?;
             Some((
                 id,
                 leader,

@@ -64,10 +64,10 @@ impl World {
 
     /// Describes a streams group in which a task lacks its active member or a standby, or still warms up.
     pub(super) fn unsettled_streams_group(&self, image: &Image) -> Option<String> {
-        let plan = self
-            .plan
-            .streams_group()
-            .filter(|_| 0 < image.feature_level(STREAMS_VERSION))?;
+        let plan = self.plan.streams_group()?;
+        if image.feature_level(STREAMS_VERSION) <= 0 {
+            return None;
+        }
         let threads = self
             .members
             .values()

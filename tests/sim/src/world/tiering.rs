@@ -112,7 +112,7 @@ impl World {
                     .flat_map(|bytes| client::decode_records(*partition, Offset::ZERO, bytes).0);
                 self.tiering
                     .committed
-                    .extend(records.map(|it| ((it.partition, it.offset), it.payload)));
+                    .extend(records.map(|record| ((record.partition, record.offset), record.payload)));
             }
             TieringEvent::StartMoved {
                 partition, log_start, ..
@@ -129,7 +129,8 @@ impl World {
 
     pub(super) fn track_pointers(&mut self, before: &Image, after: &Image) {
         for id in after.remote.changed_since(&before.remote) {
-            let (was, is) = (before.remote.log(id), after.remote.log(id));
+            let was = before.remote.log(id);
+            let is = after.remote.log(id);
             self.log_trace(format!(
                 "the remote log of {id} is {}..{} in version {}",
                 is.start, is.end, is.version

@@ -56,7 +56,8 @@ impl World {
                 };
                 let process = self.brokers.get(&state.leader?.0)?.process.as_ref()?;
                 let (_, _, log) = process.partitions().find(|(id, ..)| *id == partition)?;
-                let (next, bounds) = (reader.position(partition), log.bounds());
+                let next = reader.position(partition);
+                let bounds = log.bounds();
                 if next.0 < bounds.log_end.0 {
                     return Some(format!(
                         "client {id} has read {LEDGER}-{index} up to {next} of {bounds:?}"

@@ -92,14 +92,12 @@ impl World {
 
     /// Restarts the brokers of the older release, which cannot take part in the recovery from a metadata rollback.
     pub(super) fn upgrade_all_brokers(&mut self) {
-        let brokers: Vec<i32> = self.brokers.keys().copied().collect();
-        for id in brokers
-            .into_iter()
-            .filter(|_| self.plan.upgrades && !self.is_upgrade_over)
-            .collect::<Vec<_>>()
-        {
-            self.upgraded.insert(id, true);
-            self.stop(id);
+        if self.plan.upgrades && !self.is_upgrade_over {
+            let brokers: Vec<i32> = self.brokers.keys().copied().collect();
+            for id in brokers {
+                self.upgraded.insert(id, true);
+                self.stop(id);
+            }
         }
         self.is_upgrade_over = true;
     }
@@ -123,22 +121,22 @@ impl World {
         let is_older = self.plan.upgrades && self.upgraded.get(&broker) != Some(&true);
         let levels = [MILLRACE_VERSION, GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION]
             .map(|name| self.latest_image.feature_level(name));
-        match is_older && levels == [0; 4] {
-            true => feature::first_release_features(),
-            false => feature::supported_features(),
+        if is_older && levels == [0; 4] {
+            feature::first_release_features()
+        } else {
+            feature::supported_features()
         }
     }
 }
 
 fn quota(is_set: bool) -> Command {
+    let op = match Rate::new(1_024.0) {
+        Some(rate) if is_set => QuotaOp::Set(rate),
+        _ => QuotaOp::Remove,
+    };
     let alteration = QuotaAlteration {
         entity: vec![("user".to_owned(), Some("alice".to_owned()))],
-        ops: vec![(
-            "producer_byte_rate".to_owned(),
-            Rate::new(1_024.0)
-                .filter(|_| is_set)
-                .map_or(QuotaOp::Remove, QuotaOp::Set),
-        )],
+        ops: vec![("producer_byte_rate".to_owned(), op)],
     };
     Command::AlterClientQuotas(AlterClientQuotas {
         entries: vec![alteration],

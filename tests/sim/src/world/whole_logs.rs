@@ -36,7 +36,9 @@ impl World {
             Batches::new(object.slice(..entry.summary.size_bytes as usize)).map_while(Result::ok)
         });
         batches
-            .filter(|it| self.retained_from(id).0 <= it.header.last_offset() && it.header.base_offset < end.0)
+            .filter(|batch| {
+                self.retained_from(id).0 <= batch.header.last_offset() && batch.header.base_offset < end.0
+            })
             .collect()
     }
 
@@ -72,7 +74,8 @@ impl World {
         if log.view().local_start() <= offsets.start {
             return watch::list_batches(&log.view(), offsets, i64::MAX);
         }
-        let (mut buffer, mut aborted) = (None, Vec::new());
+        let mut buffer = None;
+        let mut aborted = Vec::new();
         for (entry, object) in self.remote_segments(id) {
             let index = entry.index_range().start as usize..entry.index_range().end as usize;
             let batches = BatchBuffer(object.slice(..index.start));
@@ -83,7 +86,7 @@ impl World {
             // A diskless segment does not list the transactions that were aborted after its flush.
             aborted.extend(SegmentIndex::decode(&object[index]).ok()?.aborted);
         }
-        aborted.sort_by_key(|it| it.last_offset);
+        aborted.sort_by_key(|transaction| transaction.last_offset);
         aborted.dedup();
         Some(watch::list_remote_batches(&buffer?, &aborted, offsets, i64::MAX))
     }
@@ -163,8 +166,8 @@ impl World {
                 }
                 if !expected
                     .iter()
-                    .map(|it| &it.bytes)
-                    .eq(served.iter().map(|it| &it.bytes).take(expected.len()))
+                    .map(|batch| &batch.bytes)
+                    .eq(served.iter().map(|batch| &batch.bytes).take(expected.len()))
                 {
                     return Some(format!("broker {broker} has other batches of {id}"));
                 }

@@ -186,10 +186,8 @@ fn benign_faults_fence_no_serving_broker() {
 #[test]
 fn runs_are_deterministic_for_a_seed() {
     for seed in [3, 7, 21] {
-        let (one, other) = (
-            run(seed, &Constraints::default()),
-            run(seed, &Constraints::default()),
-        );
+        let one = run(seed, &Constraints::default());
+        let other = run(seed, &Constraints::default());
         assert_eq!(one.stats, other.stats, "seed {seed}");
         assert_eq!(one.trace, other.trace, "seed {seed}");
     }
@@ -577,7 +575,7 @@ fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
 #[test]
 fn stale_registrations_do_not_block_the_acceptance_of_a_rollback() {
     let mut without = all_extras_except(Extension::Rollback);
-    without.retain(|it| ![Extension::Compaction, Extension::Upgrades].contains(it));
+    without.retain(|extension| ![Extension::Compaction, Extension::Upgrades].contains(extension));
     let limits = Constraints {
         faults: Some(vec![9, 11, 12]),
         without,

@@ -83,7 +83,8 @@ impl MemberState {
     pub(super) fn on_classic_reply(&mut self, now: Duration, reply: Reply, out: &mut Vec<Output>) {
         match reply {
             Reply::Join(Ok(joined)) => {
-                (self.member, self.epoch) = (joined.member, joined.generation);
+                self.member = joined.member;
+                self.epoch = joined.generation;
                 self.protocol = Protocol::Classic(Phase::Syncing(self.assign(&joined.members)));
             }
             Reply::Join(Err(JoinGroupError {
@@ -157,7 +158,7 @@ impl MemberState {
     fn assign(&self, members: &[JoinedMember]) -> Vec<(MemberId, Bytes)> {
         let subscriptions: Vec<_> = members
             .iter()
-            .map(|it| Subscription::decode(&it.metadata))
+            .map(|member| Subscription::decode(&member.metadata))
             .collect();
         let mut assignments = vec![NamedPartitions::new(); members.len()];
         for (turn, partition) in self.named(&self.existing_partitions()).into_iter().enumerate() {
@@ -173,7 +174,11 @@ impl MemberState {
             }
         }
         let encoded = assignments.iter().map(consumer_protocol::encode_assignment);
-        members.iter().map(|it| it.member.clone()).zip(encoded).collect()
+        members
+            .iter()
+            .map(|joined| joined.member.clone())
+            .zip(encoded)
+            .collect()
     }
 
     fn existing_partitions(&self) -> Partitions {

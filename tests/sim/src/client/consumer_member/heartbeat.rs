@@ -64,7 +64,8 @@ impl MemberState {
         match result {
             Ok(result) => {
                 // Neither field changes while a request is in flight.
-                let (topics, owned) = (self.topics, self.owned.clone());
+                let topics = self.topics;
+                let owned = self.owned.clone();
                 self.protocol = Protocol::Consumer(Some(SentFields { topics, owned }));
                 self.epoch = result.epoch;
                 self.next_heartbeat = now + result.interval;

@@ -60,9 +60,10 @@ impl ConsumerMember {
     ) -> Self {
         let mut link = CoordinatorConnection::new(me, CONSUMER_GROUP, brokers, seed);
         let instance = link.rng.per_mille(300).then(|| format!("instance-{me}").into());
-        let subscriptions: &[Topics] = match me.is_multiple_of(4) {
-            true => &[Topics::All, Topics::Regex],
-            false => &[Topics::All, Topics::All, Topics::Regex, Topics::First],
+        let subscriptions: &[Topics] = if me.is_multiple_of(4) {
+            &[Topics::All, Topics::Regex]
+        } else {
+            &[Topics::All, Topics::All, Topics::Regex, Topics::First]
         };
         Self {
             switch_offset: link.rng.duration(Duration::ZERO, SWITCH_INTERVAL / 2),
@@ -93,9 +94,10 @@ impl ConsumerMember {
         let elapsed = self.settling_since.unwrap_or(now) + self.switch_offset;
         let is_classic_turn = self.protocols != ProtocolMix::ConsumerOnly
             && (elapsed.as_millis() / SWITCH_INTERVAL.as_millis()).is_multiple_of(2);
-        match is_classic_turn || now < self.classic_until {
-            true => Protocol::Classic(Phase::Joining),
-            false => Protocol::Consumer(None),
+        if is_classic_turn || now < self.classic_until {
+            Protocol::Classic(Phase::Joining)
+        } else {
+            Protocol::Consumer(None)
         }
     }
 
@@ -283,7 +285,8 @@ impl ConsumerMember {
 
 impl Process for ConsumerMember {
     fn handle_input(&mut self, at: SimTime, input: Input) -> Vec<Output> {
-        let (mut out, now) = (Vec::new(), at.elapsed);
+        let mut out = Vec::new();
+        let now = at.elapsed;
         match input {
             Input::Client(ClientCommand::Settle) => {
                 self.settling_since = Some(now);
@@ -295,7 +298,9 @@ impl Process for ConsumerMember {
             }
             input => {
                 let response = self.state.link.on_input(now, input);
-                if let Some(response) = response.filter(|_| !self.state.awaits_leave) {
+                if let Some(response) = response
+                    && !self.state.awaits_leave
+                {
                     self.on_response(now, response, &mut out);
                 }
             }

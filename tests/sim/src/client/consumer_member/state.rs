@@ -130,11 +130,14 @@ impl MemberState {
             .link
             .rng
             .pick(&[None, Some("uniform"), Some("range"), Some("range")]);
-        (self.protocol, self.topics, self.epoch) = (protocol, topics, Generation::JOIN);
+        self.protocol = protocol;
+        self.topics = topics;
+        self.epoch = Generation::JOIN;
         self.assigned.clear();
         self.owned.clear();
         self.next_heartbeat = Duration::ZERO;
-        (self.needs_offsets, self.is_leaving) = (true, false);
+        self.needs_offsets = true;
+        self.is_leaving = false;
     }
 
     /// Returns true if the member has joined, and owns exactly its assignment.

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use ids::ProducerId;
 
+use super::transactions::{FIRST, commit_requested, offset_read, record_read};
 use super::*;
 use crate::observation::TxnBatch;
 
@@ -21,7 +22,8 @@ fn a_request_without_a_response_is_rejected() {
 }
 
 fn txn_batch(offset: i64, epoch: i16, is_marker: bool) -> Observation {
-    let (offset, producer) = (Offset(offset), ProducerId(7));
+    let offset = Offset(offset);
+    let producer = ProducerId(7);
     Observation::CommittedTxnBatches {
         partition: PARTITION,
         batches: vec![TxnBatch {

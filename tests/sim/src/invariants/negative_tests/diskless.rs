@@ -59,7 +59,7 @@ fn written(number: u64, bytes: Bytes) -> Observation {
 }
 
 fn object(number: u64, offsets: Range<i64>) -> Observation {
-    let batches: Bytes = offsets.clone().flat_map(|it| batch(it).bytes).collect();
+    let batches: Bytes = offsets.clone().flat_map(|offset| batch(offset).bytes).collect();
     let slice = WalSlice {
         partition: PARTITION,
         leader_epoch: EPOCH,

@@ -48,7 +48,9 @@ fn mirror_image(stop: Option<StopCause>) -> Observation {
 
 #[test]
 fn records_from_before_and_after_a_truncation_are_rejected() {
-    let (lost, replacement, next) = (id(0, 1), id(0, 2), id(1, 3));
+    let lost = id(0, 1);
+    let replacement = id(0, 2);
+    let next = id(1, 3);
     let history = |first| {
         let source = [
             written(lost, None),
@@ -67,7 +69,8 @@ fn records_from_before_and_after_a_truncation_are_rejected() {
 
 #[test]
 fn a_skipped_batch_is_rejected_unless_the_source_has_deleted_it() {
-    let (first, second) = (id(0, 1), id(1, 2));
+    let first = id(0, 1);
+    let second = id(1, 2);
     let history = |batches| {
         let deleted = SourceEvent::Deleted {
             partition: PARTITION.index,

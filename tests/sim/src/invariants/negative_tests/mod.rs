@@ -9,12 +9,12 @@ mod restarts;
 mod share_groups;
 mod streams_groups;
 mod tiering;
+mod transactions;
 mod truncation;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use broker_core::transaction::TxnResult;
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, Offset,
     PartitionEpoch, PartitionId, PartitionIndex, Term, TopicId, Uuid,
@@ -23,10 +23,7 @@ use metadata::image::{Image, Partition};
 use metadata::record::{BrokerRegistered, LeaderRecovery, PartitionCreated, Record};
 
 use super::all;
-use crate::observation::{
-    Grant, Incarnation, KeyedBatch, KeyedRecord, Observation, OffsetKey, StoredBatch, TransactionName,
-    TransactionPart,
-};
+use crate::observation::{Grant, Incarnation, KeyedBatch, KeyedRecord, Observation, OffsetKey, StoredBatch};
 
 const TOPIC: TopicId = TopicId(Uuid(500));
 const PARTITION: PartitionId = PartitionId {
@@ -52,7 +49,7 @@ fn rejected_by(observations: &[Observation]) -> Vec<&'static str> {
     }
     invariants
         .iter_mut()
-        .filter_map(|it| it.observe(last).is_err().then(|| it.name()))
+        .filter_map(|invariant| invariant.observe(last).is_err().then(|| invariant.name()))
         .collect()
 }
 
@@ -127,7 +124,8 @@ fn committed(image: &Arc<Image>) -> Observation {
 }
 
 fn became_leader(broker: i32, epoch: i32, log_end: i64) -> Observation {
-    let (epoch, log_end) = (LeaderEpoch(epoch), Offset(log_end));
+    let epoch = LeaderEpoch(epoch);
+    let log_end = Offset(log_end);
     Observation::BecameLeader {
         by: incarnation(broker),
         partition: PARTITION,
@@ -173,7 +171,7 @@ fn two_leaders_in_one_epoch_are_rejected() {
 
 #[test]
 fn a_member_without_a_replica_is_rejected() {
-    let image = image(10, false, state(|it| it.isr.push(BrokerId(9))));
+    let image = image(10, false, state(|partition| partition.isr.push(BrokerId(9))));
     let rejected = rejected_by(&[committed(&image)]);
     assert!(
         rejected.contains(&"leader and in-sync set within the replicas"),
@@ -195,9 +193,9 @@ fn a_leader_epoch_that_goes_back_is_rejected() {
     let after = committed(&image(
         11,
         false,
-        state(|it| {
-            it.leader_epoch = LeaderEpoch(2);
-            it.epoch = PartitionEpoch(8);
+        state(|partition| {
+            partition.leader_epoch = LeaderEpoch(2);
+            partition.epoch = PartitionEpoch(8);
         }),
     ));
     assert_eq!(rejected_by(&[before, after]), ["epochs never back"]);
@@ -209,9 +207,9 @@ fn a_new_leader_without_a_new_epoch_is_rejected() {
     let after = committed(&image(
         11,
         false,
-        state(|it| {
-            it.leader = Some(BrokerId(2));
-            it.epoch = PartitionEpoch(8);
+        state(|partition| {
+            partition.leader = Some(BrokerId(2));
+            partition.epoch = PartitionEpoch(8);
         }),
     ));
     assert_eq!(rejected_by(&[before, after]), ["epochs never back"]);
@@ -222,7 +220,7 @@ fn two_images_at_one_offset_are_rejected() {
     let one = committed(&image(10, false, state(|_| {})));
     let other = Observation::Published {
         by: incarnation(2),
-        image: image(10, false, state(|it| it.epoch = PartitionEpoch(8))),
+        image: image(10, false, state(|partition| partition.epoch = PartitionEpoch(8))),
     };
     assert_eq!(rejected_by(&[one, other]), ["images equal at equal offsets"]);
 }
@@ -291,7 +289,8 @@ fn differing_batches_below_the_high_watermark_are_rejected() {
 }
 
 fn acknowledged(epoch: i32, end: i64) -> Observation {
-    let (epoch, end) = (LeaderEpoch(epoch), Offset(end));
+    let epoch = LeaderEpoch(epoch);
+    let end = Offset(end);
     Observation::Acknowledged {
         partition: PARTITION,
         epoch,
@@ -349,10 +348,10 @@ fn a_partition_that_could_have_a_leader_must_have_one() {
     let leaderless = image(
         10,
         false,
-        state(|it| {
-            it.leader = None;
-            it.isr.clear();
-            it.elr = vec![BrokerId(2)];
+        state(|partition| {
+            partition.leader = None;
+            partition.isr.clear();
+            partition.elr = vec![BrokerId(2)];
         }),
     );
     let live = BTreeSet::from([BrokerId(2)]);
@@ -370,7 +369,8 @@ fn a_partition_that_could_have_a_leader_must_have_one() {
 
 #[test]
 fn replay_that_differs_from_the_image_is_rejected() {
-    let (image, replayed) = (image(10, false, state(|_| {})), image(9, false, state(|_| {})));
+    let replayed = image(9, false, state(|_| {}));
+    let image = image(10, false, state(|_| {}));
     let converged = Observation::Converged {
         live: BTreeSet::new(),
         image,
@@ -454,9 +454,9 @@ fn elr_member_that_lost_acknowledged_records_is_rejected() {
     let eligible = committed(&image(
         10,
         true,
-        state(|it| {
-            it.isr = vec![BrokerId(1)];
-            it.elr = vec![BrokerId(2)];
+        state(|partition| {
+            partition.isr = vec![BrokerId(1)];
+            partition.elr = vec![BrokerId(2)];
         }),
     ));
     let opened = |log_end| Observation::Opened {
@@ -562,7 +562,8 @@ fn corruption_replicated_to_another_disk_is_rejected() {
         partition: PARTITION,
         at: Offset(4),
     };
-    let (first, second) = (BrokerId(1), BrokerId(2));
+    let first = BrokerId(1);
+    let second = BrokerId(2);
     let corrupted = Observation::BitRot { broker: first };
     let name = ["damage stays on its disk"];
     assert_eq!(rejected_by(&[corrupted.clone(), damaged(1), damaged(2)]), name);
@@ -589,7 +590,8 @@ fn hole_below_the_high_watermark_is_rejected() {
 
 #[test]
 fn a_replica_in_a_failed_directory_that_is_in_sync_is_rejected() {
-    let (works, failed) = (DirectoryId(Uuid(600)), DirectoryId(Uuid(601)));
+    let works = DirectoryId(Uuid(600));
+    let failed = DirectoryId(Uuid(601));
     let violations = |directory, members: &[i32], leader: Option<i32>| {
         let partition = state(|state| {
             state.directories = vec![directory, works];
@@ -636,7 +638,8 @@ fn a_producer_whose_oldest_open_batch_is_out_of_order_is_rejected() {
 
 #[test]
 fn taking_a_full_directory_offline_is_rejected() {
-    let (by, reason) = (incarnation(1), "no space left".to_owned());
+    let by = incarnation(1);
+    let reason = "no space left".to_owned();
     let offline = Observation::LogDirOffline { by, reason };
     let failed = |broker| Observation::DiskFailed {
         broker: BrokerId(broker),
@@ -665,9 +668,12 @@ fn keyed(records: &[(i64, u8, Option<u64>)]) -> Vec<KeyedBatch> {
 
 #[test]
 fn compacted_log_that_contradicts_the_writes_is_rejected() {
-    let (by, partition) = (incarnation(1), PARTITION);
-    let (old, new) = ((0, b'a', Some(1)), (2, b'a', Some(3)));
-    let (deleted, tombstone) = ((1, b'b', Some(2)), (3, b'b', None));
+    let by = incarnation(1);
+    let partition = PARTITION;
+    let old = (0, b'a', Some(1));
+    let new = (2, b'a', Some(3));
+    let deleted = (1, b'b', Some(2));
+    let tombstone = (3, b'b', None);
     let mut batches = keyed(&[old, deleted, new, tombstone]);
     let written = Observation::CommittedKeyed {
         by,
@@ -704,88 +710,5 @@ fn compacted_log_that_contradicts_the_writes_is_rejected() {
         rejected_by(&[written, kept(keyed(&[new, tombstone]))]),
         name,
         "a producer's last batch"
-    );
-}
-
-const FIRST: TransactionName = TransactionName {
-    client: 300,
-    number: 1,
-};
-
-fn commit_requested() -> Observation {
-    let parts = vec![
-        TransactionPart::Record(0),
-        TransactionPart::Record(1),
-        TransactionPart::Offset,
-    ];
-    Observation::CommitRequested { name: FIRST, parts }
-}
-
-fn record_read(partition: i32) -> Observation {
-    let (reader, name) = (400, FIRST);
-    Observation::RecordRead {
-        reader,
-        name,
-        partition,
-    }
-}
-
-fn offset_read(name: Option<TransactionName>) -> Observation {
-    let (reader, writer) = (400, 300);
-    Observation::OffsetRead { reader, writer, name }
-}
-
-fn ended(decision: TxnResult) -> Observation {
-    Observation::TransactionEnded {
-        name: FIRST,
-        decision,
-    }
-}
-
-#[test]
-fn read_of_an_uncommitted_transaction_is_rejected() {
-    let name = ["no aborted read"];
-    assert_eq!(rejected_by(&[commit_requested(), record_read(0)]), [""; 0]);
-    assert_eq!(rejected_by(&[record_read(0)]), name, "it is open");
-    assert_eq!(rejected_by(&[ended(TxnResult::Abort), record_read(0)]), name);
-    assert_eq!(
-        rejected_by(&[ended(TxnResult::Abort), offset_read(Some(FIRST))]),
-        name
-    );
-}
-
-#[test]
-fn partially_visible_transaction_is_rejected() {
-    let name = ["atomic across partitions"];
-    let violations = |seen: &[Observation]| {
-        rejected_by(
-            &[
-                &[commit_requested()],
-                seen,
-                &[Observation::ReadToEnd { reader: 400 }],
-            ]
-            .concat(),
-        )
-    };
-    assert_eq!(violations(&[]), [""; 0], "its outcome was never told");
-    assert_eq!(
-        violations(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
-        [""; 0]
-    );
-    assert_eq!(violations(&[ended(TxnResult::Commit)]), name, "all of it is lost");
-    assert_eq!(
-        violations(&[record_read(0), offset_read(Some(FIRST))]),
-        name,
-        "a partition lacks it"
-    );
-    assert_eq!(
-        violations(&[record_read(0), record_read(1), offset_read(None)]),
-        name,
-        "its offset is lost"
-    );
-    assert_eq!(
-        rejected_by(&[commit_requested(), record_read(0), record_read(0)]),
-        name,
-        "it is doubled"
     );
 }

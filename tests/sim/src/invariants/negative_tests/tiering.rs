@@ -53,7 +53,7 @@ fn written(kind: ObjectKind, bytes: Bytes) -> Observation {
 fn segment(offsets: [i64; 3]) -> Observation {
     written(
         ObjectKind::Segment,
-        offsets.map(|it| batch(it).bytes).concat().into(),
+        offsets.map(|offset| batch(offset).bytes).concat().into(),
     )
 }
 
@@ -180,7 +180,8 @@ fn deleting_an_object_that_the_image_or_its_copy_names_is_rejected() {
 
 #[test]
 fn deleting_a_pack_that_the_image_names_is_rejected() {
-    let (key, bytes) = (pack(OBJECT), Manifest::default().encode());
+    let key = pack(OBJECT);
+    let bytes = Manifest::default().encode();
     let packed = |version| RemoteLog {
         manifest: Some(ObjectRef {
             id: OBJECT,
@@ -267,7 +268,8 @@ fn a_log_start_within_retention_is_rejected() {
             wall_ms: 5000,
         }))
     };
-    let (by_size, by_time) = (checked(Some(size_of_batches(3)), None), checked(None, Some(4000)));
+    let by_size = checked(Some(size_of_batches(3)), None);
+    let by_time = checked(None, Some(4000));
     assert_eq!(after_copy(&[by_size, starts(2, 3), starts(3, 3)]), expected);
     assert_eq!(after_copy(&[by_time, starts(1, 3), starts(2, 3)]), expected);
     assert_eq!(after_copy(&[disabled(), starts(3, 3), starts(4, 4)]), expected);
