@@ -180,7 +180,7 @@ impl Controller {
                     }) => StreamMessage::Rejoined(epoch, set_aside, lineage),
                     Ok(Reply::LeaseDenied(denial)) => StreamMessage::RestartLeaseDenied(denial.reason),
                     Ok(Reply::Heartbeat(status)) => StreamMessage::HeartbeatResponse(status),
-                    Ok(other) => unreachable!("a session is never answered {other:?}"),
+                    Ok(other) => unreachable!("a session never gets the reply {other:?}"),
                     Err(refusal) => StreamMessage::Refused(Box::new(refusal), self.active_hint(at)),
                 };
                 out.push(Output::Send(stream, msg));
@@ -360,7 +360,7 @@ impl Controller {
                 self.submit(at, Origin::Session(key), (*command, Some(*lineage)), out)
             }
             StreamMessage::Goodbye => self.on_session_ended(at, key, DriverStreamEnd::Goodbye, out),
-            other => unreachable!("a broker never says {other:?}"),
+            other => unreachable!("a broker never sends {other:?}"),
         }
     }
 
@@ -488,7 +488,7 @@ impl Process for Controller {
                     self.send_progress(at, &mut out);
                 }
             }
-            Input::Stop => out.push(Output::Exit(Exit::Stopped("asked to".to_owned()))),
+            Input::Stop => out.push(Output::Exit(Exit::Stopped("shutdown requested".to_owned()))),
             Input::StreamReady(_) | Input::Response(..) | Input::Request(..) | Input::Client(_) => {}
         }
         out

@@ -37,7 +37,7 @@ marks! {
     /// A controller started from a snapshot.
     SnapshotInstalled = "snapshot_installed",
     /// A broker was given a snapshot of the metadata.
-    SnapshotSent = "snapshot_followed",
+    SnapshotSent = "snapshot_sent",
     /// A broker was fenced.
     BrokerFenced = "broker_fenced",
     /// The metadata was rolled back by a recovery or a restore.
@@ -57,7 +57,7 @@ marks! {
     /// A follower's truncation removed records.
     RecordsTruncated = "records_truncated",
     /// A follower truncated its whole log and restarted at the leader's log start offset.
-    LogFullyTruncated = "log_begun_anew",
+    LogFullyTruncated = "log_fully_truncated",
     /// A restarted broker's log had lost its tail.
     TailLost = "tail_lost",
     /// A partition had no leader.
@@ -69,15 +69,15 @@ marks! {
     /// A batch was rejected because the ISR was too small.
     NotEnoughReplicas = "not_enough_replicas",
     /// A producer's wait ended because the leadership moved.
-    WaitEndedByLeaderChange = "wait_ended_by_move",
+    WaitEndedByLeaderChange = "wait_ended_by_leader_change",
     /// A follower's fetch was rejected for its leader epoch.
     EpochRefused = "epoch_refused",
     /// The disk was full for an append.
     DiskFull = "disk_full",
     /// A broker completed a controlled shutdown.
-    CleanShutdown = "clean_stop",
+    CleanShutdown = "clean_shutdown",
     /// A leader was elected from the ELR.
-    ElectedFromElr = "elected_from_eligible",
+    ElectedFromElr = "elected_from_elr",
     /// A connection held a request back behind another.
     PipelineHeld = "pipeline_held",
     /// A topic was deleted.
@@ -87,13 +87,13 @@ marks! {
     /// A broker was given a whole new disk.
     DiskWiped = "disk_wiped",
     /// A consumer rejected a batch with a bad checksum.
-    CorruptionRejectedByConsumer = "rot_refused_by_consumer",
+    CorruptionRejectedByConsumer = "corruption_rejected_by_consumer",
     /// A follower rejected a batch with a bad checksum.
-    CorruptionRejectedByFollower = "rot_refused_by_follower",
+    CorruptionRejectedByFollower = "corruption_rejected_by_follower",
     /// Recovery truncated a log at a corrupt batch.
-    CorruptionTruncated = "rot_cut_off",
+    CorruptionTruncated = "corruption_truncated",
     /// A topic's `min.insync.replicas` was changed while it was used.
-    MinIsrAltered = "min_in_sync_altered",
+    MinIsrAltered = "min_isr_altered",
     /// A log's configuration changed while it was in use.
     LogConfigured = "log_configured",
     /// A committed offset was read back from another broker than the one that had written it.
@@ -113,11 +113,11 @@ marks! {
     /// A compaction pass finished.
     LogCleaned = "log_cleaned",
     /// A broker crashed as its cleaner was about to create or write a file.
-    CrashAtCleanerWrite = "ended_at_cleaners_write",
+    CrashAtCleanerWrite = "crash_at_cleaner_write",
     /// A broker crashed as its cleaner was about to sync.
-    CrashAtCleanerSync = "ended_at_cleaners_sync",
+    CrashAtCleanerSync = "crash_at_cleaner_sync",
     /// A broker crashed as its cleaner was about to rename or remove a file.
-    CrashAtCleanerRename = "ended_at_cleaners_rename",
+    CrashAtCleanerRename = "crash_at_cleaner_rename",
     /// Retention deleted segments.
     SegmentsExpired = "segments_expired",
     /// A committed offset expired.
@@ -133,9 +133,9 @@ marks! {
     /// A coordinator failed a partition's verification.
     NotInTransaction = "not_in_transaction",
     /// A marker was resent because its outcome was unknown.
-    MarkerRetried = "marker_sent_again",
+    MarkerRetried = "marker_retried",
     /// A `read_committed` consumer skipped an aborted batch.
-    AbortedSkipped = "aborted_passed_over",
+    AbortedSkipped = "aborted_skipped",
     /// An offset fetch found an offset that an open transaction may change.
     OffsetUnstable = "offset_unstable",
     /// An unclean election passed over a replica for one with a better log.
@@ -147,11 +147,11 @@ marks! {
     /// Something was written that only the newer release reads.
     NewRecordWritten = "new_record_written",
     /// A broker was fenced because witnesses found its port closed.
-    FencedForClosedPort = "given_up_for_closed_port",
+    FencedForClosedPort = "fenced_for_closed_port",
     /// A broker was fenced because it responded to neither witnesses nor the controller.
-    FencedAsUnresponsive = "given_up_for_silence",
+    FencedAsUnresponsive = "fenced_as_unresponsive",
     /// A serving broker was isolated from the controller until its session expired.
-    IsolatedUntilTimeout = "cut_off_until_timeout",
+    IsolatedUntilTimeout = "isolated_until_timeout",
     /// A classic group with members became a consumer group.
     GroupUpgraded = "group_upgraded",
     /// A consumer group with members became a classic group.
@@ -173,7 +173,7 @@ marks! {
     /// The topics of a regular expression were looked up.
     RegexResolved = "regex_resolved",
     /// A broker rejected the consumer protocol, because `group.version` was 0.
-    ConsumerProtocolDisabled = "consumer_protocol_off",
+    ConsumerProtocolDisabled = "consumer_protocol_disabled",
     /// A worker of the share group got a record that had been delivered before.
     ShareRedelivered = "share_redelivered",
     /// A partition leader wrote a dead letter.

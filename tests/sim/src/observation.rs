@@ -559,10 +559,10 @@ impl Observation {
                 format!("{by:?} leads {} in epoch {epoch} from {log_end}", partition.index)
             }
             Self::Truncated { by, partition, to } => {
-                format!("{by:?} cut partition {} back to {to}", partition.index)
+                format!("{by:?} truncated partition {} to {to}", partition.index)
             }
             Self::BrokerFenced(expired) => {
-                format!("broker {} is given up: {}", expired.broker, expired.evidence())
+                format!("broker {} is fenced: {}", expired.broker, expired.evidence())
             }
             Self::MembersLoaded { epoch, members } => {
                 format!("the coordinator in epoch {epoch} loads {members:?}")
@@ -577,7 +577,7 @@ impl Observation {
             Self::MirrorSource(event) => format!("at the source: {event:?}"),
             Self::Share(event) => format!("{event:?}"),
             Self::UncleanElection(election) => election.to_string(),
-            Self::Alarm { by, message: what } => format!("{by} calls for help: {what}"),
+            Self::Alarm { by, message: what } => format!("{by} raises an alarm: {what}"),
             _ => return None,
         })
     }

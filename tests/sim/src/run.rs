@@ -46,7 +46,7 @@ pub fn run_with_trace(seed: u64, limits: &Constraints, trace_lines: usize) -> Ru
         Some(cause) => {
             let text = cause.downcast_ref::<String>().cloned();
             let text = text.or_else(|| cause.downcast_ref::<&str>().map(|text| (*text).to_owned()));
-            let details = text.unwrap_or_else(|| "without a word".to_owned());
+            let details = text.unwrap_or_else(|| "no panic message".to_owned());
             Some(Violation {
                 at: world.now(),
                 property: "a process panicked".to_owned(),

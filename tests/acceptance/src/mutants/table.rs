@@ -107,40 +107,40 @@ pub const ALL: &[Mutant] = &[
     by_sim(
         "watermark_ignores_min_isr",
         MANY,
-        "no watermark moves below min.insync.replicas",
+        "no high watermark advances below min.insync.replicas",
     ),
     by_sim(
         "isr_expanded_below_watermark",
         MANY,
-        "who joins holds what is committed",
+        "a replica that joins the ISR has all committed records",
     ),
     by_sim(
         "acknowledged_before_replicated",
         MANY,
-        "leaders hold what was acknowledged",
+        "leaders have all acknowledged records",
     ),
     by_sim_with("read_past_watermark", "--without transactions", "the oracle"),
     by_sim_with(
         "offsets_loaded_to_watermark",
         "--without transactions",
-        "committed offsets never back",
+        "committed offsets never regress",
     ),
     by_sim("truncate_one_too_few", MANY, "convergence after healing"),
     by_sim("duplicate_sequence_accepted", MANY, "the oracle: Duplicate"),
     by_sim_with(
         "producer_state_not_rebuilt",
         "--without transactions",
-        "producers go on where they were",
+        "no producer sequence gap",
     ),
     by_sim(
         "barrier_missing_in_pipeline",
         FEW,
-        "answers in the order of requests",
+        "responses are in request order",
     ),
     by_sim(
         "published_before_registration",
         MANY,
-        "leaders hold what was acknowledged",
+        "leaders have all acknowledged records",
     ),
     by_sim(
         "image_published_mid_batch",
@@ -152,18 +152,18 @@ pub const ALL: &[Mutant] = &[
         FEW,
         "applied means applied by every lane",
     ),
-    by_sim("epoch_not_bumped", FEW, "epochs never back"),
+    by_sim("epoch_not_bumped", FEW, "epochs never decrease"),
     by_sim(
         "elected_outside_in_sync",
         MANY,
-        "leaders hold what was acknowledged",
+        "leaders have all acknowledged records",
     ),
     by_sim_with(
         "stale_alter_partition_accepted",
         "--without directories",
-        "fenced brokers in no in-sync set",
+        "no fenced broker is in an ISR",
     ),
-    by_sim("skipped_chain_check", MANY, "nobody calls for help"),
+    by_sim("skipped_chain_check", MANY, "no process raises an alarm"),
     by_sim(
         "snapshot_without_next_offset",
         FEW,
@@ -175,7 +175,7 @@ pub const ALL: &[Mutant] = &[
             max_seeds: MANY,
             // With these extensions, a starting broker may wait for a reply that went to another broker.
             options: "--without stop-all,reassign",
-            invariant: "what is granted is committed",
+            invariant: "controllers grant only committed changes",
         },
     },
     by_sim(
@@ -190,32 +190,28 @@ pub const ALL: &[Mutant] = &[
             // This needs an ISR below its minimum and a power loss on an ELR member. Both together are rare when all
             // faults are enabled.
             options: "--only power-loss,cut-controllers --topology 3+3",
-            invariant: "who comes back eligible holds what was acknowledged",
+            invariant: "a restarted ISR or ELR member has all acknowledged records",
         },
     },
     by_sim(
         "unsynced_trusted_after_restart",
         MANY,
-        "what is committed can be read",
+        "committed records are readable",
     ),
-    by_sim(
-        "orderly_stop_keeps_one_batch",
-        FEW,
-        "producers go on where they were",
-    ),
+    by_sim("orderly_stop_keeps_one_batch", FEW, "no producer sequence gap"),
     by_sim(
         "lost_directory_keeps_its_replicas",
         FEW,
-        "replicas in failed directories in no in-sync set",
+        "no offline replica is in an ISR",
     ),
-    by_sim("full_disk_is_broken", FEW, "a full disk is not given up"),
+    by_sim("full_disk_is_broken", FEW, "a full disk stays online"),
     Mutant {
         name: "reassigned_before_in_sync",
         checker: Checker::Seeds {
             max_seeds: MANY,
             // With other faults, a fenced broker appears in the ISR before anything is lost.
             options: "--only reassign",
-            invariant: "who comes back eligible holds what was acknowledged",
+            invariant: "a restarted ISR or ELR member has all acknowledged records",
         },
     },
     by_cleaner_sim("keys_taken_for_one", "the newest value of each key is kept"),
@@ -228,7 +224,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "cleaned_segment_not_synced",
         "--only cleaner-crash,isolate --without groups",
-        "what is committed can be read",
+        "committed records are readable",
     ),
     by_cleaner_sim("old_segments_go_first", "the newest value of each key is kept"),
     by_sim("markers_before_decision", MANY, "atomic across partitions"),
@@ -307,7 +303,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "orphans_not_swept",
         FLAKY_STORE,
-        "the store holds only what is named",
+        "the store has no orphaned objects",
     ),
     by_sim_with(
         "retention_counts_twice",
@@ -411,7 +407,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "crashed_leader_trusted",
         "--only crash-all --topology 1+3 --without groups",
-        "leaders hold what was acknowledged",
+        "leaders have all acknowledged records",
     ),
     by_sim_with(
         "truncated_records_not_kept",
@@ -423,12 +419,24 @@ pub const ALL: &[Mutant] = &[
         "--tiered --only rollback --topology 1+2 --without groups",
         "no intact committed record is deleted before its retention",
     ),
-    by_rollback_sim("rollback_keeps_producer_ids", "nothing is handed out twice"),
-    by_rollback_sim("rollback_keeps_leader_epochs", "nothing is handed out twice"),
-    by_rollback_sim("rollback_keeps_partition_epochs", "nothing is handed out twice"),
-    by_rollback_sim("rollback_keeps_broker_epochs", "nothing is handed out twice"),
-    by_rollback_sim("rollback_keeps_term", "nothing is handed out twice"),
-    by_rollback_sim("rollback_elects_any_log", "leaders hold what was acknowledged"),
+    by_rollback_sim(
+        "rollback_keeps_producer_ids",
+        "no ID or epoch is reused after a rollback",
+    ),
+    by_rollback_sim(
+        "rollback_keeps_leader_epochs",
+        "no ID or epoch is reused after a rollback",
+    ),
+    by_rollback_sim(
+        "rollback_keeps_partition_epochs",
+        "no ID or epoch is reused after a rollback",
+    ),
+    by_rollback_sim(
+        "rollback_keeps_broker_epochs",
+        "no ID or epoch is reused after a rollback",
+    ),
+    by_rollback_sim("rollback_keeps_term", "no ID or epoch is reused after a rollback"),
+    by_rollback_sim("rollback_elects_any_log", "leaders have all acknowledged records"),
     by_test(
         "rollback_compares_only_offsets",
         DRIVER,
@@ -456,12 +464,12 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "fences_on_one_witness",
         "--trouble",
-        "no broker that serves is given up",
+        "no serving broker is fenced",
     ),
     by_sim_with(
         "ignores_busy_controller",
         "--trouble",
-        "no broker that serves is given up",
+        "no serving broker is fenced",
     ),
     by_test(
         "truncate_to_wrong_epoch",

@@ -21,7 +21,7 @@ impl Invariant for AppliedByEveryLane {
             return Ok(());
         };
         match lanes.iter().find(|lane| **lane < *below) {
-            Some(lane) => Err(format!("{by:?} told {below} while a lane is at {lane}")),
+            Some(lane) => Err(format!("{by:?} reported {below} while a lane is at {lane}")),
             None => Ok(()),
         }
     }

@@ -53,7 +53,7 @@ impl AtomicAcrossPartitions {
             };
             if let Some(part) = self.parts.get(name).into_iter().flatten().find(is_missing) {
                 return Err(format!(
-                    "transaction {name} counts, and client {reader} is at the end without its {part:?}"
+                    "transaction {name} is committed, and client {reader} is at the end without its {part:?}"
                 ));
             }
         }

@@ -41,7 +41,7 @@ impl Invariant for BrokersSupportFeatures {
                 return Err(format!("broker {id} does not run {name} at {level}"));
             }
             if image.security != SecurityImage::default() && !runs(MILLRACE_VERSION, 1) {
-                return Err(format!("broker {id} knows no quotas"));
+                return Err(format!("broker {id} does not support quotas"));
             }
         }
         Ok(())

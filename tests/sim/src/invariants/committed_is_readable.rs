@@ -9,7 +9,7 @@ pub struct CommittedIsReadable;
 
 impl Invariant for CommittedIsReadable {
     fn name(&self) -> &'static str {
-        "what is committed can be read"
+        "committed records are readable"
     }
 
     fn source(&self) -> &'static str {
@@ -19,7 +19,7 @@ impl Invariant for CommittedIsReadable {
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         match observation {
             Observation::Unreadable { by, partition, at } => Err(format!(
-                "{by:?} {partition}: no batch can be read at {at}, below the watermark"
+                "{by:?} {partition}: no batch can be read at {at}, below the high watermark"
             )),
             _ => Ok(()),
         }

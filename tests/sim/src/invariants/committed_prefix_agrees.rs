@@ -13,7 +13,7 @@ pub struct CommittedPrefixAgrees(BTreeMap<(PartitionId, Offset), StoredBatch>);
 
 impl Invariant for CommittedPrefixAgrees {
     fn name(&self) -> &'static str {
-        "logs equal below the watermark"
+        "logs are equal below the high watermark"
     }
 
     fn source(&self) -> &'static str {

@@ -13,7 +13,7 @@ pub struct CorruptionNotReplicated(BTreeSet<BrokerId>);
 
 impl Invariant for CorruptionNotReplicated {
     fn name(&self) -> &'static str {
-        "damage stays on its disk"
+        "corruption is not replicated"
     }
 
     fn source(&self) -> &'static str {
@@ -30,7 +30,7 @@ impl Invariant for CorruptionNotReplicated {
             }
             Observation::CorruptBatch { by, partition, at } if !self.0.contains(&by.broker) => {
                 return Err(format!(
-                    "{by:?} {partition}: the batch at {at} is damaged, and the disk is well"
+                    "{by:?} {partition}: the batch at {at} is corrupt, although the disk is healthy"
                 ));
             }
             _ => {}

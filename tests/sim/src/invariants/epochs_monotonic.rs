@@ -13,7 +13,7 @@ pub struct EpochsMonotonic(Arc<Image>);
 
 impl Invariant for EpochsMonotonic {
     fn name(&self) -> &'static str {
-        "epochs never back"
+        "epochs never decrease"
     }
 
     fn source(&self) -> &'static str {

@@ -11,7 +11,7 @@ pub struct FencedNotInIsr;
 
 impl Invariant for FencedNotInIsr {
     fn name(&self) -> &'static str {
-        "fenced brokers in no in-sync set"
+        "no fenced broker is in an ISR"
     }
 
     fn source(&self) -> &'static str {
@@ -32,7 +32,7 @@ impl Invariant for FencedNotInIsr {
                 let is_last = state.isr.len() == 1 && state.leader.is_none();
                 if !(keeps_last && is_last) {
                     return Err(format!(
-                        "{}-{index}: broker {member} is fenced and in sync",
+                        "{}-{index}: broker {member} is fenced and in the ISR",
                         topic.name
                     ));
                 }

@@ -13,7 +13,7 @@ pub struct FullDiskStaysOnline(BTreeSet<BrokerId>);
 
 impl Invariant for FullDiskStaysOnline {
     fn name(&self) -> &'static str {
-        "a full disk is not given up"
+        "a full disk stays online"
     }
 
     fn source(&self) -> &'static str {
@@ -27,7 +27,7 @@ impl Invariant for FullDiskStaysOnline {
             }
             Observation::LogDirOffline { by, reason } if !self.0.contains(&by.broker) => {
                 return Err(format!(
-                    "{by:?} gives up a log directory, and its disks work: {reason}"
+                    "{by:?} takes a log directory offline, although its disks work: {reason}"
                 ));
             }
             _ => {}

@@ -9,7 +9,7 @@ pub struct GrantedIsCommitted;
 
 impl Invariant for GrantedIsCommitted {
     fn name(&self) -> &'static str {
-        "what is granted is committed"
+        "controllers grant only committed changes"
     }
 
     fn source(&self) -> &'static str {

@@ -13,7 +13,7 @@ pub struct HighWatermarkMonotonic(BTreeMap<(Incarnation, PartitionId), Offset>);
 
 impl Invariant for HighWatermarkMonotonic {
     fn name(&self) -> &'static str {
-        "watermarks never back"
+        "high watermarks never decrease"
     }
 
     fn source(&self) -> &'static str {

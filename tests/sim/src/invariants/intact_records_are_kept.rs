@@ -87,7 +87,7 @@ impl IntactRecordsAreKept {
         };
         match offsets.find(is_lost) {
             Some(offset) => Err(format!(
-                "{key} is given up, and has the only copy of offset {offset}"
+                "{key} is discarded, and has the only copy of offset {offset}"
             )),
             None => Ok(()),
         }

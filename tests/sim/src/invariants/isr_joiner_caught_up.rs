@@ -9,7 +9,7 @@ pub struct IsrJoinerCaughtUp;
 
 impl Invariant for IsrJoinerCaughtUp {
     fn name(&self) -> &'static str {
-        "who joins holds what is committed"
+        "a replica that joins the ISR has all committed records"
     }
 
     fn source(&self) -> &'static str {

@@ -9,7 +9,7 @@ pub struct IsrWithinReplicas;
 
 impl Invariant for IsrWithinReplicas {
     fn name(&self) -> &'static str {
-        "leader and in-sync set within the replicas"
+        "the leader and the ISR are replicas"
     }
 
     fn source(&self) -> &'static str {
@@ -25,13 +25,13 @@ impl Invariant for IsrWithinReplicas {
                 let outside = state.isr.iter().find(|member| !state.replicas.contains(member));
                 if let Some(member) = outside {
                     return Err(format!(
-                        "{}-{index}: {member} is in sync and no replica",
+                        "{}-{index}: {member} is in the ISR, but not a replica",
                         topic.name
                     ));
                 }
                 if state.leader.is_some_and(|leader| !state.isr.contains(&leader)) {
                     return Err(format!(
-                        "{}-{index}: the leader is not in sync: {state:?}",
+                        "{}-{index}: the leader is not in the ISR: {state:?}",
                         topic.name
                     ));
                 }

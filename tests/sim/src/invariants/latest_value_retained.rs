@@ -170,7 +170,7 @@ impl CompactedState {
                 Err(format!("{newest:?} is gone, and never had a delete horizon"))
             }
             Some(existing) if has_held() => Err(format!(
-                "{newest:?} is gone, and the record at {existing} counts again"
+                "{newest:?} is gone, and the record at {existing} is the latest again"
             )),
             Some(_) | None => Ok(()),
         }

@@ -16,7 +16,7 @@ pub struct LeaderCompleteness(BTreeMap<(PartitionId, LeaderEpoch), Offset>);
 
 impl Invariant for LeaderCompleteness {
     fn name(&self) -> &'static str {
-        "leaders hold what was acknowledged"
+        "leaders have all acknowledged records"
     }
 
     fn source(&self) -> &'static str {

@@ -9,7 +9,7 @@ pub struct MinIsrEnforced;
 
 impl Invariant for MinIsrEnforced {
     fn name(&self) -> &'static str {
-        "no watermark moves below min.insync.replicas"
+        "no high watermark advances below min.insync.replicas"
     }
 
     fn source(&self) -> &'static str {
@@ -24,7 +24,7 @@ impl Invariant for MinIsrEnforced {
                 to,
                 isr: Some((in_sync, required)),
             } if in_sync < required => Err(format!(
-                "{by:?} {partition}: to {to} with {in_sync} of {required} in sync"
+                "{by:?} {partition}: to {to} with {in_sync} of {required} in-sync replicas"
             )),
             _ => Ok(()),
         }

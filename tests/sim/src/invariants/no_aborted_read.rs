@@ -39,7 +39,7 @@ impl Invariant for NoAbortedRead {
             Ok(())
         } else {
             Err(format!(
-                "client {reader} has read {what} of transaction {name}, which nobody has committed"
+                "client {reader} has read {what} of transaction {name}, which is not committed"
             ))
         }
     }

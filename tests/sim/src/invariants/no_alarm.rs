@@ -9,7 +9,7 @@ pub struct NoAlarm;
 
 impl Invariant for NoAlarm {
     fn name(&self) -> &'static str {
-        "nobody calls for help"
+        "no process raises an alarm"
     }
 
     fn source(&self) -> &'static str {

@@ -12,7 +12,7 @@ pub struct NoOrphanAfterHealing(Bucket);
 
 impl Invariant for NoOrphanAfterHealing {
     fn name(&self) -> &'static str {
-        "the store holds only what is named"
+        "the store has no orphaned objects"
     }
 
     fn source(&self) -> &'static str {
@@ -24,7 +24,7 @@ impl Invariant for NoOrphanAfterHealing {
             Observation::Tiering(event) => self.0.apply(event),
             Observation::Converged { image, .. } => {
                 if let Some(key) = self.0.find_orphan(image) {
-                    return Err(format!("nothing names {key}"));
+                    return Err(format!("nothing refers to {key}"));
                 }
             }
             _ => {}

@@ -80,7 +80,7 @@ impl NoReuseAfterRollback {
 
 impl Invariant for NoReuseAfterRollback {
     fn name(&self) -> &'static str {
-        "nothing is handed out twice"
+        "no ID or epoch is reused after a rollback"
     }
 
     fn source(&self) -> &'static str {

@@ -13,7 +13,7 @@ pub struct NoSequenceGap {
 
 impl Invariant for NoSequenceGap {
     fn name(&self) -> &'static str {
-        "producers go on where they were"
+        "no producer sequence gap"
     }
 
     fn source(&self) -> &'static str {

@@ -12,7 +12,7 @@ pub struct OfflineNotInIsr;
 
 impl Invariant for OfflineNotInIsr {
     fn name(&self) -> &'static str {
-        "replicas in failed directories in no in-sync set"
+        "no offline replica is in an ISR"
     }
 
     fn source(&self) -> &'static str {
@@ -34,7 +34,7 @@ impl Invariant for OfflineNotInIsr {
                 let is_last = state.isr.len() == 1 && state.leader.is_none();
                 if !(keeps_last && is_last) {
                     return Err(format!(
-                        "{}-{index}: the directory of broker {member} failed, and it is in sync",
+                        "{}-{index}: the directory of broker {member} failed, and it is in the ISR",
                         topic.name
                     ));
                 }

@@ -30,7 +30,9 @@ pub struct OffsetsMonotonic {
 impl OffsetsMonotonic {
     fn record_known(&mut self, key: &OffsetKey, epoch: LeaderEpoch, commit: &str) -> Result<Offset, String> {
         let Some(offset) = self.offsets.get(commit) else {
-            return Err(format!("{key:?}: commit {commit} counts and was never appended"));
+            return Err(format!(
+                "{key:?}: commit {commit} is visible, but was never appended"
+            ));
         };
         let known = self.known.entry((key.clone(), epoch)).or_default();
         if known.0 <= *offset {
@@ -84,7 +86,7 @@ impl OffsetsMonotonic {
                 Ok(())
             }
             Some((at, before)) if offset < Some(at) => Err(format!(
-                "{key:?}: commit {commit:?} at {offset:?} is told in epoch {epoch}, after {before} at {at}"
+                "{key:?}: commit {commit:?} at {offset:?} is returned in epoch {epoch}, after {before} at {at}"
             )),
             _ => Ok(()),
         }
@@ -93,7 +95,7 @@ impl OffsetsMonotonic {
 
 impl Invariant for OffsetsMonotonic {
     fn name(&self) -> &'static str {
-        "committed offsets never back"
+        "committed offsets never regress"
     }
 
     fn source(&self) -> &'static str {

@@ -9,7 +9,7 @@ pub struct ResponsesInOrder;
 
 impl Invariant for ResponsesInOrder {
     fn name(&self) -> &'static str {
-        "answers in the order of requests"
+        "responses are in request order"
     }
 
     fn source(&self) -> &'static str {
@@ -19,11 +19,11 @@ impl Invariant for ResponsesInOrder {
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         match observation {
             Observation::ResponseOutOfOrder { by, number, before } => {
-                Err(format!("{by:?} answered {number} after {before}"))
+                Err(format!("{by:?} responded to request {number} after {before}"))
             }
-            Observation::StartedOutOfOrder { by, number, before } => {
-                Err(format!("{by:?} began {number} while {before} was open"))
-            }
+            Observation::StartedOutOfOrder { by, number, before } => Err(format!(
+                "{by:?} started request {number} while {before} was in flight"
+            )),
             _ => Ok(()),
         }
     }

@@ -23,7 +23,7 @@ pub struct RestartedHasAcknowledged {
 
 impl Invariant for RestartedHasAcknowledged {
     fn name(&self) -> &'static str {
-        "who comes back eligible holds what was acknowledged"
+        "a restarted ISR or ELR member has all acknowledged records"
     }
 
     fn source(&self) -> &'static str {

@@ -87,7 +87,7 @@ impl World {
             self.coverage.hit(Mark::IsolatedUntilTimeout);
         } else {
             self.record_violation(
-                "no broker that serves is given up",
+                "no serving broker is fenced",
                 format!("broker {id}: {}", expired.evidence()),
             );
         }

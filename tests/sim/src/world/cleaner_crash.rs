@@ -15,7 +15,7 @@ impl World {
     pub(super) fn pause_cleaner(&mut self, broker: i32) -> Option<String> {
         self.plan.compaction?;
         self.brokers.get_mut(&broker)?.process.as_mut()?.cleaner_paused = true;
-        Some(format!("the cleaner of broker {broker} rests"))
+        Some(format!("the cleaner of broker {broker} is paused"))
     }
 
     pub(super) fn crash_while_cleaning(&mut self, broker: i32, fault: Fault) -> Option<String> {

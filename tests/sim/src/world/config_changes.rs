@@ -46,7 +46,7 @@ impl World {
         let name = setup::topic_name(&self.plan, index);
         let description = format!(
             "{key} of {name} becomes {}",
-            value.as_deref().unwrap_or("what it was")
+            value.as_deref().unwrap_or("its default")
         );
         let operation = value.map_or(ConfigOperation::Delete, ConfigOperation::Set);
         let alteration = ConfigAlteration {

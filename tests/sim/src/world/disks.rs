@@ -51,7 +51,7 @@ impl World {
         let description = match rng.below(3) {
             0 => {
                 disk.fail_writeback();
-                "refuses what the kernel writes out by itself"
+                "fails the kernel's writeback"
             }
             1 => {
                 disk.fail_next_sync(SyncFault::Fails);
@@ -88,7 +88,7 @@ impl World {
         }
         if let Some(entropy) = self.power_cuts.remove(&broker) {
             self.lose_unsynced(broker, entropy);
-            self.log_trace(format!("broker {broker} has no power for a while"));
+            self.log_trace(format!("broker {broker} loses power after its shutdown"));
         }
     }
 
@@ -116,16 +116,14 @@ impl World {
             self.queue
                 .schedule(self.now + fault.duration / 3, WorldEvent::FreeSpace(fault));
         }
-        Some(format!(
-            "a disk of broker {broker} has room for {free_bytes} bytes"
-        ))
+        Some(format!("a disk of broker {broker} has {free_bytes} bytes free"))
     }
 
     pub(super) fn free_space(&mut self, fault: Fault) {
         if !self.healed
             && let Some(description) = self.delete_topic(fault)
         {
-            self.log_trace(format!("{description}, to make room"));
+            self.log_trace(format!("{description}, to free disk space"));
         }
     }
 
@@ -139,7 +137,7 @@ impl World {
             broker: BrokerId(broker),
         });
         self.pick_disk(broker, fault).set_broken(true);
-        Some(format!("a disk of broker {broker} does not answer"))
+        Some(format!("a disk of broker {broker} fails"))
     }
 
     /// Repairs a failed disk or frees its space.
@@ -176,7 +174,7 @@ impl World {
             }
         }
         for id in to_restart {
-            self.log_trace(format!("broker {id} is to be started again for its directories"));
+            self.log_trace(format!("broker {id} is restarted for its failed log directories"));
             self.stopping.insert(id);
             self.deliver_to_node(NodeId::Broker(id), Input::Stop);
         }

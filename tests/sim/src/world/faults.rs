@@ -48,10 +48,10 @@ impl World {
             FaultKind::Wipe => self.wipe(broker, fault),
             FaultKind::CleanShutdown => self
                 .stop(broker)
-                .then(|| format!("broker {broker} is asked to stop")),
+                .then(|| format!("broker {broker} starts a graceful shutdown")),
             FaultKind::Pause => {
                 self.pause(node, self.now + fault.duration);
-                Some(format!("{node:?} stands still for {:?}", fault.duration))
+                Some(format!("{node:?} is paused for {:?}", fault.duration))
             }
             FaultKind::ClockJump => {
                 let jump = i64::try_from(fault.entropy % 2_400_000).ok()? - 1_200_000;
@@ -68,7 +68,7 @@ impl World {
             FaultKind::RestartInPlace => self.restart_in_place(),
             FaultKind::RefuseProposals => {
                 self.refuse_until = self.now + fault.duration.min(Duration::from_secs(2));
-                Some("proposals are refused".to_owned())
+                Some("proposals are rejected".to_owned())
             }
             FaultKind::SlowDisk => self.slow_down_disk(broker, fault),
             FaultKind::FullDisk => self.fill_disk(broker, fault),
@@ -143,7 +143,7 @@ impl World {
         let events = self.quorum.transfer_leadership(self.now, &reach);
         let moved = !events.is_empty();
         self.notify_controllers(events);
-        moved.then(|| "the quorum's leader hands over".to_owned())
+        moved.then(|| "the quorum's leader transfers leadership".to_owned())
     }
 
     pub(super) fn end_fault(&mut self, index: usize) {

@@ -161,7 +161,7 @@ impl World {
                     return Some(format!("{name} has no leader: {state:?}"));
                 };
                 if state.isr.len() != state.replicas.len() || state.is_reassigning() {
-                    return Some(format!("{name} has too few in sync: {state:?}"));
+                    return Some(format!("{name} has too few in-sync replicas: {state:?}"));
                 }
                 if let Some(lag) = self.lag(partition, leader, &state.replicas) {
                     return Some(format!("{name}: {lag}"));
@@ -173,7 +173,7 @@ impl World {
             for (partition, ..) in hosted {
                 let state = image.partition(partition);
                 if state.is_none_or(|state| !state.replicas.contains(&BrokerId(*id))) {
-                    return Some(format!("broker {id} still holds {partition}"));
+                    return Some(format!("broker {id} still hosts {partition}"));
                 }
             }
         }
@@ -227,7 +227,7 @@ impl World {
         };
         if leader_bounds.high_watermark != leader_bounds.log_end {
             return Some(format!(
-                "the leader's watermark is {} of {}",
+                "the leader's high watermark is {} of {}",
                 leader_bounds.high_watermark, leader_bounds.log_end
             ));
         }

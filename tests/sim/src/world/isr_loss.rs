@@ -47,7 +47,7 @@ impl World {
         }
         self.queue
             .schedule(at, WorldEvent::IsrLoss(Step::Kill(leader, followers)));
-        Some(format!("broker {leader} loses its followers, and then its life"))
+        Some(format!("broker {leader} loses its followers, and is then killed"))
     }
 
     pub(super) fn step_isr_loss(&mut self, step: Step) {

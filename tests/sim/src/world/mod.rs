@@ -363,7 +363,10 @@ impl World {
                 self.digest.update(&self.now.as_nanos().to_le_bytes());
                 self.dispatch(event);
                 if EVENTS_MAX < self.stats.events {
-                    self.record_violation("the run ends", format!("{EVENTS_MAX} events and no end"));
+                    self.record_violation(
+                        "the run ends",
+                        format!("the run has not ended after {EVENTS_MAX} events"),
+                    );
                 }
                 if self.done || self.violation.is_some() {
                     break;
@@ -459,7 +462,7 @@ impl World {
             WorldEvent::Restart(node) => self.start(node),
             WorldEvent::Stop(broker) => {
                 if !self.healed && self.stop(broker) {
-                    self.log_trace(format!("broker {broker} is asked to stop"));
+                    self.log_trace(format!("broker {broker} starts a graceful shutdown"));
                 }
             }
             WorldEvent::Kill(broker, downtime) => self.kill_again(broker, downtime),

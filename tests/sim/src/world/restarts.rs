@@ -24,7 +24,7 @@ impl World {
             }
             self.queue.schedule(self.now + delay, WorldEvent::Stop(id));
         }
-        "all brokers are rolled".to_owned()
+        "a rolling restart of all brokers starts".to_owned()
     }
 
     /// Sometimes takes the broker's lease in advance, or changes its maintenance mode.

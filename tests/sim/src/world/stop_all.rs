@@ -32,7 +32,7 @@ impl World {
             let at = blocked_at + rng.duration(Duration::ZERO, IN_FLIGHT_DELAY_MAX);
             self.queue.schedule(at, WorldEvent::Stop(id));
         }
-        "all brokers are stopped in order at once".to_owned()
+        "all brokers shut down gracefully at once".to_owned()
     }
 
     /// Returns the directed links between producers and brokers.

@@ -65,7 +65,7 @@ impl World {
                 }
             }
             if !reader.has_offsets_since(self.appended_at + VISIBLE_WITHIN) {
-                return Some(format!("client {id} is told no stable offsets"));
+                return Some(format!("client {id} gets no stable offsets"));
             }
         }
         None

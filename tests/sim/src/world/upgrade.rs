@@ -59,7 +59,7 @@ impl World {
                 WorldEvent::Upgrade(step),
             );
         }
-        "an upgrade begins".to_owned()
+        "an upgrade starts".to_owned()
     }
 
     pub(super) fn step_upgrade(&mut self, step: Step) {

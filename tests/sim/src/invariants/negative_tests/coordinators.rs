@@ -73,7 +73,7 @@ fn offset_expired(log_end: i64, cutoff_ms: i64) -> Observation {
 
 #[test]
 fn an_offset_that_expires_early_or_takes_a_later_commit_with_it_is_rejected() {
-    let name = ["committed offsets never back"];
+    let name = ["committed offsets never regress"];
     let commit = |name, at| [offset_appended(name, at), offset_acknowledged(name, 1)];
     assert_eq!(
         rejected_by(&[&commit("a", 4)[..], &[offset_expired(5, 3_999)]].concat()),

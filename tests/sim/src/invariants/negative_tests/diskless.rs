@@ -197,7 +197,7 @@ fn only_seals_and_live_wal_objects_may_remain_after_healing() {
     assert_eq!(rejected_by(&[seal(0), object(1, 0..1), converged()]), ACCEPTED);
     assert_eq!(
         rejected_by(&[object(0, 0..1), converged()]),
-        ["the store holds only what is named"]
+        ["the store has no orphaned objects"]
     );
 }
 

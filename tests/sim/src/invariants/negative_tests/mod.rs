@@ -174,7 +174,7 @@ fn a_member_without_a_replica_is_rejected() {
     let image = image(10, false, state(|partition| partition.isr.push(BrokerId(9))));
     let rejected = rejected_by(&[committed(&image)]);
     assert!(
-        rejected.contains(&"leader and in-sync set within the replicas"),
+        rejected.contains(&"the leader and the ISR are replicas"),
         "{rejected:?}"
     );
 }
@@ -183,7 +183,7 @@ fn a_member_without_a_replica_is_rejected() {
 fn a_fenced_member_is_rejected() {
     assert_eq!(
         rejected_by(&[committed(&image(10, true, state(|_| {})))]),
-        ["fenced brokers in no in-sync set"]
+        ["no fenced broker is in an ISR"]
     );
 }
 
@@ -198,7 +198,7 @@ fn a_leader_epoch_that_goes_back_is_rejected() {
             partition.epoch = PartitionEpoch(8);
         }),
     ));
-    assert_eq!(rejected_by(&[before, after]), ["epochs never back"]);
+    assert_eq!(rejected_by(&[before, after]), ["epochs never decrease"]);
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_new_leader_without_a_new_epoch_is_rejected() {
             partition.epoch = PartitionEpoch(8);
         }),
     ));
-    assert_eq!(rejected_by(&[before, after]), ["epochs never back"]);
+    assert_eq!(rejected_by(&[before, after]), ["epochs never decrease"]);
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn decreasing_high_watermark_is_rejected_unless_the_log_was_truncated() {
             high_watermark(4, None),
             high_watermark(3, None)
         ]),
-        ["watermarks never back"]
+        ["high watermarks never decrease"]
     );
 }
 
@@ -272,7 +272,7 @@ fn decreasing_high_watermark_is_rejected_unless_the_log_was_truncated() {
 fn high_watermark_advance_below_min_isr_is_rejected() {
     assert_eq!(
         rejected_by(&[high_watermark(5, Some((2, 2))), high_watermark(6, Some((1, 2)))]),
-        ["no watermark moves below min.insync.replicas"]
+        ["no high watermark advances below min.insync.replicas"]
     );
 }
 
@@ -284,7 +284,7 @@ fn differing_batches_below_the_high_watermark_are_rejected() {
             committed_batch(2, 77),
             committed_batch(3, 78)
         ]),
-        ["logs equal below the watermark"]
+        ["logs are equal below the high watermark"]
     );
 }
 
@@ -302,7 +302,7 @@ fn acknowledged(epoch: i32, end: i64) -> Observation {
 fn leader_missing_acknowledged_records_is_rejected() {
     assert_eq!(
         rejected_by(&[acknowledged(1, 8), became_leader(1, 2, 8), became_leader(2, 3, 7)]),
-        ["leaders hold what was acknowledged"]
+        ["leaders have all acknowledged records"]
     );
 }
 
@@ -321,7 +321,10 @@ fn stale_leader_need_not_hold_records_of_later_epochs() {
         acknowledged(3, 8),
         became_leader(2, 2, 4),
     ];
-    assert_eq!(rejected_by(&observations), ["leaders hold what was acknowledged"]);
+    assert_eq!(
+        rejected_by(&observations),
+        ["leaders have all acknowledged records"]
+    );
 }
 
 #[test]
@@ -331,7 +334,7 @@ fn out_of_order_response_is_rejected() {
         number: 3,
         before: 4,
     };
-    assert_eq!(rejected_by(&[answered]), ["answers in the order of requests"]);
+    assert_eq!(rejected_by(&[answered]), ["responses are in request order"]);
 }
 
 #[test]
@@ -340,7 +343,7 @@ fn an_alarm_is_rejected() {
         by: "controller 1".to_owned(),
         message: "quarantined".to_owned(),
     };
-    assert_eq!(rejected_by(&[alarm]), ["nobody calls for help"]);
+    assert_eq!(rejected_by(&[alarm]), ["no process raises an alarm"]);
 }
 
 #[test]
@@ -386,7 +389,7 @@ fn request_started_out_of_order_is_rejected() {
         number: 4,
         before: 3,
     };
-    assert_eq!(rejected_by(&[started]), ["answers in the order of requests"]);
+    assert_eq!(rejected_by(&[started]), ["responses are in request order"]);
 }
 
 #[test]
@@ -401,7 +404,7 @@ fn follower_joining_the_isr_below_the_high_watermark_is_rejected() {
     };
     assert_eq!(
         rejected_by(&[joining(8), joining(7)]),
-        ["who joins holds what is committed"]
+        ["a replica that joins the ISR has all committed records"]
     );
 }
 
@@ -443,7 +446,7 @@ fn uncommitted_grant_is_rejected() {
     assert_eq!(refused(Grant::Registration(BrokerEpoch(0))), [""; 0]);
     assert_eq!(refused(Grant::Topic(TOPIC)), [""; 0]);
     assert_eq!(refused(Grant::Isr(PARTITION, PartitionEpoch(7))), [""; 0]);
-    let name = ["what is granted is committed"];
+    let name = ["controllers grant only committed changes"];
     assert_eq!(refused(Grant::Registration(BrokerEpoch(9))), name);
     assert_eq!(refused(Grant::Topic(TopicId(Uuid(501)))), name);
     assert_eq!(refused(Grant::Isr(PARTITION, PartitionEpoch(8))), name);
@@ -467,7 +470,7 @@ fn elr_member_that_lost_acknowledged_records_is_rejected() {
     };
     assert_eq!(
         rejected_by(&[acknowledged(1, 8), eligible, opened(8), opened(7)]),
-        ["who comes back eligible holds what was acknowledged"]
+        ["a restarted ISR or ELR member has all acknowledged records"]
     );
 }
 
@@ -509,7 +512,7 @@ fn offset_fetched(commit: Option<&str>, epoch: i32) -> Observation {
 #[test]
 fn a_committed_offset_that_goes_back_after_a_failover_is_rejected() {
     let [a, b] = [offset_appended("a", 4), offset_appended("b", 9)];
-    let name = ["committed offsets never back"];
+    let name = ["committed offsets never regress"];
     let after_fetch = |commit, epoch| {
         rejected_by(&[
             a.clone(),
@@ -526,7 +529,7 @@ fn a_committed_offset_that_goes_back_after_a_failover_is_rejected() {
     assert_eq!(
         after_fetch(Some("a"), 1),
         [""; 0],
-        "a former coordinator does not know better"
+        "a former coordinator may return an old offset"
     );
     assert_eq!(after_fetch(None, 1), name, "but what it acknowledged itself");
     assert_eq!(after_fetch(Some("c"), 3), name, "a commit that is in no log");
@@ -539,7 +542,7 @@ fn fetched_offset_must_persist_until_its_topic_is_deleted() {
         offset_fetched(Some("a"), 1),
         offset_fetched(None, 2),
     ];
-    assert_eq!(rejected_by(&observations), ["committed offsets never back"]);
+    assert_eq!(rejected_by(&observations), ["committed offsets never regress"]);
     let without = |next_offset| {
         let mut image = image(next_offset, false, state(|_| {})).as_ref().clone();
         image.topics.remove(&TOPIC);
@@ -565,7 +568,7 @@ fn corruption_replicated_to_another_disk_is_rejected() {
     let first = BrokerId(1);
     let second = BrokerId(2);
     let corrupted = Observation::BitRot { broker: first };
-    let name = ["damage stays on its disk"];
+    let name = ["corruption is not replicated"];
     assert_eq!(rejected_by(&[corrupted.clone(), damaged(1), damaged(2)]), name);
     let replaced = |broker| Observation::DiskReplaced { broker };
     assert_eq!(
@@ -584,7 +587,7 @@ fn hole_below_the_high_watermark_is_rejected() {
     };
     assert_eq!(
         rejected_by(&[high_watermark(3, None), hole]),
-        ["what is committed can be read"]
+        ["committed records are readable"]
     );
 }
 
@@ -606,14 +609,14 @@ fn a_replica_in_a_failed_directory_that_is_in_sync_is_rejected() {
         }
         rejected_by(&[committed(&Arc::new(image))])
     };
-    let name = ["replicas in failed directories in no in-sync set"];
+    let name = ["no offline replica is in an ISR"];
     assert_eq!(violations(works, &[1, 2], Some(1)), [""; 0]);
     assert_eq!(violations(failed, &[1, 2], Some(2)), name);
     assert_eq!(violations(failed, &[2], Some(2)), [""; 0]);
     assert_eq!(
         violations(failed, &[1], None),
         [""; 0],
-        "nobody can take its place"
+        "no other replica can replace it"
     );
     assert_eq!(violations(failed, &[1], Some(1)), name);
 }
@@ -628,11 +631,11 @@ fn a_producer_whose_oldest_open_batch_is_out_of_order_is_rejected() {
             in_flight_before: open_before,
         }])
     };
-    assert_eq!(refused(0), ["producers go on where they were"]);
+    assert_eq!(refused(0), ["no producer sequence gap"]);
     assert_eq!(
         refused(1),
         [""; 0],
-        "the one before it may have been refused, too"
+        "the previous batch may have been rejected, too"
     );
 }
 
@@ -644,7 +647,7 @@ fn taking_a_full_directory_offline_is_rejected() {
     let failed = |broker| Observation::DiskFailed {
         broker: BrokerId(broker),
     };
-    let name = ["a full disk is not given up"];
+    let name = ["a full disk stays online"];
     assert_eq!(rejected_by(std::slice::from_ref(&offline)), name);
     assert_eq!(rejected_by(&[failed(2), offline.clone()]), name);
     assert_eq!(rejected_by(&[failed(1), offline]), [""; 0]);
@@ -693,7 +696,11 @@ fn compacted_log_that_contradicts_the_writes_is_rejected() {
     assert_eq!(at_once(&[old, tombstone]), name, "the older value stayed");
     assert_eq!(at_once(&[tombstone, new]), name, "another order");
     assert_eq!(at_once(&[(1, b'a', Some(3)), tombstone]), name, "another offset");
-    assert_eq!(at_once(&[new]), name, "a tombstone went at its first cleaning");
+    assert_eq!(
+        at_once(&[new]),
+        name,
+        "a tombstone was removed in its first compaction pass"
+    );
 
     batches[3].has_delete_horizon = true;
     let later = |records: &[_]| rejected_by(&[written.clone(), kept(batches.clone()), kept(keyed(records))]);

@@ -293,7 +293,7 @@ fn an_orphan_after_healing_is_rejected() {
     assert_eq!(after_copy(&[converged()]), ACCEPTED);
     assert_eq!(
         after_copy(&[written(ObjectKind::Page, Bytes::new()), converged()]),
-        ["the store holds only what is named"]
+        ["the store has no orphaned objects"]
     );
 }
 

@@ -67,7 +67,7 @@ fn partially_visible_transaction_is_rejected() {
             .concat(),
         )
     };
-    assert_eq!(violations(&[]), [""; 0], "its outcome was never told");
+    assert_eq!(violations(&[]), [""; 0], "its outcome was never reported");
     assert_eq!(
         violations(&[record_read(0), record_read(1), offset_read(Some(FIRST))]),
         [""; 0]
@@ -86,6 +86,6 @@ fn partially_visible_transaction_is_rejected() {
     assert_eq!(
         rejected_by(&[commit_requested(), record_read(0), record_read(0)]),
         name,
-        "it is doubled"
+        "it is duplicated"
     );
 }
