@@ -57,6 +57,9 @@ pub fn adjust_topic(plan: &Plan, topic: &str, settings: &mut TopicSettings) {
         .tiering
         .map_or(TopicKind::Classic, |tiering| tiering.kind(topic));
     settings.segment_bytes = plan.segment_bytes;
+    // An internal topic that is adopted after a rollback gets its usual policy, and the checkers expect one for the whole run.
+    settings.cleanup.compact = false;
+    settings.cleanup.delete = true;
     if let Some(compaction) = plan.compaction
         && may_be_compacted(topic)
         && kind != TopicKind::Tiered

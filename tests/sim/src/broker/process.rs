@@ -6,6 +6,7 @@ use std::time::Duration;
 use broker_core::{lifecycle, metadata_loader};
 use host::{Clock as _, WallMs};
 
+use crate::watch::log_lines;
 use super::lanes::WRITE_MAX;
 use super::state::{Broker, Phase, Signal};
 use crate::executor::Executor;
@@ -64,6 +65,7 @@ impl Broker {
             ports.resumed_at = at.elapsed;
         }
         drop(ports);
+        log_lines::clear();
         task::with_executor(Rc::<Executor>::clone(&self.executor), || work(self));
         self.watcher.report_log_lines();
         let mut outputs = std::mem::take(&mut self.ports.lock().outputs);

@@ -24,6 +24,7 @@ use metadata::feature::SupportedFeatures;
 use partition_log::{DirOwner, LogHost, LogSummary, TopicPartition};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
+use crate::watch::log_lines;
 use super::lanes::{LANES, Lanes};
 use super::lineage_file::LineageFile;
 use super::state::{Broker, Cleaner, MetadataStream, Phase, Session};
@@ -64,9 +65,12 @@ impl Broker {
     /// A log directory cannot be used.
     pub fn start(config: Config, at: SimTime) -> Result<Self, LogDirsError> {
         let executor = Rc::new(Executor::new(at.elapsed, config.rng("tasks")));
-        task::with_executor(Rc::<Executor>::clone(&executor), || {
+        log_lines::clear();
+        let broker = task::with_executor(Rc::<Executor>::clone(&executor), || {
             Self::assemble(config, at, executor)
-        })
+        })?;
+        broker.watcher.report_log_lines();
+        Ok(broker)
     }
 
     fn assemble(config: Config, at: SimTime, executor: Rc<Executor>) -> Result<Self, LogDirsError> {

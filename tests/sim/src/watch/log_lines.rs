@@ -68,7 +68,11 @@ pub fn start(is_full_trace: bool) {
         tracing::subscriber::set_global_default(Collector).expect("nothing else collects logs")
     });
     TRACES_INFO.set(is_full_trace);
-    LINES.take();
+}
+
+/// Drops the lines of a process that has failed to start or has ended, so that the next one is not blamed for them.
+pub fn clear() {
+    LINES.with_borrow_mut(Vec::clear);
 }
 
 impl Watcher {

@@ -68,9 +68,10 @@ impl World {
                 && let Some(list) = self.list_stored_batches(id, log, rest.clone())
                 && rest.start < list.offsets.end
             {
-                rest.start = list.offsets.end;
+                // The log start offset can be within the first batch.
+                let start = std::mem::replace(&mut rest.start, list.offsets.end);
                 events.extend(list.batches.into_iter().map(|batch| ShareEvent::Drained {
-                    records: (id, batch.offsets),
+                    records: (id, batch.offsets.start.max(start)..batch.offsets.end),
                     is_deliverable: batch.is_deliverable,
                     has_dead_letter_topic,
                 }));
