@@ -324,8 +324,8 @@ pub enum Observation {
     BatchAcknowledged {
         partition: PartitionId,
         batch: StoredBatch,
-        /// The end of the synced records, if the topic has `flush.messages=1`.
-        recovery_point: Option<Offset>,
+        /// The topic has `flush.messages=1`, and a power loss would lose the batch.
+        lacks_sync: bool,
     },
     /// A coordinator appended a committed offset to its log.
     OffsetAppended {

@@ -61,8 +61,7 @@ pub fn adjust_topic(plan: &Plan, topic: &str, settings: &mut TopicSettings) {
     settings.cleanup.compact = false;
     settings.cleanup.delete = true;
     if let Some(compaction) = plan.compaction
-        && may_be_compacted(topic)
-        && kind != TopicKind::Tiered
+        && is_compacted(plan, topic)
     {
         compact(compaction, topic, settings);
     }
@@ -130,11 +129,15 @@ pub fn is_plain(topic: &str) -> bool {
     .contains(&topic)
 }
 
-/// Returns true for topics that are compacted when the run enables compaction: the first plain one, the topics of the
-/// group and transaction coordinators, and the ledger.
+/// Returns true if the run compacts this topic. A run with compaction compacts the first plain topic, the topics of the
+/// group and transaction coordinators, and the ledger, unless they are tiered.
 #[must_use]
-pub fn may_be_compacted(topic: &str) -> bool {
-    ["topic-0", GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, LEDGER].contains(&topic)
+pub fn is_compacted(plan: &Plan, topic: &str) -> bool {
+    plan.compaction.is_some()
+        && ["topic-0", GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, LEDGER].contains(&topic)
+        && plan
+            .tiering
+            .is_none_or(|tiering| tiering.kind(topic) != TopicKind::Tiered)
 }
 
 /// Returns true if `min.insync.replicas` changed for an existing topic.

@@ -31,6 +31,8 @@ pub(super) struct FileContents {
 struct ErrSeq {
     count: u64,
     is_reported: bool,
+    /// The last error was ENOSPC and not EIO.
+    is_no_space: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -123,7 +125,7 @@ impl FileContents {
 
     /// Fails the writeback of every dirty page. The file's length and block map are stored separately and still reach
     /// the disk.
-    pub fn fail_writeback(&mut self) {
+    pub fn fail_writeback(&mut self, is_no_space: bool) {
         let unsynced = std::mem::take(&mut self.unsynced);
         if unsynced.is_empty() {
             return;
@@ -143,6 +145,7 @@ impl FileContents {
         if self.durable.len() != len {
             self.unsynced.push(PendingWrite::SetLen(len));
         }
+        self.errors.is_no_space = is_no_space;
         if self.errors.is_reported || self.errors.count == 0 {
             self.errors.count += 1;
             self.errors.is_reported = false;
@@ -166,6 +169,19 @@ impl FileContents {
         *seen = self.errors.count;
         self.errors.is_reported = true;
         true
+    }
+
+    /// Returns true if the last writeback failed for lack of space.
+    pub fn lacked_space(&self) -> bool {
+        self.errors.is_no_space
+    }
+
+    /// Returns true if these bytes would survive a power loss.
+    pub fn has_durable(&self, bytes: &[u8]) -> bool {
+        self.durable
+            .windows(bytes.len())
+            .rev()
+            .any(|window| window == bytes)
     }
 
     /// Simulates memory pressure: clean pages are evicted and read from the disk again.

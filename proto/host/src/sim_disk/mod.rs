@@ -168,7 +168,16 @@ impl SimDisk {
         self.state()
             .files
             .values_mut()
-            .for_each(FileContents::fail_writeback);
+            .for_each(|contents| contents.fail_writeback(false));
+    }
+
+    /// Returns true if the synced contents of any file include these bytes, which must not be empty.
+    #[must_use]
+    pub fn has_durable(&self, bytes: &[u8]) -> bool {
+        self.state()
+            .files
+            .values()
+            .any(|contents| contents.has_durable(bytes))
     }
 
     /// Evicts all clean pages, as under memory pressure. Later reads see the durable bytes.
@@ -458,12 +467,13 @@ impl File for SimFile {
                 .expect("a caller must not panic while it holds the error counter");
             let contents = self.contents(state);
             if matches!(fault, Some(SyncFault::Fails | SyncFault::NoSpace)) {
-                contents.fail_writeback();
+                contents.fail_writeback(fault == Some(SyncFault::NoSpace));
             }
             let has_error = contents.report_error(&mut seen);
             match fault {
                 Some(SyncFault::Lies) => Ok(()),
                 Some(SyncFault::NoSpace) => Err(io::ErrorKind::StorageFull.into()),
+                None if has_error && contents.lacked_space() => Err(io::ErrorKind::StorageFull.into()),
                 _ if has_error || fault.is_some() => Err(io_error()),
                 _ => {
                     contents.sync();

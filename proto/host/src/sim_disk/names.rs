@@ -1,7 +1,7 @@
 //! The directory entries of a simulated disk, and changes to them.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub(super) type Inode = u64;
 
@@ -35,24 +35,26 @@ impl NameChange {
             NameChange::Create(path, name) => {
                 names.insert(path.clone(), *name);
             }
-            NameChange::Remove(path) => names.retain(|name, _| !name.starts_with(path)),
+            NameChange::Remove(path) => drop(take_tree(names, path)),
             NameChange::Rename(from, to) => {
-                let moved: Vec<_> = names
-                    .range(from.clone()..)
-                    .map(|(p, n)| (p.clone(), *n))
-                    .collect();
-                for (path, name) in moved {
-                    if let Ok(rest) = path.strip_prefix(from) {
-                        names.remove(&path);
-                        let target = if rest.as_os_str().is_empty() {
-                            to.clone()
-                        } else {
-                            to.join(rest)
-                        };
-                        names.insert(target, name);
-                    }
+                for (path, name) in take_tree(names, from) {
+                    let mut target = to.clone();
+                    target.extend(path.iter().skip(from.iter().count()));
+                    names.insert(target, name);
                 }
             }
         }
     }
+}
+
+/// Removes and returns an entry and all entries below it. Paths are ordered by their components, so these are adjacent.
+fn take_tree(names: &mut BTreeMap<PathBuf, NameEntry>, root: &Path) -> Vec<(PathBuf, NameEntry)> {
+    let entries = names
+        .range(root.to_owned()..)
+        .take_while(|(path, _)| path.starts_with(root));
+    let tree: Vec<_> = entries.map(|(path, name)| (path.clone(), *name)).collect();
+    for (path, _) in &tree {
+        names.remove(path);
+    }
+    tree
 }

@@ -453,3 +453,25 @@ fn corrupt_next_write_affects_one_write_to_a_matching_file() {
     assert_eq!(disk.read_file(Path::new("/d/f.index"), 10).unwrap(), [7, 7]);
     assert_eq!(disk.read_file(Path::new("/d/f.log"), 10).unwrap(), [7, 15, 7, 7]);
 }
+
+#[test]
+fn every_open_handle_reports_a_sync_without_space_once_and_the_data_is_not_durable() {
+    let disk = SimDisk::new();
+    let handles = [
+        file(&disk),
+        disk.open(Path::new("/d/f"), OpenMode::Write).unwrap(),
+    ];
+    handles[0].write_at(b"record", 0).unwrap();
+    disk.fail_next_sync(SyncFault::NoSpace);
+    for handle in &handles {
+        assert_eq!(
+            handle.sync_data().unwrap_err().kind(),
+            std::io::ErrorKind::StorageFull
+        );
+        handle.sync_data().unwrap();
+    }
+    assert!(!disk.has_durable(b"record"));
+    handles[0].write_at(b"record", 0).unwrap();
+    handles[0].sync_data().unwrap();
+    assert!(disk.has_durable(b"record"));
+}

@@ -37,7 +37,8 @@ impl Broker {
 
     /// Compacts until the disks have made `changes` changes, which is where the process is to crash. Returns the first
     /// change that was not made.
-    pub fn clean_until(&mut self, at: SimTime, disks: &[SimDisk], changes: u32) -> Option<DiskOp> {
+    pub fn clean_until(&mut self, at: SimTime, changes: u32) -> Option<DiskOp> {
+        let disks = self.disks.clone();
         // The process is about to crash, so its output is discarded.
         self.run_at(at, |broker| {
             let mut pass = broker.cleaner.pass.take().or_else(|| broker.start_pass());

@@ -82,7 +82,7 @@ impl Broker {
             && let RequestBody::Produce { partition, batch, .. } = &connection.requests[&request].body
             && let Some(local) = self.lanes.get(*partition)
         {
-            self.watcher.on_acknowledged(local, batch, base);
+            self.watcher.on_acknowledged(local, batch, base, &self.disks);
         }
         let outcome = if response.is_some() {
             RequestOutcome::Respond

@@ -4,7 +4,6 @@ use broker_storage::dirs::DirIndex;
 use broker_storage::event::Event;
 use broker_storage::moves::{FinishMove, LogMove};
 use broker_storage::partition_handle::PartitionHandle;
-use host::SimDisk;
 use partition_log::{CopyProgress, FutureLog, LogFault};
 use tokio::sync::oneshot;
 
@@ -26,7 +25,8 @@ impl Broker {
     }
 
     /// Moves logs without a pause until a disk has made `changes` changes, which is where the process is to crash.
-    pub fn move_logs_until(&mut self, at: SimTime, disks: &[SimDisk], changes: u32) {
+    pub fn move_logs_until(&mut self, at: SimTime, changes: u32) {
+        let disks = self.disks.clone();
         disks.iter().for_each(|disk| disk.fail_after(changes));
         // The process is about to crash, so its output is discarded.
         self.run_at(at, |broker| {

@@ -6,7 +6,6 @@ use std::time::Duration;
 use broker_core::{lifecycle, metadata_loader};
 use host::{Clock as _, WallMs};
 
-use crate::watch::log_lines;
 use super::lanes::WRITE_MAX;
 use super::state::{Broker, Phase, Signal};
 use crate::executor::Executor;
@@ -14,6 +13,7 @@ use crate::message::StreamMessage;
 use crate::node::{Input, Output, Process, SimTime};
 use crate::observation::Observation;
 use crate::store::TieringEvent;
+use crate::watch::log_lines;
 
 /// Far more steps than one instant needs. Turns an endless loop into a failure.
 const STEPS_MAX: usize = 100_000;

@@ -24,7 +24,6 @@ use metadata::feature::SupportedFeatures;
 use partition_log::{DirOwner, LogHost, LogSummary, TopicPartition};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
-use crate::watch::log_lines;
 use super::lanes::{LANES, Lanes};
 use super::lineage_file::LineageFile;
 use super::state::{Broker, Cleaner, MetadataStream, Phase, Session};
@@ -39,6 +38,7 @@ use crate::ports::Ports;
 use crate::rng::Rng;
 use crate::setup::{self, CLUSTER};
 use crate::watch::Watcher;
+use crate::watch::log_lines;
 
 /// What a broker process starts with.
 pub struct Config {
@@ -112,6 +112,7 @@ impl Broker {
                 next_step_at: plan.compaction.map(|_| at.elapsed),
                 pass: None,
             },
+            disks: config.disks.clone(),
             session: new_session(config, id, inputs),
             plan,
             started: at.elapsed,

@@ -14,7 +14,7 @@ use broker_core::lifecycle::{BrokerLifecycle, BrokerState};
 use broker_core::metadata_loader::{MetadataLoader, StreamId};
 use broker_core::pipeline::{Pipeline, RequestId};
 use broker_core::replica::Replica;
-use host::SimClock;
+use host::{SimClock, SimDisk};
 use ids::{BrokerEpoch, IncarnationId, MetadataOffset, Moment, Offset, PartitionId};
 use metadata::feature::SupportedFeatures;
 use metadata::image::Image;
@@ -39,6 +39,7 @@ pub struct Broker {
     pub(super) plan: Arc<Plan>,
     pub(super) started: Duration,
     pub(super) clock: Arc<SimClock>,
+    pub(super) disks: Vec<SimDisk>,
     pub(super) ports: Ports,
     /// The checkers' view of the process.
     pub watcher: Watcher,

@@ -46,12 +46,10 @@ impl Invariant for AcknowledgementsAreTrue {
             Observation::BatchAcknowledged {
                 partition,
                 batch,
-                recovery_point,
+                lacks_sync,
             } => {
-                if let Some(point) = recovery_point.filter(|point| *point <= batch.last) {
-                    return Err(format!(
-                        "{partition} acknowledges {batch:?}, and is synced only up to {point}"
-                    ));
+                if *lacks_sync {
+                    return Err(format!("{partition} acknowledges {batch:?} before its sync"));
                 }
                 self.check_overlap(*partition, batch)?;
                 self.0

@@ -5,9 +5,10 @@ use broker_core::produce::WaitOutcome;
 use broker_core::replica::{Effect, IsrProposal, Replica, Role};
 use broker_storage::LocalPartition;
 use broker_storage::observer::{Change, PartitionObserver};
+use host::SimDisk;
 use ids::{Offset, PartitionId};
 use partition_log::{AppendInfo, AppendOutcome, Log, OpenReport, TopicPartition};
-use wire::batch::{Batch, BatchHeader};
+use wire::batch::{Batch, BatchHeader, HEADER_SIZE};
 
 use super::batches::{self, keyed_batch};
 use super::watcher::{WatchedReplica, Watcher};
@@ -62,7 +63,8 @@ impl Watcher {
             .tiering
             .is_some_and(|plan| plan.kind(&topic) != TopicKind::Classic);
         let watched = WatchedReplica {
-            is_trimmed: is_remote || (self.plan.deletions.is_some() && setup::is_plain(&topic)),
+            is_trimmed: is_remote || (self.plan.deletes_plain_records() && setup::is_plain(&topic)),
+            is_compacted: setup::is_compacted(&self.plan, &topic),
             topic,
             observed_below: Offset::ZERO,
             isr_size: replica.assignment().state.isr.len(),
@@ -166,7 +168,7 @@ impl Watcher {
     }
 
     /// Reports a batch that the leader has just acknowledged at `base`.
-    pub fn on_acknowledged(&self, local: &LocalPartition, batch: &[u8], base: Offset) {
+    pub fn on_acknowledged(&self, local: &LocalPartition, batch: &[u8], base: Offset, disks: &[SimDisk]) {
         let header = BatchHeader::parse(batch).expect("the broker has accepted the batch");
         let log = local.log();
         let last = Offset(base.0 + i64::from(header.last_offset_delta));
@@ -178,6 +180,8 @@ impl Watcher {
             return;
         };
         let must_be_synced = self.plan.flush_every_batch && !local.replica().assignment().is_diskless();
+        // On a full disk, the recovery point stays behind the synced records until the indexes are written.
+        let is_on_disk = || disks.iter().any(|disk| disk.has_durable(&batch[HEADER_SIZE..]));
         self.ports.observe(Observation::BatchAcknowledged {
             partition: local.replica().partition(),
             batch: StoredBatch {
@@ -186,7 +190,7 @@ impl Watcher {
                 leader_epoch,
                 crc: header.crc,
             },
-            recovery_point: must_be_synced.then(|| log.recovery_point()),
+            lacks_sync: must_be_synced && log.recovery_point() <= last && !is_on_disk(),
         });
     }
 
@@ -222,7 +226,14 @@ impl Watcher {
     fn report_committed(&self, replica: &Replica, log: &Log) {
         let by = self.ports.incarnation;
         let partition = replica.partition();
-        let is_compacted = log.config().cleanup.compacts();
+        let is_compacted = self.with_replica(partition, |watched| watched.is_compacted);
+        if is_compacted != log.config().cleanup.compacts() {
+            self.ports.alarm(format!(
+                "{:?} has the wrong cleanup policy: {:?}",
+                log.dir(),
+                log.config()
+            ));
+        }
         let committed = self.with_replica(partition, |watched| {
             batches::newly_committed(log, &mut watched.observed_below)
         });

@@ -26,7 +26,7 @@ impl World {
             return None;
         }
         let changes = u32::try_from((fault.entropy >> 32) % CHANGES_MAX).expect("few");
-        let stopped_at = process.clean_until(at, &self.disks[&broker], changes);
+        let stopped_at = process.clean_until(at, changes);
         match stopped_at {
             Some(DiskOp::Create | DiskOp::Write) => self.coverage.hit(Mark::CrashAtCleanerWrite),
             Some(DiskOp::Sync) => self.coverage.hit(Mark::CrashAtCleanerSync),

@@ -21,7 +21,7 @@ impl World {
         let changes = u32::try_from((fault.entropy >> 32) % CHANGES_MAX).expect("few");
         let at = self.sim_time(self.brokers.get(&broker)?.wall_offset_ms);
         let process = self.brokers.get_mut(&broker)?.process.as_mut()?;
-        process.move_logs_until(at, &self.disks[&broker], changes);
+        process.move_logs_until(at, changes);
         let ended = self.lose_power(broker, fault)?;
         Some(format!("{ended} after {changes} changes of its log mover"))
     }

@@ -13,19 +13,18 @@ const BATCH: StoredBatch = StoredBatch {
     crc: 7,
 };
 
-fn acknowledged(recovery_point: Option<i64>) -> Observation {
+fn acknowledged(lacks_sync: bool) -> Observation {
     Observation::BatchAcknowledged {
         partition: PARTITION,
         batch: BATCH,
-        recovery_point: recovery_point.map(Offset),
+        lacks_sync,
     }
 }
 
 #[test]
 fn an_acknowledgement_before_a_required_sync_is_rejected() {
-    assert_eq!(rejected_by(&[acknowledged(None)]), [""; 0]);
-    assert_eq!(rejected_by(&[acknowledged(Some(2))]), [""; 0]);
-    assert_eq!(rejected_by(&[acknowledged(Some(1))]), [INVARIANT]);
+    assert_eq!(rejected_by(&[acknowledged(false)]), [""; 0]);
+    assert_eq!(rejected_by(&[acknowledged(true)]), [INVARIANT]);
 }
 
 #[test]
@@ -36,7 +35,7 @@ fn another_batch_at_acknowledged_offsets_is_rejected_only_in_the_same_epoch() {
             partition: PARTITION,
             batches: vec![batch],
         };
-        rejected_by(&[acknowledged(None), committed])
+        rejected_by(&[acknowledged(false), committed])
     };
     let other = StoredBatch { crc: 8, ..BATCH };
     let leader_epoch = LeaderEpoch(2);
