@@ -248,10 +248,14 @@ impl Broker {
     /// Returns what the broker would send to `millrace metadata restore`.
     #[must_use]
     pub fn inventory(&self) -> Inventory {
+        let mut logs = self.node.dirs.list_stored_logs();
+        for log in &mut logs.found {
+            log.has_remote_records &= self.services.remote.is_some();
+        }
         Inventory {
             broker: self.node.id,
             lineage: self.lineage(),
-            logs: self.node.dirs.list_stored_logs(),
+            logs,
             image: Some(Image::clone(self.image())).filter(|image| !image.is_empty()),
         }
     }

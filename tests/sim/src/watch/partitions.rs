@@ -227,13 +227,6 @@ impl Watcher {
         let by = self.ports.incarnation;
         let partition = replica.partition();
         let is_compacted = self.with_replica(partition, |watched| watched.is_compacted);
-        if is_compacted != log.config().cleanup.compacts() {
-            self.ports.alarm(format!(
-                "{:?} has the wrong cleanup policy: {:?}",
-                log.dir(),
-                log.config()
-            ));
-        }
         let committed = self.with_replica(partition, |watched| {
             batches::newly_committed(log, &mut watched.observed_below)
         });

@@ -39,6 +39,7 @@ pub(super) struct WatchedReplica {
     pub topic: String,
     /// The checkers follow the log start offset, because the run tiers the topic, makes it diskless or deletes from it.
     pub is_trimmed: bool,
+    /// The run compacts the topic. An adoption after a rollback can end that by turning tiering on.
     pub is_compacted: bool,
     /// Everything below this offset has been reported.
     pub observed_below: Offset,
