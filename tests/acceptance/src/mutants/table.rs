@@ -380,6 +380,25 @@ pub const ALL: &[Mutant] = &[
     by_mirror_sim("mirror_ignores_topic_id", "convergence after healing"),
     by_mirror_sim("mirrored_transactions_stay_open", "convergence after healing"),
     by_sim_with(
+        "acknowledged_before_sync",
+        "--only power-loss --without groups",
+        "an acknowledged batch is written and synced as promised",
+    ),
+    by_sim_with(
+        "failed_sync_not_retried",
+        "--only no-space-at-sync --without groups",
+        "convergence after healing",
+    ),
+    by_sim_with(
+        "mirror_topic_writable",
+        "--mirror --only write-to-mirror --without groups",
+        MIRROR_HISTORY,
+    ),
+    by_share_group_sim(
+        "share_acknowledgement_not_stored",
+        "a confirmed record is not delivered again",
+    ),
+    by_sim_with(
         "fenced_offsets_accepted",
         "--only isolate",
         "a fenced producer writes nothing",
