@@ -44,6 +44,9 @@ pub const SHARE_GROUP: &str = "share-group";
 /// The group whose members use the streams rebalance protocol.
 pub const STREAMS_GROUP: &str = "streams-group";
 
+/// The operator, which is not a node.
+pub const OPERATOR: NodeId = NodeId::Client(999);
+
 /// A participant in the simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeId {

@@ -75,6 +75,8 @@ pub struct LeaderTask {
     is_retention_due: bool,
     /// The next round waits until this round's copies are committed or fail. Its retention could otherwise starve them.
     is_turn_of_copies: bool,
+    /// The cleanup has had the last request. A sweep can outlast its interval, so the other activities go first now.
+    has_cleanup_had_turn: bool,
     has_restored_epochs: bool,
     /// The manifest has no segment that ends at or below this offset.
     trimmed_to: Offset,
@@ -127,6 +129,7 @@ impl LeaderTask {
             next_round_at: now,
             is_retention_due: false,
             is_turn_of_copies: false,
+            has_cleanup_had_turn: false,
             has_restored_epochs: false,
             trimmed_to: Offset::ZERO,
             rolled_for: Offset::ZERO,

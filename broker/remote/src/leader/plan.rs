@@ -145,7 +145,7 @@ impl LeaderTask {
         for activity in [
             Self::plan_epochs,
             Self::plan_retention,
-            Self::plan_cleanup,
+            Self::plan_cleanup_in_turn,
             Self::plan_merge,
             Self::plan_copy,
             Self::plan_compaction,
@@ -156,7 +156,10 @@ impl LeaderTask {
             }
         }
         self.is_turn_of_copies = false;
-        idle
+        match self.plan_cleanup(ctx, tail) {
+            Ok(Some(step)) => Ok(Some(step)),
+            waiting => idle.and(waiting),
+        }
     }
 
     fn plan_epochs(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
@@ -201,6 +204,13 @@ impl LeaderTask {
         self.continue_update(ctx, Update::for_expiry(ctx, start))
     }
 
+    fn plan_cleanup_in_turn(&mut self, ctx: &mut LeaderContext<'_>, tail: LogTail) -> Planned {
+        if std::mem::take(&mut self.has_cleanup_had_turn) {
+            return Ok(None);
+        }
+        self.plan_cleanup(ctx, tail)
+    }
+
     fn plan_cleanup(&mut self, ctx: &mut LeaderContext<'_>, _: LogTail) -> Planned {
         require_store(ctx)?;
         if self.cleanup.is_sweep_due(ctx.now) && ctx.log().version < self.cleanup.required_version {
@@ -213,6 +223,7 @@ impl LeaderTask {
         let request = self
             .cleanup
             .next_request(ctx, [&self.copier.staged, compacted, self.merger.staged()]);
+        self.has_cleanup_had_turn = request.is_some();
         Ok(request.map(|request| (InFlight::Cleanup, LeaderStep::Store(request))))
     }
 

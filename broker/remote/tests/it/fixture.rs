@@ -265,7 +265,7 @@ impl Fixture {
     }
 
     /// Returns false if the leader waits or backs off.
-    fn step_leader(&mut self) -> bool {
+    pub fn step_leader(&mut self) -> bool {
         self.random += 100;
         let step = self.task.next_step(&mut LeaderContext {
             partition: PARTITION,

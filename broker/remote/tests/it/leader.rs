@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ids::Offset;
-use remote_log::{Outcome, keys};
+use ids::{LeaderEpoch, Offset};
+use remote_log::{LeaderTask, Outcome, RemoteSettings, keys};
 
-use crate::fixture::{BATCH_BYTES, Fixture, PARTITION, copied};
+use crate::fixture::{BATCH_BYTES, Fixture, PARTITION, copied, settings};
 
 #[test]
 fn closed_segments_are_copied_and_older_entries_move_to_pages() {
@@ -170,4 +170,26 @@ fn a_rollback_without_a_usable_manifest_is_reported_and_deletes_nothing() {
     fixture.run(60);
     assert_eq!(fixture.task.problem().unwrap().key, manifest);
     assert_eq!(fixture.keys(".segment").len(), 20);
+}
+
+#[test]
+fn a_sweep_that_outlasts_its_interval_does_not_stop_the_copies() {
+    let mut fixture = copied();
+    let settings = RemoteSettings {
+        sweep_interval: Duration::from_secs(1),
+        request_keys: 2,
+        ..settings()
+    };
+    fixture.task = LeaderTask::new(LeaderEpoch(0), settings, fixture.now);
+    let mut run_slow_requests = |records| {
+        fixture.append(records);
+        for _ in 0..200 {
+            fixture.now = fixture.now.after(Duration::from_millis(500));
+            fixture.step_leader();
+            fixture.download();
+        }
+        fixture.pointer().end
+    };
+    assert_eq!(run_slow_requests(0), Offset(80));
+    assert_eq!(run_slow_requests(16), Offset(96));
 }

@@ -64,9 +64,14 @@ impl Watcher {
 
     /// Reports the replicas of a lane whose log start offset or local start has changed.
     pub fn report_log_starts(&self, lane: &Lane) {
+        let image = self.image();
         let mut state = self.state.lock();
         for local in lane.partitions() {
             let partition = local.replica().partition();
+            // The retention of a deleted topic is unknown, and applies until the lane deletes the log.
+            if !image.topics.contains_key(&partition.topic) {
+                continue;
+            }
             let Some(watched) = state
                 .replicas
                 .get_mut(&partition)

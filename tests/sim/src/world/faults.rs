@@ -10,7 +10,7 @@ use metadata::image::{Image, Partition};
 use metadata::snapshot::snapshot_records;
 
 use crate::coverage::Mark;
-use crate::message::{CallKey, NodeId, NodeRequest};
+use crate::message::{CallKey, NodeId, NodeRequest, OPERATOR};
 use crate::node::Input;
 use crate::observation::Observation;
 use crate::plan::{Fault, FaultKind};
@@ -18,9 +18,6 @@ use crate::setup;
 use crate::streams::Address;
 
 use super::{World, WorldEvent};
-
-/// The operator, which is not a node.
-const OPERATOR: NodeId = NodeId::Client(999);
 
 impl World {
     pub(super) fn inject_fault(&mut self, index: usize) {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::coverage::Mark;
-use crate::message::{CallKey, NodeId, StreamKey};
+use crate::message::{CallKey, NodeId, NodeResponse, OPERATOR, StreamKey};
 use crate::node::{Exit, Input, Output, StreamEnd};
 use crate::observation::Observation;
 use crate::streams::{Address, Buffered, Delivery, StreamEvent};
@@ -122,7 +122,15 @@ impl World {
         self.deliver(to, input);
     }
 
-    fn send_response(&mut self, from: Address, call: CallKey, response: crate::message::NodeResponse) {
+    fn send_response(&mut self, from: Address, call: CallKey, response: NodeResponse) {
+        if let (OPERATOR, NodeResponse::Command(result)) = (call.caller, &response)
+            && let Err(refusal) = &**result
+        {
+            self.log_trace(format!(
+                "{:?} rejects the operator's command: {refusal:?}",
+                from.node
+            ));
+        }
         for delay in self.network.delivery_delays(from.node, call.caller) {
             self.queue
                 .schedule(self.now + delay, WorldEvent::Response(call, response.clone()));

@@ -1,5 +1,6 @@
 //! The workers of the share group: their creation, their crashes and their final checks.
 
+use broker::share::dead_letters::is_dead_letter_topic;
 use ids::{BrokerId, PartitionId};
 use metadata::feature::SHARE_VERSION;
 use metadata::image::Image;
@@ -8,7 +9,7 @@ use partition_log::Log;
 use super::{NodeSlot, World};
 use crate::broker::Broker;
 use crate::client::{GroupClient, ShareWorker};
-use crate::message::{LEDGER, NodeId};
+use crate::message::{DEAD_LETTERS, LEDGER, NodeId};
 use crate::node::{ClientCommand, Input};
 use crate::observation::Observation;
 use crate::plan::Fault;
@@ -54,10 +55,8 @@ impl World {
     /// Reports the batches that the share group must have handled or skipped. Replicas compact and trim their logs at
     /// different times, so the last leader of such a log may have batches that an earlier one lacked.
     pub(super) fn finish_share_group(&mut self) {
-        let has_dead_letter_topic = self
-            .plan
-            .share_group()
-            .is_some_and(|group| group.has_dead_letter_topic);
+        // A rollback can lose the config that allows dead letters. Records are then archived without one.
+        let has_dead_letter_topic = is_dead_letter_topic(&self.latest_image, DEAD_LETTERS);
         let mut events = Vec::new();
         for (id, _, log) in self.share_partitions(&self.latest_image) {
             let is_trimmed = self.plan.retention.is_some()
