@@ -204,6 +204,21 @@ mod tests {
         assert!(!dirs.list_stored_logs().is_incomplete);
     }
 
+    /// Regression: a power loss after the restart of a diskless log made every later report incomplete.
+    #[test]
+    fn a_log_without_a_topic_id_makes_a_report_incomplete_only_if_it_has_records() {
+        let disk = SimDisk::new();
+        let dirs = opened(&disk);
+        disk.create_dir_all(Path::new("/a/orders-0")).unwrap();
+        let path = Path::new("/a/orders-0/00000000000000000027.log");
+        let segment = disk.open(path, host::OpenMode::CreateNew).unwrap();
+        assert!(!dirs.list_stored_logs().is_incomplete);
+
+        segment.write_at(&batch(27, b'a'), 0).unwrap();
+
+        assert!(dirs.list_stored_logs().is_incomplete);
+    }
+
     /// Regression: a disk that could be listed but not read looked like one whose logs were never completely created.
     #[test]
     fn a_report_after_a_rollback_is_incomplete_if_a_topic_id_cannot_be_read() {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ids::{Offset, PartitionId, PartitionIndex};
+use ids::{PartitionId, PartitionIndex};
 use metadata::rollback::{ReplicaLog, StoredLog, StoredLogs};
 use partition_log::{LogDir, LogFault, PartitionDir, StoredEnd};
 use tracing::{info, warn};
@@ -31,8 +31,9 @@ impl LogDirs {
             // The lock is taken for each log, because lanes need it to open and checkpoint logs.
             let log_dir = self.dirs[dir.0].log_dir.lock();
             let Some(partition) = partition_id(&log_dir, &log) else {
-                // A crash while a log is created leaves an empty directory without a topic ID.
-                let has_records = Offset::ZERO < log_dir.stray_end(&log).log_end;
+                // A crash while a log is created leaves a directory without a topic ID. That of a diskless log can have
+                // an empty segment at any offset.
+                let has_records = 0 < log_dir.segment_bytes(&log);
                 if !is_stray && (has_records || log_dir.read_topic_id(&log).is_err()) {
                     warn!(partition = %log.partition, "cannot read the topic ID of a log for the report to the controller");
                     is_incomplete = true;
