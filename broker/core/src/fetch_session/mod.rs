@@ -219,6 +219,13 @@ impl FetchSession {
         }
     }
 
+    /// Makes the next response include a partition.
+    fn forget_sent_offsets(&mut self, key: &PartitionKey) {
+        if let Some(cached) = self.partitions.get_mut(key) {
+            cached.high_watermark = None;
+        }
+    }
+
     fn push_back(&mut self, key: PartitionKey) -> u64 {
         let position = self.next_position;
         self.next_position += 1;

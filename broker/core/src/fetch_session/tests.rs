@@ -455,3 +455,21 @@ fn the_result_of_an_overtaken_request_makes_no_partition_idle() {
 
     assert_eq!(indexes(&continue_session(&mut cache, id, 3, &[]).unwrap()), [0]);
 }
+
+/// Regression: a follower that could not apply a response kept its old high watermark until the next record.
+#[test]
+fn a_partition_that_a_follower_lists_again_is_in_the_next_response() {
+    for (reader, expected) in [
+        (ReaderKind::Follower, ResponseInclusion::Included),
+        (ReaderKind::Consumer, ResponseInclusion::Omitted),
+    ] {
+        let mut cache = FetchSessionCache::new(10);
+        let mut fetch = |session_request| {
+            let request = SessionFetchRequest { reader, ..request(session_request, &[0]) };
+            let context = cache.new_context(request, 42, at(0)).unwrap();
+            cache.record_response(&context, &key(0), read(5, RecordsPresent::No), || None)
+        };
+        assert_eq!(fetch(SessionRequest::from_id_and_epoch(0, 0)), ResponseInclusion::Included);
+        assert_eq!(fetch(SessionRequest::from_id_and_epoch(42, 1)), expected);
+    }
+}

@@ -102,7 +102,8 @@ impl Log {
         self.bounds.last_stable = start;
         self.recovery_point = start;
         self.truncate_epochs(LeaderEpochCache::default())?;
-        // Readers no longer use the files that are removed here.
+        // Readers must stop using the files before they are removed.
+        self.publish_snapshot();
         self.remove_segment_files(&removed)?;
         if matches!(self.epoch_checkpoint, EpochCheckpointState::Stale) {
             // The disk is full. After a restart, the old file would claim that its last epoch reaches up to `start`.

@@ -130,6 +130,20 @@ fn a_log_stays_usable_after_any_single_call_of_a_full_truncation_fails() {
     }
 }
 
+/// Regression: readers kept the removed segments, and a log move took a missing file for a failed disk.
+#[test]
+fn readers_see_a_full_truncation_that_a_full_disk_interrupts() {
+    let (disk, mut log) = new_log(small_segments());
+    append(&mut log, &values(3));
+    disk.set_capacity(Some(0));
+    disk.set_inodes_exhausted(true);
+
+    let fault = log.truncate_fully_and_start_at(Offset(100)).unwrap_err();
+
+    assert!(fault.is_retriable(), "{fault}");
+    assert_eq!(log.view().local_start(), Offset(100));
+}
+
 /// Regression: the segment of the failed append stayed, and got batches below its base offset.
 #[test]
 fn a_gap_can_be_filled_after_the_append_behind_it_has_failed() {

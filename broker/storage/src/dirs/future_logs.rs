@@ -63,13 +63,23 @@ impl LogDirs {
         copies.into_iter().map(with_topic).collect()
     }
 
-    /// Returns true if a future log is all that a partition has. It is promoted only when the partition is opened.
-    pub(super) fn has_unpromoted_log(&self) -> bool {
-        let moves = self.unfinished_moves();
-        let locations = self.locations.lock();
-        moves
-            .iter()
-            .any(|(_, copy, topic)| topic.is_some() && !locations.contains_key(&copy.partition))
+    /// Promotes each future log that is all that a partition has, as opening the partition would. Returns false if one
+    /// remains, because its log may be in an offline directory or a disk has failed.
+    pub(super) fn promote_future_logs(&self) -> bool {
+        let is_any_offline = !self.offline_dirs().is_empty();
+        let mut is_complete = true;
+        for (_, copy, topic) in self.unfinished_moves() {
+            let Some(topic) = topic else { continue };
+            let owners = self.owners.lock();
+            if !is_any_offline
+                && !owners.contains(&copy.partition)
+                && let Err(fault) = self.promote_future_log(&copy.partition, topic, DirectoryId::UNASSIGNED)
+            {
+                warn!(partition = %copy.partition, %fault, "cannot use the copy from an unfinished move as the log");
+            }
+            is_complete &= self.locations.lock().contains_key(&copy.partition);
+        }
+        is_complete
     }
 
     /// Promotes a future log if the partition has no log.
@@ -191,17 +201,18 @@ mod tests {
         assert_eq!(served(&opened(&disk)).1, Offset(12));
     }
 
+    /// Regression: the report stayed incomplete until the partition was opened, which had to wait for the report.
     #[test]
-    fn a_report_after_a_rollback_is_incomplete_until_the_future_log_is_promoted() {
+    fn a_report_after_a_rollback_lists_a_future_log_whose_log_is_missing() {
         let disk = SimDisk::new();
         drop(opened(&disk));
         log_at(&disk, &format!("/b/{MOVED}"), 7, 4);
         let dirs = opened(&disk);
-        assert!(dirs.list_stored_logs().is_incomplete);
 
-        served(&dirs);
+        let report = dirs.list_stored_logs();
 
-        assert!(!dirs.list_stored_logs().is_incomplete);
+        assert_eq!((report.is_incomplete, report.found.len()), (false, 1));
+        assert_eq!(served(&dirs), (PathBuf::from("/b/orders-0"), Offset(12)));
     }
 
     /// Regression: a power loss after the restart of a diskless log made every later report incomplete.

@@ -66,7 +66,7 @@ impl LogDirs {
     /// Returns each partition directory and whether it is a stray, and true if the list may lack a log.
     fn partition_dirs(&self) -> (Vec<(DirIndex, PartitionDir, bool)>, bool) {
         let mut found = Vec::new();
-        let mut is_incomplete = self.has_unpromoted_log();
+        let mut is_incomplete = !self.promote_future_logs();
         for dir in (0..self.dirs.len()).map(DirIndex) {
             if self.is_offline(dir) {
                 is_incomplete = true;
@@ -107,7 +107,7 @@ impl LogDirs {
                 let _owners = self.owners.lock();
                 self.dirs[dir.0].log_dir.lock().restore_stray(&stray)?;
                 self.locations.lock().insert(stray.partition.clone(), dir);
-                info!(partition = %stray.partition, "put a stray log back in place, because its topic was adopted");
+                info!(partition = %stray.partition, "restored a stray log, because its topic was adopted");
             }
         }
         Ok(())

@@ -80,6 +80,10 @@ impl LocalPartition {
         let broken = shared
             .dirs
             .backing_store_fault(self.dir, fault, shared.now().since(since));
+        if !shared.dirs.reports_free_space(self.dir) {
+            // The time on a disk that is really full says nothing about its backing storage.
+            self.not_synced_since = None;
+        }
         let fault = broken.as_ref().unwrap_or(fault);
         self.report_fault(shared, "a sync failed", fault);
         if !fault.is_retriable() {

@@ -9,6 +9,7 @@ mod diskless;
 mod mirrors;
 mod recovery;
 mod share_groups;
+mod shipped_broker;
 mod streams_groups;
 mod tiering;
 
@@ -185,7 +186,7 @@ fn benign_faults_fence_no_serving_broker() {
 
 #[test]
 fn runs_are_deterministic_for_a_seed() {
-    for seed in [3, 7, 21] {
+    for seed in [3, 7, 21, 20_175_002, 20_175_132] {
         let one = run(seed, &Constraints::default());
         let other = run(seed, &Constraints::default());
         assert_eq!(one.stats, other.stats, "seed {seed}");

@@ -1,0 +1,44 @@
+//! Seeds with the later workloads, and regressions in the code around the broker's cores.
+
+use sim::corpus;
+use sim::coverage::Coverage;
+use sim::plan::{Constraints, Extension, FaultKind};
+use sim::run::run;
+
+use super::assert_passes_as_given;
+
+fn assert_passes(seed: u64) {
+    let outcome = run(seed, &Constraints::default());
+    assert_eq!(outcome.violation, None, "replay: cargo sim {seed}");
+}
+
+#[test]
+fn deletions_restores_and_rejected_writes_reach_every_mark() {
+    let mut coverage = Coverage::default();
+    let kinds = [FaultKind::DeleteRecords, FaultKind::WriteToMirror, FaultKind::RestoreTiered];
+    for (seed, kind) in (20_175_000..20_175_009).zip(kinds.into_iter().cycle()) {
+        let limits = Constraints {
+            only: Some(vec![kind, FaultKind::Crash]),
+            without: vec![Extension::ShareGroups, Extension::StreamsGroups],
+            mirror: kind == FaultKind::WriteToMirror,
+            tiered: kind == FaultKind::RestoreTiered,
+            ..Constraints::default()
+        };
+        coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
+    }
+    for mark in corpus::CLIENT_REQUEST_MARKS {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
+/// A disk that had been full for a while was taken offline at the first sync that failed after space was freed.
+#[test]
+fn the_time_on_a_full_disk_does_not_count_against_its_backing_storage() {
+    assert_passes(20_178_348);
+}
+
+/// A follower missed a high watermark after a failed sync, and its fetch session never repeated it.
+#[test]
+fn a_follower_gets_the_high_watermark_again_after_a_failed_sync() {
+    assert_passes(20_178_757);
+}
