@@ -64,11 +64,6 @@ impl LogDirs {
         backing_store_fault(fault, duration, space.free_bytes)
     }
 
-    /// Returns true if the file system reports enough free space for a sync.
-    pub fn reports_free_space(&self, dir: DirIndex) -> bool {
-        self.space(&self.dirs[dir.0].path).is_some_and(|space| MIN_FREE_BYTES <= space.free_bytes)
-    }
-
     /// Logs that the machine ran out of file descriptors or memory. This is not a disk failure.
     pub(super) fn report_shortage(
         &self,

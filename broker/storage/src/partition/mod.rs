@@ -66,7 +66,7 @@ pub struct LocalPartition {
     synced_at: Moment,
     /// True if the log must be synced before anything else is written or acknowledged.
     needs_sync: bool,
-    /// The time since which syncs have been failing although the file system reports free space.
+    /// The time since which syncs have been failing.
     not_synced_since: Option<Moment>,
     /// The time to retry a sync that ran out of a resource.
     retry_sync_at: Option<Moment>,

@@ -80,10 +80,6 @@ impl LocalPartition {
         let broken = shared
             .dirs
             .backing_store_fault(self.dir, fault, shared.now().since(since));
-        if !shared.dirs.reports_free_space(self.dir) {
-            // The time on a disk that is really full says nothing about its backing storage.
-            self.not_synced_since = None;
-        }
         let fault = broken.as_ref().unwrap_or(fault);
         self.report_fault(shared, "a sync failed", fault);
         if !fault.is_retriable() {
@@ -172,11 +168,16 @@ impl LocalPartition {
             Ok(None) => false,
             Err(fault) => {
                 self.report_fault(shared, "cannot start a sync", &fault);
-                self.retry_sync_at = Some(next_retry_at(shared));
-                self.needs_sync |= self.log.needs_rewrite();
+                self.schedule_retry(shared);
                 false
             }
         }
+    }
+
+    /// Keeps a retry that is already scheduled. `flush.ms` or the cleaner would otherwise postpone it forever.
+    fn schedule_retry(&mut self, shared: &LaneContext) {
+        self.retry_sync_at.get_or_insert_with(|| next_retry_at(shared));
+        self.needs_sync |= self.log.needs_rewrite();
     }
 
     /// Handles the result of a background sync.
@@ -184,8 +185,7 @@ impl LocalPartition {
         match done {
             Ok(synced) => self.log.finish_sync(synced),
             Err(fault) => {
-                self.retry_sync_at = Some(next_retry_at(shared));
-                self.needs_sync |= self.log.needs_rewrite();
+                self.schedule_retry(shared);
                 self.on_sync_failed(shared, &fault);
             }
         }

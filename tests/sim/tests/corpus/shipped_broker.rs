@@ -31,9 +31,9 @@ fn deletions_restores_and_rejected_writes_reach_every_mark() {
     }
 }
 
-/// A disk that had been full for a while was taken offline at the first sync that failed after space was freed.
+/// Each background sync of a log postponed the retry of its failed sync.
 #[test]
-fn the_time_on_a_full_disk_does_not_count_against_its_backing_storage() {
+fn a_failed_sync_is_retried_while_the_cleaner_asks_for_more() {
     assert_passes(20_178_348);
 }
 
