@@ -237,9 +237,10 @@ impl LocalPartition {
     }
 
     fn go_offline(&mut self, shared: &LaneContext) {
-        self.fail_unsynced_appends(shared);
         let effects = self.replica.on_log_failed();
         self.apply_effects(shared, effects);
+        // A replica that is still the leader would commit the batches whose sync has failed.
+        self.fail_unsynced_appends(shared);
         self.publish_role();
     }
 

@@ -42,3 +42,9 @@ fn a_failed_sync_is_retried_while_the_cleaner_asks_for_more() {
 fn a_follower_gets_the_high_watermark_again_after_a_failed_sync() {
     assert_passes(20_178_757);
 }
+
+/// With `flush.messages=1`, a leader committed a batch whose sync had failed, and a power loss then removed it.
+#[test]
+fn a_batch_is_not_committed_when_its_sync_takes_the_replica_offline() {
+    assert_passes(20_179_036);
+}
