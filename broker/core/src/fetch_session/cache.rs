@@ -326,7 +326,9 @@ impl FetchSessionCache {
         let size_before = session.len();
         if entry.priority == Priority::Follower {
             // A follower also lists a partition after a response that it could not apply, for example on a full disk.
-            params.iter().for_each(|(key, _)| session.forget_sent_offsets(key));
+            params
+                .iter()
+                .for_each(|(key, _)| session.forget_sent_offsets(key));
         }
         session.update(params, forgotten);
         if session.is_empty() {

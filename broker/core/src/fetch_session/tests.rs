@@ -465,11 +465,17 @@ fn a_partition_that_a_follower_lists_again_is_in_the_next_response() {
     ] {
         let mut cache = FetchSessionCache::new(10);
         let mut fetch = |session_request| {
-            let request = SessionFetchRequest { reader, ..request(session_request, &[0]) };
+            let request = SessionFetchRequest {
+                reader,
+                ..request(session_request, &[0])
+            };
             let context = cache.new_context(request, 42, at(0)).unwrap();
             cache.record_response(&context, &key(0), read(5, RecordsPresent::No), || None)
         };
-        assert_eq!(fetch(SessionRequest::from_id_and_epoch(0, 0)), ResponseInclusion::Included);
+        assert_eq!(
+            fetch(SessionRequest::from_id_and_epoch(0, 0)),
+            ResponseInclusion::Included
+        );
         assert_eq!(fetch(SessionRequest::from_id_and_epoch(42, 1)), expected);
     }
 }

@@ -15,7 +15,11 @@ fn assert_passes(seed: u64) {
 #[test]
 fn deletions_restores_and_rejected_writes_reach_every_mark() {
     let mut coverage = Coverage::default();
-    let kinds = [FaultKind::DeleteRecords, FaultKind::WriteToMirror, FaultKind::RestoreTiered];
+    let kinds = [
+        FaultKind::DeleteRecords,
+        FaultKind::WriteToMirror,
+        FaultKind::RestoreTiered,
+    ];
     for (seed, kind) in (20_175_000..20_175_009).zip(kinds.into_iter().cycle()) {
         let limits = Constraints {
             only: Some(vec![kind, FaultKind::Crash]),
