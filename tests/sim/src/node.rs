@@ -87,8 +87,6 @@ pub enum QuorumEvent {
 pub enum ClientCommand {
     /// Stop producing and reading, and finish outstanding work.
     Settle,
-    /// Read everything from the beginning.
-    ReadAll,
     /// Submit a full in-flight window to one partition.
     Burst,
     /// Continue as a new process, with a new producer ID or member ID.

@@ -3,7 +3,6 @@
 
 mod budget;
 mod delayed_fetch;
-mod list_offsets;
 mod replica_selector;
 #[cfg(test)]
 mod tests;
@@ -12,7 +11,6 @@ use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicId};
 
 pub use self::budget::{FetchBudget, FetchLimits, NegativeSize, PartitionLimit, ReadOutcome};
 pub use self::delayed_fetch::{WakeReason, should_wake};
-pub use self::list_offsets::{LeaderLog, ListOffsetsCaller, OffsetNotAvailable};
 pub use self::replica_selector::ReplicaSelector;
 use crate::mutants::{self, Mutant};
 use crate::offsets::{EpochEndOffset, LogEnd, LogStart};

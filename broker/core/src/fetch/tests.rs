@@ -1,4 +1,4 @@
-//! Tests of fetch validation, budgets, delayed fetches and ListOffsets.
+//! Tests of fetch validation, budgets and delayed fetches.
 
 use std::time::Duration;
 
@@ -6,7 +6,6 @@ use ids::Uuid;
 use proptest::prelude::*;
 
 use super::*;
-use crate::offsets::HighWatermark;
 use crate::replica::Replica;
 use crate::testing::{TOPIC, assignment, at, log};
 
@@ -313,56 +312,4 @@ fn followers_wake_on_appends_and_consumers_on_the_watermark() {
         FetchIsolation::LastStable
     ));
     assert!(should_wake(WakeReason::RoleChanged, FetchIsolation::LogEnd));
-}
-
-// --- ListOffsets ---
-
-fn leader_log(high_watermark: i64) -> LeaderLog {
-    LeaderLog {
-        log: log(20, high_watermark),
-        epoch_start: LogEnd(Offset(10)),
-        last_stable_offset: Offset(12),
-    }
-}
-
-const UNCOMMITTED: ListOffsetsCaller = ListOffsetsCaller::Consumer(IsolationLevel::ReadUncommitted);
-
-/// L-48, L-50.
-#[test]
-fn the_latest_offset_depends_on_the_caller() {
-    assert_eq!(leader_log(15).latest_offset(UNCOMMITTED), Ok(Offset(15)));
-    assert_eq!(
-        leader_log(15).latest_offset(ListOffsetsCaller::Consumer(IsolationLevel::ReadCommitted)),
-        Ok(Offset(12))
-    );
-    assert_eq!(
-        leader_log(15).latest_offset(ListOffsetsCaller::Replica),
-        Ok(Offset(20))
-    );
-    assert_eq!(
-        leader_log(15).offset_for_timestamp(UNCOMMITTED, Some(Offset(14))),
-        Ok(Some(Offset(14)))
-    );
-    assert_eq!(
-        leader_log(15).offset_for_timestamp(UNCOMMITTED, Some(Offset(15))),
-        Ok(None),
-        "not to be read yet"
-    );
-}
-
-/// L-49.
-#[test]
-fn the_latest_offset_is_unavailable_until_the_high_watermark_reaches_the_epoch_start() {
-    let early = leader_log(8);
-    assert!(early.latest_offset(UNCOMMITTED).is_err());
-    assert!(
-        early.offset_for_timestamp(UNCOMMITTED, Some(Offset(9))).is_err(),
-        "beyond what may be read"
-    );
-    assert_eq!(
-        early.offset_for_timestamp(UNCOMMITTED, Some(Offset(3))),
-        Ok(Some(Offset(3)))
-    );
-    assert_eq!(early.latest_offset(ListOffsetsCaller::Replica), Ok(Offset(20)));
-    assert_eq!(early.log.high_watermark, HighWatermark(Offset(8)));
 }

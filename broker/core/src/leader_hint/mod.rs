@@ -16,16 +16,6 @@ use crate::fetch::LeaderHint;
 /// change from the first broker to see it. The other brokers follow within one controller round trip.
 pub const MAX_PRODUCE_DELAY: Duration = Duration::from_millis(50);
 
-/// Returns the leader of a partition according to the image.
-#[must_use]
-pub fn leader_hint(image: &Image, partition: PartitionId) -> Option<LeaderHint> {
-    let state = image.partition(partition)?;
-    Some(LeaderHint {
-        leader: state.leader,
-        epoch: state.leader_epoch,
-    })
-}
-
 /// Returns a broker's endpoint for a listener, and its rack. A hint includes only endpoints that exist (F-6, A-20).
 #[must_use]
 pub fn leader_endpoint<'a>(

@@ -8,16 +8,8 @@ use crate::testing::{at, changed, cluster, led_by, partition, with_orders};
 const ME: BrokerId = BrokerId(2);
 
 #[test]
-fn a_hint_names_leader_epoch_and_endpoint() {
+fn a_hint_names_only_an_endpoint_that_the_leader_has() {
     let image = led_by(&with_orders(cluster(3), &[&[1, 2, 3]]), 0, 3);
-    let hint = leader_hint(&image, partition(0)).unwrap();
-    assert_eq!(
-        hint,
-        LeaderHint {
-            leader: Some(BrokerId(3)),
-            epoch: LeaderEpoch(1)
-        }
-    );
     let (endpoint, rack) = leader_endpoint(&image, BrokerId(3), "PLAINTEXT").unwrap();
     assert_eq!((endpoint.host.as_str(), rack), ("broker-3", Some("rack-3")));
     assert_eq!(leader_endpoint(&image, BrokerId(3), "SSL"), None);

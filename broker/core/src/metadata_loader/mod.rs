@@ -125,12 +125,6 @@ impl MetadataLoader {
         self.applied
     }
 
-    /// Returns the committed end offset that the controllers reported, for computing the lag.
-    #[must_use]
-    pub fn committed_end(&self) -> MetadataOffset {
-        self.committed_end
-    }
-
     /// Returns when the next [`Event::Tick`] is due.
     #[must_use]
     pub fn next_tick(&self) -> Moment {

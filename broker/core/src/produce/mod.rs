@@ -6,7 +6,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
+use ids::{BrokerId, LeaderEpoch, Offset};
 
 /// The producer's `acks` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,99 +118,9 @@ impl Waiters {
         }
     }
 
-    /// Returns the number of waiters.
-    #[must_use]
-    pub fn len(&self) -> usize {
-        self.by_offset.len()
-    }
-
     /// Returns true if there are no waiters.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.by_offset.is_empty()
-    }
-}
-
-/// A produce request that waits for all its appended partitions (F-42). Partitions whose append failed are not tracked
-/// here; the shell keeps their results.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[doc(alias = "DelayedProduce")]
-pub struct PendingProduce {
-    deadline: Moment,
-    waiting: BTreeMap<WaiterId, PartitionId>,
-    outcomes: BTreeMap<PartitionId, WaitOutcome>,
-}
-
-/// The completion status of a produce request.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ProduceStatus {
-    Waiting,
-    /// Every partition has an outcome; see [`PendingProduce::into_outcomes`].
-    Complete,
-}
-
-impl PendingProduce {
-    /// Creates a request without waiters that must complete by `deadline`.
-    #[must_use]
-    pub fn with_deadline(deadline: Moment) -> Self {
-        Self {
-            deadline,
-            waiting: BTreeMap::new(),
-            outcomes: BTreeMap::new(),
-        }
-    }
-
-    /// Adds a partition to wait for. If a request lists a partition twice, the later entry applies (F-42).
-    pub fn wait_for(&mut self, waiter: WaiterId, partition: PartitionId) {
-        self.waiting.retain(|_, waiting| *waiting != partition);
-        self.waiting.insert(waiter, partition);
-    }
-
-    /// Returns the time by which the request must complete.
-    #[must_use]
-    pub fn deadline(&self) -> Moment {
-        self.deadline
-    }
-
-    /// Records the outcome of a wait. Unknown waiters are ignored.
-    pub fn on_completed(&mut self, waiter: WaiterId, outcome: WaitOutcome) -> ProduceStatus {
-        if let Some(partition) = self.waiting.remove(&waiter) {
-            self.outcomes.insert(partition, outcome);
-        }
-        self.status()
-    }
-
-    /// Times out the remaining waiters if the deadline has passed. Returns them, so that the caller can remove them
-    /// from their replicas.
-    pub fn expire(&mut self, now: Moment) -> Vec<(PartitionId, WaiterId)> {
-        if now < self.deadline {
-            return Vec::new();
-        }
-        let late = std::mem::take(&mut self.waiting);
-        self.outcomes
-            .extend(late.values().map(|partition| (*partition, WaitOutcome::TimedOut)));
-        late.into_iter()
-            .map(|(waiter, partition)| (partition, waiter))
-            .collect()
-    }
-
-    /// Returns the status. A request without waiters is complete (F-42).
-    #[must_use]
-    pub fn status(&self) -> ProduceStatus {
-        if self.waiting.is_empty() {
-            ProduceStatus::Complete
-        } else {
-            ProduceStatus::Waiting
-        }
-    }
-
-    /// Returns the outcome of each partition that waited.
-    #[must_use]
-    pub fn into_outcomes(self) -> BTreeMap<PartitionId, WaitOutcome> {
-        assert!(
-            self.waiting.is_empty(),
-            "a produce request must complete for all its partitions at once"
-        );
-        self.outcomes
     }
 }

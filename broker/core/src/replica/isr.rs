@@ -40,8 +40,6 @@ pub struct LeaderAndIsr {
 pub enum IsrRefusal {
     /// A member is fenced, shutting down or unregistered, or has another broker epoch.
     Ineligible,
-    /// The proposal was not sent, because another change of the partition is in flight.
-    NotAttempted,
     UnknownTopic,
     UnknownPartition,
     /// A newer leader epoch exists.

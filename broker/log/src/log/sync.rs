@@ -47,11 +47,6 @@ impl fmt::Debug for SyncJob {
 }
 
 impl SyncJob {
-    /// Returns the offset below which the job makes records and index entries durable.
-    pub fn upto(&self) -> Offset {
-        self.upto
-    }
-
     /// Runs the sync. Blocks on the disk, and may run on any thread.
     ///
     /// # Errors
@@ -64,13 +59,6 @@ impl SyncJob {
             generation: self.generation,
             sync_state: self.sync_state.clone(),
         })
-    }
-}
-
-impl SyncReceipt {
-    /// Returns the offset below which everything is durable.
-    pub fn upto(&self) -> Offset {
-        self.upto
     }
 }
 

@@ -287,7 +287,7 @@ impl LeaderState {
         }
         match response.outcome {
             Ok(state) => self.on_isr_committed(state, at),
-            Err(IsrRefusal::Ineligible | IsrRefusal::NotAttempted) => {
+            Err(IsrRefusal::Ineligible) => {
                 self.isr.revert();
                 self.advance_high_watermark(at)
             }
@@ -456,12 +456,6 @@ impl LeaderState {
     #[must_use]
     pub fn next_shrink_check(&self) -> Moment {
         self.next_shrink_check
-    }
-
-    /// Returns the number of produce waiters.
-    #[must_use]
-    pub fn waiter_count(&self) -> usize {
-        self.waiters.len()
     }
 }
 
