@@ -265,6 +265,12 @@ impl Follower {
         offsets_rx.blocking_recv().unwrap()
     }
 
+    /// Writes the log's current recovery point to the checkpoint file.
+    pub(super) fn checkpoint_recovery_point(&self) {
+        let offsets = self.checkpoint_offsets();
+        self.dirs.write_recovery_checkpoints(&offsets).unwrap();
+    }
+
     /// Asserts that the recovery point on disk is at most `end`, regardless of the in-memory copy.
     pub(super) fn assert_durable_before(&self, end: i64) {
         let checkpoint = Path::new("/logs/recovery-point-offset-checkpoint");

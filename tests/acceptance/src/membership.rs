@@ -61,12 +61,7 @@ pub fn run_suite(report: &mut Report) {
             "no law broken",
         )
     });
-    for mutant in mutants::ALL
-        .iter()
-        .filter(|mutant| MUTANTS.contains(&mutant.name))
-    {
-        mutants::checks(report, std::slice::from_ref(mutant));
-    }
+    mutants::checks_by_name(report, &MUTANTS);
     kubernetes::membership(report);
 }
 

@@ -48,6 +48,11 @@ fn respond(
     )
 }
 
+/// Reports that the append to `orders-0` succeeded and left this log.
+fn finish_append(fetcher: &mut ReplicaFetcher, log: LocalLog) {
+    fetcher.on_appended(partition(0), EPOCH, LogWriteOutcome::Done(log), at(0));
+}
+
 fn records() -> PartitionResponse {
     PartitionResponse::Records {
         high_watermark: HighWatermark(Offset(12)),
@@ -90,12 +95,7 @@ fn a_fetch_starts_at_the_log_end_and_carries_the_last_epoch() {
         }]
     ));
     assert_eq!(fetcher.next_action(at(1)), FetchAction::Wait, "first the append");
-    fetcher.on_appended(
-        partition(0),
-        EPOCH,
-        LogWriteOutcome::Done(local(12, Some(7))),
-        at(0),
-    );
+    finish_append(&mut fetcher, local(12, Some(7)));
     assert_eq!(next_plan(&mut fetcher, 2).fetches[0].1.offset, Offset(12));
 }
 
@@ -117,12 +117,7 @@ fn an_appended_partition_never_waits_for_the_long_poll_of_another() {
         FetchAction::Wait,
         "the other one does not take the place"
     );
-    fetcher.on_appended(
-        partition(0),
-        EPOCH,
-        LogWriteOutcome::Done(local(12, Some(7))),
-        at(0),
-    );
+    finish_append(&mut fetcher, local(12, Some(7)));
 
     let next = next_plan(&mut fetcher, 3);
     assert!(
@@ -364,12 +359,7 @@ fn a_retriable_error_backs_off_exponentially_up_to_the_maximum() {
     assert_eq!(pauses, [20, 40, 80, 160, 320, 640, 1000, 1000]);
     let plan = next_plan(&mut fetcher, now);
     let _ = respond(&mut fetcher, &plan, records(), now);
-    fetcher.on_appended(
-        partition(0),
-        EPOCH,
-        LogWriteOutcome::Done(local(12, Some(7))),
-        at(0),
-    );
+    finish_append(&mut fetcher, local(12, Some(7)));
     let plan = next_plan(&mut fetcher, now);
     let _ = respond(
         &mut fetcher,
@@ -491,12 +481,7 @@ fn an_uncommitted_tail_that_the_leader_has_deleted_resets_the_log() {
         responses.iter().any(|response| {
             let plan = next_plan(&mut fetcher, 0);
             let effects = respond(&mut fetcher, &plan, *response, 0);
-            fetcher.on_appended(
-                partition(0),
-                EPOCH,
-                LogWriteOutcome::Done(local(10, Some(6))),
-                at(0),
-            );
+            finish_append(&mut fetcher, local(10, Some(6)));
             matches!(
                 effects[..],
                 [Effect::TruncateFullyAndStartAt {

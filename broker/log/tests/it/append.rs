@@ -297,11 +297,7 @@ fn append_fails_on_a_full_disk_and_succeeds_when_space_is_freed() {
 
 #[test]
 fn full_disk_at_any_point_loses_no_appended_records() {
-    let config = LogConfig {
-        segment_bytes: 700,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    };
+    let config = indexed_segments(700);
     let mut rejected = 0;
     for capacity in (200..4_000).step_by(37) {
         let (disk, mut log) = new_log(config.clone());
@@ -346,11 +342,7 @@ fn full_disk_at_any_point_loses_no_appended_records() {
 /// there, with no partial batch.
 #[test]
 fn follower_keeps_the_batches_appended_before_the_disk_filled() {
-    let config = LogConfig {
-        segment_bytes: 700,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    };
+    let config = indexed_segments(700);
     let (_disk, mut leader) = new_log(LogConfig::default());
     let batches: Vec<_> = (0..30).map(|n| idempotent_batch(9, 0, n, 1)).collect();
     for batch in &batches {

@@ -10,11 +10,7 @@ use crate::support::failing_disk::FailingDisk;
 use crate::support::*;
 
 fn small_segments() -> LogConfig {
-    LogConfig {
-        segment_bytes: 1_000,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    }
+    indexed_segments(1_000)
 }
 
 #[test]

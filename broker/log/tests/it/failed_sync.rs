@@ -8,11 +8,7 @@ use partition_log::{AppendOutcome, EpochEnd, Log, LogConfig, LogFault, SyncActio
 use crate::support::*;
 
 fn small_segments() -> LogConfig {
-    LogConfig {
-        segment_bytes: 3_000,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    }
+    indexed_segments(3_000)
 }
 
 fn fail_sync(disk: &host::SimDisk, log: &mut Log) {

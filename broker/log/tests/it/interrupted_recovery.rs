@@ -20,11 +20,7 @@ const DAMAGES: [&[&str]; 6] = [
 ];
 
 fn config() -> LogConfig {
-    LogConfig {
-        segment_bytes: 800,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    }
+    indexed_segments(800)
 }
 
 /// A cleanly closed log of three segments, each with aborted transactions, from which some files were deleted.

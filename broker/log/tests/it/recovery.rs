@@ -612,11 +612,7 @@ fn observable_state(log: &mut Log) -> (Bytes, Arc<LeaderEpochCache>, Vec<Option<
 /// no log opened and no broker served the data.
 #[test]
 fn log_opens_and_reads_on_a_full_disk_and_appends_when_space_is_freed() {
-    let config = LogConfig {
-        segment_bytes: 1_000,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    };
+    let config = indexed_segments(1_000);
     for capacity in (-400..400).step_by(4) {
         let (disk, mut log) = new_log(config.clone());
         for n in 0..60 {

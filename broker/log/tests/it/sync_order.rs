@@ -8,11 +8,7 @@ use partition_log::{Log, LogConfig};
 use crate::support::*;
 
 fn small_segments() -> LogConfig {
-    LogConfig {
-        segment_bytes: 1_000,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    }
+    indexed_segments(1_000)
 }
 
 /// A log whose broker was killed with unsynced records and restarted. Its next sync rewrites the small files.

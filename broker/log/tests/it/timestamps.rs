@@ -67,11 +67,7 @@ fn lookup_is_bounded_by_the_log_start_and_the_upper_bound() {
 
 #[test]
 fn times_are_found_across_segments_and_after_a_restart() {
-    let config = LogConfig {
-        segment_bytes: 400,
-        index_interval_bytes: 100,
-        ..LogConfig::default()
-    };
+    let config = indexed_segments(400);
     let (disk, mut log) = new_log(config.clone());
     // Every third record is late.
     let time = |n: i64| {

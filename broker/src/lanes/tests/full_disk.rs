@@ -111,10 +111,7 @@ fn a_broker_leads_after_a_restart_on_a_full_disk() {
 fn appends_after_a_lost_tail_lower_the_stale_recovery_point() {
     let follower = Follower::new();
     follower.append(0, 10, b'a');
-    follower
-        .dirs
-        .write_recovery_checkpoints(&follower.checkpoint_offsets())
-        .unwrap();
+    follower.checkpoint_recovery_point();
     let disk = follower.killed();
     let log = disk.open(
         std::path::Path::new("/logs/orders-0/00000000000000000000.log"),
@@ -151,10 +148,7 @@ fn appends_after_a_lost_tail_and_a_long_recovery_lower_the_stale_recovery_point(
     follower.append(0, 4_000, b'a');
     follower.apply_metadata(&image("1"), ReplicaChange::Update);
     follower.append(12_000, 1, b'a');
-    follower
-        .dirs
-        .write_recovery_checkpoints(&follower.checkpoint_offsets())
-        .unwrap();
+    follower.checkpoint_recovery_point();
     assert_eq!(
         follower.dirs.checkpointed_recovery_point(&name(), DirIndex(0)).0,
         12_003

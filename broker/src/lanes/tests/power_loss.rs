@@ -38,10 +38,7 @@ fn appends_after_truncation_are_not_covered_by_the_old_recovery_point() {
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
-        follower
-            .dirs
-            .write_recovery_checkpoints(&follower.checkpoint_offsets())
-            .unwrap();
+        follower.checkpoint_recovery_point();
         follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
 
         follower.apply(FollowerOp::Truncate(Offset(9)));
@@ -61,10 +58,7 @@ fn truncated_batches_do_not_reappear_after_their_replacement() {
     for seed in 0..48 {
         let follower = Follower::new();
         follower.append(0, 10, b'a');
-        follower
-            .dirs
-            .write_recovery_checkpoints(&follower.checkpoint_offsets())
-            .unwrap();
+        follower.checkpoint_recovery_point();
         follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
 
         follower.apply(FollowerOp::Truncate(Offset(9)));
@@ -160,10 +154,7 @@ fn logs_that_were_not_opened_are_not_marked_clean() {
 fn a_log_that_could_not_be_opened_keeps_its_checkpoints_and_its_directory_is_not_marked_clean() {
     let follower = Follower::new();
     follower.append(0, 3, b'a');
-    follower
-        .dirs
-        .write_recovery_checkpoints(&follower.checkpoint_offsets())
-        .unwrap();
+    follower.checkpoint_recovery_point();
     follower
         .dirs
         .write_high_watermarks(&follower.checkpoint_offsets())
@@ -207,10 +198,7 @@ fn log_restarted_at_a_lower_offset_ignores_its_old_log_start() {
     let follower = Follower::new();
     follower.apply(FollowerOp::Restart(LogStart(Offset(90))));
     follower.append(90, 1, b'a');
-    follower
-        .dirs
-        .write_recovery_checkpoints(&follower.checkpoint_offsets())
-        .unwrap();
+    follower.checkpoint_recovery_point();
 
     follower.apply(FollowerOp::Restart(LogStart(Offset(0))));
     follower.append(0, 3, b'b');
@@ -224,10 +212,7 @@ fn log_restarted_at_a_lower_offset_ignores_its_old_log_start() {
 fn truncation_above_the_checkpoint_writes_nothing() {
     let follower = Follower::new();
     follower.append(0, 2, b'a');
-    follower
-        .dirs
-        .write_recovery_checkpoints(&follower.checkpoint_offsets())
-        .unwrap();
+    follower.checkpoint_recovery_point();
     follower.apply_metadata(&image("1000000"), ReplicaChange::Update);
     follower.append(6, 4, b'a');
 

@@ -53,7 +53,7 @@ impl TestCa {
 }
 
 /// Connects `client` to the authenticator, and returns the results of both sides.
-async fn run_handshake<T>(
+pub async fn run_handshake<T>(
     authenticator: NodeAuthenticator,
     client: impl AsyncFnOnce(TcpStream) -> T,
 ) -> (Result<InboundConnection, NodeAuthError>, T) {

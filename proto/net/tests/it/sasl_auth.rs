@@ -8,11 +8,13 @@ use std::time::Duration;
 use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
 use metadata::principal::Principal;
 use metadata::security::{ScramCredential, ScramMechanism};
-use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};
+use net::{InboundConnection, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};
 use proptest::prelude::*;
 use sasl::{CredentialProvider, FetchFn, SaslServer};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
+
+use crate::node_auth::run_handshake;
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 const SCRAM: SaslMechanism = SaslMechanism::Scram(ScramMechanism::Sha256);
@@ -62,23 +64,6 @@ fn caller(user: &str, password: &str, mechanism: SaslMechanism) -> NodeSecurity 
         },
     };
     NodeSecurity::new(None, &[Principal::user("node")]).with_sasl_client(&sasl_client, &fetch())
-}
-
-/// Connects `client` to the authenticator, and returns the results of both sides.
-async fn run_handshake<T>(
-    authenticator: NodeAuthenticator,
-    client: impl AsyncFnOnce(TcpStream) -> T,
-) -> (Result<InboundConnection, NodeAuthError>, T) {
-    let mut listener: Listener = net::bind(Some("127.0.0.1"), 0).unwrap().listen().unwrap();
-    let stream = TcpStream::connect(listener.addresses()[0]).await.unwrap();
-    let admitted = async {
-        let (stream, address) = listener.accept().await.unwrap();
-        authenticator.authenticate(stream, address).await
-    };
-    let joined = async { tokio::join!(admitted, client(stream)) };
-    tokio::time::timeout(TEST_TIMEOUT, joined)
-        .await
-        .expect("both come to an end")
 }
 
 async fn authenticate(

@@ -92,12 +92,7 @@ pub fn run_suite(report: &mut Report) {
     report.check("sim cleanings, with all faults", || {
         simulate_compaction(300, None, 1)
     });
-    for mutant in mutants::ALL
-        .iter()
-        .filter(|mutant| MUTANTS.contains(&mutant.name))
-    {
-        mutants::checks(report, std::slice::from_ref(mutant));
-    }
+    mutants::checks_by_name(report, &MUTANTS);
     speed::checks(report);
 }
 

@@ -82,12 +82,7 @@ pub fn run_suite(report: &mut Report, minutes: Option<u64>) {
     report.check(ON_PROCESSES, || {
         benign_faults::on_processes(Duration::from_secs(60 * minutes.unwrap_or(10)))
     });
-    for mutant in mutants::ALL
-        .iter()
-        .filter(|mutant| MUTANTS.contains(&mutant.name))
-    {
-        mutants::checks(report, std::slice::from_ref(mutant));
-    }
+    mutants::checks_by_name(report, &MUTANTS);
 }
 
 fn command_line(drill: &str, before: &str) -> String {

@@ -132,12 +132,7 @@ fn simulated(report: &mut Report) {
         test_output_line("--lib partially_visible_transaction_is_rejected", " 1 passed")
     });
     report.check("sim with all faults", seeds);
-    for mutant in mutants::ALL
-        .iter()
-        .filter(|mutant| MUTANTS.contains(&mutant.name))
-    {
-        mutants::checks(report, std::slice::from_ref(mutant));
-    }
+    mutants::checks_by_name(report, &MUTANTS);
 }
 
 /// Runs seeds, half of which have transactions. Each rare transaction branch must be reached often.

@@ -7,7 +7,6 @@ use anyhow::{Result, bail, ensure};
 use interop::load::java::JavaLoad;
 use interop::load::{Load, LoadConfig};
 use tests::cluster::{Cluster, ClusterBuilder, NodeId};
-use tests::load::Acknowledgements;
 use tests::raw::requests::NewTopic;
 use tests::{http_probe, queries, wait};
 
@@ -92,24 +91,7 @@ impl FaultRun<'_> {
         let to = Instant::now();
         // Collect the measurements even after a failure, when they matter most.
         let (written, java_report) = (run.load.finish_lenient(), run.java.finish_lenient());
-        let audit = |client, acknowledgements: &Acknowledgements, sends, failed| RecordAudit {
-            client,
-            acknowledged: acknowledgements.count(),
-            gap: acknowledgements.longest_gap(from, to),
-            failed,
-            sends,
-            read_results: Vec::new(),
-        };
-        let sends = java_report.sends();
-        let mut audits = [
-            audit(
-                "librdkafka",
-                &written.acknowledgements,
-                written.sends,
-                written.errors,
-            ),
-            audit("Java", &java_report.acknowledgements, sends, java_report.errors),
-        ];
+        let mut audits = RecordAudit::of_both_clients(written, java_report, from..to);
         read(&bootstrap, "read back", &mut audits);
         Ok((summary, audits))
     }

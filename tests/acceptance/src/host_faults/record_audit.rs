@@ -1,8 +1,12 @@
 //! The audit of one client's records: its longest wait, its failed sends, and lost or duplicated records.
 
 use std::fmt::{self, Write as _};
-use std::time::Duration;
+use std::ops::Range;
+use std::time::{Duration, Instant};
 
+use ::tests::load::Acknowledgements;
+use interop::load::SendHistory;
+use interop::load::java::ProducerReport;
 use oracle::{AnomalyClass, History, Reader, Send, Verdict, check};
 
 use super::reading::ReadResult;
@@ -22,6 +26,31 @@ pub struct RecordAudit {
 }
 
 impl RecordAudit {
+    /// Starts the audits of librdkafka and of the Java client, in this order. Only gaps within `window` count.
+    pub fn of_both_clients(
+        librdkafka: SendHistory,
+        java: ProducerReport,
+        window: Range<Instant>,
+    ) -> [Self; 2] {
+        let audit = |client, acknowledgements: &Acknowledgements, sends, failed| Self {
+            client,
+            acknowledged: acknowledgements.count(),
+            gap: acknowledgements.longest_gap(window.start, window.end),
+            failed,
+            sends,
+            read_results: Vec::new(),
+        };
+        [
+            audit(
+                "librdkafka",
+                &librdkafka.acknowledgements,
+                librdkafka.sends,
+                librdkafka.errors,
+            ),
+            audit("Java", &java.acknowledgements, java.sends(), java.errors),
+        ]
+    }
+
     /// Checks the records read from `source`.
     pub fn verify(&mut self, source: &str, reading: ReadResult) {
         let ReadResult { reads, errors } = reading;

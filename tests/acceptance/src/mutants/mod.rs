@@ -17,6 +17,13 @@ pub fn checks(report: &mut Report, table: &[Mutant]) {
     }
 }
 
+/// Runs one check per mutant of [`ALL`] that has one of these names.
+pub fn checks_by_name(report: &mut Report, names: &[&str]) {
+    for mutant in ALL.iter().filter(|mutant| names.contains(&mutant.name)) {
+        checks(report, std::slice::from_ref(mutant));
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -9,7 +9,6 @@ use interop::load::java::JavaLoad;
 use interop::load::{Load, LoadConfig, read_all};
 use oracle::Reader;
 use tests::client_config::ConnectionConfig;
-use tests::load::Acknowledgements;
 use tests::wait;
 
 use crate::host_faults::reading::ReadResult;
@@ -83,24 +82,7 @@ impl Loads {
             self.java.finish_lenient(),
             Instant::now(),
         );
-        let audit = |client, acknowledgements: &Acknowledgements, sends, failed| RecordAudit {
-            client,
-            acknowledged: acknowledgements.count(),
-            gap: acknowledgements.longest_gap(self.started, ended),
-            failed,
-            sends,
-            read_results: Vec::new(),
-        };
-        let sends = java_report.sends();
-        let mut audits = [
-            audit(
-                "librdkafka",
-                &written.acknowledgements,
-                written.sends,
-                written.errors,
-            ),
-            audit("Java", &java_report.acknowledgements, sends, java_report.errors),
-        ];
+        let mut audits = RecordAudit::of_both_clients(written, java_report, self.started..ended);
         for (topic, audit) in TOPICS.into_iter().zip(&mut audits) {
             let read = read_all(
                 self.client_config.clone(),

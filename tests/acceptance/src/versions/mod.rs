@@ -56,12 +56,7 @@ pub fn run_suite(report: &mut Report) {
             20,
         )
     });
-    for mutant in mutants::ALL
-        .iter()
-        .filter(|mutant| MUTANTS.contains(&mutant.name))
-    {
-        mutants::checks(report, std::slice::from_ref(mutant));
-    }
+    mutants::checks_by_name(report, &MUTANTS);
 }
 
 fn probes() -> Result<String> {

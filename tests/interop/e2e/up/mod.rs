@@ -136,6 +136,13 @@ impl Up {
         panic!("{part:?} is not in {lines:#?}");
     }
 
+    /// Waits until `up` suggests a command to restart a node, and runs that command.
+    async fn restart_as_suggested(&mut self) -> Child {
+        let lines = self.stderr_until("to restart this one, run: ").await;
+        let (_, command) = lines.last().unwrap().split_once("this one, run: ").unwrap();
+        start_manually(command).await
+    }
+
     fn terminate(&self) {
         signal(self.child.id().unwrap(), Signal::TERM);
     }
@@ -492,16 +499,7 @@ async fn manually_restarted_node_is_stopped_with_the_cluster() {
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    let stderr_text = up.stderr_until("to restart this one, run: ").await;
-    let mut restarted = start_manually(
-        stderr_text
-            .last()
-            .unwrap()
-            .split("this one, run: ")
-            .nth(1)
-            .unwrap(),
-    )
-    .await;
+    let mut restarted = up.restart_as_suggested().await;
 
     up.terminate();
     let (code, lines) = up.wait_for_exit().await;
@@ -527,16 +525,7 @@ async fn exit_of_a_manually_started_last_node_is_detected() {
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
     signal(pid(&serving, "broker-2"), Signal::KILL);
-    let stderr_text = up.stderr_until("to restart this one, run: ").await;
-    let mut restarted = start_manually(
-        stderr_text
-            .last()
-            .unwrap()
-            .split("this one, run: ")
-            .nth(1)
-            .unwrap(),
-    )
-    .await;
+    let mut restarted = up.restart_as_suggested().await;
     for name in ["controller-101", "broker-1"] {
         signal(pid(&serving, name), Signal::KILL);
         up.stderr_until("the other nodes keep running").await;

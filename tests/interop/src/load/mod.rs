@@ -7,4 +7,4 @@ pub mod under_load;
 pub mod write;
 
 pub use read::{TailReader, for_each_record, read_all};
-pub use write::{Load, LoadConfig};
+pub use write::{Load, LoadConfig, SendHistory};

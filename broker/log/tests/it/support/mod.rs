@@ -33,6 +33,15 @@ pub fn dir() -> PathBuf {
     PathBuf::from("/logs/orders-0")
 }
 
+/// Returns a config whose index is so dense that even small segments have entries.
+pub fn indexed_segments(segment_bytes: u32) -> LogConfig {
+    LogConfig {
+        segment_bytes,
+        index_interval_bytes: 100,
+        ..LogConfig::default()
+    }
+}
+
 /// Creates an in-memory disk with an empty log.
 pub fn new_log(config: LogConfig) -> (SimDisk, Log) {
     let disk = SimDisk::new();
