@@ -3,7 +3,7 @@
 use crate::coverage::{Coverage, Mark};
 
 /// The seeds of the corpus.
-pub const SEEDS: std::ops::Range<u64> = 1..31;
+pub const SEEDS: std::ops::Range<u64> = 1..47;
 
 /// Marks for corrupt batches. The corpus hits corruption too rarely, so dedicated runs must reach these.
 pub const BIT_ROT_MARKS: &[Mark] = &[

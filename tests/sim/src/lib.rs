@@ -20,6 +20,7 @@ pub mod message;
 pub mod mirror_source;
 mod mounts;
 pub mod mutants;
+mod named_enum;
 pub mod network;
 pub mod node;
 pub mod observation;

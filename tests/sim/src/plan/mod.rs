@@ -68,6 +68,14 @@ pub struct Topology {
     pub brokers: usize,
 }
 
+impl Topology {
+    /// Creates a topology.
+    #[must_use]
+    pub const fn new(controllers: usize, brokers: usize) -> Self {
+        Self { controllers, brokers }
+    }
+}
+
 /// Consumer groups, and the topic of their coordinators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupPlan {

@@ -128,6 +128,8 @@ impl World {
     }
 
     pub(super) fn track_pointers(&mut self, before: &Image, after: &Image) {
+        // An operator who turns tiering off deletes the remote log.
+        self.tiering.restored.retain(|id, _| after.is_tiered(id.topic));
         for id in after.remote.changed_since(&before.remote) {
             let was = before.remote.log(id);
             let is = after.remote.log(id);

@@ -5,16 +5,13 @@ use sim::coverage::Coverage;
 use sim::plan::FaultKind::{self, *};
 use sim::plan::{Constraints, Extension, Plan, Topology};
 
-use super::assert_passes_as_given;
+use super::{assert_passes_as_given, assert_reached};
 
 /// Returns the constraints of a diskless run with one controller, no groups, and only these faults.
 fn diskless_limits(brokers: usize, only: &[FaultKind]) -> Constraints {
     Constraints {
         only: Some(only.to_vec()),
-        topology: Some(Topology {
-            controllers: 1,
-            brokers,
-        }),
+        topology: Some(Topology::new(1, brokers)),
         without: vec![Extension::Groups],
         diskless: true,
         ..Constraints::default()
@@ -32,9 +29,7 @@ fn diskless_topics_survive_faults_and_reach_every_mark() {
     for (seeds, limits) in [(1..6, with_groups), (15..21, races.clone()), (76..78, races)] {
         seeds.for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
     }
-    for mark in corpus::DISKLESS_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::DISKLESS_MARKS);
 }
 
 #[test]

@@ -16,7 +16,7 @@ mod tiering;
 use std::time::Duration;
 
 use sim::corpus;
-use sim::coverage::Coverage;
+use sim::coverage::{Coverage, Mark};
 use sim::plan::{Constraints, Extension, FaultKind, Topology};
 use sim::run::{replay_command, run};
 
@@ -35,6 +35,24 @@ fn all_extras_except(kept: Extension) -> Vec<Extension> {
         .copied()
         .filter(|extra| *extra != kept)
         .collect()
+}
+
+/// Parses the value of `--without`.
+fn extensions(names: &str) -> Vec<Extension> {
+    names
+        .split(',')
+        .map(|name| Extension::from_name(name).unwrap())
+        .collect()
+}
+
+/// Returns the constraints of a shrunk run, from the `--faults`, `--safety-ms` and `--without` of its replay command.
+fn shrunk(faults: &[usize], safety_ms: Option<u64>, without: Vec<Extension>) -> Constraints {
+    Constraints {
+        faults: Some(faults.to_vec()),
+        safety_max: safety_ms.map(Duration::from_millis),
+        without,
+        ..Constraints::default()
+    }
 }
 
 /// Runs a seed without restart leases and the consumer protocol, which would change the order of events that it is kept
@@ -68,6 +86,17 @@ fn assert_passes_as_given(seed: u64, limits: &Constraints) -> sim::run::RunOutco
     outcome
 }
 
+/// Runs a seed exactly as `cargo sim` does.
+fn assert_passes_with_all_faults(seed: u64) {
+    assert_eq!(run(seed, &Constraints::default()).violation, None, "seed {seed}");
+}
+
+fn assert_reached(coverage: &Coverage, marks: &[Mark]) {
+    for mark in marks {
+        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
+    }
+}
+
 #[test]
 fn fixed_corpus_passes_and_reaches_every_required_mark() {
     let mut coverage = Coverage::default();
@@ -82,10 +111,7 @@ fn fixed_corpus_passes_and_reaches_every_required_mark() {
 fn corrupt_batches_are_rejected_by_readers_and_truncated_by_recovery() {
     let limits = Constraints {
         only: Some(vec![FaultKind::BitRot, FaultKind::Crash]),
-        topology: Some(Topology {
-            controllers: 3,
-            brokers: 3,
-        }),
+        topology: Some(Topology::new(3, 3)),
         without: all_extras_except(Extension::BitRot),
         ..Constraints::default()
     };
@@ -94,9 +120,7 @@ fn corrupt_batches_are_rejected_by_readers_and_truncated_by_recovery() {
     for seed in (1..13).chain(127..135) {
         coverage.merge(&assert_passes(seed, &limits).coverage);
     }
-    for mark in corpus::BIT_ROT_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::BIT_ROT_MARKS);
 }
 
 #[test]
@@ -106,12 +130,10 @@ fn crashes_during_compaction_keep_the_latest_values() {
         ..Constraints::default()
     };
     let mut coverage = Coverage::default();
-    for seed in 1..11 {
+    for seed in 9..19 {
         coverage.merge(&assert_passes(seed, &limits).coverage);
     }
-    for mark in corpus::CLEANER_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::CLEANER_MARKS);
 }
 
 #[test]
@@ -120,18 +142,13 @@ fn feature_levels_change_during_rolling_restarts_and_unclean_elections_pick_the_
     for kind in [FaultKind::Upgrade, FaultKind::LoseIsr] {
         let limits = Constraints {
             only: Some(vec![kind, FaultKind::TransferLeadership]),
-            topology: Some(Topology {
-                controllers: 3,
-                brokers: 3,
-            }),
+            topology: Some(Topology::new(3, 3)),
             without: Extension::ALL.to_vec(),
             ..Constraints::default()
         };
         (1..7).for_each(|seed| coverage.merge(&assert_passes(seed, &limits).coverage));
     }
-    for mark in corpus::VERSION_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::VERSION_MARKS);
 }
 
 #[test]
@@ -142,9 +159,7 @@ fn a_metadata_rollback_loses_no_record_and_reuses_no_epoch() {
     };
     let mut coverage = Coverage::default();
     (1..9).for_each(|seed| coverage.merge(&assert_passes(seed, &limits).coverage));
-    for mark in corpus::ROLLBACK_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::ROLLBACK_MARKS);
 }
 
 #[test]
@@ -157,9 +172,7 @@ fn consumer_groups_rebalance_and_migrate_with_one_owner_per_partition() {
         };
         seeds.for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
     }
-    for mark in corpus::CONSUMER_GROUP_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::CONSUMER_GROUP_MARKS);
 }
 
 #[test]
@@ -170,9 +183,7 @@ fn share_groups_survive_crashes_and_isolated_brokers() {
     };
     let mut coverage = Coverage::default();
     (1..9).for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
-    for mark in corpus::SHARE_GROUP_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::SHARE_GROUP_MARKS);
 }
 
 #[test]
@@ -216,16 +227,12 @@ fn recreated_topic_keeps_its_log() {
 }
 
 /// Regression: a follower truncated its log and appended new batches, and lost power before syncing either. The
-/// truncated records came back below a high watermark meant for the new ones. A truncation now requests a sync, in both
-/// the simulator and the broker.
+/// truncated records came back below a high watermark meant for the new ones.
 #[test]
 fn truncated_records_do_not_return_after_a_power_loss() {
     let limits = Constraints {
         only: Some(vec![FaultKind::PowerLoss, FaultKind::Isolate]),
-        topology: Some(Topology {
-            controllers: 3,
-            brokers: 3,
-        }),
+        topology: Some(Topology::new(3, 3)),
         ..original_limits()
     };
     assert_passes(138, &limits);
@@ -242,37 +249,27 @@ fn truncation_on_a_full_disk_updates_the_replica() {
 /// left no leader. A controller treats every unclean shutdown alike, so fault injection must avoid this.
 #[test]
 fn broker_back_from_a_power_loss_is_not_relied_on_to_lead() {
-    let limits = Constraints {
-        faults: Some(vec![6, 8, 9]),
-        safety_max: Some(Duration::from_millis(13_337)),
-        ..original_limits()
-    };
-    assert_passes(2_937_984_658, &limits);
+    let without = Extension::ALL.to_vec();
+    assert_passes(2_937_984_658, &shrunk(&[6, 8, 9], Some(13_337), without));
 }
 
 /// Regression: a second graceful shutdown before registration removed the clean shutdown marker, so the broker counted
-/// as killed, and with the other disk wiped no replica could lead. The real broker kept the marker but the simulator
-/// did not, so the rule is now in the pure core.
+/// as killed, and with the other disk wiped no replica could lead.
 #[test]
 fn shutdown_before_registration_keeps_the_clean_shutdown_marker() {
-    let limits = Constraints {
-        faults: Some(vec![0, 1, 2, 3, 4, 5, 6, 8]),
-        safety_max: Some(Duration::from_millis(16_903)),
-        ..original_limits()
-    };
-    assert_passes(163_919_579, &limits);
+    let without = Extension::ALL.to_vec();
+    assert_passes(
+        163_919_579,
+        &shrunk(&[0, 1, 2, 3, 4, 5, 6, 8], Some(16_903), without),
+    );
 }
 
 /// Regression: a follower truncated its log on a full disk but kept its producer state. As leader it took a retried
 /// batch for a duplicate, and would have acknowledged records that were in no log.
 #[test]
 fn truncation_on_a_full_disk_also_resets_producer_state() {
-    let limits = Constraints {
-        faults: Some(vec![1, 3, 4, 5]),
-        safety_max: Some(Duration::from_millis(16_006)),
-        ..original_limits()
-    };
-    assert_passes(2_808_094_786, &limits);
+    let without = Extension::ALL.to_vec();
+    assert_passes(2_808_094_786, &shrunk(&[1, 3, 4, 5], Some(16_006), without));
 }
 
 /// Regression: a broker shut down before learning its epoch, and its registration committed afterward. The next process
@@ -280,295 +277,129 @@ fn truncation_on_a_full_disk_also_resets_producer_state() {
 /// that never served.
 #[test]
 fn registration_committed_after_shutdown_does_not_count_as_unclean() {
-    let limits = Constraints {
-        faults: Some(vec![2, 3, 5, 9, 10, 13]),
-        without: all_extras_except(Extension::BitRot),
-        ..Constraints::default()
-    };
-    assert_passes(4_220_313_361, &limits);
+    let without = all_extras_except(Extension::BitRot);
+    assert_passes(4_220_313_361, &shrunk(&[2, 3, 5, 9, 10, 13], None, without));
 }
 
 /// A broker with a full disk may exit, which a controller sees as a kill, while another broker gets an empty disk.
 #[test]
 fn broker_that_exits_on_a_full_disk_is_not_relied_on_to_lead() {
-    let limits = Constraints {
-        faults: Some(vec![3, 4, 5]),
-        safety_max: Some(Duration::from_millis(8_000)),
-        ..original_limits()
-    };
-    assert_passes(1_545_689_106, &limits);
+    let without = Extension::ALL.to_vec();
+    assert_passes(1_545_689_106, &shrunk(&[3, 4, 5], Some(8_000), without));
 }
 
 /// Regression: a connection's pipeline effects were executed recursively, so responses overtook each other.
 #[test]
 fn responses_that_complete_together_are_sent_in_order() {
-    let limits = Constraints {
-        faults: Some(vec![0, 2, 5]),
-        ..original_limits()
-    };
-    assert_passes(1_638_781_164, &limits);
+    let without = Extension::ALL.to_vec();
+    assert_passes(1_638_781_164, &shrunk(&[0, 2, 5], None, without));
 }
 
 /// Regression: raising `min.insync.replicas` while the last ISR member was shut down cleared the ELR, so no replica
 /// could lead although nothing was lost.
 #[test]
 fn changing_min_isr_while_leaderless_keeps_an_electable_replica() {
-    let limits = Constraints {
-        faults: Some(vec![2, 4, 5, 6, 13]),
-        safety_max: Some(Duration::from_millis(16_762)),
-        without: all_extras_except(Extension::Configs),
-        ..Constraints::default()
-    };
-    assert_passes(500_111, &limits);
+    let without = all_extras_except(Extension::Configs);
+    assert_passes(500_111, &shrunk(&[2, 4, 5, 6, 13], Some(16_762), without));
 }
 
 /// Regression: a follower's disk had no space for the transaction index. The retried marker ended no transaction, and
 /// consumers of that replica received the aborted record.
 #[test]
 fn abort_on_a_full_disk_is_reported_to_consumers() {
-    let limits = Constraints {
-        faults: Some(vec![3, 9]),
-        safety_max: Some(Duration::from_millis(4_902)),
-        without: vec![
-            Extension::BitRot,
-            Extension::FailedSyncs,
-            Extension::StopAll,
-            Extension::Reassign,
-            Extension::Compaction,
-            Extension::Witnesses,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(38, &limits);
+    let without =
+        extensions("bit-rot,failed-syncs,stop-all,reassign,compaction,witnesses,unverified,retention,moves");
+    assert_passes(38, &shrunk(&[3, 9], Some(4_902), without));
 }
 
 /// Regression: the cleaner kept only a producer's last batch. A new replica that copied such a log rejected retries of
 /// earlier batches as out of order.
 #[test]
 fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
-    let limits = Constraints {
-        faults: Some(vec![0, 1, 2, 9, 10, 12]),
-        without: vec![
-            Extension::Groups,
-            Extension::Configs,
-            Extension::NearlyFullDisks,
-            Extension::Directories,
-            Extension::Transactions,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(7_000_350, &limits);
+    let without = extensions(
+        "groups,configs,cramped-disks,directories,transactions,upgrades,unclean,unverified,retention,moves",
+    );
+    assert_passes(7_000_350, &shrunk(&[0, 1, 2, 9, 10, 12], None, without));
 }
 
 /// A power loss emptied `txnindex-checkpoint`, so the next start rebuilt a transaction index. It truncated the file, and the full
 /// disk rejected the new entries. The retry took the empty file for a segment without aborted transactions.
 #[test]
 fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
-    let limits = Constraints {
-        faults: Some(vec![1, 5, 7, 8, 13]),
-        safety_max: Some(Duration::from_millis(17_216)),
-        without: vec![
-            Extension::NearlyFullDisks,
-            Extension::StopAll,
-            Extension::Reassign,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(2_581_302_157, &limits);
+    let without = extensions("cramped-disks,stop-all,reassign,upgrades,unclean,unverified,retention,moves");
+    assert_passes(2_581_302_157, &shrunk(&[1, 5, 7, 8, 13], Some(17_216), without));
 }
 
 /// A broker shut down cleanly while a sync job was still queued. That job held the rewritten `partition.metadata`, so a power
 /// loss emptied the file, and the next start treated the log as a stray.
 #[test]
 fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
-    let limits = Constraints {
-        faults: Some(vec![0, 1, 2, 5, 14, 15, 17]),
-        safety_max: Some(Duration::from_millis(6_961)),
-        without: vec![
-            Extension::Groups,
-            Extension::BitRot,
-            Extension::Reassign,
-            Extension::Transactions,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(910_001_144, &limits);
+    let without =
+        extensions("groups,bit-rot,reassign,transactions,upgrades,unclean,unverified,retention,moves");
+    assert_passes(
+        910_001_144,
+        &shrunk(&[0, 1, 2, 5, 14, 15, 17], Some(6_961), without),
+    );
 }
 
 /// A leader that had copied a compacted log knew a start of an epoch that was too late. A returning follower truncated only to
 /// there, and kept uncommitted records below the high watermark.
 #[test]
 fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
-    let limits = Constraints {
-        faults: Some(vec![8, 9, 11, 12]),
-        safety_max: Some(Duration::from_millis(8_525)),
-        without: vec![
-            Extension::Groups,
-            Extension::BitRot,
-            Extension::Directories,
-            Extension::Reassign,
-            Extension::Transactions,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(2_740_468_898, &limits);
+    let without = extensions(
+        "groups,bit-rot,directories,reassign,transactions,upgrades,unclean,unverified,retention,moves",
+    );
+    assert_passes(2_740_468_898, &shrunk(&[8, 9, 11, 12], Some(8_525), without));
 }
 
 /// A fenced producer's EndTxn was taken for a retry, so two producers shared an epoch and a committed transaction lost its records.
 #[test]
 fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
-    let limits = Constraints {
-        faults: Some(vec![0, 1, 6, 7, 9, 10, 11, 12]),
-        without: vec![
-            Extension::StopAll,
-            Extension::Compaction,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_800_033, &limits);
+    let without = extensions("stop-all,compaction,upgrades,unclean,unverified,retention,moves");
+    assert_passes(15_800_033, &shrunk(&[0, 1, 6, 7, 9, 10, 11, 12], None, without));
 }
 
 /// Two disks of one broker were full. When the first had space again, the simulator wiped another broker, and the first one then
 /// exited uncleanly. With both replicas out of the ELR, only an unclean election can choose a leader.
 #[test]
 fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
-    let limits = Constraints {
-        faults: Some(vec![4, 5, 11, 12, 13]),
-        safety_max: Some(Duration::from_millis(9_700)),
-        without: vec![
-            Extension::BitRot,
-            Extension::FailedSyncs,
-            Extension::StopAll,
-            Extension::Compaction,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_805_180, &limits);
+    let without =
+        extensions("bit-rot,failed-syncs,stop-all,compaction,upgrades,unclean,unverified,retention,moves");
+    assert_passes(15_805_180, &shrunk(&[4, 5, 11, 12, 13], Some(9_700), without));
 }
 
 /// A broker without a log directory joined the ISR of a new partition, and became its only member before it exited.
 #[test]
 fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
-    let limits = Constraints {
-        faults: Some(vec![1, 6, 7, 9]),
-        safety_max: Some(Duration::from_millis(7_731)),
-        without: vec![
-            Extension::Directories,
-            Extension::StopAll,
-            Extension::Reassign,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_801_207, &limits);
+    let without = extensions("directories,stop-all,reassign,upgrades,unclean,unverified,retention,moves");
+    assert_passes(15_801_207, &shrunk(&[1, 6, 7, 9], Some(7_731), without));
 }
 
 /// After a metadata rollback, the only complete replica could not be read and was reported as missing, so a short log was elected.
 #[test]
 fn an_unreadable_log_keeps_the_election_after_a_rollback_waiting() {
-    let limits = Constraints {
-        faults: Some(vec![0, 6, 14, 15]),
-        without: vec![
-            Extension::NearlyFullDisks,
-            Extension::Directories,
-            Extension::StopAll,
-            Extension::Reassign,
-            Extension::Compaction,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Witnesses,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_821_309, &limits);
+    let without = extensions(
+        "cramped-disks,directories,stop-all,reassign,compaction,upgrades,unclean,witnesses,unverified,retention,moves",
+    );
+    assert_passes(15_821_309, &shrunk(&[0, 6, 14, 15], None, without));
 }
 
 /// A full disk kept the log of a deleted topic, and the recovery from a metadata rollback adopted it.
 #[test]
 fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
-    let limits = Constraints {
-        faults: Some(vec![8, 9, 11]),
-        safety_max: Some(Duration::from_millis(11_011)),
-        without: vec![
-            Extension::BitRot,
-            Extension::Configs,
-            Extension::FailedSyncs,
-            Extension::Directories,
-            Extension::Reassign,
-            Extension::Compaction,
-            Extension::Transactions,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_821_685, &limits);
+    let without = extensions(
+        "bit-rot,configs,failed-syncs,directories,reassign,compaction,transactions,upgrades,unclean,unverified,retention,moves",
+    );
+    assert_passes(15_821_685, &shrunk(&[8, 9, 11], Some(11_011), without));
 }
 
 /// The minimum ISR was raised while an election was deferred, so two short logs seemed to be enough to elect one.
 #[test]
 fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
-    let limits = Constraints {
-        faults: Some(vec![0, 1, 2, 10, 17]),
-        safety_max: Some(Duration::from_millis(13_458)),
-        without: vec![
-            Extension::FailedSyncs,
-            Extension::StopAll,
-            Extension::Reassign,
-            Extension::Transactions,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Witnesses,
-            Extension::Unverified,
-            Extension::Retention,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_823_396, &limits);
+    let without = extensions(
+        "failed-syncs,stop-all,reassign,transactions,upgrades,unclean,witnesses,unverified,retention,moves",
+    );
+    assert_passes(15_823_396, &shrunk(&[0, 1, 2, 10, 17], Some(13_458), without));
 }
 
 /// The restored metadata had registrations of an older release, which blocked the acceptance after the recovery had
@@ -588,103 +419,46 @@ fn stale_registrations_do_not_block_the_acceptance_of_a_rollback() {
 /// A new replica copied a transaction's record from one leader. The next leader had compacted the record and its marker.
 #[test]
 fn a_replica_that_missed_a_marker_copies_the_log_again() {
-    use Extension::{
-        BitRot, Configs, Directories, Moves, Reassign, Retention, Rollback, Unclean, Unverified, Upgrades,
-    };
-    let limits = Constraints {
-        faults: Some(vec![0, 3, 4, 10, 13, 14, 15, 16, 17, 18]),
-        without: vec![
-            BitRot,
-            Configs,
-            Directories,
-            Reassign,
-            Upgrades,
-            Unclean,
-            Rollback,
-            Unverified,
-            Retention,
-            Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_828_992, &limits);
+    let without = extensions(
+        "bit-rot,configs,directories,reassign,upgrades,unclean,rollback,unverified,retention,moves",
+    );
+    assert_passes(
+        15_828_992,
+        &shrunk(&[0, 3, 4, 10, 13, 14, 15, 16, 17, 18], None, without),
+    );
 }
 
 /// The only broker had lost its metadata and could not read one disk. The rollback was accepted without that disk's partitions.
 #[test]
 fn a_rollback_is_not_accepted_while_a_disk_may_hide_topics() {
-    use Extension::{BitRot, Moves, Reassign, Retention, Unclean, Unverified, Upgrades, Witnesses};
-    let limits = Constraints {
-        faults: Some(vec![8, 11, 15]),
-        without: vec![
-            BitRot, Reassign, Upgrades, Unclean, Witnesses, Unverified, Retention, Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_830_145, &limits);
+    let without = extensions("bit-rot,reassign,upgrades,unclean,witnesses,unverified,retention,moves");
+    assert_passes(15_830_145, &shrunk(&[8, 11, 15], None, without));
 }
 
 /// A full disk had no room for the new segment of a log that restarted at its leader's log start offset.
 #[test]
 fn a_full_truncation_on_a_full_disk_keeps_the_log_directory_online() {
-    use Extension::{
-        BitRot, Compaction, Configs, FailedSyncs, Reassign, Rollback, Unclean, Unverified, Upgrades,
-        Witnesses,
-    };
-    let limits = Constraints {
-        faults: Some(vec![4, 8]),
-        without: vec![
-            BitRot,
-            Configs,
-            FailedSyncs,
-            Reassign,
-            Compaction,
-            Upgrades,
-            Unclean,
-            Witnesses,
-            Rollback,
-            Unverified,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_830_823, &limits);
+    let without = extensions(
+        "bit-rot,configs,failed-syncs,reassign,compaction,upgrades,unclean,witnesses,rollback,unverified",
+    );
+    assert_passes(15_830_823, &shrunk(&[4, 8], None, without));
 }
 
 /// A full disk kept a deleted topic's log in place. The broker's later graceful shutdown then counted as unclean, and it left the ELR.
 #[test]
 fn a_deletion_that_failed_on_a_full_disk_is_retried() {
-    let limits = Constraints {
-        faults: Some(vec![1, 3, 7, 10, 11]),
-        without: vec![
-            Extension::BitRot,
-            Extension::Configs,
-            Extension::FailedSyncs,
-            Extension::Directories,
-            Extension::Reassign,
-            Extension::Compaction,
-            Extension::Upgrades,
-            Extension::Unclean,
-            Extension::Witnesses,
-            Extension::Rollback,
-            Extension::Unverified,
-            Extension::Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes(15_832_905, &limits);
+    let without = extensions(
+        "bit-rot,configs,failed-syncs,directories,reassign,compaction,upgrades,unclean,witnesses,rollback,unverified,moves",
+    );
+    assert_passes(15_832_905, &shrunk(&[1, 3, 7, 10, 11], None, without));
 }
 
 /// Power losses removed every log of the empty last partition of `__consumer_offsets`. The topic was adopted with one partition
 /// fewer, so groups mapped to partitions that lacked their offsets.
 #[test]
 fn an_internal_topic_keeps_its_partition_count_after_a_rollback() {
-    use Extension::{Moves, NearlyFullDisks, Reassign, StopAll, Unclean, Unverified};
-    let limits = Constraints {
-        faults: Some(vec![1, 8, 9, 16, 17, 18]),
-        without: vec![NearlyFullDisks, StopAll, Reassign, Unclean, Unverified, Moves],
-        ..Constraints::default()
-    };
-    assert_passes(15_832_093, &limits);
+    let without = extensions("cramped-disks,stop-all,reassign,unclean,unverified,moves");
+    assert_passes(15_832_093, &shrunk(&[1, 8, 9, 16, 17, 18], None, without));
 }
 
 /// The adoption dropped the replicas that were down during a lost reassignment, although only they had all records.
@@ -721,40 +495,24 @@ fn a_cancelled_reassignment_elects_the_best_log() {
 /// A leader lost its log start offset, and had no epochs for the records that came back.
 #[test]
 fn a_leader_knows_the_epochs_of_all_its_records() {
-    use Extension::*;
-    let limits = Constraints {
-        faults: Some(vec![3, 11, 13, 15, 16]),
-        without: vec![
-            BitRot,
-            NearlyFullDisks,
-            Reassign,
-            Compaction,
-            Upgrades,
-            Unclean,
-            Rollback,
-            Unverified,
-            Retention,
-            Moves,
-            Leases,
-            ConsumerProtocol,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes_as_given(15_875_817, &limits);
+    let without = extensions(
+        "bit-rot,cramped-disks,reassign,compaction,upgrades,unclean,rollback,unverified,retention,moves,leases,consumer-protocol",
+    );
+    assert_passes_as_given(15_875_817, &shrunk(&[3, 11, 13, 15, 16], None, without));
 }
 
 /// A log whose deletion had failed was opened again as cleanly closed, and its records were never synced.
 #[test]
 fn a_log_that_is_opened_again_is_recovered() {
-    use Extension::*;
-    let limits = Constraints {
-        faults: Some(vec![0, 1, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 16, 17, 18, 19]),
-        without: vec![
-            BitRot, Compaction, Upgrades, Unclean, Rollback, Unverified, Retention, Moves,
-        ],
-        ..Constraints::default()
-    };
-    assert_passes_as_given(15_874_332, &limits);
+    let without = extensions("bit-rot,compaction,upgrades,unclean,rollback,unverified,retention,moves");
+    assert_passes_as_given(
+        15_874_332,
+        &shrunk(
+            &[0, 1, 3, 4, 5, 6, 7, 9, 10, 11, 12, 14, 16, 17, 18, 19],
+            None,
+            without,
+        ),
+    );
 }
 
 /// The invariant missed a member's removal that reached the log after its coordinator had resigned, and one that was

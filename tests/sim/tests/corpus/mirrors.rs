@@ -4,7 +4,7 @@ use sim::corpus;
 use sim::coverage::Coverage;
 use sim::plan::{Constraints, Extension};
 
-use super::assert_passes_as_given;
+use super::{assert_passes_as_given, assert_reached};
 
 #[test]
 fn a_diskless_mirror_writes_gaps_and_empty_batches_to_its_wal() {
@@ -39,9 +39,7 @@ fn mirrors_survive_faults_on_both_sides_and_reach_every_mark() {
         };
         coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
     }
-    for mark in corpus::MIRROR_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::MIRROR_MARKS);
 }
 
 /// The broker was paused for longer than tombstones last, and its wall clock jumped back meanwhile.

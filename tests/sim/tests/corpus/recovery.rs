@@ -2,23 +2,14 @@
 
 use sim::coverage::{Coverage, Mark};
 use sim::plan::{Constraints, Extension, FaultKind, Topology};
-use sim::run::run;
 
-use super::assert_passes_as_given;
-
-/// Runs a seed exactly as `cargo sim` does.
-fn assert_passes_with_all_faults(seed: u64) {
-    assert_eq!(run(seed, &Constraints::default()).violation, None, "seed {seed}");
-}
+use super::{assert_passes_as_given, assert_passes_with_all_faults};
 
 #[test]
 fn acknowledged_records_survive_a_power_loss_while_all_brokers_crash() {
     let limits = Constraints {
         only: Some(vec![FaultKind::CrashAll]),
-        topology: Some(Topology {
-            controllers: 1,
-            brokers: 3,
-        }),
+        topology: Some(Topology::new(1, 3)),
         without: vec![Extension::Groups],
         ..Constraints::default()
     };

@@ -3,14 +3,8 @@
 use sim::corpus;
 use sim::coverage::Coverage;
 use sim::plan::{Constraints, Extension, FaultKind};
-use sim::run::run;
 
-use super::assert_passes_as_given;
-
-fn assert_passes(seed: u64) {
-    let outcome = run(seed, &Constraints::default());
-    assert_eq!(outcome.violation, None, "replay: cargo sim {seed}");
-}
+use super::{assert_passes_as_given, assert_passes_with_all_faults, assert_reached};
 
 #[test]
 fn deletions_restores_and_rejected_writes_reach_every_mark() {
@@ -30,25 +24,23 @@ fn deletions_restores_and_rejected_writes_reach_every_mark() {
         };
         coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
     }
-    for mark in corpus::CLIENT_REQUEST_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::CLIENT_REQUEST_MARKS);
 }
 
 /// Each background sync of a log postponed the retry of its failed sync.
 #[test]
 fn a_failed_sync_is_retried_while_the_cleaner_asks_for_more() {
-    assert_passes(20_178_348);
+    assert_passes_with_all_faults(20_178_348);
 }
 
 /// A follower missed a high watermark after a failed sync, and its fetch session never repeated it.
 #[test]
 fn a_follower_gets_the_high_watermark_again_after_a_failed_sync() {
-    assert_passes(20_178_757);
+    assert_passes_with_all_faults(20_178_757);
 }
 
 /// With `flush.messages=1`, a leader committed a batch whose sync had failed, and a power loss then removed it.
 #[test]
 fn a_batch_is_not_committed_when_its_sync_takes_the_replica_offline() {
-    assert_passes(20_179_036);
+    assert_passes_with_all_faults(20_179_036);
 }

@@ -4,7 +4,7 @@ use sim::corpus;
 use sim::coverage::Coverage;
 use sim::plan::{Constraints, FaultKind};
 
-use super::assert_passes_as_given;
+use super::{assert_passes_as_given, assert_reached};
 
 #[test]
 fn streams_groups_warm_up_and_move_tasks_with_one_active_owner_each() {
@@ -14,9 +14,7 @@ fn streams_groups_warm_up_and_move_tasks_with_one_active_owner_each() {
     };
     let mut coverage = Coverage::default();
     (19..25).for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
-    for mark in corpus::STREAMS_GROUP_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::STREAMS_GROUP_MARKS);
 }
 
 /// The members time out and the group expires, while one of them still runs.

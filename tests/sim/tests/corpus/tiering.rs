@@ -5,16 +5,13 @@ use sim::coverage::Coverage;
 use sim::plan::FaultKind::{self, *};
 use sim::plan::{Constraints, Extension, Topology};
 
-use super::assert_passes_as_given;
+use super::{assert_passes_as_given, assert_reached};
 
 /// Returns the constraints of a tiered run with one controller, no groups, and only these faults.
 fn tiered_limits(brokers: usize, only: &[FaultKind]) -> Constraints {
     Constraints {
         only: Some(only.to_vec()),
-        topology: Some(Topology {
-            controllers: 1,
-            brokers,
-        }),
+        topology: Some(Topology::new(1, brokers)),
         without: vec![Extension::Groups],
         tiered: true,
         ..Constraints::default()
@@ -41,15 +38,14 @@ fn tiered_topics_survive_faults_and_reach_every_mark() {
         (9..13, tiered_limits(1, &[DamageObjects])),
         (3..5, tiered_limits(3, &[LoseIsr])),
         (15..19, tiered_limits(3, &[PowerLoss, Rollback, CleanShutdown])),
+        (63..65, tiered_limits(4, &rollbacks)),
         (122..124, tiered_limits(4, &rollbacks)),
     ];
     let mut coverage = Coverage::default();
     for (seeds, limits) in runs {
         seeds.for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
     }
-    for mark in corpus::TIERING_MARKS {
-        assert!(0 < coverage.count(*mark), "never reached: {}", mark.name());
-    }
+    assert_reached(&coverage, corpus::TIERING_MARKS);
 }
 
 #[test]
