@@ -130,7 +130,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "producer_state_not_rebuilt",
         "--without transactions",
-        "no producer sequence gap",
+        "the oracle: Duplicate",
     ),
     by_sim(
         "barrier_missing_in_pipeline",
@@ -140,7 +140,7 @@ pub const ALL: &[Mutant] = &[
     by_sim(
         "published_before_registration",
         MANY,
-        "leaders have all acknowledged records",
+        "logs are equal below the high watermark",
     ),
     by_sim(
         "image_published_mid_batch",
@@ -224,12 +224,16 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "cleaned_segment_not_synced",
         "--only cleaner-crash,isolate --without groups",
-        "committed records are readable",
+        "the newest value of each key is kept",
     ),
     by_cleaner_sim("old_segments_go_first", "the newest value of each key is kept"),
-    by_sim("markers_before_decision", MANY, "atomic across partitions"),
-    by_sim("prepared_completed_unmarked", MANY, "atomic across partitions"),
-    by_sim("failed_marker_counts_as_written", FEW, "atomic across partitions"),
+    by_sim_with(
+        "markers_before_decision",
+        "--only cut-brokers,crash --topology 1+3",
+        "atomic across partitions",
+    ),
+    by_sim("prepared_completed_unmarked", MANY, "no aborted read"),
+    by_sim("failed_marker_counts_as_written", FEW, "no aborted read"),
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
     by_sim(
         "transaction_answered_before_written",
@@ -292,7 +296,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "copied_past_last_stable",
         "--tiered --only flaky-store --topology 1+1",
-        "atomic across partitions",
+        "no aborted read",
     ),
     by_sim_with("remote_aborts_omitted", FLAKY_STORE, "no aborted read"),
     by_sim_with(
@@ -361,12 +365,12 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "packed_manifests_ignored",
-        "--diskless --only rollback --topology 1+2 --without groups",
-        "the store has every committed diskless record",
+        "--diskless --only rollback,wipe-all --topology 1+1 --without groups",
+        "the remote log is the committed log",
     ),
     by_sim_with(
         "pack_floor_ignored",
-        "--diskless --only cut-controllers,flaky-store,store-outage --topology 1+3 --without groups",
+        "--diskless --only pause,busy-controller --topology 1+3 --without groups",
         "every pointer leads to objects that exist",
     ),
     by_mirror_sim("mirror_skips_comparison", MIRROR_HISTORY),
