@@ -398,10 +398,16 @@ fn is_fatal(response: &ResponseBody) -> bool {
         ResponseBody::Group(Ok(group::Reply::Commit(Err(group::Refusal::WriteFailed(reason))))) => {
             matches!(reason, WriteError::ProducerFenced | WriteError::InvalidTxnState)
         }
-        // The member has left or has been fenced, and its group may have expired since.
-        ResponseBody::Group(Ok(group::Reply::Commit(Err(_)))) => true,
-        _ => false,
+        _ => is_rejected_member(response),
     }
+}
+
+/// Returns true if the member has left or has been fenced. Its group may have expired since.
+fn is_rejected_member(response: &ResponseBody) -> bool {
+    let ResponseBody::Group(Ok(group::Reply::Commit(Err(reason)))) = response else {
+        return false;
+    };
+    !matches!(reason, group::Refusal::WriteFailed(_))
 }
 
 impl Process for TxnProducer {

@@ -67,7 +67,8 @@ impl World {
 
     /// Fails the next sync of a log for lack of space. The broker must write the data again by itself.
     pub(super) fn fail_sync_without_space(&mut self, broker: i32, fault: Fault) -> Option<String> {
-        if !self.may_kill(broker) {
+        // Two such failures around a pause would look like a backing store that stays full, which is a failed disk.
+        if !self.may_kill(broker) || self.now < self.brokers[&broker].paused_until {
             return None;
         }
         self.may_exit.insert((broker, None));

@@ -98,6 +98,13 @@ impl World {
             plan.offsets, plan.gaps
         ));
         self.observe(&Observation::Tiering(TieringEvent::ManifestRebuilt(partition)));
+        if self.tiering.restored.get(&partition).is_some_and(Vec::is_empty) {
+            // The restore has found only uploads that were never committed, and may lose any of their records.
+            self.observe(&Observation::Tiering(TieringEvent::RecordsDeleted(
+                partition,
+                plan.offsets.start,
+            )));
+        }
         if self.live_partitions().contains(&partition) {
             let gaps = plan.gaps.iter().map(|gap| (partition, gap.clone()));
             self.tiering.accepted_gaps.extend(gaps);
