@@ -30,6 +30,8 @@ use crate::tiering::reads::TieredLog;
 const SCAN_INTERVAL: Duration = Duration::from_millis(100);
 /// After this time, the other partitions continue without the one whose followers do not catch up.
 const REPLICATION_TIMEOUT: Duration = Duration::from_secs(2);
+/// The same for a partition whose last batch is in the object store.
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A step in progress.
 struct Started {
@@ -211,12 +213,11 @@ impl Fetcher {
         let partitions: Vec<_> = locating.iter().map(named).collect();
         let source = &self.mirror.source;
         // The local end is read first, so that it cannot have passed the source's.
-        let locals: Vec<_> = task::block_in_place(|| {
-            locating
-                .iter()
-                .map(|(started, _)| local_end(self.mirror.remote.as_ref(), &started.handle))
-                .collect()
-        });
+        let remote = self.mirror.remote.as_ref();
+        let locals = locating
+            .iter()
+            .map(|(started, _)| wait_for_local_end(remote, &started.handle));
+        let locals = join_all(locals).await;
         let list = |timestamp| queries::list_offsets(source, self.broker, &partitions, timestamp);
         let (starts, ends) = tokio::join!(list(EARLIEST), list(LATEST));
         let now = self.now();
@@ -303,10 +304,31 @@ async fn append(started: &Started, write: &Write) -> Result<Offset, String> {
     result.await.map_err(|_| "the partition has left this broker")?
 }
 
-fn local_end(
+/// A remote batch takes several downloads. The cache may evict the first ones during the backoff of a failed step.
+async fn wait_for_local_end(
     remote: Option<&Arc<RemoteStorage>>,
     handle: &Arc<PartitionHandle>,
 ) -> Result<LocalEnd, Problem> {
+    let lookup = async {
+        loop {
+            let changed = handle.remote.changed.notified();
+            if let Some(end) = task::block_in_place(|| local_end(remote, handle))? {
+                return Ok(end);
+            }
+            changed.await;
+        }
+    };
+    let pending = Problem::Local("its last batch is being downloaded from the object store".to_owned());
+    task::timeout(DOWNLOAD_TIMEOUT, lookup)
+        .await
+        .unwrap_or(Err(pending))
+}
+
+/// Returns `None` while the last batch is being downloaded.
+fn local_end(
+    remote: Option<&Arc<RemoteStorage>>,
+    handle: &Arc<PartitionHandle>,
+) -> Result<Option<LocalEnd>, Problem> {
     let bounds = handle.log.bounds();
     let offset = bounds.log_end;
     let limits = ListLimits {
@@ -315,19 +337,16 @@ fn local_end(
         first: FirstBatch::Always,
     };
     if bounds.log_start == offset {
-        return Ok(LocalEnd {
+        return Ok(Some(LocalEnd {
             offset,
             last_batch: None,
-        });
+        }));
     }
-    match (TieredLog { remote, handle }).list_batches(Offset(offset.0 - 1)..offset, limits) {
-        Ok(Some(found)) => Ok(LocalEnd {
-            offset,
-            last_batch: found.list.batches.first().map(|batch| batch.header),
-        }),
-        Ok(None) => Err(Problem::Local(
-            "its last batch is being downloaded from the object store".to_owned(),
-        )),
-        Err(code) => Err(Problem::Local(format!("its last batch cannot be read: {code}"))),
-    }
+    let found = TieredLog { remote, handle }
+        .list_batches(Offset(offset.0 - 1)..offset, limits)
+        .map_err(|code| Problem::Local(format!("its last batch cannot be read: {code}")))?;
+    Ok(found.map(|found| LocalEnd {
+        offset,
+        last_batch: found.list.batches.first().map(|batch| batch.header),
+    }))
 }

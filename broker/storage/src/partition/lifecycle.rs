@@ -113,6 +113,7 @@ impl LocalPartition {
         let ended = std::mem::replace(&mut self.replica, offline);
         let effects = ended.remove();
         self.apply_effects(shared, effects);
+        self.fail_unsynced_appends(shared);
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         RemovedLog {
             name: self.handle.name.clone(),

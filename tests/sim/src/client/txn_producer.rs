@@ -376,6 +376,10 @@ impl TxnProducer {
                     self.requests.clear();
                     self.steps.clear();
                     self.producer = None;
+                    if is_rejected_member(&response) {
+                        // This aborts the transaction. Its timeout may be late, after a coordinator's clock has jumped.
+                        self.steps.push_back((Duration::ZERO, vec![Task::Init]));
+                    }
                 }
             }
             _ => self.requests.retry(request, now),

@@ -44,3 +44,15 @@ fn a_follower_gets_the_high_watermark_again_after_a_failed_sync() {
 fn a_batch_is_not_committed_when_its_sync_takes_the_replica_offline() {
     assert_passes_with_all_faults(20_179_036);
 }
+
+/// A Produce request that waited for its sync got no response when its topic was deleted.
+#[test]
+fn an_append_that_waits_for_its_sync_fails_when_its_partition_is_removed() {
+    assert_passes_with_all_faults(20_181_492);
+}
+
+/// The cache evicted a mirror's downloads between its retries, so it never found its last batch.
+#[test]
+fn a_mirror_continues_after_a_last_batch_that_is_remote() {
+    assert_passes_with_all_faults(20_182_328);
+}
