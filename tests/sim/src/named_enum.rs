@@ -4,6 +4,8 @@
 macro_rules! named_enum {
     ($(#[$enum_doc:meta])* $type:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)+ }) => {
         $(#[$enum_doc])*
+        ///
+        /// Each variant has a name.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         pub enum $type {
             $($(#[$doc])* $variant),+
