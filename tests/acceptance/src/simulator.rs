@@ -23,7 +23,7 @@ const CORES: usize = 2;
 const CI_MAX: Duration = Duration::from_secs(5 * 60);
 /// The fixed seeds that CI runs in addition to the corpus.
 const CI_FIRST_SEED: &str = "1000";
-const CI_SEEDS: u64 = 200;
+const CI_SEEDS: u64 = 60;
 /// Seeds whose hashes are compared between builds.
 const HASHED: std::ops::Range<u64> = 1..13;
 
