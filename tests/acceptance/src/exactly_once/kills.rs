@@ -131,7 +131,7 @@ fn run(kinds: &[AppKind]) -> Result<((KillRun, u64), String)> {
             let failures = kill_run
                 .apps
                 .drain(..)
-                .map(|app| format!("{:?} began anew after {:?}", app.kind, app.application.finish()));
+                .map(|app| format!("{:?} restarted after {:?}", app.kind, app.application.finish()));
             let failures = failures.collect::<Vec<_>>().join("\n");
             let [killed, fed] = [killed, fed.map(|fed| format!("{fed} numbers fed"))]
                 .map(|result| result.unwrap_or_else(|error| format!("{error:#}")));
@@ -294,7 +294,7 @@ pub(super) fn verify(mut app: MonitoredApp, bootstrap: &str, fed: u64) -> Result
     );
     for failure in failures.iter().collect::<BTreeSet<_>>() {
         let times = failures.iter().filter(|other| *other == failure).count();
-        output += &format!("\nbegan anew {times} × after {failure}");
+        output += &format!("\nrestarted {times} × after {failure}");
     }
     Ok(output)
 }

@@ -119,27 +119,30 @@ pub fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
     let body = batch.check().and_then(|()| batch.body(usize::MAX)).ok()?;
     // Compaction of transactional batches is checked by their readers.
     let is_checked = !header.attributes.is_transactional();
-    let records = batch.records(&body).filter(|_| is_checked).map(|record| {
+    let mut records = Vec::new();
+    let mut txn_keys = Vec::new();
+    for record in batch.records(&body) {
+        if !is_checked {
+            txn_keys.extend(record.ok().and_then(|record| record.key).map(<[u8]>::to_vec));
+            continue;
+        }
         let record = record.ok()?;
         let mut digest = Digest::default();
         digest.update(&(header.base_timestamp + record.timestamp_delta).to_le_bytes());
         digest.update(record.value.unwrap_or_default());
         (record.headers).for_each(|header| digest.update(header.value.unwrap_or_default()));
-        Some(KeyedRecord {
+        records.push(KeyedRecord {
             offset: Offset(header.base_offset + i64::from(record.offset_delta)),
             key: record.key?.to_vec(),
             value: record.value.map(|_| digest.value()),
-        })
-    });
-    let txn_records = batch.records(&body).filter(|_| !is_checked);
+        });
+    }
     Some(KeyedBatch {
         producer: Some(header.producer_id).filter(|id| is_checked && 0 <= *id),
         last: Offset(header.last_offset()),
         has_delete_horizon: header.attributes.has_delete_horizon(),
-        records: records.collect::<Option<_>>()?,
-        txn_keys: txn_records
-            .filter_map(|record| Some(record.ok()?.key?.to_vec()))
-            .collect(),
+        records,
+        txn_keys,
     })
 }
 

@@ -59,7 +59,11 @@ impl Application {
             previous: &thread.tasks,
             running: thread.tasks.keys().collect(),
             offsets: &thread.offsets,
-            caught_up: thread.tasks.keys().filter(|_| are_caught_up).collect(),
+            caught_up: if are_caught_up {
+                thread.tasks.keys().collect()
+            } else {
+                Default::default()
+            },
             can_warm_up: true,
         });
         let config = AssignorConfig {

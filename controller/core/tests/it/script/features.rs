@@ -24,8 +24,10 @@ impl ScriptRunner {
         });
         let other = if line.has_word("older-controller") {
             Some(feature::first_release_features())
+        } else if line.has_word("silent-controller") {
+            None
         } else {
-            Some(feature::supported_features()).filter(|_| !line.has_word("silent-controller"))
+            Some(feature::supported_features())
         };
         let result = self.fixture.call(Command::UpdateFeatures(UpdateFeatures {
             updates: updates.collect(),
