@@ -4,6 +4,7 @@
 
 mod client;
 mod scan;
+mod wal_records;
 
 use std::ops::Range;
 
@@ -14,6 +15,7 @@ use metadata::remote::{ObjectId, ObjectRef, RemoteLog};
 pub use self::client::{RebuildClient, RebuildError};
 use self::scan::SegmentScan;
 pub use self::scan::VerifiedSegments;
+use self::wal_records::WalRecords;
 use crate::cache::UnreadableObject;
 use crate::format::{FormatError, FoundSegment, Manifest, SegmentParts};
 use crate::keys::ObjectKind;
@@ -54,7 +56,10 @@ impl RebuildPlan {
         if !image.is_diskless(partition.topic) {
             found = found.into_iter().map(FoundSegment::into_tiered).collect();
         }
-        let links = chain(replaced.start, found);
+        let mut links = chain(replaced.start, found);
+        if image.is_diskless(partition.topic) {
+            drop_links_that_wals_replace(client, image, partition, &mut links)?;
+        }
         let found_end = links
             .last()
             .map_or(replaced.start, |link| link.segment.offsets.end);
@@ -188,4 +193,33 @@ impl RebuildPlan {
         client.put(&ObjectKind::Segment.named(new_id).key(self.partition), parts)?;
         Ok(segment)
     }
+}
+
+/// Ends the log before a gap that lies beyond the pointer, if the write-ahead logs have all records from there on. The
+/// segments after such a gap are the remains of a flush that was never committed.
+fn drop_links_that_wals_replace(
+    client: &mut dyn RebuildClient,
+    image: &Image,
+    partition: PartitionId,
+    links: &mut Vec<Link>,
+) -> Result<(), RebuildError> {
+    let committed_end = image.remote.log(partition).end;
+    let follows_gap = |link: &Link| link.gap().is_some() && committed_end <= link.start;
+    let Some(last) = links.last() else {
+        return Ok(());
+    };
+    if !links.iter().any(follows_gap) {
+        return Ok(());
+    }
+    let found_end = last.segment.offsets.end;
+    let wals = WalRecords::find(client, image, partition)?;
+    let mut last_epoch = None;
+    for (index, link) in links.iter().enumerate() {
+        if follows_gap(link) && found_end <= wals.continue_from(link.start, last_epoch) {
+            links.truncate(index);
+            break;
+        }
+        last_epoch = link.segment.epochs.latest();
+    }
+    Ok(())
 }

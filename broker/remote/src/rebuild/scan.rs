@@ -8,13 +8,10 @@ use ids::{MetadataOffset, PartitionId};
 use metadata::image::Image;
 use metadata::remote::{ObjectId, PackPosition, RemoteLog};
 
-use super::client::{RebuildClient, RebuildError};
+use super::client::{RebuildClient, RebuildError, read_object_start};
 use crate::cache::UnreadableObject;
 use crate::format::{FormatError, FoundSegment, Manifest, PackDirectory, Page, SegmentEntry};
 use crate::keys::{self, ObjectKind, ObjectName, PACKS, partition_prefix};
-
-/// Enough for the lists at the start of most packs.
-const PACK_START_BYTES: u64 = 64 * 1024;
 
 /// The place of a segment in the store.
 #[derive(Clone, Copy, Debug)]
@@ -140,7 +137,7 @@ impl SegmentScan {
             let Some(pack) = keys::parse_pack(&key).filter(|pack| pack_floor <= pack.written_at) else {
                 continue;
             };
-            let Some(start) = read_pack_start(client, &key)? else {
+            let Some(start) = read_object_start(client, &key, PackDirectory::lists_bytes)? else {
                 continue;
             };
             let segments = PackDirectory::decode_segments(pack, &start).unwrap_or_else(|reason| {
@@ -202,20 +199,5 @@ impl Location {
         ObjectKind::Segment
             .named(id)
             .locate(partition, self.packed, 0..size_bytes)
-    }
-}
-
-/// Returns enough of a pack for its lists, or `None` if it has been deleted.
-fn read_pack_start(client: &mut dyn RebuildClient, key: &str) -> Result<Option<Bytes>, RebuildError> {
-    let mut requested = PACK_START_BYTES;
-    loop {
-        let Some(start) = client.get(key, 0..requested)? else {
-            return Ok(None);
-        };
-        let needed = PackDirectory::lists_bytes(&start);
-        if needed <= requested || (start.len() as u64) < requested {
-            return Ok(Some(start));
-        }
-        requested = needed;
     }
 }

@@ -33,6 +33,7 @@ use self::pack_scan::PackScanner;
 use self::probe::Prober;
 pub use self::step::{Appended, LeadershipCheck, LocalReplica, LogCommand, WalContext, WalStep, WalTicket};
 use self::step::{Leadership, Poll, Purpose, RETRY_PAUSE, Retry, TakeoverPurpose};
+pub(crate) use self::tail::{ObjectPlace, Piece, Tail};
 use self::takeover::Takeover;
 use self::writer::Writer;
 use crate::cache::UnreadableObject;

@@ -13,7 +13,7 @@ use crate::format::WalSlice;
 
 /// An object of a WAL. A partition's records are in the order of these, unless a rollback has lost `closed_at`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct ObjectPlace {
+pub(crate) struct ObjectPlace {
     pub closed_at: Option<MetadataOffset>,
     pub wal: WalId,
     pub number: u64,
@@ -21,7 +21,7 @@ pub(super) struct ObjectPlace {
 
 /// A slice in the store. Its `offsets` shrink to the part that is needed.
 #[derive(Clone, Debug)]
-pub(super) struct Piece {
+pub(crate) struct Piece {
     pub object: ObjectPlace,
     pub positions: Range<u64>,
     pub slice: WalSlice,
@@ -29,7 +29,7 @@ pub(super) struct Piece {
 
 /// The records of one partition that only WALs have.
 #[derive(Debug)]
-pub(super) struct Tail {
+pub(crate) struct Tail {
     /// The offset at which the log starts again, because all earlier records were deleted.
     pub restart_at: Option<Offset>,
     /// The WAL may know a newer log start offset than the pointer.
@@ -48,7 +48,7 @@ pub(super) struct Read {
 impl Tail {
     /// # Errors
     /// The committed offsets that neither the remote log nor a WAL has.
-    pub(super) fn new(log: RemoteLog, mut found: Vec<Piece>) -> Result<Self, Range<Offset>> {
+    pub(crate) fn new(log: RemoteLog, mut found: Vec<Piece>) -> Result<Self, Range<Offset>> {
         found.retain(|piece| log.last_epoch <= Some(piece.slice.leader_epoch));
         found.sort_by_key(|piece| (piece.slice.leader_epoch, piece.slice.offsets.start));
         let committed = found

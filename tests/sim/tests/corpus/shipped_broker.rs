@@ -56,3 +56,9 @@ fn an_append_that_waits_for_its_sync_fails_when_its_partition_is_removed() {
 fn a_mirror_continues_after_a_last_batch_that_is_remote() {
     assert_passes_with_all_faults(20_182_328);
 }
+
+/// A rebuilt manifest skipped records that a write-ahead log still had, to reach a segment that was never committed.
+#[test]
+fn a_rebuild_leaves_no_gap_where_a_write_ahead_log_has_the_records() {
+    assert_passes_with_all_faults(20_183_916);
+}
