@@ -72,8 +72,8 @@ pub struct ConsumerGroup {
     pub(super) running_job: Option<u64>,
     /// When the last target assignment for a group with members was computed.
     pub(super) assigned_at: Option<Moment>,
-    /// The member with the consumer protocol that the current event has removed.
-    pub(super) departed: Option<MemberId>,
+    /// The member with the consumer protocol that the current event has removed, and its instance ID.
+    pub(super) departed: Option<(MemberId, Option<InstanceId>)>,
     /// The records of the current event.
     pub(super) changes: Vec<Record>,
 }
@@ -197,7 +197,7 @@ impl ConsumerGroup {
         ctx.timers.cancel(&Timer::Session(self.id.clone(), id.clone()));
         self.cancel_rebalance_timeout(ctx, id);
         if member.metadata.classic.is_none() {
-            self.departed = Some(id.clone());
+            self.departed = Some((id.clone(), member.metadata.instance.clone()));
         }
         self.record(ConsumerRecord::Current(id.clone(), None));
         self.record(ConsumerRecord::Target(id.clone(), None));

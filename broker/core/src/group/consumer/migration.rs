@@ -15,7 +15,7 @@ use crate::group::refusal::Refusal;
 use crate::group::reply::GroupType;
 use crate::group::request::ConsumerHeartbeat;
 use crate::group::tombstones;
-use crate::group::types::{MemberId, Partitions};
+use crate::group::types::{InstanceId, MemberId, Partitions};
 
 /// A classic member's parsed metadata and assignment.
 struct ParsedMember {
@@ -94,7 +94,7 @@ impl ConsumerGroup {
     /// Returns the classic group that replaces this group, if the current event removed its last member with the
     /// consumer protocol. The records of the downgrade are added to this group's changes.
     pub fn downgrade(&mut self, ctx: &mut GroupContext<'_>) -> Option<ClassicGroup> {
-        let departed = self.departed.take()?;
+        let (departed, instance) = self.departed.take()?;
         let is_all_classic = !self.is_empty() && self.index.classic_members == self.members.len();
         if !is_all_classic
             || !ctx.settings.consumer.allows_downgrade
@@ -103,7 +103,7 @@ impl ConsumerGroup {
             return None;
         }
         let mut classic = self.to_classic(ctx);
-        let record = self.downgrade_record(&classic, departed);
+        let record = self.downgrade_record(&classic, departed, instance);
         // Classic members work in a consumer group too, so a group that is too large for one record stays as it is.
         if ctx.batch_limit.count_fitting([record.size_bytes()].into_iter()) == 0 {
             return None;
@@ -169,7 +169,12 @@ impl ConsumerGroup {
 
     /// The record still lists the member that left, as the record of any classic group does until its next rebalance.
     /// After a failover, that member's session expires and starts the rebalance that reassigns its partitions.
-    fn downgrade_record(&self, classic: &ClassicGroup, departed: MemberId) -> Record {
+    fn downgrade_record(
+        &self,
+        classic: &ClassicGroup,
+        departed: MemberId,
+        instance: Option<InstanceId>,
+    ) -> Record {
         let mut record = classic.metadata_record(|member| member.assignment.clone());
         if let Record::Group {
             value: Some(value), ..
@@ -179,6 +184,8 @@ impl ConsumerGroup {
         {
             value.members.push(MemberValue {
                 member: departed,
+                // A classic member may have replaced the static member.
+                instance: instance.filter(|instance| !self.index.instances.contains_key(instance)),
                 session_timeout_ms: other.session_timeout_ms,
                 subscription: other.subscription.clone(),
                 ..MemberValue::default()

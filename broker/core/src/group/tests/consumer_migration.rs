@@ -234,6 +234,34 @@ fn a_member_that_was_fenced_before_a_downgrade_must_rejoin() {
     assert_eq!(fixture.call(beat("a", epoch)), Err(Refusal::UnknownMember));
 }
 
+#[test]
+fn a_static_member_that_was_fenced_before_a_downgrade_can_rejoin_after_a_failover() {
+    let fixture = &mut shard();
+    let clients = &mut classic_group(fixture, Kind::Eager);
+    fixture.call(joining("a").instance("one")).unwrap();
+    // The failover comes before the rebalance that rewrites the classic group's record.
+    while !fixture.log.iter().any(is_downgrade_with_three_members) {
+        fixture.advance(1);
+        fixture.commit_writes();
+        for client in clients.iter_mut() {
+            client.poll(fixture);
+        }
+    }
+    let downgrade = fixture
+        .log
+        .iter()
+        .position(is_downgrade_with_three_members)
+        .unwrap();
+
+    let mut loaded = fixture.load(&fixture.log[..=downgrade]);
+
+    assert!(loaded.call(joining("a").instance("one")).is_ok());
+}
+
+fn is_downgrade_with_three_members(record: &Record) -> bool {
+    matches!(record, Record::Group { value: Some(value), .. } if value.members.len() == 3)
+}
+
 /// A classic group is dropped if its first write times out. That record may still be committed, and would then make a
 /// new coordinator load the group as classic.
 #[test]
