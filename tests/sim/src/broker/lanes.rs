@@ -15,6 +15,7 @@ use broker_storage::shared::LaneContext;
 use broker_storage::sync::{DiskJob, SyncQueues};
 use broker_storage::{AppendCost, LocalPartition};
 use ids::PartitionId;
+use metadata::image::Image;
 
 use crate::event_queue::EventQueue;
 use crate::rng::Rng;
@@ -45,6 +46,8 @@ struct DrivenLane {
     /// The time at which the queue's next batch is handled.
     batch_at: Option<Duration>,
     tick_at: Duration,
+    /// The last image that the lane has applied.
+    image: Arc<Image>,
 }
 
 /// The disks of a broker write one thing at a time.
@@ -84,6 +87,7 @@ impl Lanes {
                 queue: VecDeque::new(),
                 batch_at: None,
                 tick_at: now + TICK,
+                image: Arc::default(),
             }
         };
         let lanes = Self {
@@ -198,7 +202,10 @@ impl DrivenLane {
 
     fn handle(&mut self, watcher: &Watcher, event: Event) {
         if !self.lane.is_closed() {
-            watcher.before_event(&self.lane, &event);
+            if let Event::Metadata { image, .. } = &event {
+                self.image = Arc::clone(image);
+            }
+            watcher.before_event(&self.lane, &self.image, &event);
             self.lane.handle(event);
             watcher.report_log_starts(&self.lane);
         }

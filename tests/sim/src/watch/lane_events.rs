@@ -6,6 +6,7 @@ use broker_storage::event::{Event, MirrorWrite};
 use broker_storage::fetched_data::FollowerOp;
 use broker_storage::lane::Lane;
 use ids::{Offset, PartitionId};
+use metadata::image::Image;
 use remote_log::LogCommand;
 
 use super::watcher::Watcher;
@@ -15,17 +16,21 @@ use crate::setup;
 use crate::store::TieringEvent;
 
 impl Watcher {
-    /// Reports what an event may delete, before the lane handles it.
-    pub fn before_event(&self, lane: &Lane, event: &Event) {
+    /// Reports what an event may delete, before the lane handles it. `image` is the last one that the lane has applied.
+    pub fn before_event(&self, lane: &Lane, image: &Image, event: &Event) {
         match event {
             Event::ApplyRetention => {
                 lane.partitions()
-                    .for_each(|local| self.report_retention_check(local.replica().partition()));
+                    .for_each(|local| self.report_retention_check(local.replica().partition(), image));
             }
             Event::DeleteRecords {
                 partition, before, ..
-            } => self.on_delete_records(lane, *partition, *before),
-            Event::Clean(partition, _) => self.report_retention_check(*partition),
+            } => {
+                self.on_delete_records(lane, *partition, *before);
+                // A full disk applies retention at once.
+                self.report_retention_check(*partition, image);
+            }
+            Event::Clean(partition, _) => self.report_retention_check(*partition, image),
             Event::Mirror(partition, _, MirrorWrite::LogStart(start)) => {
                 self.ports.mark(Mark::MirrorLogStartMoved);
                 self.report_deletion(*partition, *start);
@@ -52,8 +57,6 @@ impl Watcher {
         if topic == SHARE_STATE_TOPIC {
             self.ports.mark(Mark::ShareStatePruned);
         }
-        // A full disk applies retention at once.
-        self.report_retention_check(partition);
     }
 
     fn report_deletion(&self, partition: PartitionId, before: Offset) {

@@ -4,6 +4,7 @@ use broker::node::Node;
 use broker_storage::lane::Lane;
 use broker_storage::partition_handle::PartitionHandle;
 use ids::{Offset, PartitionId};
+use metadata::image::Image;
 use partition_log::RetentionLimits;
 use remote_log::{LeaderStep, LeaderTask, TopicPolicy};
 
@@ -16,7 +17,7 @@ impl Watcher {
     pub(super) fn on_leader_step(&self, partition: PartitionId, step: &LeaderStep) {
         match step {
             LeaderStep::Commit(change) => {
-                self.report_retention_check(partition);
+                self.report_retention_check(partition, &self.image());
                 self.ports
                     .observe(Observation::Tiering(TieringEvent::CommitRequested(*change)));
             }
@@ -29,8 +30,9 @@ impl Watcher {
         }
     }
 
-    /// Reports the state of a replica at a time when it may apply the total retention.
-    pub(super) fn report_retention_check(&self, partition: PartitionId) {
+    /// Reports the state of a replica at a time when it may apply the total retention. The limits are those of
+    /// `configured_by`, because a lane gets a new image later than the rest of its broker.
+    pub(super) fn report_retention_check(&self, partition: PartitionId, configured_by: &Image) {
         let node = self.node();
         let Some(handle) = node.partitions.get(partition) else {
             return;
@@ -39,7 +41,7 @@ impl Watcher {
             return;
         }
         let image = self.image();
-        let config = node.topics.log_config(&image, partition.topic);
+        let config = node.topics.log_config(configured_by, partition.topic);
         let bounds = handle.log.bounds();
         // Remote records are committed, even if a restarted replica has not learned that from its followers yet.
         let high_watermark = bounds
