@@ -50,6 +50,8 @@ mod mirror;
 
 pub mod lifecycle;
 
+pub mod outages;
+
 pub mod services;
 
 // The interfaces to clients and operators.

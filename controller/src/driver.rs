@@ -12,7 +12,7 @@ use bytes::Bytes;
 use controller_core::command::LeaseDenial;
 use controller_core::driver::Driver;
 use controller_core::driver::event::{
-    CommandId, Effect, Entry, Event, LogPosition, Publication, Quarantine, TICK_INTERVAL_MS,
+    CommandId, Effect, Entry, Event, LogPosition, Publication, TICK_INTERVAL_MS,
 };
 use controller_core::time::Now;
 use futures::StreamExt;
@@ -184,11 +184,14 @@ impl DriverTask {
                         image: Box::new(image.clone()),
                     })
                     .await;
+                    self.set_quarantine(None);
                     self.published.replace(Arc::new(image));
                     self.history.checkpoint(self.published.image());
                 }
                 Err(reason) => self.enter_quarantine(&reason),
             },
+            // The snapshot was requested just before the quarantine began. It fails, which stops this controller.
+            Committed::CaptureSnapshot(_) if self.quarantine.lock().is_some() => {}
             Committed::CaptureSnapshot(reply_tx) => {
                 let image = self.published.image();
                 self.history.checkpoint(image.clone());
@@ -337,7 +340,7 @@ impl DriverTask {
                     "internal error while deciding a command; the command was rejected"
                 );
             }
-            Effect::Quarantined(quarantine) => self.enter_quarantine(&describe(&quarantine)),
+            Effect::Quarantined(quarantine) => self.enter_quarantine(&quarantine.to_string()),
         }
     }
 
@@ -429,12 +432,13 @@ impl DriverTask {
             why = reason,
             "cannot replay the metadata log any further; this controller now serves only reads"
         );
-        *self.quarantine.lock() = Some(reason.to_owned());
+        self.set_quarantine(Some(reason.to_owned()));
     }
-}
 
-fn describe(quarantine: &Quarantine) -> String {
-    quarantine.to_string()
+    fn set_quarantine(&self, reason: Option<String>) {
+        self.quorum.set_quarantined(reason.is_some());
+        *self.quarantine.lock() = reason;
+    }
 }
 
 /// Builds an image from a snapshot.

@@ -427,6 +427,8 @@ impl Components<'_> {
         published: &Arc<PublishedMetadata>,
         history: &History,
     ) -> Arc<ServiceContext> {
+        let mut bits = [0; 16];
+        self.platform.entropy.fill(&mut bits);
         Arc::new(ServiceContext {
             inbox: inbox.clone(),
             published: published.clone(),
@@ -434,6 +436,7 @@ impl Components<'_> {
             quorum: self.quorum.clone(),
             entropy: self.platform.entropy.clone(),
             clock: self.platform.clock.clone(),
+            incarnation: ids::IncarnationId(ids::Uuid::from_random_bits(u128::from_be_bytes(bits))),
             quarantine: Arc::default(),
             suspected_brokers: Arc::default(),
             lease_waiters: Arc::default(),

@@ -126,6 +126,14 @@ pub struct Followed {
     #[prost(uint64, tag = "3")]
     pub last_term: u64,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PartitionId {
+    /// Base64url.
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum RefusalKind {
@@ -946,6 +954,9 @@ pub struct StatusReply {
     /// restart.lease.isr.margin.
     #[prost(uint32, tag = "37")]
     pub restart_isr_margin: u32,
+    /// Base64url id of this process. Empty from releases that do not report it.
+    #[prost(string, tag = "38")]
+    pub incarnation: ::prost::alloc::string::String,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RejectedBroker {
@@ -998,6 +1009,60 @@ pub struct BrokerReport {
     pub paused_retention: ::core::option::Option<PausedRetention>,
     #[prost(message, repeated, tag = "14")]
     pub coordinator_problems: ::prost::alloc::vec::Vec<CoordinatorProblem>,
+    /// What this broker leads but cannot serve, the longest outage first. Only some thousands are listed.
+    #[prost(message, repeated, tag = "15")]
+    pub outages: ::prost::alloc::vec::Vec<Outage>,
+    #[prost(uint32, tag = "16")]
+    pub outage_count: u32,
+    /// As in `Heartbeat`.
+    #[prost(message, repeated, tag = "17")]
+    pub unusable_replicas: ::prost::alloc::vec::Vec<PartitionId>,
+    /// What other brokers cannot rely on this one for, as a phrase that follows "the broker is".
+    #[prost(string, optional, tag = "18")]
+    pub shortfall: ::core::option::Option<::prost::alloc::string::String>,
+    /// The losses that no operator has acknowledged. Only some thousands are listed.
+    #[prost(message, repeated, tag = "19")]
+    pub losses: ::prost::alloc::vec::Vec<Loss>,
+    #[prost(uint32, tag = "20")]
+    pub loss_count: u32,
+}
+/// Something that a broker leads and has been unable to serve for some seconds.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Outage {
+    /// "partition", "coordinator" or "share-partition".
+    #[prost(string, tag = "1")]
+    pub kind: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(int32, tag = "3")]
+    pub partition: i32,
+    /// The group of a share partition.
+    #[prost(string, optional, tag = "4")]
+    pub group: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "5")]
+    pub duration_ms: u64,
+    #[prost(string, tag = "6")]
+    pub last_error: ::prost::alloc::string::String,
+    /// The leader has not begun to serve, so the broker is not ready.
+    #[prost(bool, tag = "7")]
+    pub is_unstarted: bool,
+}
+/// The events that lost or may have lost records of a partition, or metadata.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Loss {
+    /// TOPIC-NUMBER, or "metadata".
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The time and the description of the latest event.
+    #[prost(int64, tag = "2")]
+    pub wall_time_ms: i64,
+    #[prost(string, tag = "3")]
+    pub cause: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "4")]
+    pub events: u32,
+    /// The committed records that are known to be lost.
+    #[prost(uint64, tag = "5")]
+    pub records: u64,
 }
 /// A record of an internal topic that its coordinator cannot load.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1769,6 +1834,10 @@ pub struct Heartbeat {
     /// With `want_shutdown`: the shutdown must not begin without the restart lease.
     #[prost(bool, tag = "11")]
     pub wants_restart_lease: bool,
+    /// The replicas that a restart cannot make worse: leaders that have not begun to serve, and followers outside the ISR
+    /// that make no progress.
+    #[prost(message, repeated, tag = "12")]
+    pub unusable_replicas: ::prost::alloc::vec::Vec<PartitionId>,
     #[prost(message, optional, tag = "40")]
     pub lineage: ::core::option::Option<Lineage>,
 }
@@ -5441,6 +5510,15 @@ pub mod quorum_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AcknowledgeLossesRequest {
+    /// Each is TOPIC-NUMBER or "metadata". If there are none, all losses are meant.
+    #[prost(string, repeated, tag = "1")]
+    pub names: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The end of the metadata that the operator has seen. Later losses stay.
+    #[prost(int64, tag = "2")]
+    pub seen_end: i64,
+}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct OfferRequest {
     #[prost(string, tag = "1")]
@@ -5716,6 +5794,28 @@ pub mod rollback_client {
                 .insert(GrpcMethod::new("millrace.v1.Rollback", "ReplaceRemoteLog"));
             self.inner.unary(req, path, codec).await
         }
+        /// Removes losses from the metadata.
+        pub async fn acknowledge_losses(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AcknowledgeLossesRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Rollback/AcknowledgeLosses",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Rollback", "AcknowledgeLosses"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -5756,6 +5856,11 @@ pub mod rollback_server {
         async fn replace_remote_log(
             &self,
             request: tonic::Request<super::ReplaceRemoteLogRequest>,
+        ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status>;
+        /// Removes losses from the metadata.
+        async fn acknowledge_losses(
+            &self,
+            request: tonic::Request<super::AcknowledgeLossesRequest>,
         ) -> std::result::Result<tonic::Response<super::AcceptReply>, tonic::Status>;
     }
     /// The operator's side of the recovery from a metadata rollback: what the brokers have, and the decision to continue.
@@ -6039,6 +6144,51 @@ pub mod rollback_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ReplaceRemoteLogSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Rollback/AcknowledgeLosses" => {
+                    #[allow(non_camel_case_types)]
+                    struct AcknowledgeLossesSvc<T: Rollback>(pub Arc<T>);
+                    impl<
+                        T: Rollback,
+                    > tonic::server::UnaryService<super::AcknowledgeLossesRequest>
+                    for AcknowledgeLossesSvc<T> {
+                        type Response = super::AcceptReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AcknowledgeLossesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Rollback>::acknowledge_losses(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AcknowledgeLossesSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

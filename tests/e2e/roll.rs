@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
+use tests::fixtures::diagnosis;
 use tests::fixtures::roll::expect_output;
 use tests::scenarios::drills::hooked::{run_command_with_hook, signal_hook};
 use tests::scenarios::drills::up::LocalCluster;
@@ -52,6 +53,49 @@ fn a_roll_stops_when_another_broker_fails_and_continues_where_it_stopped() -> Re
     .expect_exit(0, "continuing")?;
     assert_eq!(started, [broker(2), broker(3)]);
     assert!(!cluster.dir().join("millrace-roll.json").exists());
+    Ok(())
+}
+
+#[test]
+fn a_roll_counts_only_new_processes_of_the_expected_release() -> Result<()> {
+    let mut cluster = start_cluster(3, PARTITIONS)?;
+    let command = "roll run --only brokers";
+    run_command_with_hook(&mut cluster, &format!("{command} --timeout 2"), |_, _, _| Ok(()))?
+        .expect_exit(1, "broker 1 still runs the process from before its restart")?;
+    run_command_with_hook(&mut cluster, &format!("{command} --release 99.0.0"), signal_hook)?
+        .expect_exit(1, "after its restart, and not 99.0.0")?;
+
+    run_command_with_hook(&mut cluster, "roll run --only controllers", signal_hook)?
+        .expect_exit(2, "the unfinished roll")?;
+    let state = std::fs::File::open(cluster.dir().join("millrace-roll.json"))?;
+    state.set_modified(state.metadata()?.modified()? - Duration::from_secs(25 * 60 * 60))?;
+    run_command_with_hook(&mut cluster, command, signal_hook)?.expect_exit(2, "more than a day old")
+}
+
+#[test]
+fn a_roll_continues_without_a_named_dead_broker() -> Result<()> {
+    let mut cluster = Cluster::builder().brokers(3).start()?;
+    millrace(
+        &cluster.bootstrap(),
+        "topic create orders --partitions 3 --replication-factor 3 --config min.insync.replicas=1",
+    )?;
+    cluster.kill(broker(3))?;
+    diagnosis::wait_for(&cluster, "roll check", 3, &["broker 3 is down"]);
+    diagnosis::wait_for(&cluster, "roll check --without 3", 0, &["every other node"]);
+    expect_output(&cluster, "roll check 3", 0, "broker 3 may restart")?;
+
+    let mut started = Vec::new();
+    let command = format!(
+        "roll run --only brokers --without 3 --release {}",
+        env!("CARGO_PKG_VERSION")
+    );
+    run_command_with_hook(&mut cluster, &command, |cluster, action, id| {
+        started.extend((action == "start").then_some(id));
+        signal_hook(cluster, action, id)
+    })?
+    .expect_exit(0, "")?;
+
+    assert_eq!(started, [broker(1), broker(2)]);
     Ok(())
 }
 

@@ -60,6 +60,8 @@ pub struct StoreHealth {
     /// The limit that throttling has imposed.
     throttled_to: Option<usize>,
     failures: Option<Failures>,
+    /// The time and the message of the latest failure.
+    last_error: Option<(Moment, String)>,
 }
 
 /// The failures since the last success.
@@ -67,8 +69,6 @@ pub struct StoreHealth {
 struct Failures {
     count: u32,
     first_at: Moment,
-    last_at: Moment,
-    message: String,
 }
 
 impl StoreHealth {
@@ -111,9 +111,8 @@ impl StoreHealth {
         self.failures = Some(Failures {
             count: count.saturating_add(1),
             first_at,
-            last_at: now,
-            message,
         });
+        self.last_error = Some((now, message));
         // Many requests can fail at once, so the backoff also grows no faster than the outage.
         let backoff = BACKOFF_MIN
             .saturating_mul(2_u32.saturating_pow(count))
@@ -123,18 +122,20 @@ impl StoreHealth {
         half + Duration::from_micros(random % half.as_micros() as u64)
     }
 
+    /// Returns the message of a recent failure.
+    pub fn last_error(&self, now: Moment) -> Option<String> {
+        let (at, message) = self.last_error.as_ref()?;
+        (now.since(*at) < FAILURE_EXPIRY).then(|| message.clone())
+    }
+
     /// Describes a lasting failure or a request that hangs.
     pub fn problem(&self, now: Moment) -> Option<String> {
-        let is_current = |failures: &&Failures| {
-            FAILING_AFTER <= failures.last_at.since(failures.first_at)
-                && now.since(failures.last_at) < FAILURE_EXPIRY
-        };
-        if let Some(failures) = self.failures.as_ref().filter(is_current) {
-            return Some(format!(
-                "requests have failed for {} s: {}",
-                now.since(failures.first_at).as_secs(),
-                failures.message
-            ));
+        if let (Some(failures), Some((last_at, _))) = (&self.failures, &self.last_error)
+            && FAILING_AFTER <= last_at.since(failures.first_at)
+            && let Some(message) = self.last_error(now)
+        {
+            let seconds = now.since(failures.first_at).as_secs();
+            return Some(format!("requests have failed for {seconds} s: {message}"));
         }
         let waited = now.since(*self.in_flight.values().next()?);
         (SLOW_AFTER <= waited).then(|| format!("a request has had no response for {} s", waited.as_secs()))

@@ -74,6 +74,11 @@ pub struct CoordinatorHandle {
 }
 
 impl CoordinatorHandle {
+    /// Returns the coordinator's partition.
+    pub fn partition(&self) -> PartitionId {
+        self.partition
+    }
+
     /// Reports the result of writing markers.
     pub fn on_markers_written(&self, marker_result: MarkerResult) {
         self.report(CoordinatorReport::MarkersWritten(marker_result));
@@ -95,6 +100,8 @@ pub enum Event {
         reply_tx: oneshot::Sender<Result<Reply, CoordinatorUnavailable>>,
     },
     List(CoordinatorType, Request, oneshot::Sender<ShardListing<Reply>>),
+    /// Asks for the partitions whose coordinator is loaded.
+    ListLoaded(oneshot::Sender<Vec<PartitionId>>),
     /// This broker became the partition's leader. `image` lists the existing topics.
     Elected {
         kind: CoordinatorType,

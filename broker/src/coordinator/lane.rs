@@ -163,6 +163,13 @@ impl CoordinatorLane {
                 }
             }
             Event::List(kind, request, reply_tx) => drop(reply_tx.send(self.list(now, kind, &request))),
+            Event::ListLoaded(reply_tx) => {
+                let loaded = self
+                    .runtimes
+                    .iter()
+                    .filter(|(_, runtime)| runtime.context.is_loaded());
+                drop(reply_tx.send(loaded.map(|(id, _)| *id).collect()));
+            }
             Event::Elected {
                 kind,
                 leader_epoch,

@@ -21,11 +21,14 @@ mod runtime;
 mod settings;
 mod writes;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
+use std::time::Duration;
 
 use broker_core::coordinator::{CoordinatorRequest, CoordinatorUnavailable, ListRequest, Settings};
 pub use event::CoordinatorHandle;
+use futures::future::join_all;
 use ids::{BrokerId, PartitionId};
 use metadata::config::NodeConfig;
 use metadata::image::Image;
@@ -149,6 +152,18 @@ impl Coordinators {
                 .get_or_insert(CoordinatorUnavailable::LoadInProgress);
         }
         all
+    }
+
+    /// Returns the partitions whose coordinator is loaded, on the lanes that respond within `timeout`.
+    pub async fn loaded_partitions(&self, timeout: Duration) -> BTreeSet<PartitionId> {
+        let replies = self.lanes.iter().map(|lane| {
+            let (reply_tx, reply_rx) = oneshot::channel();
+            // A lane only stops when the process exits.
+            let _ = lane.send(Event::ListLoaded(reply_tx));
+            task::timeout(timeout, reply_rx)
+        });
+        let replies = join_all(replies).await;
+        replies.into_iter().flatten().flatten().flatten().collect()
     }
 
     pub(crate) fn send(&self, partition_id: PartitionId, event: Event) {

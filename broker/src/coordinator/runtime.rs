@@ -10,6 +10,7 @@ use broker_core::coordinator::{
     CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, WriteEntry,
 };
 use broker_core::group::{ExpiredOffsets, GroupNotice, GroupType};
+use broker_core::outage::Activity;
 use broker_core::produce::Acks;
 use broker_core::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
 use broker_core::share::PruneStep;
@@ -58,8 +59,14 @@ impl CoordinatorRuntime {
                 self.pending_replies.insert(reply_id, reply_tx);
                 self.apply_effects(effects);
             }
-            // The caller may be gone.
-            Err(reason) => drop(reply_tx.send(Err(reason))),
+            Err(reason) => {
+                if reason == CoordinatorUnavailable::LoadFailed {
+                    let outages = &self.metrics.storage.outages;
+                    outages.record(self.handle.id, Activity::Coordinate, "a record cannot be loaded");
+                }
+                // The caller may be gone.
+                let _ = reply_tx.send(Err(reason));
+            }
         }
     }
 
@@ -274,6 +281,7 @@ impl CoordinatorRuntime {
                 writes: built.writes,
                 timeout,
                 coordinator: self.coordinator.clone(),
+                metrics: Arc::clone(&self.metrics.storage),
             };
             task::detach(pending.run(delayed));
         }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use broker_core::coordinator;
 use broker_core::shard::{WriteError, WriteId, WriteOutcome};
 use broker_storage::delayed_produce::{AppendState, DelayedProduce};
+use broker_storage::metrics::StorageMetrics;
 use broker_storage::partition_handle::PartitionHandle;
 use partition_log::{AppendError, AppendInfo, AppendRefusal};
 
@@ -24,6 +25,7 @@ pub struct PendingAppend {
     pub timeout: Duration,
     /// Receives the result.
     pub coordinator: CoordinatorHandle,
+    pub metrics: Arc<StorageMetrics>,
 }
 
 impl PendingAppend {
@@ -31,7 +33,8 @@ impl PendingAppend {
     pub async fn run(self, delayed: Arc<DelayedProduce>) {
         if task::timeout(self.timeout, delayed.completion()).await.is_err() {
             self.report(WriteOutcome::TimedOut);
-            delayed.completion().await;
+            let outages = &self.metrics.outages;
+            outages.watch_appends(&delayed, delayed.completion()).await;
         }
         match delayed.take().pop() {
             Some(AppendState::Appended { appended, outcome }) => {

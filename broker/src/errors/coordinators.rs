@@ -127,6 +127,17 @@ pub fn code_for_acknowledge(refusal: AcknowledgeRefusal) -> ErrorCode {
 /// Another broker did not respond.
 pub const UNREACHABLE: ErrorCode = ErrorCode::NETWORK_EXCEPTION;
 
+/// Returns true if another broker's coordinator could not be asked.
+pub fn is_coordinator_failure(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        UNREACHABLE
+            | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
+            | ErrorCode::COORDINATOR_NOT_AVAILABLE
+            | ErrorCode::NOT_COORDINATOR
+    )
+}
+
 /// Translates the coordinator's verification result for the producer (T-21, T-22). `retriable` is a code on which
 /// clients retry this API. They would fail on a coordinator error, or on an error about a partition that they did not
 /// name (BC-110).
@@ -141,13 +152,9 @@ pub fn code_for_verification(
         ErrorCode::TRANSACTION_ABORTABLE if !supports_abortable => ErrorCode::INVALID_TXN_STATE,
         ErrorCode::CLUSTER_AUTHORIZATION_FAILED => ErrorCode::INVALID_TXN_STATE,
         ErrorCode::CONCURRENT_TRANSACTIONS if version != TransactionVersion::Two => retriable,
-        UNREACHABLE
-        | ErrorCode::COORDINATOR_LOAD_IN_PROGRESS
-        | ErrorCode::COORDINATOR_NOT_AVAILABLE
-        | ErrorCode::NOT_COORDINATOR
+        code if is_coordinator_failure(code) => retriable,
         // The coordinator's metadata does not have the new topic yet.
-        | ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-        | ErrorCode::OPERATION_NOT_ATTEMPTED => retriable,
+        ErrorCode::UNKNOWN_TOPIC_OR_PARTITION | ErrorCode::OPERATION_NOT_ATTEMPTED => retriable,
         code => code,
     }
 }

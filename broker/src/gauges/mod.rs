@@ -3,6 +3,7 @@
 mod clients;
 mod consumer_lag;
 mod mirrors;
+mod outages;
 mod partitions;
 mod share;
 mod tiering;
@@ -130,6 +131,7 @@ pub fn register_gauges(metrics: &Metrics, services: &Arc<Services>) {
     let node = &services.node;
     register_idle_gauges(metrics, node);
     consumer_lag::register(metrics, node);
+    outages::register(metrics, services);
     share::register(metrics, services);
     tiering::register(metrics, services);
     mirrors::register(metrics, services);

@@ -395,6 +395,7 @@ impl LifecycleManager {
         v1::Heartbeat {
             cordoned: is_ready.then(|| texts(node.cordoned_dirs_to_report(image))),
             logs: logs.collect(),
+            unusable_replicas: node.unusable_replicas().into_iter().map(Into::into).collect(),
             lineage: Some(node.lineage()),
             testimony: self.witness_reports.iter().copied().map(Into::into).collect(),
             broker: self.node.id.0,

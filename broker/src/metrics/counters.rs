@@ -64,11 +64,11 @@ impl BrokerMetrics {
             denials: DenialLog::new(&metrics, Arc::clone(&clock)),
             cleaner: CleanerMetrics::new(&metrics, &clock),
             transactions: TransactionMetrics::new(&metrics),
+            storage: StorageMetrics::new(&metrics, Arc::clone(&clock)),
             clock,
             requests: RequestMetrics::new(&metrics),
             purgatory: PurgatoryMetrics::new(&metrics),
             lanes: BusyTime::default(),
-            storage: StorageMetrics::new(&metrics),
             connections: metrics.counter(
                 "kafka_server_socket_server_metrics_connection_creation_total",
                 "Connections accepted.",

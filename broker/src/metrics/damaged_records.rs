@@ -46,6 +46,13 @@ impl DamagedRecords {
         ))
     }
 
+    /// Returns why the first damaged record of a partition cannot be loaded.
+    pub fn first_reason(&self, id: PartitionId) -> Option<String> {
+        let partitions = self.0.lock();
+        let record = partitions.get(&id)?.1.first()?;
+        Some(format!("at offset {}, {}", record.offset, record.reason))
+    }
+
     /// Returns all records.
     pub fn problems(&self) -> Vec<v1::CoordinatorProblem> {
         let partitions = self.0.lock();

@@ -4,11 +4,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerState, Fencing};
-use broker_core::readiness::OutOfSyncReplicas;
 use broker_storage::recovery::RecoveryProgress;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
+use metadata::readiness::Shortfall;
+use millrace_proto::v1;
 use net::SecurityHealth;
 use observe::{HealthSource, Metrics, NotReady};
 use parking_lot::Mutex;
@@ -89,6 +90,8 @@ struct HealthState {
     metadata: Option<(BrokerId, Arc<Image>)>,
     /// The reason the controllers reject this broker's metadata stream. The broker then cannot know its ISR membership.
     metadata_refusal: Option<String>,
+    /// A partition or coordinator that this broker leads and has failed to start.
+    unstarted: Option<v1::Outage>,
 }
 
 impl Default for Health {
@@ -101,6 +104,7 @@ impl Default for Health {
                 last_response: None,
                 metadata: None,
                 metadata_refusal: None,
+                unstarted: None,
             }),
             security: OnceLock::new(),
             damaged_records: DamagedRecords::default(),
@@ -192,9 +196,30 @@ impl Health {
         }
     }
 
-    fn out_of_sync(&self) -> Option<OutOfSyncReplicas> {
+    /// Sets an outage that keeps the broker from being ready, or clears it with `None`.
+    pub fn set_unstarted(&self, outage: Option<v1::Outage>) {
+        self.inner.lock().unstarted = outage;
+    }
+
+    fn unstarted(&self) -> Option<String> {
+        let outage = self.inner.lock().unstarted.clone()?;
+        Some(format!(
+            "cannot serve {}-{}: {}",
+            outage.topic, outage.partition, outage.last_error
+        ))
+    }
+
+    /// Describes what other brokers cannot rely on this one for, if anything.
+    pub fn shortfall(&self) -> Option<String> {
         let (broker_id, image) = self.inner.lock().metadata.clone()?;
-        OutOfSyncReplicas::for_broker(&image, broker_id)
+        Shortfall::of_broker(&image, broker_id).describe(&image)
+    }
+
+    fn out_of_sync_count(&self) -> usize {
+        let metadata = self.inner.lock().metadata.clone();
+        metadata.map_or(0, |(broker_id, image)| {
+            Shortfall::of_broker(&image, broker_id).out_of_sync()
+        })
     }
 
     /// Returns the reason why this broker cannot serve clients, if there is one.
@@ -261,7 +286,7 @@ fn register_state_gauges(metrics: &Metrics, health: Arc<Health>) {
             "millrace_replicas_out_of_sync",
             "Replicas on this broker that should be in the ISR but are not. The broker is not ready \
              while this is above 0.",
-            health.out_of_sync().map_or(0, |found| found.count) as f64,
+            health.out_of_sync_count() as f64,
         );
     });
 }
@@ -273,12 +298,12 @@ impl HealthSource for BrokerMonitor {
 
     fn ready(&self) -> Result<(), NotReady> {
         self.serving()?;
-        let out_of_sync = || Some(self.health.out_of_sync()?.to_string());
         self.health
             .security_problem()
             .or_else(|| self.health.lease_denial())
             .or_else(|| self.health.damaged_records.failed_partition())
-            .or_else(out_of_sync)
+            .or_else(|| self.health.shortfall())
+            .or_else(|| self.health.unstarted())
             .map_or(Ok(()), |reason| Err(NotReady(reason)))
     }
 

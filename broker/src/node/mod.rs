@@ -11,16 +11,19 @@ mod lineage;
 mod producer_ids;
 pub mod stop;
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+use broker_core::outage::Activity;
 use broker_core::quota::QuotaWindows;
 use broker_core::replica_changes::{self, StrayReason};
 use broker_core::replication_quota::ReplicationQuota;
 use broker_storage::cleaning::UncleanableLogs;
 use broker_storage::dirs::{LogDirs, LogLoading};
 use broker_storage::moves::LogMoves;
+use broker_storage::outages::Outages;
 use broker_storage::outbox::{Outbox, OutboxReceivers};
 use broker_storage::partition_handle::PartitionRegistry;
 use broker_storage::settings::TopicConfigs;
@@ -28,7 +31,7 @@ use broker_storage::shared::LaneContext;
 use broker_storage::sync::SyncQueues;
 use broker_storage::wal_inbox::WalInbox;
 use host::{Clock, Entropy};
-use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment};
+use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment, PartitionId};
 use metadata::config::{BrokerSettings, NodeConfig};
 use metadata::image::Image;
 use metadata::reassignment_keys;
@@ -241,6 +244,20 @@ impl Node {
             observer: None,
         };
         (shared, receivers)
+    }
+
+    /// Returns the place to report failed work.
+    pub fn outages(&self) -> &Outages {
+        &self.metrics.storage.outages
+    }
+
+    /// Returns the replicas for which a restart of this broker makes nothing worse.
+    pub fn unusable_replicas(&self) -> BTreeSet<PartitionId> {
+        let failures = self.outages().lasting().into_iter().map(|outage| outage.failure);
+        failures
+            .filter(|failure| matches!(failure.activity, Activity::Start | Activity::CatchUp(_)))
+            .map(|failure| failure.partition)
+            .collect()
     }
 
     /// Returns the monotonic time.

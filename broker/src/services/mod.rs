@@ -25,7 +25,7 @@ use crate::replication::{alter_partition, fetcher_pool, witness};
 use crate::share::registry::ShareRegistry;
 use crate::tiering::RemoteStorage;
 use crate::tiering::reads::TieredLog;
-use crate::{log_mover, mirror, tiering};
+use crate::{log_mover, mirror, outages, tiering};
 
 /// Everything that a request can use.
 pub struct Services {
@@ -82,6 +82,10 @@ impl Services {
             mirror::supervisor::run(Arc::clone(node), self.remote.clone(), Arc::clone(&self.mirrors));
         let mut tasks = self.start_housekeeping(lanes, outbox.deletions, recovery_point_interval);
         tasks.push(task::spawn_guarded(mirrors));
+        tasks.push(task::spawn_guarded(outages::probe::run(
+            Arc::clone(node),
+            self.remote.clone(),
+        )));
         tasks.push(task::spawn_guarded(log_mover::run(Arc::clone(node))));
         tasks.push(task::spawn_guarded(log_mover::directory_assignment::run(
             Arc::clone(node),

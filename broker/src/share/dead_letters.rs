@@ -44,8 +44,17 @@ pub async fn write(
     let group = &handle.key.group;
     let partition = &handle.replica.name;
     let started_at = share.node.now();
+    let outages = share.node.outages();
+    let id = handle.key.partition;
     loop {
-        match attempt(share, handle, &due).await {
+        let error = "dead letters wait for their topic";
+        let result = outages
+            .watch(id, handle.activity(), error, attempt(share, handle, &due))
+            .await;
+        if let Err(Failure::Misconfigured(why) | Failure::Retriable(why)) = &result {
+            outages.record(id, handle.activity(), format!("cannot write dead letters: {why}"));
+        }
+        match result {
             Ok(written) => return written,
             Err(Failure::Misconfigured(why)) => {
                 let records: i64 = due

@@ -128,7 +128,20 @@ async fn store(share: &Arc<ShareRegistry>, handle: &SharePartitionHandle, write:
     if mutants::is_selected(Mutant::ShareAcknowledgementNotStored) {
         return Ok(None);
     }
-    state_client::call_until_decided(share, &handle.key, write).await
+    call_coordinator(share, handle, write).await
+}
+
+async fn call_coordinator(
+    share: &Arc<ShareRegistry>,
+    handle: &SharePartitionHandle,
+    operation: Operation,
+) -> Reply {
+    let call = state_client::call_until_decided(share, &handle.key, operation);
+    let error = "its share coordinator is unavailable";
+    let outages = share.node.outages();
+    outages
+        .watch(handle.key.partition, handle.activity(), error, call)
+        .await
 }
 
 /// A sleep that is restarted only when its deadline changes.
@@ -161,7 +174,7 @@ async fn load(
     handle: &SharePartitionHandle,
 ) -> Result<SharePartition, ErrorCode> {
     let read = Operation::Read(handle.leader_epoch, epoch_starts(handle));
-    let reply = state_client::call_until_decided(share, &handle.key, read).await;
+    let reply = call_coordinator(share, handle, read).await;
     let config = share.config(&share.node.published.load().image, &handle.key.group);
     let loaded = match reply {
         Ok(Some(stored)) => start_offset(share, handle, &stored, config.offset_reset)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::fetch::IsolationLevel;
+use broker_core::outage::Activity;
 use broker_core::share::{
     AcquireBudget, AcquiredRecords, Availability, FetchBounds, LogBatch, LogBatches, ShareConfig,
     SharePartition,
@@ -22,7 +23,7 @@ use super::registry::ShareRegistry;
 use crate::errors;
 use crate::metrics::LockChange;
 use crate::net::disk_read;
-use crate::tiering::reads::{TieredList, TieredLog};
+use crate::tiering::reads::{AWAITS_STORE, TieredList, TieredLog};
 
 /// How long a fetch waits for a share partition's load, lease or download, even if its own wait is shorter. A client that polls
 /// without waiting would otherwise never get a record from a slow cluster.
@@ -132,7 +133,13 @@ impl ShareFetch<'_> {
                     wait = wait.max(PREPARATION_WAIT);
                     queued.waker.notify_one();
                 }
-                Ok(Err(code)) | Err(Inactive::Failed(code)) => results.push((id, Err(code))),
+                Ok(Err(code)) | Err(Inactive::Failed(code)) => {
+                    if matches!(code, ErrorCode::KAFKA_STORAGE_ERROR | ErrorCode::CORRUPT_MESSAGE) {
+                        let error = format!("reads fail with {code}");
+                        self.share.node.outages().record(id, handle.activity(), error);
+                    }
+                    results.push((id, Err(code)));
+                }
                 Err(Inactive::Unloaded) => match driver::open(self.share, session, id) {
                     Ok(reopened) => {
                         *handle = reopened;
@@ -288,6 +295,8 @@ impl ShareFetch<'_> {
         bounds: &FetchBounds,
     ) -> Result<Listing, ErrorCode> {
         let Some(listed) = self.list(handle, from, bounds)? else {
+            let outages = self.share.node.outages();
+            outages.record(handle.key.partition, Activity::Read(from), AWAITS_STORE);
             return Ok(Listing::Downloading);
         };
         let TieredList { list, remote } = &listed;

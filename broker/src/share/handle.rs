@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use broker_core::fetch::IsolationLevel;
 use broker_core::group::MemberId;
+use broker_core::outage::Activity;
 use broker_core::share::{
     AcknowledgeRefusal, Acknowledgement, ChangeId, DeliveryCounts, FetchBounds, MemoryPressure, SessionKey,
     ShareConfig, SharePartition, SharePartitionKey,
@@ -85,6 +86,11 @@ impl SharePartitionHandle {
             total_entries: Arc::clone(total_entries),
             metrics: Arc::clone(metrics),
         }
+    }
+
+    /// Returns the activity under which this share partition's failures are reported.
+    pub(super) fn activity(&self) -> Activity {
+        Activity::Share(self.key.group.clone())
     }
 
     /// Reads the share partition if it is active.

@@ -83,6 +83,14 @@ impl StoreClient {
             .find_map(|pool| pool.health.lock().problem(self.clock.now()))
     }
 
+    /// Returns the error of a recent request, even if others have succeeded since.
+    pub fn last_error(&self) -> Option<String> {
+        self.pools
+            .iter()
+            .rev()
+            .find_map(|pool| pool.health.lock().last_error(self.clock.now()))
+    }
+
     /// Sends a request. [`Outcome::Failed`] is returned after a backoff, so the caller may retry at once.
     pub async fn send(&self, request: &StoreRequest) -> Outcome {
         let pool = self.pool(request.kind());

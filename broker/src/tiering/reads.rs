@@ -17,6 +17,10 @@ use crate::errors;
 /// A lookup that waits for memory in the cache is woken by nothing, so it is repeated at this interval.
 pub(super) const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The error of an outage in which remote records do not arrive.
+pub const AWAITS_STORE: &str =
+    "a read waits for the object store, or for remote.log.manager.fetch.max.bytes.per.second";
+
 /// Both tiers of a local replica's log.
 #[derive(Clone, Copy)]
 pub struct TieredLog<'a> {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::coordinator::{CompleteTxn, GROUP_METADATA_TOPIC};
+use broker_core::outage::Activity;
 use broker_core::produce::{Acks, ProduceRefusal};
 use broker_core::transaction::{
     self, MarkerRequest, MarkerResult, TopicPartition, TransactionalId, TxnMarker,
@@ -48,10 +49,21 @@ pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle:
         let coordinator_handle = coordinator_handle.clone();
         task::detach(async move {
             let write = write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone()));
+            let source = coordinator_handle.partition();
             let report = |partitions, codes: &PartitionErrors| {
-                coordinator_handle.on_markers_written(to_marker_result(id.clone(), partitions, codes));
+                let result = to_marker_result(id.clone(), partitions, codes);
+                if let Some(failed @ (topic, index)) = result.failed.first() {
+                    let code = codes.get(failed).copied().unwrap_or(errors::UNREACHABLE);
+                    let error = format!("a transaction marker for {topic}-{index} fails with {code}");
+                    node.outages().record(source, Activity::Coordinate, error);
+                }
+                coordinator_handle.on_markers_written(result);
             };
-            await_markers(&node, leader, partitions, write, report).await;
+            let work = await_markers(&node, leader, partitions, write, report);
+            let error = "a transaction marker waits for the leader of its partition";
+            node.outages()
+                .watch(source, Activity::Coordinate, error, work)
+                .await;
         });
     }
 }
@@ -174,7 +186,7 @@ async fn write_one(
         delayed_produce: (Arc::clone(&delayed), 0),
     });
     node.partitions
-        .await_completion(&delayed, REPLICATION_TIMEOUT)
+        .await_completion(&delayed, REPLICATION_TIMEOUT, node.outages())
         .await;
     match delayed.take().pop() {
         Some(AppendState::Appended { outcome, .. }) => errors::code_for_wait(outcome),

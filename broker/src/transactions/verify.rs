@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::coordinator::{self, AddToTransaction, CoordinatorRequest, CoordinatorType};
+use broker_core::outage::Activity;
 use broker_core::transaction::{
     AddMode, AddPartitions, ProducerIdAndEpoch, Refusal, TopicPartition, TransactionVersion, TransactionalId,
 };
@@ -76,10 +77,13 @@ pub async fn verify_partitions(
         partitions: unverified.map(|(handle, _)| name(handle)).collect(),
         mode,
     };
-    let codes = if add.partitions.is_empty() {
-        PartitionErrors::new()
-    } else {
-        call_coordinator(node, image, writer.id.into(), add).await
+    let codes = match each().find(|(_, guarded)| matches!(guarded, VerificationStatus::Required(_))) {
+        None => PartitionErrors::new(),
+        Some((first, _)) => {
+            let call = call_coordinator(node, image, writer.id.into(), add);
+            let error = "a transactional write waits for its coordinator";
+            node.outages().watch(first.id, Activity::Write, error, call).await
+        }
     };
     let result = |(handle, guarded): (&Arc<PartitionHandle>, &VerificationStatus)| match *guarded {
         VerificationStatus::NotRequired(guard) => Ok(Some(guard)),
@@ -88,6 +92,10 @@ pub async fn verify_partitions(
                 ErrorCode::NONE => Ok(Some(guard)),
                 code => {
                     node.metrics.transactions.verification_failures.inc();
+                    if errors::is_coordinator_failure(code) {
+                        let error = format!("the verification of transactional writes fails with {code}");
+                        node.outages().record(handle.id, Activity::Write, error);
+                    }
                     Err(code)
                 }
             }

@@ -186,6 +186,19 @@ impl DelayedProduce {
         self.inner.lock().incomplete == 0
     }
 
+    /// Returns the partitions whose batch has no final state, each with what it waits for.
+    pub fn incomplete(&self) -> Vec<(PartitionId, &'static str)> {
+        let inner = self.inner.lock();
+        let incomplete = inner.states.iter().filter(|(_, state)| !state.is_complete());
+        let describe = |state: &AppendState| match state {
+            AppendState::Queued => "a write waits for the disk, or in the queue of the log",
+            _ => "a write waits to be committed",
+        };
+        incomplete
+            .map(|(partition, state)| (*partition, describe(state)))
+            .collect()
+    }
+
     /// Waits until every batch is appended or rejected.
     pub async fn appended(&self) {
         wait_until(&self.appended, || self.is_appended()).await;

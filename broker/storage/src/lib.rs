@@ -32,6 +32,7 @@ pub mod metrics;
 pub mod moves;
 pub mod mutants;
 pub mod observer;
+pub mod outages;
 pub mod outbox;
 mod partition;
 pub mod partition_handle;

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use broker_core::fetch::ReplicaSelector;
+use broker_core::outage::Activity;
 use broker_core::replica::{Replica, ReplicaAssignment, ReplicaView, ServingState};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::{LogEndPosition, LogReport, Partition};
@@ -20,7 +21,11 @@ use crate::delayed_produce::DelayedProduce;
 use crate::dirs::DirIndex;
 use crate::event::{Event, LaneHandle};
 use crate::metrics::TopicMetrics;
+use crate::outages::Outages;
 use crate::remote_status::RemoteStatus;
+
+/// A request with a shorter timeout can expire on a healthy broker.
+const USUAL_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A handle to a partition with a local replica.
 pub struct PartitionHandle {
@@ -167,13 +172,26 @@ impl PartitionRegistry {
     }
 
     /// Waits until every batch of a request completes. Replication waits time out after `timeout`.
-    pub async fn await_completion(&self, delayed: &DelayedProduce, timeout: Duration) {
-        if task::timeout(timeout, delayed.completion()).await.is_ok() {
+    pub async fn await_completion(&self, delayed: &DelayedProduce, timeout: Duration, outages: &Outages) {
+        // Most requests complete in this first wait, which needs only one timer.
+        let usual = timeout.min(USUAL_WAIT_MAX);
+        if task::timeout(usual, delayed.completion()).await.is_ok() {
             return;
         }
-        // Appends can be slow and their outcome must be known, so only replication waits time out.
-        delayed.appended().await;
+        let rest = async {
+            // Appends can be slow and their outcome must be known, so only replication waits time out.
+            let _ = task::timeout(timeout - usual, delayed.completion()).await;
+            delayed.appended().await;
+        };
+        outages.watch_appends(delayed, rest).await;
         for (partition, waiter) in delayed.expire() {
+            if usual == USUAL_WAIT_MAX {
+                outages.record(
+                    partition,
+                    Activity::Write,
+                    "writes time out before they are committed",
+                );
+            }
             if let Some(handle) = self.get(partition) {
                 handle.lane.send(Event::CancelWait(partition, waiter));
             }

@@ -8,6 +8,7 @@ use crate::diskless;
 use crate::features::{gate, update_features};
 use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election};
 use crate::liveness::BrokerLiveness;
+use crate::losses;
 use crate::mirror;
 use crate::reassignment;
 use crate::refusal::Refusal;
@@ -87,6 +88,7 @@ fn dispatch(
         Command::RecordRollback => reset::record_recovery(context),
         Command::AcceptRollback(command) => accept::accept(context, liveness, command),
         Command::ResumeRetention => Ok(retention::resume(context.image)),
+        Command::AcknowledgeLosses(command) => Ok(losses::acknowledge(context.image, command)),
         Command::ReplaceRemoteLog { partition, log } => remote::replace(context.image, *partition, log),
         Command::ElectDeferredLeaders => Ok(deferred::elect(context)),
     }

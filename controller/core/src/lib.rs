@@ -19,7 +19,7 @@
 pub mod command;
 pub mod decision;
 mod directories;
-mod diskless;
+pub mod diskless;
 pub mod election_config;
 pub mod mutants;
 pub mod mutation_quota;
@@ -34,6 +34,7 @@ pub mod configs;
 pub mod features;
 pub mod leaders;
 pub mod liveness;
+mod losses;
 mod mirror;
 pub mod reassignment;
 mod remote;

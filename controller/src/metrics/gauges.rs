@@ -68,6 +68,11 @@ fn collect_restarts(context: &ServiceContext, image: &Image, collected: &mut Col
 }
 
 fn collect_cluster(image: &Image, collected: &mut Collected) {
+    collected.gauge(
+        "millrace_controller_unacknowledged_losses",
+        "Partitions, and the metadata, that lost or may have lost records and that no operator has acknowledged.",
+        image.losses.len() as f64,
+    );
     let partitions = PartitionCounts::from_image(image);
     let brokers = |which: fn(&Broker) -> bool| image.brokers.values().filter(|broker| which(broker)).count();
     let rows = [

@@ -68,6 +68,8 @@ pub struct RaftNode {
     pub(super) bytes_since_snapshot: Arc<AtomicU64>,
     /// The position up to which the log must be purged as soon as possible.
     pub(super) purge_target: tokio::sync::watch::Sender<u64>,
+    /// True while the driver cannot replay the log.
+    pub(super) is_quarantined: tokio::sync::watch::Sender<bool>,
     pub(super) timing: RaftTiming,
     pub(super) entropy: Arc<dyn Entropy>,
     pub(super) caught_up: Mutex<CatchUpTracker>,
@@ -125,6 +127,7 @@ impl RaftNode {
             snapshots,
             bytes_since_snapshot: since_snapshot,
             purge_target: tokio::sync::watch::Sender::new(0),
+            is_quarantined: tokio::sync::watch::Sender::new(false),
             timing,
             entropy,
             caught_up: Mutex::default(),
@@ -213,6 +216,14 @@ impl RaftNode {
             tracing::info!(controller, "transferred quorum leadership");
         }
         transferred.is_ok()
+    }
+
+    /// Records whether the driver has stopped replaying the log. Such a member still replicates and votes, but it must not
+    /// lead or take a snapshot. If it leads, it stops sending heartbeats, so that another voter is elected. A transfer could
+    /// choose a voter that is quarantined too.
+    pub fn set_quarantined(&self, is_quarantined: bool) {
+        self.raft.runtime_config().heartbeat(!is_quarantined);
+        self.is_quarantined.send_replace(is_quarantined);
     }
 
     /// Waits for a follower that has the whole log.

@@ -317,6 +317,29 @@ async fn cancelled_read_of_the_raft_state_logs_no_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_the_member_that_is_not_quarantined_leads() {
+    let quorum = TestQuorum::start().await;
+    quorum.commit("one".to_owned()).await;
+    for member in quorum.running() {
+        member.wait_for_batches(1).await;
+    }
+    let (leader, _) = quorum.leader().await;
+    let healthy = quorum.members[(leader + 1) % 3].as_ref().unwrap();
+    for at in [leader, (leader + 2) % 3] {
+        quorum.members[at].as_ref().unwrap().quorum.set_quarantined(true);
+    }
+
+    let mut changes = healthy.quorum.watch_status();
+    let elected = async {
+        while healthy.quorum.status().leader_term().is_none() {
+            changes.changed().await;
+        }
+    };
+
+    assert!(tokio::time::timeout(TEST_TIMEOUT, elected).await.is_ok());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn restarted_member_catches_up() {
     let mut cluster = TestQuorum::start().await;
     cluster.commit("before".into()).await;

@@ -388,6 +388,7 @@ impl v1::admin_server::Admin for AdminService {
         let command = Command::AlterConfigs(AlterConfigs {
             resources,
             validate_only: request.validate_only,
+            controllers: self.0.quorum.committed_members().keys().copied().collect(),
         });
         let response = self.execute(command, client_origin(request.caller)).await;
         let mut reply = v1::AlterConfigsReply {

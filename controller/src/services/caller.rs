@@ -65,6 +65,16 @@ pub fn broker_origin(broker: i32, lineage: Option<BrokerLineage>) -> CommandOrig
     }
 }
 
+/// Returns the principal of a tool that calls the controller directly.
+pub(super) fn actor<T>(request: &tonic::Request<T>) -> String {
+    let peer = request
+        .extensions()
+        .get::<net::Caller>()
+        .and_then(|caller| caller.peer.clone());
+    peer.map_or_else(Principal::anonymous, |peer| peer.principal)
+        .to_string()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -31,6 +31,8 @@ pub struct ServiceContext {
     /// The source of seeds for topic IDs and replica placement.
     pub entropy: Arc<dyn Entropy>,
     pub clock: Arc<dyn Clock>,
+    /// Identifies this process, so that a tool can tell that it has restarted.
+    pub incarnation: ids::IncarnationId,
     /// The reason why replay stopped, if it did.
     pub quarantine: Arc<Mutex<Option<String>>>,
     /// Brokers that show signs of failure.

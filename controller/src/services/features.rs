@@ -21,10 +21,12 @@ impl AdminService {
                 _ => None,
             },
         };
+        let unresponsive = self.0.quorum.probe_voters().await;
         let command = Command::UpdateFeatures(UpdateFeatures {
             updates: request.updates.into_iter().map(update).collect(),
             validate_only: request.validate_only,
-            controllers: self.0.quorum.supported_features().await,
+            controllers: self.0.quorum.supported_features(),
+            unresponsive,
         });
         let result = self.execute(command, client_origin(request.caller)).await;
         v1::UpdateFeaturesReply {

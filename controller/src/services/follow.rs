@@ -123,6 +123,7 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         directory: peers.directory().to_owned(),
         restarts: super::restart::restarting_nodes(context),
         maintenance_brokers: image.restarts.maintenance.iter().map(|id| id.0).collect(),
+        incarnation: context.incarnation.to_string(),
         restart_isr_margin: context.restart_isr_margin,
         cordoned_brokers: cordoned_brokers(&image),
     }

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use controller_core::command::{AcquireRestartLease, Command, Reply};
 use ids::BrokerId;
 use metadata::batch::Provenance;
-use metadata::principal::Principal;
 use metadata::restart::ClusterNode;
 use millrace_proto::v1::{self, LeaseRequest, MaintenanceRequest, RefusalKind, RestartReply};
 use tonic::{Request, Response, Status};
 
+use super::caller::actor;
 use super::context::ServiceContext;
 use super::refusal::new_refusal;
 use crate::inbox::CommandOrigin;
@@ -106,15 +106,6 @@ pub(super) fn restarting_nodes(context: &ServiceContext) -> Vec<v1::RestartingNo
             reason: reason.to_owned(),
         })
         .collect()
-}
-
-fn actor<T>(request: &Request<T>) -> String {
-    let peer = request
-        .extensions()
-        .get::<net::Caller>()
-        .and_then(|caller| caller.peer.clone());
-    peer.map_or_else(Principal::anonymous, |peer| peer.principal)
-        .to_string()
 }
 
 async fn execute(context: &ServiceContext, command: Command, actor: String) -> RestartReply {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use controller_core::command::{AcceptRollback, AdoptionPolicy, Command};
+use controller_core::command::{AcceptRollback, AcknowledgeLosses, AdoptionPolicy, Command};
 use controller_core::refusal::Refusal;
 use metadata::feature::RequiredLevel;
 use metadata::feature_update::{ControllerFeatures, blockers};
@@ -13,6 +13,7 @@ use metadata::remote::RemoteChange;
 use millrace_proto::v1;
 use tonic::{Request, Response, Status};
 
+use super::caller::actor;
 use super::context::ServiceContext;
 use crate::caller_identity::CallerIdentity;
 use crate::inbox::CommandOrigin;
@@ -56,6 +57,19 @@ impl v1::rollback_server::Rollback for RollbackService {
     ) -> Result<Response<v1::AcceptReply>, Status> {
         let result = self.submit(Command::ResumeRetention, "millrace metadata resume-retention");
         Ok(self.reply(result.await))
+    }
+
+    async fn acknowledge_losses(
+        &self,
+        request: Request<v1::AcknowledgeLossesRequest>,
+    ) -> Result<Response<v1::AcceptReply>, Status> {
+        let actor = actor(&request);
+        let request = request.into_inner();
+        let command = Command::AcknowledgeLosses(AcknowledgeLosses {
+            names: request.names.into_iter().collect(),
+            seen_end: ids::MetadataOffset(request.seen_end),
+        });
+        Ok(self.reply(self.submit(command, &actor).await))
     }
 
     async fn replace_remote_log(
@@ -124,7 +138,8 @@ impl ServiceContext {
         if required.is_met(&self.published.image()) {
             return Ok(());
         }
-        let mut controllers: ControllerFeatures = self.quorum.supported_features().await;
+        self.quorum.probe_voters().await;
+        let mut controllers: ControllerFeatures = self.quorum.supported_features();
         controllers.retain(|_, features| features.is_some());
         match blockers(&Image::default(), &controllers, required.feature, required.level).first() {
             None => Ok(()),

@@ -320,6 +320,11 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
             .into_iter()
             .map(TryInto::try_into)
             .collect::<Result<_, _>>()?,
+        unusable_replicas: message
+            .unusable_replicas
+            .iter()
+            .map(TryInto::try_into)
+            .collect::<Result<_, _>>()?,
         witness_reports: message.testimony.into_iter().map(Into::into).collect(),
     }))
 }

@@ -59,6 +59,7 @@ pub async fn test_context(
         quorum,
         entropy,
         clock,
+        incarnation: ids::IncarnationId(ids::Uuid(1)),
         quarantine: Arc::new(Mutex::new(None)),
         restart_isr_margin: 0,
         static_min_isr: 1,

@@ -10,6 +10,7 @@ use cli_admin::explain::ExplainArgs;
 use cli_admin::features::FeaturesCommand;
 use cli_admin::group::GroupCommand;
 use cli_admin::log_dump::LogCommand;
+use cli_admin::loss::LossCommand;
 use cli_admin::metadata::MetadataCommand;
 use cli_admin::metadata::restore::cluster::ClusterCommand;
 use cli_admin::mirror::MirrorCommand;
@@ -25,6 +26,7 @@ use cli_bench::drill::args::DrillArgs;
 use cli_client::options::{BootstrapArgs, with_lenient_options};
 use cli_console::args::ConsoleArgs;
 use cli_io::address::Address;
+use cli_io::terminal::eprint_json;
 use cli_nodes::broker::BrokerCommand;
 use cli_nodes::certificates::args::CertificatesCommand;
 use cli_nodes::kubernetes::KubernetesCommand;
@@ -48,9 +50,21 @@ pub struct Cli {
 impl Cli {
     /// Parses this process's arguments, and exits on a usage error.
     pub fn parse_from_env() -> Self {
-        Self::from_arg_matches(&with_lenient_options(Self::command()).get_matches())
-            .unwrap_or_else(|error| error.exit())
+        with_lenient_options(Self::command())
+            .try_get_matches()
+            .and_then(|matches| Self::from_arg_matches(&matches))
+            .unwrap_or_else(|error| exit_with(&error))
     }
+}
+
+/// Prints the help, or a usage error. With `--json`, the error is JSON like any other.
+fn exit_with(error: &clap::Error) -> ! {
+    let mut options = std::env::args_os().take_while(|argument| argument != "--");
+    if error.use_stderr() && options.any(|argument| argument == "--json") {
+        eprint_json(&serde_json::json!({ "error": error.to_string().trim_end() }));
+        std::process::exit(error.exit_code());
+    }
+    error.exit()
 }
 
 /// The top-level commands.
@@ -157,6 +171,9 @@ pub enum Command {
     /// Restore a cluster from its object store.
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// List and acknowledge the elections and restores that lost or may have lost records.
+    #[command(subcommand)]
+    Loss(LossCommand),
     /// Explain the state of a topic, partition, broker, controller, group or feature, and suggest the least costly next step.
     Explain(ExplainArgs),
     /// Commands that the Helm chart runs inside pods.

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::CommandFactory as _;
 use cli_admin::log_dump::LogCommand;
 use cli_admin::{
-    acl, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, metadata,
+    acl, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, loss, metadata,
     mirror, partition, quota, ready, status, store, topic, transaction, user,
 };
 use cli_bench::{bench, drill};
@@ -85,8 +85,9 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Features { command } => features::run(command, style).await,
         Command::Metadata { command } => metadata::run(command, style).await,
         Command::Cluster(command) => metadata::restore::cluster::run(command, style).await,
+        Command::Loss(command) => loss::run(command, style).await,
         Command::Explain(args) => explain::run(args, style).await,
-        Command::Kubernetes { command } => kubernetes::run(command).await,
+        Command::Kubernetes { command } => kubernetes::run(command, style).await,
         Command::Log {
             command: LogCommand::Dump(args),
         } => log_dump::run(args, style),
@@ -102,8 +103,13 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Completion { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(*shell, &mut Cli::command(), "millrace", &mut script);
-            // A write error is recorded for `check_stdout`.
-            let _ = TrackedStdout.write_all(&script);
+            match style {
+                Style::Json => {
+                    terminal::print_json(&serde_json::json!({ "script": String::from_utf8_lossy(&script) }))
+                }
+                // A write error is recorded for `check_stdout`.
+                Style::Text => drop(TrackedStdout.write_all(&script)),
+            }
             Ok(())
         }
         Command::Keys => {

@@ -186,6 +186,20 @@ spec:
           annotations:
             summary: "A remote log on {{ $labels.pod }} cannot be read or extended."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+        - alert: MillraceOutage
+          expr: 'sum by (pod) (millrace_broker_outages{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 1m
+          labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "{{ $labels.pod }} fails to serve a partition, a coordinator or a share partition that it leads."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+        - alert: MillraceUnacknowledgedLoss
+          expr: 'max(millrace_controller_unacknowledged_losses{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 0m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "An election or a restore has lost or may have lost records."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace loss list"
         - alert: MillraceMirrorNotFollowing
           expr: 'sum by (pod) (millrace_broker_mirror_problems{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 5m

@@ -7,20 +7,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use ids::{BrokerId, PartitionId, ProducerId, TopicId};
+use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
 use crate::image::{Broker, Image, Partition, Topic};
+use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorImage;
 use crate::record::ConfigResource;
 use crate::remote::{AttachedStore, RemoteLog};
+pub use crate::replay::ChangedKeys;
 use crate::restart::RestartImage;
 use crate::rollback::{RollbackImage, TermHistory};
 use crate::security::SecurityImage;
 use crate::snapshot::SnapshotHeader;
 use crate::wal::WalImage;
-use ids::{BrokerId, PartitionId, ProducerId, TopicId};
-
-pub use crate::replay::ChangedKeys;
 
 /// The changes that turn one image into another.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +35,8 @@ pub struct Delta {
     pub rollback: Option<RollbackImage>,
     /// The new restart leases and maintenance modes, if any changed.
     pub restarts: Option<RestartImage>,
+    /// The new unacknowledged losses, if any changed.
+    pub losses: Option<OrdMap<LossScope, Loss>>,
     /// The new state of the write-ahead logs, if it changed.
     pub wal: Option<WalImage>,
     /// The new state of the mirrors, if it changed.
@@ -111,6 +114,7 @@ impl Delta {
             wal: (before.wal != after.wal).then(|| after.wal.clone()),
             mirrors: (before.mirrors != after.mirrors).then(|| after.mirrors.clone()),
             restarts: (before.restarts != after.restarts).then(|| after.restarts.clone()),
+            losses: (before.losses != after.losses).then(|| after.losses.clone()),
             rollback: (before.rollback != after.rollback).then(|| after.rollback.clone()),
             brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
             topics_created: BTreeMap::new(),
@@ -230,6 +234,9 @@ impl Delta {
         image.terms = self.terms.clone();
         if let Some(restarts) = &self.restarts {
             image.restarts = restarts.clone();
+        }
+        if let Some(losses) = &self.losses {
+            image.losses = losses.clone();
         }
         if let Some(rollback) = &self.rollback {
             image.rollback = rollback.clone();

@@ -13,6 +13,8 @@ pub use crate::remote::DISKLESS_ENABLE;
 
 /// The topic key that keeps leaders in one rack.
 pub const LEADER_RACK: &str = "diskless.leader.rack";
+/// The topic keys that a release without diskless topics rejects.
+pub const TOPIC_KEYS: [&str; 2] = [DISKLESS_ENABLE, LEADER_RACK];
 
 /// Returns the records that release closed WALs.
 pub fn release_records(released: impl IntoIterator<Item = (PartitionId, MetadataOffset)>) -> Vec<Record> {

@@ -106,7 +106,12 @@ pub struct DowngradeLoss {
 
 impl fmt::Display for DowngradeLoss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ({})", self.requirement.description, self.records.len())
+        let entries = |record: &Record| match record {
+            Record::LossesChanged(losses) => losses.len(),
+            _ => 1,
+        };
+        let count: usize = self.records.iter().map(entries).sum();
+        write!(f, "{} ({count})", self.requirement.description)
     }
 }
 
@@ -120,6 +125,11 @@ impl DowngradeLoss {
                 Record::AclAdded(acl) => record = Record::AclRemoved(acl.clone()),
                 Record::RollbackSet(rollback) => *rollback = None,
                 Record::MaintenanceSet { is_on, .. } => *is_on = false,
+                Record::LossesChanged(losses) => {
+                    for (_, loss) in losses {
+                        *loss = None;
+                    }
+                }
                 Record::QuotaSet { rate, .. } => *rate = None,
                 Record::ScramCredentialSet { credential, .. } => *credential = None,
                 Record::DirectoriesCordoned { broker, directories } => {
@@ -225,6 +235,7 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
     }
     if name == RequiredLevel::FOR_DISKLESS.feature && level < RequiredLevel::FOR_DISKLESS.level {
         records.extend(diskless::removal_records(&image.wal));
+        records.extend(diskless_key_removals(image));
     }
     if name == RequiredLevel::FOR_TIERING.feature && level < RequiredLevel::FOR_TIERING.level {
         records.extend(pointer_records(image.remote.logs.keys().map(|id| (*id, None))));
@@ -246,6 +257,21 @@ fn last_known_elr_removals(image: &Image) -> impl Iterator<Item = Record> + '_ {
             ..PartitionChanged::new(id)
         })
     })
+}
+
+/// An older release would reject every change to a topic that has these keys. No topic is diskless here, so they have no
+/// effect.
+fn diskless_key_removals(image: &Image) -> Vec<Record> {
+    let mut records = Vec::new();
+    for (resource, values) in &image.configs {
+        if matches!(resource, ConfigResource::Topic(_)) {
+            let stored = diskless::TOPIC_KEYS
+                .iter()
+                .filter(|key| values.contains_key(**key));
+            records.extend(stored.map(|key| config_record(resource.clone(), key, None)));
+        }
+    }
+    records
 }
 
 fn kept_producer_removals(image: &Image) -> Vec<Record> {

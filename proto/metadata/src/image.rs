@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
+use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorImage;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
 use crate::partition_index::PartitionLookup;
@@ -37,6 +38,8 @@ pub struct Image {
     pub rollback: RollbackImage,
     /// Restart leases and maintenance mode.
     pub restarts: RestartImage,
+    /// The losses that no operator has acknowledged.
+    pub losses: OrdMap<LossScope, Loss>,
     /// The object store and the remote logs.
     pub remote: RemoteImage,
     /// The write-ahead logs of diskless topics.
@@ -126,6 +129,24 @@ pub struct Topic {
 }
 
 impl Image {
+    /// Returns a partition's name as TOPIC-NUMBER, with the topic's ID if it does not exist.
+    #[must_use]
+    pub fn partition_name(&self, id: PartitionId) -> String {
+        match self.topics.get(&id.topic) {
+            Some(topic) => format!("{}-{}", topic.name, id.index),
+            None => id.to_string(),
+        }
+    }
+
+    /// Returns `metadata`, or the name of the partition.
+    #[must_use]
+    pub fn loss_name(&self, scope: LossScope) -> String {
+        match scope {
+            LossScope::Metadata => "metadata".to_owned(),
+            LossScope::Partition(id) => self.partition_name(id),
+        }
+    }
+
     /// Returns the topic with this name.
     #[must_use]
     pub fn topic_by_name(&self, name: &str) -> Option<&Arc<Topic>> {

@@ -2,9 +2,10 @@
 //!
 //! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
+use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorChange;
 use crate::partition::Partition;
-use crate::remote::{AttachedStore, RemoteLog};
+use crate::remote::{AttachedStore, COMMIT_CHANGES_MAX, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
 use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
@@ -130,6 +131,8 @@ pub enum Record {
     WalChanged(WalChange),
     /// The mirror with this name changed.
     MirrorChanged(String, MirrorChange),
+    /// Losses were recorded, or else acknowledged.
+    LossesChanged(Vec<(LossScope, Option<Loss>)>),
 }
 
 /// A network address under a listener name.
@@ -282,4 +285,14 @@ pub enum ConfigResource {
 pub struct TopicPartition {
     pub topic: String,
     pub partition: PartitionIndex,
+}
+
+/// Returns the records that set or remove these losses.
+#[must_use]
+pub fn loss_records(changes: impl IntoIterator<Item = (LossScope, Option<Loss>)>) -> Vec<Record> {
+    let changes: Vec<_> = changes.into_iter().collect();
+    changes
+        .chunks(COMMIT_CHANGES_MAX)
+        .map(|chunk| Record::LossesChanged(chunk.to_vec()))
+        .collect()
 }

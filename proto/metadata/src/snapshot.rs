@@ -1,8 +1,8 @@
 //! Conversion between an image and the records of a snapshot.
 //!
 //! The order is: features, brokers, each topic with its partitions and configuration, other configuration, ACLs,
-//! quotas, credentials, producer IDs, tiered storage, write-ahead logs, mirrors, the most recent rollback, the term
-//! history.
+//! quotas, credentials, producer IDs, tiered storage, write-ahead logs, mirrors, restart leases, losses, the most
+//! recent rollback, the term history.
 //!
 //! Equal images must give equal snapshots.
 
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use crate::diskless::wal_records;
 use crate::image::{Broker, Image, Topic};
-use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record};
+use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record, loss_records};
 use crate::remote::COMMIT_CHANGES_MAX;
 use crate::replay::{ChangedKeys, ReplayError};
 use crate::security::SecurityImage;
@@ -121,6 +121,12 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
                 .map(|(name, change)| Record::MirrorChanged(name.clone(), change)),
         )
         .chain(restart_records(image))
+        .chain(loss_records(
+            image
+                .losses
+                .iter()
+                .map(|(scope, loss)| (*scope, Some(loss.clone()))),
+        ))
         .chain(rollback_records(image))
 }
 

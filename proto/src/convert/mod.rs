@@ -5,12 +5,14 @@ mod config;
 mod endpoint;
 mod levels;
 mod logs;
+mod loss;
 mod node;
 mod rollback;
 mod topic;
 mod witness_report;
 
 pub use levels::{controller_features, feature_ranges, supported_features};
+pub use loss::losses;
 pub use topic::parse_partition;
 
 /// An invalid field in a message.

@@ -118,6 +118,9 @@ pub const CLIENT_REQUEST_MARKS: &[Mark] = &[
     Mark::TieredTopicsRestored,
 ];
 
+/// Marks for faults that last longer than clients may fail unreported, which dedicated runs must reach.
+pub const OUTAGE_MARKS: &[Mark] = &[Mark::OutageReported];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -145,6 +148,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             DISKLESS_MARKS,
             MIRROR_MARKS,
             CLIENT_REQUEST_MARKS,
+            OUTAGE_MARKS,
         ]
         .concat()
         .contains(mark)

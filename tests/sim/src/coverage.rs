@@ -225,6 +225,8 @@ named_enum! {
         ManifestRebuilt = "manifest_rebuilt",
         /// An operator resumed retention after a rollback.
         RetentionResumed = "retention_resumed",
+        /// A broker reported the partition on which a client kept failing.
+        OutageReported = "outage_reported",
         /// The replicas that had all committed records had crashed, and their logs were compared.
         ElectedAfterCrashes = "elected_after_crashes",
         /// A follower kept a copy of the committed records that it truncated.

@@ -9,6 +9,7 @@ pub fn select(name: &str) -> bool {
         controller_core::mutants::select(name),
         broker_core::mutants::select(name),
         broker_storage::mutants::select(name),
+        broker::outages::mutants::select(name),
         broker::share::mutants::select(name),
         partition_log::mutants::select(name),
         remote_log::mutants::select(name),

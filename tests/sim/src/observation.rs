@@ -490,6 +490,19 @@ pub enum Observation {
         copy: KeyValues,
         source: KeyValues,
     },
+    /// A client has had no success with one kind of work for this long.
+    ClientFails {
+        what: String,
+        at: Duration,
+        duration: Duration,
+        /// The cause that the status names, if any.
+        status: Option<String>,
+    },
+    /// A broker tells the controller that its restart would make nothing worse for these replicas.
+    ReplicasUnusable {
+        broker: BrokerId,
+        partitions: BTreeSet<PartitionId>,
+    },
     /// A process raised an alarm.
     Alarm {
         by: String,
@@ -577,6 +590,7 @@ impl Observation {
             Self::MirrorSource(event) => format!("at the source: {event:?}"),
             Self::Share(event) => format!("{event:?}"),
             Self::UncleanElection(election) => election.to_string(),
+            Self::ClientFails { what, status, .. } => format!("{what}, and the status says {status:?}"),
             Self::Alarm { by, message: what } => format!("{by} raises an alarm: {what}"),
             _ => return None,
         })

@@ -87,6 +87,12 @@ impl CoordinatorContext {
         self.leader_epoch
     }
 
+    /// Returns true if the coordinator serves requests.
+    #[must_use]
+    pub fn is_loaded(&self) -> bool {
+        matches!(self.state, ContextState::Active(_))
+    }
+
     /// Finishes loading; `shard` is `None` if the log could not be read. Before serving, the coordinator removes
     /// offsets of deleted topics and completes prepared transactions.
     #[must_use]

@@ -51,6 +51,17 @@ pub enum ProduceRefusal {
     },
 }
 
+impl ProduceRefusal {
+    /// Returns true if a correct client that has found the leader can get this refusal.
+    #[must_use]
+    pub fn is_unavailability(&self) -> bool {
+        !matches!(
+            self,
+            Self::NotLeader { .. } | Self::MirrorTopic | Self::ProducerOfSource
+        )
+    }
+}
+
 /// The ID of one partition's wait in a request. The shell generates unique IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WaiterId(pub u64);

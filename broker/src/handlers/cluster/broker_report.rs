@@ -10,10 +10,14 @@ use super::client_report;
 use crate::handlers::context::RequestContext;
 use crate::mirror::report::{self, Detail};
 use crate::mirror::sync::{self, Trigger};
+use crate::outages;
 use crate::tiering::problems::{partition_problem, store_problem};
 
 /// A lost bucket affects every partition, and a few examples show that.
 const TIERING_PROBLEMS_MAX: usize = 100;
+
+/// Keeps the lists of outages and losses to about a megabyte each.
+const LISTED_MAX: usize = 5000;
 
 /// Handles DescribeQuorum, with the report in place of the quorum if the client requests it.
 pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
@@ -29,7 +33,18 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
 /// Builds the report for `millrace status`. It does not wait for an active controller.
 async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) -> v1::BrokerReport {
     let controllers = &ctx.node.controllers;
+    let mut outages = outages::report::outages(&ctx.node, ctx.services.remote.as_deref());
+    let outage_count = outages.len().try_into().unwrap_or(u32::MAX);
+    outages.truncate(LISTED_MAX);
     v1::BrokerReport {
+        outages,
+        outage_count,
+        unusable_replicas: ctx.node.unusable_replicas().into_iter().map(Into::into).collect(),
+        shortfall: ctx.node.health.shortfall(),
+        losses: millrace_proto::convert::losses(&ctx.image)
+            .take(LISTED_MAX)
+            .collect(),
+        loss_count: ctx.image.losses.len().try_into().unwrap_or(u32::MAX),
         cluster_id: ctx.cluster_id().to_owned(),
         founding: controllers.followed_founding_id(),
         release: millrace_proto::RELEASE.to_owned(),

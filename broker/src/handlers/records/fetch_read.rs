@@ -2,6 +2,7 @@
 //!
 //! This module must not wait for anything but the disk, or touch the records.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use broker_core::fetch::{
 };
 use broker_core::fetch_session::{PartitionFetchParams, PartitionKey, SessionId, TopicKey};
 use broker_core::offsets::{EpochEndOffset, HighWatermark, LogEnd, LogStart};
+use broker_core::outage::Activity;
 use broker_core::replica::FollowerFetch;
 use broker_storage::delayed_fetch::FetchWatcher;
 use broker_storage::event::Event;
@@ -27,6 +29,7 @@ use super::fetch_slice::{self, SliceRead};
 use crate::errors;
 use crate::handlers::context::RequestContext;
 use crate::net::disk_read;
+use crate::tiering::reads::AWAITS_STORE;
 
 /// The parameters that apply to all partitions of a fetch.
 pub(super) struct FetchParams {
@@ -300,6 +303,19 @@ async fn read_records(
             disk_read::run(|| fetch_slice::read(log, reader, offsets.clone(), size_max)).await
         }
     };
+    let failure = match &read {
+        Ok(read) if read.is_remote && read.slice.is_none() => Some(AWAITS_STORE.into()),
+        Ok(_) | Err(ErrorCode::OFFSET_OUT_OF_RANGE | ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE) => None,
+        Err(code) => Some(Cow::from(format!(
+            "reads at offset {} fail with {code}",
+            offsets.start
+        ))),
+    };
+    if let Some(error) = failure {
+        ctx.node
+            .outages()
+            .record(handle.id, Activity::Read(offsets.start), error);
+    }
     read.map_err(|code| match code {
         ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE => PartitionFetchError {
             bounds: Some(handle.log.bounds()),

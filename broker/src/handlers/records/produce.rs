@@ -386,7 +386,7 @@ async fn finish(ctx: RequestContext, header: RequestHeader, validated: Validated
     let gauge = (validated.acks == Some(Acks::All)).then(|| ctx.node.metrics.purgatory.produce());
     ctx.node
         .partitions
-        .await_completion(&validated.delayed_produce, validated.timeout)
+        .await_completion(&validated.delayed_produce, validated.timeout, ctx.node.outages())
         .await;
     drop(gauge);
     build_response(&ctx, &header, validated)

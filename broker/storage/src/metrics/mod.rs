@@ -7,10 +7,12 @@ mod traffic;
 
 use std::sync::Arc;
 
+use host::Clock;
 use observe::{Counter, LatencyHistogram, Metrics};
 
 pub use self::remote::RemoteCounter;
 pub use self::traffic::{BrokerTopicStats, LABELED_TOPICS_MAX, TopicMetrics};
+use crate::outages::Outages;
 
 /// The counters that the lanes update.
 pub struct StorageMetrics {
@@ -22,6 +24,7 @@ pub struct StorageMetrics {
     pub syncs: Arc<LatencyHistogram>,
     /// Committed records truncated after an unclean leader election.
     pub committed_truncated: Counter,
+    pub outages: Outages,
 }
 
 /// ISR change counters.
@@ -34,11 +37,12 @@ pub struct IsrMetrics {
 
 impl StorageMetrics {
     /// Registers the counters, starting at zero.
-    pub fn new(metrics: &Metrics) -> Arc<StorageMetrics> {
+    pub fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> Arc<StorageMetrics> {
         let replica_counter = |name: &str, help: &str| {
             metrics.counter(&format!("kafka_server_replicamanager_{name}_total"), help)
         };
         Arc::new(StorageMetrics {
+            outages: Outages::new(clock),
             traffic: BrokerTopicStats::new(metrics),
             isr: IsrMetrics {
                 shrinks: replica_counter("isrshrinks", "ISR shrinks on partitions that this broker leads."),

@@ -2,10 +2,12 @@
 //!
 //! This module must not decide who may append. [`broker_core::replica`] decides that.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogEnd;
+use broker_core::outage::Activity;
 use broker_core::produce::{ProduceRefusal, WaitOutcome};
 use ids::{LeaderEpoch, Offset};
 use partition_log::{
@@ -36,6 +38,9 @@ impl LocalPartition {
             Ok(epoch) => epoch,
             Err(refusal) => {
                 self.handle.traffic.produce_rejected();
+                if refusal.is_unavailability() {
+                    self.record_failed_write(shared, &refusal);
+                }
                 let log_start = Some(self.log.log_start());
                 delayed
                     .0
@@ -82,11 +87,17 @@ impl LocalPartition {
             Err(error) => {
                 self.record_append_failure(&error, batch);
                 if let AppendError::Fault(fault) = &error {
+                    self.record_failed_write(shared, fault);
                     self.handle_fault(shared, "an append failed", fault);
                 }
                 self.report_failure(shared, error, acks, delayed);
             }
         }
+    }
+
+    fn record_failed_write(&self, shared: &LaneContext, error: &dyn Display) {
+        let outages = &shared.metrics.outages;
+        outages.record(self.handle.id, Activity::Write, format!("writes fail: {error}"));
     }
 
     fn record_append(&self, appended: AppendInfo) {
@@ -168,7 +179,9 @@ impl LocalPartition {
             ..
         }) = self.unsynced_appends.pop_front()
         {
-            let error = AppendError::Fault(self.pending_sync_fault());
+            let fault = self.pending_sync_fault();
+            self.record_failed_write(shared, &fault);
+            let error = AppendError::Fault(fault);
             let log_start = self.log.log_start();
             delayed
                 .0

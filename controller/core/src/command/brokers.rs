@@ -1,6 +1,6 @@
 //! Commands that brokers send on their own behalf, and their replies.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
 use metadata::image::LogReport;
@@ -56,6 +56,9 @@ pub struct Heartbeat {
     pub log_reports: Vec<(PartitionId, LogReport)>,
     /// The broker's observations of the brokers that it monitors.
     pub witness_reports: Vec<WitnessReport>,
+    /// The replicas that a restart cannot make worse: leaders that have not begun to serve, and followers outside the ISR
+    /// that make no progress.
+    pub unusable_replicas: BTreeSet<PartitionId>,
 }
 
 /// The broker's state after a heartbeat (R1.23).

@@ -1,5 +1,8 @@
 //! Commands that change configurations.
 
+use std::collections::BTreeSet;
+
+use ids::ControllerId;
 use metadata::record::ConfigResource;
 
 /// A request to change configurations. Each resource succeeds or fails as a whole, independently of the others, and all
@@ -9,6 +12,8 @@ pub struct AlterConfigs {
     pub resources: Vec<ConfigAlteration>,
     /// Validate the request without applying it.
     pub validate_only: bool,
+    /// The members of the quorum, whose IDs name broker resources too. They are not in the metadata.
+    pub controllers: BTreeSet<ControllerId>,
 }
 
 /// The configuration change for one resource.

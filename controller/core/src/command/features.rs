@@ -1,5 +1,8 @@
 //! Commands that change feature levels.
 
+use std::collections::BTreeSet;
+
+use ids::ControllerId;
 use metadata::feature_update::ControllerFeatures;
 
 /// A request to finalise feature levels, all or none (R4.80).
@@ -12,6 +15,8 @@ pub struct UpdateFeatures {
     /// The levels that the controllers support. They are not in the metadata, so the submitter of the command collects
     /// them.
     pub controllers: ControllerFeatures,
+    /// The controllers that have not responded to the submitter.
+    pub unresponsive: BTreeSet<ControllerId>,
 }
 
 /// The requested level of one feature.

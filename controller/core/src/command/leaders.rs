@@ -122,7 +122,7 @@ impl UncleanElection {
         Some((committed - self.chosen_log_end()?.end_offset).max(0))
     }
 
-    fn chosen_log_end(&self) -> Option<LogEndPosition> {
+    pub(crate) fn chosen_log_end(&self) -> Option<LogEndPosition> {
         self.replicas
             .iter()
             .find(|replica| Some(replica.broker) == self.chosen)?

@@ -29,7 +29,7 @@ pub use leaders::{
 };
 pub use reassignment::{AlterPartitionReassignments, Reassignment};
 pub use restart::{AcquireRestartLease, LeaseDenial, VoterHealth};
-pub use rollback::{AcceptRollback, AdoptionPolicy, RejoinBroker};
+pub use rollback::{AcceptRollback, AcknowledgeLosses, AdoptionPolicy, RejoinBroker};
 pub use security::{
     AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, QuotaAlteration,
     QuotaOp, QuotaOutcome, RawAcl, RawQuotaEntity, ScramOutcome, ScramUpsertion,
@@ -114,6 +114,8 @@ pub enum Command {
     AcceptRollback(AcceptRollback),
     /// Resumes the retention that a rollback has paused.
     ResumeRetention,
+    /// Removes losses from the metadata.
+    AcknowledgeLosses(AcknowledgeLosses),
     /// Commits the pointer to a manifest that an operator has rebuilt. `log.version` is the version that it replaces.
     ReplaceRemoteLog { partition: PartitionId, log: RemoteLog },
     /// Runs the elections that a rollback deferred, without waiting for more brokers than is safe.

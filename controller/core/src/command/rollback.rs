@@ -31,3 +31,12 @@ pub struct AdoptionPolicy {
     /// The names of topics to adopt from logs that were renamed and kept.
     pub set_aside: BTreeSet<String>,
 }
+
+/// An operator's acknowledgement of losses.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AcknowledgeLosses {
+    /// Each is TOPIC-NUMBER or `metadata`. If there are none, all losses are meant.
+    pub names: BTreeSet<String>,
+    /// The end of the metadata that the operator has seen.
+    pub seen_end: ids::MetadataOffset,
+}

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use ids::ControllerId;
 use metadata::config::{
     Scope, SubscriptionRefusal, ValueType, catalogue, validate_group, validate_override,
     validate_subscription, validate_topic,
@@ -42,7 +43,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterConfigs) -> Result<De
                 "the resource appears twice in the request".to_owned(),
             ))
         } else {
-            alter_one(context, alteration)
+            alter_one(context, command, alteration)
         };
         refusals.push(match result {
             Ok(new) => {
@@ -69,7 +70,11 @@ fn duplicate_resources(resources: &[ConfigAlteration]) -> BTreeSet<&ConfigResour
 }
 
 /// Authorizes the change, validates it in the order of R4.14, and returns records for the keys that differ.
-fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Result<Vec<Record>, Refusal> {
+fn alter_one(
+    context: &DecisionContext<'_>,
+    command: &AlterConfigs,
+    alteration: &ConfigAlteration,
+) -> Result<Vec<Record>, Refusal> {
     let resource = &alteration.resource;
     authorize(context, resource)?;
     let none = Arc::default();
@@ -82,6 +87,9 @@ fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Re
         after
             .entry(DISKLESS_ENABLE.to_owned())
             .or_insert_with(|| true.to_string());
+    }
+    if matches!(resource, ConfigResource::Topic(_)) {
+        remote::drop_unfinalised_keys(context.image, &mut after)?;
     }
     let changed: BTreeMap<&String, Option<&String>> = before
         .keys()
@@ -96,7 +104,7 @@ fn alter_one(context: &DecisionContext<'_>, alteration: &ConfigAlteration) -> Re
         return Err(Refusal::InvalidConfig(reason));
     }
     validate_configs(context, resource, &after, &alteration.change)?;
-    check_resource_exists(context, resource)?;
+    check_resource_exists(context, command, resource)?;
     let mut records: Vec<Record> = changed
         .iter()
         .map(|(key, value)| Record::ConfigChanged {
@@ -288,14 +296,19 @@ fn validate_configs(
     }
 }
 
-/// Checks that the topic or broker exists (R4.1).
-fn check_resource_exists(context: &DecisionContext<'_>, resource: &ConfigResource) -> Result<(), Refusal> {
+/// Checks that the topic or node exists (R4.1).
+fn check_resource_exists(
+    context: &DecisionContext<'_>,
+    command: &AlterConfigs,
+    resource: &ConfigResource,
+) -> Result<(), Refusal> {
     match resource {
         ConfigResource::Topic(name) if context.image.topic_by_name(name).is_none() => {
             Err(Refusal::UnknownTopic { name: name.clone() })
         }
         ConfigResource::Broker(broker)
             if !context.image.brokers.contains_key(broker)
+                && !command.controllers.contains(&ControllerId(broker.0))
                 && broker.0 != context.settings.node.node_id().0 =>
         {
             Err(Refusal::BrokerNotRegistered(*broker))

@@ -2,5 +2,5 @@
 //! partition, so its replica list is its leader alone and every election is clean.
 
 pub mod leaders;
-pub mod placement;
-pub mod wal;
+pub(crate) mod placement;
+pub(crate) mod wal;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ids::{BrokerId, PartitionId, TopicId};
 use metadata::diskless::LEADER_RACK;
 use metadata::image::Image;
+use metadata::readiness::can_use_store_instead;
 use metadata::record::ConfigResource;
 
 /// The reasons against a broker as the leader of a topic, most important first. The lowest value is best.
@@ -138,16 +139,7 @@ impl<'a> LeaderPlacer<'a> {
     /// Returns the best broker to take over from a running leader. If the leader's store is failing, that must be a
     /// broker whose store has worked since, because a partition that moves during an outage can no longer be read.
     pub(super) fn alternative(&self, topic: TopicId, leader: BrokerId) -> Option<BrokerId> {
-        let reports = &self.image.wal.reports;
-        let failed_at = reports
-            .get(&leader)
-            .filter(|report| !report.is_working)
-            .map(|report| report.checked_at);
-        self.best(topic, |id| {
-            reports
-                .get(id)
-                .is_some_and(|report| report.is_working && failed_at < Some(report.checked_at))
-        })
+        self.best(topic, |id| can_use_store_instead(self.image, *id, leader))
     }
 
     fn best(&self, topic: TopicId, is_eligible: impl Fn(&BrokerId) -> bool) -> Option<BrokerId> {

@@ -19,6 +19,7 @@ use crate::decide::decide;
 use crate::decision::{Atomicity, Decision, DecisionContext};
 use crate::leaders::startup_wait::StartupWait;
 use crate::leaders::unclean_election;
+use crate::losses;
 use crate::mutation_quota::MutationQuota;
 use crate::refusal::Refusal;
 use crate::requester::Requester;
@@ -249,6 +250,7 @@ impl Driver {
             &self.liveness.log_reports,
             &decision.records,
         );
+        let decision = &losses::with_partition_losses(&self.decided, decision, &unclean, now.wall_time_ms);
         let template = MetadataBatch {
             decided_in_term: term,
             base_offset: self.decided.next_offset,

@@ -69,6 +69,9 @@ fn update_supported(
     }
     let kind = validate_upgrade_type(update, image.feature_level(name))?;
     let mut records = downgrade_records(image, name, level, kind)?;
+    if level < image.feature_level(name) {
+        check_all_controllers_respond(command)?;
+    }
     records.extend(feature_update::feature_update_records(
         image,
         name,
@@ -76,6 +79,18 @@ fn update_supported(
         context.settings.node.min_isr(),
     ));
     Ok(records)
+}
+
+/// A controller replaces its log with a snapshot when it replays a downgrade. One that is down would keep records that an
+/// older release cannot replay.
+fn check_all_controllers_respond(command: &UpdateFeatures) -> Result<(), String> {
+    match command.unresponsive.first() {
+        None => Ok(()),
+        Some(id) => Err(format!(
+            "controller {id} does not respond, and an older release could not replay its log: start it with its \
+             current release, or run `millrace controller remove {id}`"
+        )),
+    }
 }
 
 /// Validates an update of `kraft.version`, which `kafka-features --release-version` lists too. It changes nothing, because

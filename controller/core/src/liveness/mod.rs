@@ -13,7 +13,7 @@ mod witnesses;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment, ProducerId};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment, PartitionId, ProducerId};
 use metadata::image::Image;
 
 use crate::command::Heartbeat;
@@ -109,11 +109,12 @@ impl BrokerLiveness {
         }
     }
 
-    /// Records a heartbeat's full directories and witness reports.
+    /// Records a heartbeat's full directories, unusable replicas and witness reports.
     pub fn record_reports(&mut self, heartbeat: &Heartbeat) {
         let session = self.sessions.get_mut(&heartbeat.broker);
         if let Some(session) = session.filter(|session| session.epoch == heartbeat.epoch) {
             session.full_directories.clone_from(&heartbeat.full_directories);
+            session.unusable_replicas.clone_from(&heartbeat.unusable_replicas);
             session.witness_reports.clone_from(&heartbeat.witness_reports);
         }
     }
@@ -123,6 +124,14 @@ impl BrokerLiveness {
     pub fn full_directories(&self, broker: BrokerId, epoch: BrokerEpoch) -> &[DirectoryId] {
         self.session(broker, epoch)
             .map_or(&[], |session| session.full_directories.as_slice())
+    }
+
+    /// Returns the replicas that this incarnation last reported as unusable.
+    #[must_use]
+    pub fn unusable_replicas(&self, broker: BrokerId, epoch: BrokerEpoch) -> BTreeSet<PartitionId> {
+        self.session(broker, epoch)
+            .map(|session| session.unusable_replicas.clone())
+            .unwrap_or_default()
     }
 
     /// Binds a stream to the incarnation that sent a message on it. The newest stream wins, because a broker opens the

@@ -1,8 +1,9 @@
 //! A broker session: its last contact, its stream state and the ways it can end.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment, PartitionId};
 use metadata::image::Image;
 use metadata::witness_report::WitnessReport;
 
@@ -108,6 +109,7 @@ pub(super) struct BrokerSession {
     pub(super) stream_state: StreamState,
     /// The directories that the broker last reported as full.
     pub(super) full_directories: Vec<DirectoryId>,
+    pub(super) unusable_replicas: BTreeSet<PartitionId>,
     /// The broker's latest observations of other brokers.
     pub(super) witness_reports: Vec<WitnessReport>,
     /// The time since the last contact during which the controller delayed its replies.
@@ -149,6 +151,7 @@ impl BrokerSession {
             shutdown_end: None,
             stream_state: StreamState::Unknown,
             full_directories: Vec::new(),
+            unusable_replicas: BTreeSet::new(),
             witness_reports: Vec::new(),
             excused_delay: Duration::ZERO,
             ignores_witnesses: false,

@@ -248,6 +248,7 @@ impl Follower<'_> {
             change: ConfigChange::Incremental(source.configs.iter().map(operation).collect()),
         });
         let request = AlterConfigs {
+            controllers: [].into(),
             resources: resources.collect(),
             validate_only: false,
         };

@@ -4,4 +4,4 @@ mod commit;
 mod topic_config;
 
 pub use self::commit::{commit, replace};
-pub use self::topic_config::{alter_topic, apply_diskless_default, check_available};
+pub use self::topic_config::{alter_topic, apply_diskless_default, check_available, drop_unfinalised_keys};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ids::PartitionId;
 use metadata::config::NodeConfig;
-use metadata::diskless::DISKLESS_ENABLE;
+use metadata::diskless::{DISKLESS_ENABLE, LEADER_RACK};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::record::Record;
@@ -25,6 +25,25 @@ pub fn apply_diskless_default(image: &Image, node: &NodeConfig, overrides: &mut 
             .entry(DISKLESS_ENABLE.to_owned())
             .or_insert_with(|| true.to_string());
     }
+}
+
+/// Keeps the keys of diskless topics out of a topic's overrides until their feature level is finalised. After a rollback,
+/// an older release would reject every change to that topic.
+///
+/// # Errors
+/// The overrides name a rack, which would take effect for no topic.
+pub fn drop_unfinalised_keys(image: &Image, overrides: &mut BTreeMap<String, String>) -> Result<(), Refusal> {
+    if RequiredLevel::FOR_DISKLESS.is_met(image) || is_enabled(overrides, DISKLESS_ENABLE) {
+        return Ok(());
+    }
+    let rack = overrides.remove(LEADER_RACK).unwrap_or_default();
+    if !rack.trim().is_empty() {
+        gate::require_levels(image, &[RequiredLevel::FOR_DISKLESS])
+            .map_err(|refusal| Refusal::InvalidConfig(format!("{LEADER_RACK}: {refusal}")))?;
+    }
+    // The value is false, as it is for every topic at this level.
+    overrides.retain(|key, value| key != DISKLESS_ENABLE || !value.trim().eq_ignore_ascii_case("false"));
+    Ok(())
 }
 
 /// Checks that the cluster has tiered storage, if these topic overrides enable it.

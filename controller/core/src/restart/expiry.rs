@@ -2,10 +2,10 @@
 //! node that has not stopped yet is checked again when it does.
 
 use metadata::image::Image;
+use metadata::readiness::Shortfall;
 use metadata::record::Record;
 use metadata::restart::{ClusterNode, RestartLease};
 
-use super::safety::lagging_partitions;
 use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext};
 use crate::liveness::BrokerLiveness;
@@ -39,5 +39,5 @@ fn broker_release_reason(image: &Image, node: ClusterNode, lease: &RestartLease)
         return Some("was unregistered");
     };
     let has_restarted = broker.is_active() && Some(broker.epoch) != lease.broker_epoch;
-    (has_restarted && lagging_partitions(image, id).next().is_none()).then_some("is back in every ISR")
+    (has_restarted && Shortfall::of_broker(image, id).lagging.is_empty()).then_some("is back in every ISR")
 }

@@ -5,7 +5,7 @@ use metadata::feature::RequiredLevel;
 use metadata::record::Record;
 use metadata::restart::{ClusterNode, RestartLease};
 
-use super::safety;
+use super::safety::{self, BrokerRestart};
 use crate::command::{AcquireRestartLease, LeaseDenial, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::features::gate;
@@ -113,12 +113,13 @@ fn objection(
         ClusterNode::Broker(id) => {
             let mut staying = liveness.dependable_brokers(image, settings, context.now);
             staying.retain(|other| !is_holder(ClusterNode::Broker(*other)));
-            safety::broker_objection(
-                image,
-                id,
-                &staying,
-                command.isr_margin.max(settings.restart_isr_margin),
-            )
+            let restart = BrokerRestart {
+                broker: id,
+                staying,
+                unusable: liveness.unusable_replicas(id, image.brokers.get(&id)?.epoch),
+                margin: command.isr_margin.max(settings.restart_isr_margin),
+            };
+            restart.objection(image)
         }
     }
 }

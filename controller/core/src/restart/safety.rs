@@ -1,84 +1,147 @@
-//! The rule for whether the cluster can spare a node. `millrace roll plan` uses it too.
+//! The rule for whether the cluster can spare a node. `millrace roll` uses it too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerId, ControllerId, PartitionId};
 use metadata::feature::MIN_ISR_CONFIG;
 use metadata::image::{Image, Partition};
+use metadata::readiness::{can_use_store_instead, list_partitions};
 use metadata::record::ConfigResource;
 
 use crate::command::VoterHealth;
 use crate::diskless::placement::can_lead;
 use crate::mutants::{self, Mutant};
 
-/// The maximum number of partitions that a message names.
-const LISTED_MAX: usize = 5;
+/// The stop of one broker, with the facts about it that the metadata does not have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokerRestart {
+    pub broker: BrokerId,
+    /// The brokers that can be counted on.
+    pub staying: BTreeSet<BrokerId>,
+    /// The replicas that the broker reports as unusable.
+    pub unusable: BTreeSet<PartitionId>,
+    /// The in-sync replicas that must remain beyond the minimum.
+    pub margin: usize,
+}
 
 /// The effect of stopping one broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RestartImpact {
     /// The partitions that need the broker now, but can spare it once their other replicas are in sync.
     pub blocking: BTreeSet<PartitionId>,
+    /// The diskless partitions that another broker can take over only once it can use the object store.
+    pub awaiting_store: BTreeSet<PartitionId>,
     /// The partitions with too few replicas to keep their minimum ISR without the broker. They block only until all
     /// their other replicas are in sync.
     pub never_safe: BTreeSet<PartitionId>,
 }
 
-/// Returns the effect of stopping `broker` while only the brokers in `staying` can be counted on.
-#[must_use]
-pub fn broker_impact(
-    image: &Image,
-    broker: BrokerId,
-    staying: &BTreeSet<BrokerId>,
-    margin: usize,
-) -> RestartImpact {
-    let by_broker: BTreeMap<_, _> = metadata::min_isr::by_broker(image).collect();
-    let mut by_topic = BTreeMap::new();
-    let has_successor = staying.iter().any(|id| *id != broker && can_lead(image, *id));
-    let mut impact = RestartImpact::default();
-    for id in image
-        .lookup()
-        .with_isr_member(broker)
-        .chain(image.lookup().with_elr_member(broker))
-    {
-        let Some(partition) = image.partition(id) else {
-            continue;
+impl BrokerRestart {
+    /// Returns the effect of the stop.
+    #[must_use]
+    pub fn impact(&self, image: &Image) -> RestartImpact {
+        let broker = self.broker;
+        let by_broker: BTreeMap<_, _> = metadata::min_isr::by_broker(image).collect();
+        let mut by_topic = BTreeMap::new();
+        let successors = || {
+            self.staying
+                .iter()
+                .filter(|id| **id != broker && can_lead(image, **id))
         };
-        if has_successor && image.is_diskless(id.topic) {
-            continue;
+        let has_successor = successors().next().is_some();
+        let can_take_over = successors().any(|id| can_use_store_instead(image, *id, broker));
+        let mut impact = RestartImpact::default();
+        let lookup = image.lookup();
+        for id in lookup
+            .with_isr_member(broker)
+            .chain(lookup.with_elr_member(broker))
+        {
+            let Some(partition) = image.partition(id) else {
+                continue;
+            };
+            // The restart makes nothing worse for this partition, and may be what repairs it.
+            if self.unusable.contains(&id)
+                || partition.leader.is_none()
+                || !image.is_replica_online(partition, broker)
+            {
+                continue;
+            }
+            if has_successor && image.is_diskless(id.topic) {
+                if !can_take_over {
+                    impact.awaiting_store.insert(id);
+                }
+                continue;
+            }
+            let of_topic = *by_topic
+                .entry(id.topic)
+                .or_insert_with(|| topic_min_isr(image, id));
+            // Any replica may become the leader, and each applies its own default.
+            let defaults = partition.replicas.iter().filter_map(|id| *by_broker.get(id)?);
+            let configured = of_topic.or_else(|| defaults.max()).unwrap_or(1);
+            let min_isr = (configured as usize).min(partition.replicas.len());
+            if self.is_needed(partition, min_isr) {
+                impact.blocking.insert(id);
+            }
+            if self.other_replicas(partition).count() < min_isr {
+                impact.never_safe.insert(id);
+            }
         }
-        let of_topic = *by_topic
-            .entry(id.topic)
-            .or_insert_with(|| topic_min_isr(image, id));
-        // Any replica may become the leader, and each applies its own default.
-        let configured = of_topic.or_else(|| {
-            partition
-                .replicas
-                .iter()
-                .filter_map(|id| *by_broker.get(id)?)
-                .max()
-        });
-        let min_isr = (configured.unwrap_or(1) as usize).min(partition.replicas.len());
-        let others = || {
-            partition
-                .replicas
-                .iter()
-                .filter(|id| **id != broker && !partition.removing_replicas.contains(id))
-        };
-        let required = min_isr.saturating_add(margin).min(others().count());
-        let remaining = others()
-            .filter(|id| partition.isr.contains(id) && staying.contains(id))
+        impact
+    }
+
+    fn is_needed(&self, partition: &Partition, min_isr: usize) -> bool {
+        let others = self.other_replicas(partition).count();
+        let required = min_isr.saturating_add(self.margin).min(others);
+        let remaining = self
+            .other_replicas(partition)
+            .filter(|id| self.stays_in_isr(partition, *id))
             .count()
             + usize::from(mutants::is_selected(Mutant::LeaseLeavesTooFew));
         // A partition has an ELR only while it is under its minimum, and then it waits for those replicas.
-        if remaining < required || partition.elr.contains(&broker) {
-            impact.blocking.insert(id);
-        }
-        if others().count() < min_isr {
-            impact.never_safe.insert(id);
-        }
+        remaining < required || partition.elr.contains(&self.broker)
     }
-    impact
+
+    fn other_replicas(&self, partition: &Partition) -> impl Iterator<Item = BrokerId> {
+        let replicas = partition.replicas.iter().copied();
+        replicas.filter(|id| *id != self.broker && !partition.removing_replicas.contains(id))
+    }
+
+    fn stays_in_isr(&self, partition: &Partition, id: BrokerId) -> bool {
+        partition.isr.contains(&id) && self.staying.contains(&id)
+    }
+
+    /// Describes the partitions that need the broker, if there are any, and what they lack.
+    #[must_use]
+    pub fn objection(&self, image: &Image) -> Option<String> {
+        let impact = self.impact(image);
+        if !impact.blocking.is_empty() {
+            return Some(format!(
+                "{} would have too few in-sync replicas{}",
+                list_partitions(image, &impact.blocking),
+                self.describe_missing(image, &impact.blocking)
+            ));
+        }
+        if impact.awaiting_store.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "no other broker can use the object store to take over {}",
+            list_partitions(image, &impact.awaiting_store)
+        ))
+    }
+
+    fn describe_missing(&self, image: &Image, blocking: &BTreeSet<PartitionId>) -> String {
+        let mut missing = BTreeSet::new();
+        for partition in blocking.iter().filter_map(|id| image.partition(*id)) {
+            let others = partition.replicas.iter().copied().filter(|id| *id != self.broker);
+            missing.extend(others.filter(|id| !self.stays_in_isr(partition, *id)));
+        }
+        if missing.is_empty() {
+            return String::new();
+        }
+        let names: Vec<String> = missing.iter().map(|id| format!("broker {id}")).collect();
+        format!(" without {}", names.join(", "))
+    }
 }
 
 fn topic_min_isr(image: &Image, id: PartitionId) -> Option<u32> {
@@ -108,64 +171,4 @@ pub fn quorum_objection(
         .count();
     (remaining < (voters / 2 + 1).min(voters - 1))
         .then(|| format!("only {remaining} of {voters} voters would be available"))
-}
-
-/// Returns the partitions whose ISR the broker can rejoin, and has not rejoined yet.
-pub fn lagging_partitions(image: &Image, broker: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
-    let is_lagging = move |partition: &Partition| {
-        !partition.isr.contains(&broker)
-            && partition.leader.is_some()
-            && !partition.adding_replicas.contains(&broker)
-            && image.is_replica_online(partition, broker)
-    };
-    image.lookup().assigned_to(broker).filter(move |id| {
-        image
-            .partition(*id)
-            .is_some_and(|partition| is_lagging(partition))
-    })
-}
-
-/// Names the first few of these partitions.
-#[must_use]
-pub fn list_partitions(image: &Image, partitions: &BTreeSet<PartitionId>) -> String {
-    let name = |id: &PartitionId| Some(format!("{}-{}", image.topics.get(&id.topic)?.name, id.index));
-    let names: Vec<String> = partitions.iter().take(LISTED_MAX).filter_map(name).collect();
-    match partitions.len().saturating_sub(LISTED_MAX) {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
-}
-
-/// Describes the blocking partitions, if there are any, and the replicas that they lack.
-#[must_use]
-pub fn broker_objection(
-    image: &Image,
-    broker: BrokerId,
-    staying: &BTreeSet<BrokerId>,
-    margin: usize,
-) -> Option<String> {
-    let blocking = broker_impact(image, broker, staying, margin).blocking;
-    if blocking.is_empty() {
-        return None;
-    }
-    let missing: BTreeSet<&BrokerId> = blocking
-        .iter()
-        .filter_map(|id| image.partition(*id))
-        .flat_map(|partition| {
-            partition
-                .replicas
-                .iter()
-                .filter(|id| **id != broker && !(partition.isr.contains(id) && staying.contains(id)))
-        })
-        .collect();
-    let missing: Vec<String> = missing.iter().map(|id| format!("broker {id}")).collect();
-    let cause = if missing.is_empty() {
-        String::new()
-    } else {
-        format!(" without {}", missing.join(", "))
-    };
-    Some(format!(
-        "{} would have too few in-sync replicas{cause}",
-        list_partitions(image, &blocking)
-    ))
 }

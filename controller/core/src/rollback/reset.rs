@@ -4,6 +4,7 @@ use ids::{BrokerId, MetadataOffset, Term};
 use metadata::feature::RequiredLevel;
 use metadata::feature_update::blockers;
 use metadata::image::Image;
+use metadata::loss::LossScope;
 use metadata::record::Record;
 use metadata::rollback::{Counters, Rollback, is_recovery_term};
 
@@ -12,6 +13,7 @@ use crate::command::Reply;
 use crate::decision::{Decision, DecisionContext};
 use crate::leaders::broker_changes;
 use crate::liveness::BrokerLiveness;
+use crate::losses::{self, LossEvent};
 use crate::mirror;
 use crate::mutants::{self, Mutant};
 use crate::refusal::Refusal;
@@ -112,6 +114,11 @@ fn reset(
 ) -> Result<(), Refusal> {
     let image = context.image;
     let is_retention_paused = distrusted.is_some() || image.rollback.is_retention_paused();
+    let loss = distrusted.as_ref().map(|_| LossEvent {
+        scope: LossScope::Metadata,
+        cause: "it was restored or rolled back to an older state".to_owned(),
+        records: 0,
+    });
     let distrusted = distrusted.unwrap_or_default();
     let floor = floor_above(context, seen)?;
     let rollback = Rollback {
@@ -130,6 +137,11 @@ fn reset(
     let mut records = Vec::from_iter(level);
     records.push(Record::EpochsRaised { floor, distrusted });
     records.push(Record::RollbackSet(Some(rollback)));
+    records.extend(losses::record_events(
+        image,
+        Vec::from_iter(loss),
+        context.wall_time_ms,
+    ));
     records.extend(mirror::pause_all(&draft.image));
     draft.extend(records);
     draft.extend(broker_changes::elect_leaderless(&draft.image, context.settings));

@@ -132,6 +132,7 @@ fn create_one<'a>(
         .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))?;
     remote::apply_diskless_default(image, &context.settings.node, &mut configs);
     remote::check_available(image, &configs)?;
+    remote::drop_unfinalised_keys(image, &mut configs)?;
     let diskless_id = is_enabled(&configs, DISKLESS_ENABLE).then(|| new_topic_id(image, rng));
     let replicas = if topic.assignments.is_empty() {
         let (partitions, factor) = requested_size(context, topic)?;

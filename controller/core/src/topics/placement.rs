@@ -38,7 +38,7 @@ pub enum PlacementError {
     #[error("it must be at least 1")]
     NonPositiveFactor,
     /// No broker could be the leader.
-    #[error("no unfenced broker is available")]
+    #[error("no unfenced broker can take replicas")]
     AllBrokersFenced,
     /// The replication factor exceeds the number of brokers.
     #[error("there {} that can take replicas", only(*.candidates))]

@@ -18,14 +18,11 @@ pub(super) fn place(
     rng: &mut SeededRng,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     let given = i32::try_from(factor).unwrap_or(i32::MAX);
-    let hint = if image.brokers.values().any(|broker| broker.is_ephemeral) {
-        "; ephemeral brokers host only topics with diskless.enable=true"
-    } else {
-        ""
-    };
     let replicas = ReplicaPlacer::from_image(image)
         .place(partitions, factor, rng)
-        .map_err(|reason| invalid_replication_factor(given, format!("{reason}{hint}")))?;
+        .map_err(|reason| {
+            invalid_replication_factor(given, format!("{reason}{}", describe_excluded(image)))
+        })?;
     let has_active = |replicas: &Vec<BrokerId>| replicas.iter().any(|id| is_active(image, *id));
     if !replicas.iter().all(has_active) {
         return Err(invalid_replication_factor(
@@ -34,6 +31,20 @@ pub(super) fn place(
         ));
     }
     Ok(replicas)
+}
+
+/// Explains why some registered brokers were not considered.
+fn describe_excluded(image: &Image) -> String {
+    let mut text = String::new();
+    let cordoned = image.brokers.keys().filter(|id| image.is_cordoned(**id));
+    let cordoned: Vec<String> = cordoned.map(ToString::to_string).collect();
+    if !cordoned.is_empty() {
+        text += &format!("; cordoned brokers get no new replicas: {}", cordoned.join(", "));
+    }
+    if image.brokers.values().any(|broker| broker.is_ephemeral) {
+        text += "; ephemeral brokers host only topics with diskless.enable=true";
+    }
+    text
 }
 
 /// Chooses the only replica of each new partition of a diskless topic.

@@ -110,6 +110,7 @@ fn configure(resource: ConfigResource) -> Command {
         _ => log,
     };
     Command::AlterConfigs(AlterConfigs {
+        controllers: [].into(),
         resources: vec![ConfigAlteration {
             resource,
             change: ConfigChange::Incremental(vec![operation]),

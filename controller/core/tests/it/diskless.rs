@@ -12,6 +12,7 @@ use metadata::wal::{LeaderRequest, StoreReport, WalId, WalRequest};
 
 use crate::fixture::{Fixture, settings};
 use crate::remote::{configure, downgrade};
+use crate::restart::acquire;
 use crate::rollback::{create, first_partition};
 
 /// Returns three ephemeral brokers, of which 1 and 3 share a rack. Broker 1 leads the topic `orders`.
@@ -113,6 +114,23 @@ fn report(cluster: &mut Fixture, broker: i32, is_working: bool) {
         })
     ));
     cluster.advance(Duration::from_millis(200));
+}
+
+#[test]
+fn a_leader_gets_no_restart_lease_until_another_broker_can_use_the_store() {
+    let mut cluster = cluster();
+    for broker in [2, 3, 1] {
+        report(&mut cluster, broker, false);
+    }
+    assert_eq!(
+        acquire(&mut cluster, 1, Some("ann")).as_deref(),
+        Some("no other broker can use the object store to take over orders-0")
+    );
+    assert_eq!(acquire(&mut cluster, 3, Some("ann")), None);
+
+    report(&mut cluster, 2, true);
+
+    assert_eq!(acquire(&mut cluster, 1, Some("ann")), None);
 }
 
 #[test]

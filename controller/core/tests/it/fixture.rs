@@ -1,6 +1,6 @@
 //! A test fixture: the real driver over a log that the test controls. Time passes only when the test advances it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -393,6 +393,7 @@ impl Fixture {
             cordoned_directories: None,
             log_reports: logs.collect(),
             witness_reports: self.witness_reports(broker),
+            unusable_replicas: BTreeSet::new(),
         }
     }
 

@@ -92,6 +92,7 @@ pub fn configure(cluster: &mut Fixture, pairs: &[(&str, &str)]) -> Option<String
         change,
     }];
     match cluster.call(Command::AlterConfigs(AlterConfigs {
+        controllers: [].into(),
         resources,
         validate_only: false,
     })) {
@@ -107,6 +108,7 @@ pub fn downgrade(cluster: &mut Fixture) -> Result<Reply, Refusal> {
         kind: Some(UpgradeType::UnsafeDowngrade),
     }];
     cluster.call(Command::UpdateFeatures(UpdateFeatures {
+        unresponsive: [].into(),
         updates,
         validate_only: false,
         controllers: [].into(),

@@ -31,7 +31,7 @@ fn denial(reply: Reply) -> Option<String> {
 }
 
 /// Requests a lease, and returns the reason if it is denied. The controllers are 101 to 103.
-fn acquire(cluster: &mut Fixture, id: i32, tool: Option<&str>) -> Option<String> {
+pub fn acquire(cluster: &mut Fixture, id: i32, tool: Option<&str>) -> Option<String> {
     let voters = [101, 102, 103].map(ControllerId);
     let command = AcquireRestartLease {
         node: if id < 100 {
@@ -103,6 +103,41 @@ fn a_second_shutdown_waits_until_the_first_broker_is_back_in_the_isr() {
     cluster.advance(SECOND);
     assert_eq!(holders(&cluster), 0);
     assert_eq!(shut_down(&mut cluster, 2), None);
+}
+
+#[test]
+fn a_broker_whose_replica_is_unusable_may_restart_during_another_restart() {
+    let mut cluster = cluster("2", &[]);
+    assert_eq!(acquire(&mut cluster, 1, Some("ann")), None);
+    assert!(acquire(&mut cluster, 2, Some("bob")).is_some());
+
+    let heartbeat = Heartbeat {
+        unusable_replicas: [first_partition(cluster.image(), "orders")].into(),
+        ..cluster.heartbeat(BrokerId(2))
+    };
+    cluster.send_heartbeat(heartbeat).unwrap();
+
+    assert_eq!(acquire(&mut cluster, 2, Some("bob")), None);
+}
+
+#[test]
+fn an_eligible_replica_may_restart_if_its_partition_has_no_leader() {
+    let mut cluster = cluster("2", &[]);
+    let fence = |cluster: &mut Fixture, id| {
+        let heartbeat = Heartbeat {
+            want_fence: true,
+            ..cluster.heartbeat(BrokerId(id))
+        };
+        cluster.send_heartbeat(heartbeat).unwrap();
+    };
+    fence(&mut cluster, 3);
+    fence(&mut cluster, 2);
+    assert_eq!(state(&cluster, "orders").elr, [BrokerId(2)]);
+    assert!(acquire(&mut cluster, 1, Some("ann")).is_some());
+
+    fence(&mut cluster, 1);
+
+    assert_eq!(acquire(&mut cluster, 1, Some("ann")), None);
 }
 
 #[test]
@@ -198,6 +233,7 @@ fn a_downgrade_releases_the_leases_and_shutdowns_no_longer_wait() {
     }];
     cluster
         .call(Command::UpdateFeatures(UpdateFeatures {
+            unresponsive: [].into(),
             updates,
             validate_only: false,
             controllers: [].into(),

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use controller_core::command::VoterHealth;
-use controller_core::restart::safety::{broker_impact, quorum_objection};
+use controller_core::restart::safety::{BrokerRestart, quorum_objection};
 use ids::{BrokerId, ControllerId, DirectoryId, PartitionId, PartitionIndex};
 use metadata::image::Partition;
 use metadata::record::{PartitionCreated, Record};
@@ -91,7 +91,13 @@ fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, ma
             never_safe.extend((!survives(replicas, removing, min_isr)).then_some(partition));
         }
     }
-    let impact = broker_impact(&image, BrokerId(0), &ids(!doubtful, BrokerId), margin as usize);
+    let restart = BrokerRestart {
+        broker: BrokerId(0),
+        staying: ids(!doubtful, BrokerId),
+        unusable: [].into(),
+        margin: margin as usize,
+    };
+    let impact = restart.impact(&image);
     assert_eq!((impact.blocking, impact.never_safe), (blocking, never_safe));
 }
 

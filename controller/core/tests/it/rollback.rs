@@ -338,6 +338,7 @@ fn a_minimum_isr_that_is_raised_after_the_rollback_does_not_shorten_the_wait() {
         let (resources, validate_only) = (vec![ConfigAlteration { resource, change }], false);
         cluster
             .call(Command::AlterConfigs(AlterConfigs {
+                controllers: [].into(),
                 resources,
                 validate_only,
             }))
@@ -660,6 +661,7 @@ fn accepted_after_change(key: &str, reporting: &[i32]) -> Fixture {
         let validate_only = false;
         cluster
             .call(Command::AlterConfigs(AlterConfigs {
+                controllers: [].into(),
                 resources,
                 validate_only,
             }))

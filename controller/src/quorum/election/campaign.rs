@@ -32,6 +32,7 @@ impl RaftNode {
     async fn gate_elections(&self) {
         let mut metrics = self.raft.metrics();
         let mut rollback_check = self.vote_guard.rollback_check();
+        let mut quarantine = self.is_quarantined.subscribe();
         loop {
             let (is_voter, leads) = {
                 let raft_metrics = metrics.borrow_watched();
@@ -42,14 +43,16 @@ impl RaftNode {
                 self.vote_guard.mark_verified();
             }
             rollback_check.mark_unchanged();
-            let may_campaign = is_voter && self.may_vote_for(self.last_log_id().await);
+            let is_quarantined = *quarantine.borrow_and_update();
+            let may_campaign = is_voter && !is_quarantined && self.may_vote_for(self.last_log_id().await);
             self.raft.runtime_config().elect(may_campaign);
             tokio::select! {
                 changed = metrics.changed() => if changed.is_err() {
                     return;
                 },
-                // The sender lives as long as this member.
+                // These senders live as long as this member.
                 _ = rollback_check.changed() => {}
+                _ = quarantine.changed() => {}
             }
         }
     }

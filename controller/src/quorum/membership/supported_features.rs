@@ -17,18 +17,32 @@ impl RaftNode {
         self.peers.address_book().supported_features_of(id)
     }
 
-    /// Returns the levels of all current and desired voters, freshly probed or else as last reported.
-    pub async fn supported_features(&self) -> ControllerFeatures {
-        let me = self.peers.controller_id();
-        let counted = self
-            .member_statuses()
-            .into_iter()
-            .filter(|member| member.id != me && (member.is_voter || member.is_desired_voter));
-        let others: BTreeSet<ControllerId> = counted.map(|member| member.id).collect();
-        locate_all(&self.peers, others.clone()).count().await;
-        let others = others.into_iter().map(|id| (id, self.supported_features_of(id)));
+    /// Returns the levels that all current and desired voters last reported.
+    pub fn supported_features(&self) -> ControllerFeatures {
+        let others = self.other_voters().into_iter();
+        let own = (
+            self.peers.controller_id(),
+            Some(metadata::feature::supported_features()),
+        );
         others
-            .chain([(me, Some(metadata::feature::supported_features()))])
+            .map(|id| (id, self.supported_features_of(id)))
+            .chain([own])
+            .collect()
+    }
+
+    /// Asks the other current and desired voters for their levels. Returns those that do not respond.
+    pub async fn probe_voters(&self) -> BTreeSet<ControllerId> {
+        let results: Vec<_> = locate_all(&self.peers, self.other_voters()).collect().await;
+        let unresponsive = results.into_iter().filter(|(_, response)| response.is_none());
+        unresponsive.map(|(id, _)| id).collect()
+    }
+
+    fn other_voters(&self) -> BTreeSet<ControllerId> {
+        let me = self.peers.controller_id();
+        self.member_statuses()
+            .into_iter()
+            .filter(|member| member.id != me && (member.is_voter || member.is_desired_voter))
+            .map(|member| member.id)
             .collect()
     }
 }

@@ -52,7 +52,8 @@ impl RaftNode {
                 Some(PendingAction::Snapshot(before)) => before < snapshot,
                 Some(PendingAction::Purge(upto)) => Some(upto) <= purged,
             };
-            if !is_done {
+            // The image of a quarantined driver lacks entries that a snapshot would claim to have.
+            if !is_done || *self.is_quarantined.borrow() {
                 continue;
             }
             pending = None;

@@ -13,6 +13,7 @@ pub mod group;
 pub mod keys;
 pub mod log_dump;
 pub mod log_truncated;
+pub mod loss;
 pub mod metadata;
 pub mod mirror;
 pub mod partition;

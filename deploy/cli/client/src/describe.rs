@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
+use ids::PartitionId;
 use metadata::config::format_host_port;
 use serde::Serialize;
 use wire::ErrorCode;
@@ -19,6 +20,7 @@ use wire::messages::{
 
 use super::client::Client;
 use super::errors::check_error;
+use super::outages::{LossView, OutageView};
 
 /// The timeout that the cluster gets for a change.
 pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
@@ -64,6 +66,19 @@ pub struct BrokerView {
     /// The topics whose retention is paused, if it was probed and reports a pause.
     #[serde(skip)]
     pub paused_topics: Option<Vec<String>>,
+    /// What it leads and cannot serve, if it was probed. It lists only the first thousands of `outage_count`.
+    pub outages: Vec<OutageView>,
+    pub outage_count: u32,
+    /// What other brokers cannot rely on it for, if it was probed.
+    pub shortfall: Option<String>,
+    /// The replicas for which its restart makes nothing worse, if it was probed.
+    #[serde(skip)]
+    pub unusable_replicas: BTreeSet<PartitionId>,
+    /// The first thousands of the `loss_count` unacknowledged losses in its metadata, if it was probed.
+    #[serde(skip)]
+    pub losses: Vec<LossView>,
+    #[serde(skip)]
+    pub loss_count: u32,
 }
 
 /// A reason why a mirror does not follow its source.

@@ -4,6 +4,8 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use ids::PartitionId;
+use millrace_proto::v1::BrokerReport;
 use tokio::time::timeout;
 use wire::messages::ApiVersionsRequest;
 
@@ -30,12 +32,19 @@ pub async fn probe_all(
     join_all(responsive.map(|broker| probe(broker, conn_config, committed_end))).await;
 }
 
-/// Lists the brokers through a bootstrap broker, and probes them. Returns `None` if no broker responds.
-pub async fn list_and_probe(conn_config: &ConnectionConfig, committed_end: i64) -> Option<Vec<BrokerView>> {
+/// Lists the brokers through a bootstrap broker, and probes them. Returns `None` if no broker of this cluster responds.
+pub async fn list_and_probe(
+    conn_config: &ConnectionConfig,
+    cluster_id: &str,
+    committed_end: Option<i64>,
+) -> Option<Vec<BrokerView>> {
     let list = async { describe::describe_cluster(&mut Client::connect(conn_config).await?).await };
-    let mut brokers = timeout(REQUEST_TIMEOUT, list).await.ok()?.ok()?.brokers;
-    probe_all(&mut brokers, conn_config, Some(committed_end)).await;
-    Some(brokers)
+    let mut cluster = timeout(REQUEST_TIMEOUT, list).await.ok()?.ok()?;
+    if cluster.cluster_id != cluster_id {
+        return None;
+    }
+    probe_all(&mut cluster.brokers, conn_config, committed_end).await;
+    Some(cluster.brokers)
 }
 
 async fn probe(
@@ -44,32 +53,15 @@ async fn probe(
     committed_end: Option<i64>,
 ) -> Option<()> {
     let own = conn_config.with_brokers(vec![broker.endpoint.parse().ok()?]);
-    let mut client = timeout(REQUEST_TIMEOUT, Client::connect(&own)).await.ok()?.ok()?;
+    let client = timeout(REQUEST_TIMEOUT, Client::connect(&own))
+        .await
+        .ok()
+        .and_then(Result::ok);
+    broker.answers.get_or_insert(client.is_some());
+    let mut client = client?;
     client.set_request_timeout(REQUEST_TIMEOUT);
     if let Some(report) = broker_report::fetch(&mut client, ReportScope::Broker).await {
-        broker.release = Some(report.release);
-        broker.not_following = report.not_serving;
-        broker.security_problem = report.security_problem;
-        broker.mirror_problems = report.mirrors.iter().flat_map(mirrors::problems_in).collect();
-        broker.paused_topics = report.paused_retention.map(|paused| paused.topics);
-        let problems = report.coordinator_problems.into_iter();
-        broker.coordinator_problems = problems
-            .map(|problem| CoordinatorProblem {
-                partition: problem.partition,
-                offset: problem.offset,
-                owner: problem.owner,
-                cause: problem.reason,
-                next: problem.next_step,
-            })
-            .collect();
-        let problems = report.tiering_problems.into_iter();
-        broker.tiering_problems = problems
-            .map(|problem| TieringProblem {
-                partition: problem.partition,
-                cause: problem.cause,
-                next: problem.next_step,
-            })
-            .collect();
+        add_report(broker, report);
     }
     if broker.not_following.is_some() {
         return None;
@@ -87,6 +79,42 @@ async fn probe(
         )
     });
     Some(())
+}
+
+fn add_report(broker: &mut BrokerView, report: BrokerReport) {
+    broker.release = Some(report.release);
+    broker.not_following = report.not_serving;
+    broker.security_problem = report.security_problem;
+    broker.mirror_problems = report.mirrors.iter().flat_map(mirrors::problems_in).collect();
+    broker.paused_topics = report.paused_retention.map(|paused| paused.topics);
+    let problems = report.coordinator_problems.into_iter();
+    broker.coordinator_problems = problems
+        .map(|problem| CoordinatorProblem {
+            partition: problem.partition,
+            offset: problem.offset,
+            owner: problem.owner,
+            cause: problem.reason,
+            next: problem.next_step,
+        })
+        .collect();
+    let problems = report.tiering_problems.into_iter();
+    broker.tiering_problems = problems
+        .map(|problem| TieringProblem {
+            partition: problem.partition,
+            cause: problem.cause,
+            next: problem.next_step,
+        })
+        .collect();
+    broker.outages = report.outages.into_iter().map(Into::into).collect();
+    broker.outage_count = report.outage_count;
+    broker.shortfall = report.shortfall;
+    broker.unusable_replicas = report
+        .unusable_replicas
+        .iter()
+        .filter_map(|id| PartitionId::try_from(id).ok())
+        .collect();
+    broker.losses = report.losses.into_iter().map(Into::into).collect();
+    broker.loss_count = report.loss_count;
 }
 
 /// Returns the end of the broker's metadata. Every release reports its last offset as the epoch of the features.

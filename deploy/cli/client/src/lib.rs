@@ -37,6 +37,7 @@ pub mod metadata_history;
 pub mod mirrors;
 pub mod offsets;
 pub mod options;
+pub mod outages;
 pub mod position_lags;
 pub mod producer_id;
 pub mod quorum;

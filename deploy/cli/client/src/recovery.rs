@@ -6,7 +6,9 @@ use cli_io::error::CliError;
 use ids::{LeaderEpoch, PartitionId};
 use metadata::remote::{RemoteChange, RemoteLog};
 use millrace_proto::v1::rollback_client::RollbackClient;
-use millrace_proto::v1::{AcceptReply, ReplaceRemoteLogRequest, ResumeRetentionRequest};
+use millrace_proto::v1::{
+    AcceptReply, AcknowledgeLossesRequest, ReplaceRemoteLogRequest, ResumeRetentionRequest,
+};
 use tonic::transport::Channel;
 
 use super::controllers;
@@ -24,6 +26,15 @@ pub async fn resume_retention(quorum: &Quorum) -> Result<(), CliError> {
             .resume_retention(ResumeRetentionRequest {})
             .await
     };
+    call(quorum, send).await
+}
+
+/// Removes losses from the metadata.
+///
+/// # Errors
+/// No controller is active, or it rejects the request.
+pub async fn acknowledge_losses(quorum: &Quorum, request: AcknowledgeLossesRequest) -> Result<(), CliError> {
+    let send = async |channel| RollbackClient::new(channel).acknowledge_losses(request).await;
     call(quorum, send).await
 }
 

@@ -110,6 +110,18 @@ alerts:
     severity: critical
     summary: A remote log on POD cannot be read or extended.
     command: exec POD -- millrace status --check
+  - name: Outage
+    when: sum by (pod) (millrace_broker_outages{OURS}) > 0
+    for: 1m
+    severity: critical
+    summary: POD fails to serve a partition, a coordinator or a share partition that it leads.
+    command: exec POD -- millrace status --check
+  - name: UnacknowledgedLoss
+    when: max(millrace_controller_unacknowledged_losses{OURS}) > 0
+    for: 0m
+    severity: warning
+    summary: An election or a restore has lost or may have lost records.
+    command: exec statefulset/RELEASE-controller -- millrace loss list
   - name: MirrorNotFollowing
     when: sum by (pod) (millrace_broker_mirror_problems{OURS}) > 0
     for: 5m

@@ -76,6 +76,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
         Record::ObjectStoreSet(store) => typed(Type::ObjectStoreSet, &remote::encode_store(*store)),
         Record::WalChanged(change) => typed(Type::WalChanged, &wal::encode_change(change)),
         Record::MirrorChanged(name, it) => typed(Type::MirrorChanged, &mirror::encode_change(name, it)),
+        Record::LossesChanged(changes) => typed(Type::LossesChanged, &super::loss::encode_changes(changes)),
         Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
         Record::ElectionDeferred { partition, logs } => typed(
             Type::ElectionDeferred,

@@ -39,10 +39,11 @@ pub(super) enum RecordType {
     ObjectStoreSet = 1008,
     WalChanged = 1009,
     MirrorChanged = 1010,
+    LossesChanged = 1011,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 28] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -70,6 +71,7 @@ impl RecordType {
         Self::ObjectStoreSet,
         Self::WalChanged,
         Self::MirrorChanged,
+        Self::LossesChanged,
     ];
 
     /// Returns the stored number of this type.

@@ -19,6 +19,7 @@ mod encode;
 mod encoded;
 mod error;
 mod fields;
+mod loss;
 mod messages;
 mod mirror;
 mod mirror_command;

@@ -51,12 +51,13 @@ const MIRROR_HISTORY: RequiredLevel = required_level(
     MILLRACE_VERSION,
     9,
 );
+const LOSSES: RequiredLevel = required_level("unacknowledged losses", MILLRACE_VERSION, 10);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -70,6 +71,7 @@ impl RequiredLevel {
         LAST_KNOWN_ELR,
         KEPT_PRODUCERS,
         MIRROR_HISTORY,
+        LOSSES,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -94,6 +96,8 @@ impl RequiredLevel {
     pub const FOR_LAST_KNOWN_ELR: Self = LAST_KNOWN_ELR;
     /// The requirement of a pointer that keeps its manifest although the remote log has no records.
     pub const FOR_KEPT_PRODUCERS: Self = KEPT_PRODUCERS;
+    /// The requirement of the losses that wait for an acknowledgement.
+    pub const FOR_LOSSES: Self = LOSSES;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -125,6 +129,7 @@ impl RequiredLevel {
                 | MirrorChange::PromotionRecorded(_),
             ) => &[MIRROR_HISTORY],
             Record::MirrorChanged(..) => &[MIRRORS],
+            Record::LossesChanged(_) => &[LOSSES],
             Record::NoOp
             | Record::TermsListed(_)
             | Record::DeletedTopicsListed(_)

@@ -139,6 +139,11 @@ impl<'a> LeafCollector<'a> {
                 );
             }
         }
+        if delta.losses.is_some() {
+            for (scope, loss) in &image.losses {
+                leaves.put(root_path("losses").join(image.loss_name(*scope)), &loss.cause);
+            }
+        }
         if delta.mirrors.is_some() {
             leaves.mirrors();
         }

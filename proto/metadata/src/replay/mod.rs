@@ -16,13 +16,14 @@ mod wal;
 
 use std::sync::Arc;
 
+use ids::{MetadataOffset, Term};
+
 use crate::batch::MetadataBatch;
 use crate::feature;
 use crate::image::Image;
+use crate::loss::{Loss, LossScope};
 use crate::record::{ConfigResource, Record};
 use crate::rollback::TermStart;
-use ids::{MetadataOffset, Term};
-
 pub use changed_keys::ChangedKeys;
 pub use error::{ReplayError, ReplayErrorKind};
 
@@ -202,6 +203,10 @@ impl Image {
                 self.restarts.set_maintenance(*broker, *is_on);
                 Ok(())
             }
+            Record::LossesChanged(changes) => {
+                self.replay_losses(changes);
+                Ok(())
+            }
             Record::RemoteLogsChanged(logs) => self.replay_remote_logs(logs),
             Record::WalChanged(change) => self.replay_wal_changed(change),
             Record::MirrorChanged(name, change) => self.replay_mirror_changed(name, change),
@@ -215,6 +220,15 @@ impl Image {
             | Record::QuotaSet { .. }
             | Record::ScramCredentialSet { .. }
             | Record::AccessBegun => self.replay_security(record, touched),
+        }
+    }
+
+    fn replay_losses(&mut self, changes: &[(LossScope, Option<Loss>)]) {
+        for (scope, loss) in changes {
+            match loss {
+                Some(loss) => self.losses.insert(*scope, loss.clone()),
+                None => self.losses.remove(scope),
+            };
         }
     }
 

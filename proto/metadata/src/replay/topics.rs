@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};
+
 use super::ReplayErrorKind;
 use super::changed_keys::ChangedKeys;
 use crate::image::{Image, Partition, Topic};
+use crate::loss::LossScope;
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
 use crate::remote::RemoteLog;
-use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId};
 
 impl Image {
     pub(super) fn replay_topic_created(
@@ -48,6 +50,7 @@ impl Image {
             };
             self.lookup.replace(partition_id, Some(partition.as_ref()), None);
             self.rollback.deferred.remove(&partition_id);
+            self.losses.remove(&LossScope::Partition(partition_id));
             self.remote.logs.remove(&partition_id);
             self.wal.release(partition_id, self.next_offset);
             self.wal.released.remove(&partition_id);

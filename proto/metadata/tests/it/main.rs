@@ -2,4 +2,5 @@
 
 mod authorizer;
 mod properties;
+mod readiness;
 mod replay_errors;

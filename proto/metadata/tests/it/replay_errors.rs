@@ -9,14 +9,14 @@ use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
 
 const TOPIC: TopicId = TopicId(Uuid(7));
 
-fn partition(index: i32) -> PartitionId {
+pub fn partition(index: i32) -> PartitionId {
     PartitionId {
         topic: TOPIC,
         index: PartitionIndex(index),
     }
 }
 
-fn state() -> Partition {
+pub fn state() -> Partition {
     Partition {
         replicas: vec![BrokerId(1), BrokerId(2)],
         directories: vec![DirectoryId::UNASSIGNED; 2],
@@ -53,7 +53,7 @@ fn registered(epoch: i64, incarnation: u128) -> Record {
 }
 
 /// Returns an image with broker 1 and one topic with one partition. The next offset is 5.
-fn image() -> Image {
+pub fn image() -> Image {
     let mut image = Image::default();
     let records = [
         Record::NoOp,

@@ -272,11 +272,13 @@ fn validate_locally(
 ) -> Result<(), ResourceError> {
     match (resource, ctx.node().role) {
         (ConfigResource::Broker(id), NodeRole::Controller)
-            if key == CORDONED_LOG_DIRS && !value.is_empty() =>
+            if key == CORDONED_LOG_DIRS && adds_cordon(ctx.image().config(resource, key), value) =>
         {
             Err(ResourceError::new(
                 ErrorCode::INVALID_CONFIG,
-                format!("only broker {id} can validate {key}; send the request to that broker"),
+                format!(
+                    "only broker {id} can validate a new directory in {key}; send the request to that broker"
+                ),
             ))
         }
         (ConfigResource::Broker(_), NodeRole::Broker { log_dirs }) if key == CORDONED_LOG_DIRS => {
@@ -301,6 +303,15 @@ fn validate_locally(
         }),
         _ => Ok(()),
     }
+}
+
+/// Returns true if `value` names a directory that the current value does not (R4.16).
+fn adds_cordon(current: Option<&str>, value: &str) -> bool {
+    let cordoned: Vec<&str> = current.unwrap_or_default().split(',').map(str::trim).collect();
+    value
+        .split(',')
+        .map(str::trim)
+        .any(|directory| !directory.is_empty() && !cordoned.contains(&directory))
 }
 
 /// Requires `name` to be this node's ID, because only a node knows its own static config and loggers.

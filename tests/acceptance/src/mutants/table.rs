@@ -394,6 +394,11 @@ pub const ALL: &[Mutant] = &[
         "convergence after healing",
     ),
     by_sim_with(
+        "failed_requests_not_reported",
+        "--only long-outage --diskless",
+        "the status names every lasting failure",
+    ),
+    by_sim_with(
         "mirror_topic_writable",
         "--mirror --only write-to-mirror --without groups",
         MIRROR_HISTORY,

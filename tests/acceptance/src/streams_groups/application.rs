@@ -42,6 +42,11 @@ impl Application {
             .set("group.streams.min.heartbeat.interval.ms", 1_000)
             .set("group.streams.heartbeat.interval.ms", 1_000)
             .start()?;
+        Self::on_cluster(cluster)
+    }
+
+    /// Starts the input on a running cluster of at least three brokers.
+    pub fn on_cluster(cluster: Cluster) -> Result<Self> {
         for topic in ["orders", "payments", "counts"] {
             queries::create_topic(
                 &cluster.bootstrap(),

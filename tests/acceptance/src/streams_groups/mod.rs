@@ -1,7 +1,7 @@
 //! `cargo show streams-groups`: streams groups (KIP-1071) with Kafka Streams under faults, Apache Kafka's tools, and
 //! client telemetry (KIP-714) from many clients.
 
-mod application;
+pub mod application;
 mod faults;
 mod telemetry;
 mod tools;

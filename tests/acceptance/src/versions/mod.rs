@@ -1,6 +1,7 @@
 //! `cargo show versions`: Apache Kafka's tools on both systems, an upgrade and its rollback, explanations, and a
 //! million partitions.
 
+mod all_features;
 mod scale;
 mod tools;
 
@@ -36,6 +37,12 @@ pub fn run_suite(report: &mut Report) {
         let dir = std::env::var_os("MILLRACE_SHOW_RELEASED");
         levels::drill(Path::new(
             &dir.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?,
+        ))
+    });
+    report.check("upgrade with all features", || {
+        let dir = std::env::var_os("MILLRACE_SHOW_PREVIOUS");
+        all_features::upgrade_and_roll_back(Path::new(
+            &dir.context("MILLRACE_SHOW_PREVIOUS is needed: see tests/README.md")?,
         ))
     });
     report.check("explain", explained::situations);

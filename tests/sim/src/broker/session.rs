@@ -171,7 +171,15 @@ impl Broker {
                 .filter_map(|id| Some((id, self.node.partitions.get(id)?.log_report())))
                 .collect();
         }
+        let unusable_replicas = self.node.unusable_replicas();
+        if !unusable_replicas.is_empty() {
+            self.ports.observe(Observation::ReplicasUnusable {
+                broker: self.node.id,
+                partitions: unusable_replicas.clone(),
+            });
+        }
         self.send_command(Command::Heartbeat(Heartbeat {
+            unusable_replicas,
             log_reports,
             cordoned_directories: None,
             witness_reports: self.session.witness_reports.clone(),

@@ -139,6 +139,12 @@ pub(super) struct CleanerPass {
 }
 
 impl Broker {
+    /// Returns what this broker reports as unserved.
+    #[must_use]
+    pub fn outages(&self) -> Vec<millrace_proto::v1::Outage> {
+        broker::outages::report::outages(&self.node, self.services.remote.as_deref())
+    }
+
     pub(super) fn sim_time_of(&self, moment: Moment) -> Duration {
         self.started + moment.since_start()
     }

@@ -1,12 +1,12 @@
 //! Graceful restarts never take a partition under its minimum ISR, and neither would the restarts of all lease holders.
 //!
-//! The exceptions are those of the manual: the broker's wait has timed out, all brokers are stopping, or the partition
-//! has no replica to spare.
+//! The exceptions are those of the manual: the broker's wait has timed out, all brokers are stopping, the partition
+//! has no replica to spare, or the broker has reported that it cannot serve it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ids::{BrokerEpoch, BrokerId};
+use ids::{BrokerEpoch, BrokerId, PartitionId};
 use metadata::batch::MetadataBatch;
 use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel};
 use metadata::image::Image;
@@ -22,6 +22,7 @@ pub struct GracefulRestartsKeepMinIsr {
     before: Arc<Image>,
     /// The value is false once the process no longer waits for the lease.
     stopping: BTreeMap<(BrokerId, BrokerEpoch), bool>,
+    unusable: BTreeSet<(BrokerId, PartitionId)>,
 }
 
 impl Invariant for GracefulRestartsKeepMinIsr {
@@ -41,6 +42,9 @@ impl Invariant for GracefulRestartsKeepMinIsr {
                 waits_for_lease,
             } => {
                 self.stopping.insert((*broker, *epoch), *waits_for_lease);
+            }
+            Observation::ReplicasUnusable { broker, partitions } => {
+                self.unusable.extend(partitions.iter().map(|id| (*broker, *id)));
             }
             Observation::RolledBack(image) => self.before = Arc::clone(image),
             Observation::BatchApplied { batch, image } if self.before.next_offset < image.next_offset => {
@@ -90,7 +94,8 @@ impl GracefulRestartsKeepMinIsr {
         let image = &self.before;
         for (id, partition) in image
             .partitions()
-            .filter(|(_, partition)| partition.isr.contains(&broker))
+            .filter(|(_, partition)| partition.isr.contains(&broker) && partition.leader.is_some())
+            .filter(|(id, _)| !self.unusable.contains(&(broker, *id)))
         {
             let topic = ConfigResource::Topic(image.topics[&id.topic].name.clone());
             let min_isr: usize = image

@@ -43,6 +43,7 @@ mod one_active_owner_per_task;
 mod one_holder_per_record;
 mod one_leader_per_epoch;
 mod one_owner_per_partition;
+mod outages_are_named;
 mod owners;
 mod pointers_resolve;
 mod promoted_mirror_has_source_state;
@@ -102,6 +103,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<brokers_support_features::BrokersSupportFeatures>::default(),
         Box::<best_log_elected::BestLogElected>::default(),
         Box::<requests_get_responses::RequestsGetResponses>::default(),
+        Box::<outages_are_named::OutagesAreNamed>::default(),
         Box::<finished_txn_stays_closed::FinishedTxnStaysClosed>::default(),
         Box::<graceful_restarts_keep_min_isr::GracefulRestartsKeepMinIsr>::default(),
         Box::<fenced_writes_nothing::FencedWritesNothing>::default(),

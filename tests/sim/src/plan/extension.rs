@@ -61,5 +61,7 @@ named_enum! {
         Deletions = "deletions",
         /// Transactional producers that commit their offsets as members of a consumer group.
         TxnMembers = "txn-members",
+        /// A last fault that makes clients fail for more than half a minute.
+        LongOutages = "long-outages",
     }
 }

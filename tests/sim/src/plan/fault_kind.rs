@@ -104,6 +104,8 @@ named_enum! {
         WriteToMirror = "write-to-mirror",
         /// Like `Restore`, for tiered topics. They lose the records that are not copied yet.
         RestoreTiered = "restore-tiered",
+        /// Selects a last fault of more than half a minute. The plan has that fault under its own kind.
+        LongOutage = "long-outage",
     }
 }
 
@@ -123,6 +125,7 @@ impl FaultKind {
             Self::WriteToMirror => Some(Extension::Mirror),
             Self::NearlyFullDisk => Some(Extension::NearlyFullDisks),
             Self::BrokenDisk => Some(Extension::Directories),
+            Self::LongOutage => Some(Extension::LongOutages),
             Self::StopAll => Some(Extension::StopAll),
             Self::CrashAll => Some(Extension::CrashAll),
             Self::Reassign => Some(Extension::Reassign),

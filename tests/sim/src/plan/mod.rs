@@ -7,6 +7,7 @@ mod deletions;
 mod diskless;
 mod extension;
 mod fault_kind;
+mod long_outage;
 mod mirror;
 mod retention;
 mod share_group;
@@ -276,6 +277,7 @@ impl Plan {
             plan.generate_benign_faults(limits);
         } else {
             plan.generate_faults(seed, limits);
+            plan.add_long_outage(limits);
         }
         plan.restricted(limits)
     }

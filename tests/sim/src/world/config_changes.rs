@@ -58,6 +58,7 @@ impl World {
         self.send_command(
             active,
             Command::AlterConfigs(AlterConfigs {
+                controllers: [].into(),
                 resources,
                 validate_only,
             }),

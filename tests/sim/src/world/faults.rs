@@ -99,6 +99,7 @@ impl World {
             FaultKind::NoSpaceAtSync => self.fail_sync_without_space(broker, fault),
             FaultKind::DeleteRecords => self.delete_records(fault),
             FaultKind::WriteToMirror => self.write_to_mirror(fault),
+            FaultKind::LongOutage => unreachable!("the plan replaces this kind"),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
     }

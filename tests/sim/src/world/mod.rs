@@ -6,6 +6,7 @@ mod benign_faults;
 mod bit_rot;
 mod checkpoint_loss;
 mod cleaner_crash;
+mod client_failures;
 mod client_requests;
 mod config_changes;
 mod crash_all;
@@ -27,6 +28,7 @@ mod restarts;
 mod restore;
 mod rollback;
 mod share_group;
+mod status;
 mod steps;
 mod stop_all;
 mod streams_group;
@@ -49,6 +51,7 @@ use metadata::image::Image;
 use parking_lot::Mutex;
 use wire::batch::BatchHeader;
 
+use self::client_failures::ClientFailures;
 use self::node_slot::{Admission, NodeSlot, admit, step, take_stalled};
 use self::tiering_state::{StoreArrival, TieringState};
 use crate::broker::{self, Broker, LineageFile};
@@ -155,6 +158,7 @@ pub struct World {
     /// The time of the last append to any log.
     appended_at: Duration,
     streams: Streams,
+    client_failures: ClientFailures,
     calls: BTreeSet<CallKey>,
     settings: Settings,
     invariants: Vec<Box<dyn Invariant>>,
@@ -228,6 +232,7 @@ impl World {
             txn_clients: BTreeMap::new(),
             appended_at: Duration::ZERO,
             streams: Streams::default(),
+            client_failures: ClientFailures::default(),
             calls: BTreeSet::new(),
             settings: setup::controller_settings(&plan),
             invariants: invariants::all(),

@@ -19,7 +19,12 @@ impl World {
     pub(super) fn apply_output(&mut self, from: Address, output: Output) {
         match output {
             Output::Open(key, to, purpose) => self.open(from, key, to, purpose),
-            Output::Send(key, message) => self.send(from, key, StreamEvent::Message(message)),
+            Output::Send(key, message) => {
+                for failing in self.client_failures.on_message(key, &message, self.now) {
+                    self.report_failing_client(&failing);
+                }
+                self.send(from, key, StreamEvent::Message(message));
+            }
             Output::Close(key) => self.send(from, key, StreamEvent::Closed(StreamEnd::Closed)),
             Output::Request(call, to, request, timeout) => {
                 self.calls.insert(call);

@@ -82,6 +82,7 @@ impl World {
         self.send_command(
             self.active()?,
             Command::AlterConfigs(AlterConfigs {
+                controllers: [].into(),
                 resources,
                 validate_only: false,
             }),

@@ -75,6 +75,7 @@ impl World {
                 return;
             }
             Step::Level(name, level, kind) => Command::UpdateFeatures(UpdateFeatures {
+                unresponsive: [].into(),
                 updates: vec![FeatureUpdate {
                     name: name.to_owned(),
                     level,

@@ -124,6 +124,16 @@ fn corrupt_batches_are_rejected_by_readers_and_truncated_by_recovery() {
 }
 
 #[test]
+fn the_status_names_a_long_outage() {
+    let limits = Constraints {
+        only: Some(vec![FaultKind::LongOutage]),
+        diskless: true,
+        ..Constraints::default()
+    };
+    assert_reached(&assert_passes(1, &limits).coverage, corpus::OUTAGE_MARKS);
+}
+
+#[test]
 fn crashes_during_compaction_keep_the_latest_values() {
     let limits = Constraints {
         only: Some(vec![FaultKind::CleanerCrash]),

@@ -108,7 +108,30 @@ pub fn best_log() -> Result<String> {
         0,
         &["the partition had an unclean leader election", verdict],
     )?;
+    loss_stays_until_acknowledged(&mut cluster, &cli)?;
     Ok(output)
+}
+
+fn loss_stays_until_acknowledged(cluster: &mut Cluster, cli: &Cli) -> Result<()> {
+    let loss = "orders-0 has lost at least 7 committed records";
+    let unacknowledged = |cluster: &Cluster| {
+        metric(
+            cluster,
+            controller(1),
+            "millrace_controller_unacknowledged_losses",
+        )
+    };
+    cluster.restart(controller(1))?;
+    for command in ["status --check", EXPLAIN, "loss list"] {
+        cli.wait_for_output(command, loss)?;
+    }
+    wait::until_equal("the gauge", TIMEOUT, 1.0, || unacknowledged(cluster))?;
+    cli.expect_exit("loss acknowledge orders-0,orders-1", 1, &["nothing was changed"])?;
+    cli.expect_exit("loss acknowledge orders-0", 0, &[loss])?;
+    wait::until_equal("the gauge", TIMEOUT, 0.0, || unacknowledged(cluster))?;
+    wait::until_equal("the loss is shown", TIMEOUT, false, || {
+        Ok(cli.run("status")?.contains(loss))
+    })
 }
 
 /// The leader is killed before it checkpoints its high watermark, and the only other replica is elected without five of

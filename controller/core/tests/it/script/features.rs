@@ -8,8 +8,8 @@ use metadata::record::{LevelRange, Record};
 use super::{Line, ScriptRunner};
 
 impl ScriptRunner {
-    /// Runs `finalise upgrade|downgrade|unsafe|odd NAME=LEVEL…`, optionally with `dry-run`, `older-controller` or
-    /// `silent-controller`. Errors are printed in full, because operators read them.
+    /// Runs `finalise upgrade|downgrade|unsafe|odd NAME=LEVEL…`, optionally with `dry-run`, `older-controller`,
+    /// `silent-controller` or `stopped-controller`, whose levels are known. Errors are printed in full, because operators read them.
     pub(super) fn update_features(&mut self, line: &Line<'_>) -> Option<String> {
         let kind = match line.words[0] {
             "upgrade" => Some(UpgradeType::Upgrade),
@@ -29,7 +29,9 @@ impl ScriptRunner {
         } else {
             Some(feature::supported_features())
         };
+        let is_unresponsive = line.has_word("silent-controller") || line.has_word("stopped-controller");
         let result = self.fixture.call(Command::UpdateFeatures(UpdateFeatures {
+            unresponsive: is_unresponsive.then_some(ControllerId(102)).into_iter().collect(),
             updates: updates.collect(),
             validate_only: line.has_word("dry-run"),
             controllers: [

@@ -5,6 +5,7 @@
 
 mod elections;
 mod features;
+mod losses;
 mod security;
 mod witnesses;
 
@@ -22,7 +23,8 @@ use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
 use controller_core::refusal::Refusal;
 use ids::{
-    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, Uuid,
+    BrokerEpoch, BrokerId, ControllerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId,
+    PartitionIndex, Uuid,
 };
 use metadata::image::Partition;
 use metadata::record::{ConfigResource, LeaderChange, LeaderRecovery, PartitionChanged, Record};
@@ -196,6 +198,8 @@ impl ScriptRunner {
             "reports" => self.reports(line),
             "sees" => self.set_observation(line),
             "finalise" => self.update_features(line),
+            "acknowledge" => self.acknowledge_losses(line),
+            "losses" => Some(self.show_losses()),
             "elect-preferred" => self.call(Command::ElectPreferredLeaders),
             "silence" => {
                 self.fixture
@@ -373,6 +377,7 @@ impl ScriptRunner {
             ConfigChange::Incremental(sets.chain(deletes).collect())
         };
         self.call(Command::AlterConfigs(AlterConfigs {
+            controllers: [ControllerId(101), ControllerId(102)].into(),
             resources: vec![ConfigAlteration { resource, change }],
             validate_only: line.has_word("validate-only"),
         }))
@@ -623,6 +628,7 @@ impl ScriptRunner {
                 format!("EligibleReplicasCleared {name}")
             }
             Record::ProducerIdsAllocated { next, .. } => format!("ProducerIdsAllocated next={next}"),
+            Record::LossesChanged(losses) => self.losses_changed(losses),
             other => security::record(other)
                 .or_else(|| features::record(other))
                 .unwrap_or_else(|| format!("{other:?}")),

@@ -4,6 +4,7 @@ pub mod controllers;
 pub mod coordinators;
 pub mod group;
 pub mod mirrors;
+pub mod outages;
 pub mod tiering;
 
 use clap::{Args, ValueEnum};
@@ -151,6 +152,7 @@ pub async fn explain_cluster(
     tiering::add_problems(&mut explanation, &probed, &image, &Subject::Cluster);
     mirrors::add_findings(&mut explanation, &probed, &image, &Subject::Cluster);
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, None);
+    outages::add_findings(&mut explanation, &probed, &image, &Subject::Cluster);
     controllers::add_missing_leader(&mut explanation, &view);
     controllers::add_controller_problems(&mut explanation, &view);
     Ok(ExplanationView::new(explanation))
@@ -158,10 +160,10 @@ pub async fn explain_cluster(
 
 /// Best effort, because explanations must work without brokers.
 async fn probe_brokers(bootstrap: Option<&ConnectionConfig>, quorum: &QuorumView) -> Vec<BrokerView> {
-    let Some((conn_config, committed_end)) = bootstrap.zip(quorum.committed_end) else {
+    let (Some(conn_config), Some(cluster_id)) = (bootstrap, &quorum.cluster_id) else {
         return Vec::new();
     };
-    following::list_and_probe(conn_config, committed_end)
+    following::list_and_probe(conn_config, cluster_id, quorum.committed_end)
         .await
         .unwrap_or_default()
 }
@@ -279,6 +281,7 @@ async fn explain_kind(
     let mut report = None;
     if matches!(kind, ExplainKind::Group) {
         coordinators::add_group_problems(&mut explanation, &probed, &image, name);
+        outages::add_group_findings(&mut explanation, &probed, &image, name);
         if explanation.health != Health::Down {
             report = group::add_state(&mut explanation, &args.at.bootstrap.conn_config()?, name).await;
         }
@@ -287,6 +290,7 @@ async fn explain_kind(
         coordinators::add_problems(&mut explanation, &probed, &subject);
         tiering::add_problems(&mut explanation, &probed, &image, &subject);
         mirrors::add_findings(&mut explanation, &probed, &image, &subject);
+        outages::add_findings(&mut explanation, &probed, &image, &subject);
     }
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
     controllers::add_missing_leader(&mut explanation, &view);

@@ -28,12 +28,13 @@ use point::{HistoryPoint, HistorySeek};
 const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// The top-level directories of the metadata tree.
-const ROOT_DIRS: [&str; 11] = [
+const ROOT_DIRS: [&str; 12] = [
     "acls",
     "brokers",
     "client-metrics",
     "features",
     "groups",
+    "losses",
     "mirrors",
     "producer-ids",
     "quotas",

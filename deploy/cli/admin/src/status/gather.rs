@@ -21,6 +21,7 @@ use super::partitions::{PartitionsView, check_partitions, list_reassignments, mi
 use super::view::StatusView;
 use super::{certificates, disks, from_image, leaderless, offline_logs, scale_down, transactions};
 use crate::explain::{self, ExplanationView};
+use crate::loss;
 use crate::paused_retention::PausedRetention;
 
 /// A short timeout, because `status` is typically run when the cluster has problems.
@@ -94,7 +95,10 @@ async fn collect_from_controllers(
         None
     };
     let partitions = image.as_ref().map(from_image::partitions);
+    let losses = image.as_ref().map(loss::losses_in).unwrap_or_default();
     StatusView {
+        loss_count: losses.len(),
+        losses,
         cluster_id: quorum.cluster_id.clone(),
         quorum: Some(quorum),
         brokers: image.as_ref().map(from_image::brokers),
@@ -147,7 +151,11 @@ async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> Sta
     let paused_retention =
         paused_retention(brokers.as_deref().unwrap_or_default(), &conn_config, &mut unknown).await;
     let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
+    // A broker that lags may lack the newest loss.
+    let reporter = brokers.iter().flatten().max_by_key(|broker| broker.loss_count);
     StatusView {
+        losses: reporter.map(|broker| broker.losses.clone()).unwrap_or_default(),
+        loss_count: reporter.map_or(0, |broker| broker.loss_count as usize),
         cluster_id,
         quorum,
         broker_responded: brokers.is_some(),

@@ -13,6 +13,7 @@ use super::leaderless;
 use super::partitions::{PartitionsView, ReassignmentView, UnhealthyPartition};
 use super::transactions::BlockingTransactionsView;
 use super::view::StatusView;
+use crate::loss;
 use crate::paused_retention::PausedRetention;
 
 /// The maximum number of partitions per table, so that they do not push the rest of the status off the screen.
@@ -27,6 +28,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     lines.extend(broker_lines(view));
     lines.extend(indented(&view.following_problems()));
     lines.extend(indented(&view.restarts()));
+    lines.extend(indented(&view.shortfalls()));
     lines.extend(indented(&view.blocked_scale_downs));
     lines.push(String::new());
     lines.extend(partition_lines(view.partitions.as_ref()));
@@ -42,6 +44,14 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     }
     lines.extend(indented(&log_problems));
     lines.extend(view.transactions.iter().flat_map(BlockingTransactionsView::lines));
+    if 0 < view.loss_count {
+        lines.extend([
+            String::new(),
+            format!("unacknowledged losses: {}", view.loss_count),
+        ]);
+        lines.extend(indented(&view.loss_lines()));
+        lines.push(format!("  next: {}", loss::NEXT_STEP));
+    }
     lines.extend(certificate_lines(&view.certificates));
     if !view.unknown.is_empty() {
         lines.push(String::new());
@@ -82,7 +92,7 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
     };
     let mut lines = vec![format!("brokers: {}{source}", brokers.len())];
     lines.extend(indented(&table(
-        &["id", "state", "endpoint", "disk space", "release", "rack"],
+        &["id", "state", "endpoint", "free disk space", "release", "rack"],
         &rows,
     )));
     lines

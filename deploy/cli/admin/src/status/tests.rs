@@ -52,6 +52,8 @@ fn status_view(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> St
         log_dirs: vec![],
         partitions: Some(check_partitions(&topics, limits, None)),
         unserved: vec![],
+        losses: vec![],
+        loss_count: 0,
         paused_retention: None,
         blocked_scale_downs: vec![],
         transactions: None,

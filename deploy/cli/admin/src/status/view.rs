@@ -1,6 +1,7 @@
 //! The cluster status and its problems.
 
 use cli_client::describe::BrokerView;
+use cli_client::outages::LossView;
 use cli_client::quorum_status::{QuorumView, RejectedBroker};
 use cli_io::terminal::table::{format_ids, pluralize};
 use serde::Serialize;
@@ -12,6 +13,9 @@ use super::partitions::PartitionsView;
 use super::transactions::BlockingTransactionsView;
 use crate::explain::ExplanationView;
 use crate::paused_retention::PausedRetention;
+
+/// More outages of one broker, or more losses, are only counted.
+const LISTED_MAX: usize = 10;
 
 /// The status of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
@@ -36,6 +40,10 @@ pub struct StatusView {
     /// Set while retention waits for an operator after a metadata rollback.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub paused_retention: Option<PausedRetention>,
+    /// The events that lost or may have lost records, until an operator acknowledges them. Brokers list only the first
+    /// thousands of `loss_count`.
+    pub losses: Vec<LossView>,
+    pub loss_count: usize,
     /// `None` if the brokers do not report transactions.
     pub transactions: Option<BlockingTransactionsView>,
     /// The certificates in use, soonest expiry first. Empty with plaintext.
@@ -57,6 +65,7 @@ impl StatusView {
         }
         found.extend(self.following_problems());
         found.extend(self.restarts());
+        found.extend(self.shortfalls());
         found.extend(self.blocked_scale_downs.iter().cloned());
         let brokers = self.brokers.iter().flatten();
         let fenced: Vec<i32> = brokers
@@ -115,6 +124,46 @@ impl StatusView {
             .collect()
     }
 
+    /// Returns one line for each broker that others cannot rely on yet, unless its restart lease already says so.
+    pub fn shortfalls(&self) -> Vec<String> {
+        let restarts = || self.quorum.iter().flat_map(|quorum| &quorum.restarts);
+        let brokers = self.brokers.iter().flatten();
+        brokers
+            .filter(|broker| !restarts().any(|lease| lease.id == broker.id && !lease.waiting))
+            .filter_map(|broker| Some(format!("broker {} is {}", broker.id, broker.shortfall.as_ref()?)))
+            .collect()
+    }
+
+    /// Returns one line for each of the first outages of each broker.
+    pub fn outages(&self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for broker in self.brokers.iter().flatten() {
+            let listed = broker.outages.iter().take(LISTED_MAX);
+            lines.extend(listed.map(|outage| outage.describe(broker.id)));
+            if let rest @ 1.. = (broker.outage_count as usize).saturating_sub(LISTED_MAX) {
+                lines.push(format!(
+                    "broker {} has {rest} more outages; --json lists them",
+                    broker.id
+                ));
+            }
+        }
+        lines
+    }
+
+    /// Returns one line for each of the first losses.
+    pub fn loss_lines(&self) -> Vec<String> {
+        let mut lines: Vec<String> = self
+            .losses
+            .iter()
+            .take(LISTED_MAX)
+            .map(LossView::describe)
+            .collect();
+        if let rest @ 1.. = self.loss_count.saturating_sub(LISTED_MAX) {
+            lines.push(format!("and {rest} more; `millrace loss list` shows all"));
+        }
+        lines
+    }
+
     /// Returns true if a controller rejects this broker.
     pub fn is_rejected(&self, id: i32) -> bool {
         self.rejected_brokers().any(|broker| broker.id == id)
@@ -163,6 +212,7 @@ impl StatusView {
             .chain(coordinators)
             .chain(tiering)
             .chain(self.mirror_problems())
+            .chain(self.outages())
             .collect()
     }
 

@@ -64,6 +64,7 @@ pub async fn run(
             .await?;
         await_failover(ctx, active).await?;
     }
+    let process = controller_process(controllers, step).await;
     injector.prepare(step.fault, &step.nodes()).await?;
     *observers.observations.lock() = Observations::default();
     let fault_at = ctx.now();
@@ -83,6 +84,14 @@ pub async fn run(
     let end = ctx.now();
     drop(observers);
     injector.restore(|_| true).await?;
+    if step.fault != FaultKind::Pause
+        && process.is_some()
+        && process == controller_process(controllers, step).await
+    {
+        return Err(CliError::Failed(format!(
+            "the controller still runs the same process after this fault: {step}; check what stops it"
+        )));
+    }
     *cluster = health::wait_healthy(&ctx.conn_config_without(None), RECOVERY_TIMEOUT).await?;
     restore_preferred_leaders(ctx).await?;
     let (mut phases_ms, events) = phases(&observed, &outcome, fault_at);
@@ -105,6 +114,16 @@ pub async fn run(
         events,
         timeline,
     })
+}
+
+/// Returns the incarnation of the step's controller, if it responds and reports one.
+async fn controller_process(controllers: Option<&ConnectionConfig>, step: DrillStep) -> Option<String> {
+    let id = step.controller?;
+    let quorum = Quorum::discover(controllers?, controllers?.brokers.clone())
+        .await
+        .ok()?;
+    let (_, status) = quorum.members.into_iter().find(|(_, status)| status.id == id)?;
+    Some(status.incarnation).filter(|incarnation| !incarnation.is_empty())
 }
 
 /// Restarts a controller that the quorum needs immediately, because nothing can be committed without it.

@@ -8,7 +8,7 @@ use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
 use cli_client::retry::Retry;
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print};
+use cli_io::terminal::{Style, print, print_json};
 use metadata::config::{ConfigErrorKind, NodeConfig};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -56,7 +56,7 @@ pub async fn wait_for_brokers(at: &BootstrapArgs, count: i32) -> Result<(), CliE
 
 /// Balances the partitions if a broker is nearly empty. The Job also runs after other changes, such as a new image,
 /// which must not move data.
-pub async fn rebalance(args: &BalanceArgs) -> Result<(), CliError> {
+pub async fn rebalance(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
     let state = fetch_state(&args.bootstrap).await?;
     let open = state
         .brokers
@@ -71,9 +71,14 @@ pub async fn rebalance(args: &BalanceArgs) -> Result<(), CliError> {
         .count()
     };
     if has_underloaded(&open.map(|(id, _)| replicas_on(id)).collect::<Vec<_>>()) {
-        return balance::run(args, Style::Text).await;
+        return balance::run(args, style).await;
     }
-    print("every broker has at least half the average number of replicas; nothing was moved");
+    match style {
+        Style::Json => print_json(&serde_json::json!({ "moves": [], "executed": false })),
+        Style::Text => {
+            print("every broker has at least half the average number of replicas; nothing was moved")
+        }
+    }
     Ok(())
 }
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use clap::Args;
 use cli_io::error::CliError;
+use cli_io::terminal::eprint;
 use cli_io::terminal::progress::WaitReporter;
-use cli_io::terminal::{eprint, print};
 use host::replace_private_file;
 use ids::properties::render_property;
 use metadata::config::format_host_port;
@@ -73,7 +73,7 @@ pub async fn run(api: &impl KubeApi, args: &LocateArgs) -> Result<(), CliError> 
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     };
-    lines.iter().for_each(|line| print(line));
+    lines.iter().for_each(|line| eprint(line));
     write_file(args, lines)
 }
 

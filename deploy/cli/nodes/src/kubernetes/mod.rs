@@ -29,8 +29,8 @@ use cli_admin::partition::balance::BalanceArgs;
 use cli_client::options::{BootstrapArgs, parse_key_value};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
-use cli_io::terminal::eprint;
 use cli_io::terminal::interrupt::Interrupt;
+use cli_io::terminal::{Style, eprint, print_json};
 
 use self::api::InClusterClient;
 
@@ -84,11 +84,18 @@ pub enum KubernetesCommand {
 ///
 /// # Errors
 /// Fails outside a pod, or if a file cannot be written. Failed Kubernetes requests are reported and retried.
-pub fn run(command: &KubernetesCommand) -> CommandFuture<'_> {
-    Box::pin(execute(command))
+pub fn run(command: &KubernetesCommand, style: Style) -> CommandFuture<'_> {
+    Box::pin(async move {
+        execute(command, style).await?;
+        // Only a rebalance has more to report than that it has succeeded.
+        if style == Style::Json && !matches!(command, KubernetesCommand::Rebalance(_)) {
+            print_json(&serde_json::json!({ "succeeded": true }));
+        }
+        Ok(())
+    })
 }
 
-async fn execute(command: &KubernetesCommand) -> Result<(), CliError> {
+async fn execute(command: &KubernetesCommand, style: Style) -> Result<(), CliError> {
     // A container's first process ignores signals unless it installs handlers.
     let mut interrupt = Interrupt::new()?;
     match command {
@@ -106,8 +113,8 @@ async fn execute(command: &KubernetesCommand) -> Result<(), CliError> {
         KubernetesCommand::Wait { at, brokers } => {
             finish(jobs::wait_for_brokers(at, *brokers), interrupt).await
         }
-        KubernetesCommand::Rebalance(args) => finish(jobs::rebalance(args), interrupt).await,
-        KubernetesCommand::Test(args) => finish(smoke::run(args), interrupt).await,
+        KubernetesCommand::Rebalance(args) => finish(jobs::rebalance(args, style), interrupt).await,
+        KubernetesCommand::Test(args) => finish(smoke::run(args, style), interrupt).await,
         KubernetesCommand::Scale(args) => {
             scale::run(&InClusterClient::from_env()?, args, &mut interrupt).await
         }

@@ -7,7 +7,7 @@ use cli_client::options::load_client_config;
 use cli_client::users;
 use cli_io::address::Address;
 use cli_io::error::CliError;
-use cli_io::terminal::print;
+use cli_io::terminal::eprint;
 use metadata::config::Secret;
 use metadata::security::{ITERATIONS_MIN, ScramMechanism};
 use serde_json::Value;
@@ -51,7 +51,7 @@ pub async fn apply(
         if !applied.contains_key(user) {
             users::set(&mut client, user, &credentials, password).await?;
             applied.insert(user.clone(), password.clone());
-            print(&format!("set the password of {user}"));
+            eprint(&format!("set the password of {user}"));
         }
     }
     Ok(())

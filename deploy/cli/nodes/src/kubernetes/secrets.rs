@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use cli_io::address::Address;
 use cli_io::parse::parse_validity;
-use cli_io::terminal::print;
+use cli_io::terminal::eprint;
 use host::{Entropy as _, OsEntropy, WallMs};
 use metadata::config::{Role, Secret};
 use serde_json::{Value, json};
@@ -280,7 +280,7 @@ impl<A: KubeApi> Secrets<'_, A> {
             .iter()
             .for_each(|(key, text)| set_secret_entry(&mut secret, key, text));
         self.api.write("secrets", &secret).await?;
-        print(&format!("wrote the Secret {}", secret["metadata"]["name"]));
+        eprint(&format!("wrote the Secret {}", secret["metadata"]["name"]));
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::process::Stdio;
 
 use clap::Args;
 use cli_io::error::CliError;
-use cli_io::terminal::print;
+use cli_io::terminal::{Style, print};
 use host::{Entropy as _, OsEntropy};
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
@@ -22,7 +22,7 @@ pub struct TestArgs {
 }
 
 /// Runs the test, and deletes its topic even if it fails.
-pub async fn run(args: &TestArgs) -> Result<(), CliError> {
+pub async fn run(args: &TestArgs, style: Style) -> Result<(), CliError> {
     let topic = format!("millrace-test-{:x}", OsEntropy.next_u64());
     millrace(args, &format!("topic create {topic} --partitions=1"), "").await?;
     let round_trip = async {
@@ -41,7 +41,11 @@ pub async fn run(args: &TestArgs) -> Result<(), CliError> {
             "the consumed record differs from the produced one".to_owned(),
         ));
     }
-    deleted.map(|_| print("a record was produced and consumed"))
+    deleted?;
+    if style == Style::Text {
+        print("a record was produced and consumed");
+    }
+    Ok(())
 }
 
 async fn millrace(args: &TestArgs, line: &str, input: &str) -> Result<Vec<u8>, CliError> {

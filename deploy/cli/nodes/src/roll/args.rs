@@ -1,13 +1,16 @@
 //! The command line of `roll`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use cli_client::options::ControllerArgs;
-use cli_io::parse::parse_duration;
+use cli_io::error::CliError;
+use cli_io::parse::{CommaList, flatten_lists, parse_duration};
 use metadata::restart::ClusterNode;
 
+use super::view::ClusterView;
 use crate::node_control::NodeControlArgs;
 
 /// Roll subcommands.
@@ -20,9 +23,9 @@ pub enum RollCommand {
     ///
     /// The command stops if another node fails. If it stops or is killed, run it again to continue.
     Run(RunArgs),
-    /// Exit with code 0 if every node is up and in sync, so that the next one can be restarted; else print why not and exit
-    /// with code 3.
-    Check(ControllerArgs),
+    /// Exit with code 0 if every node is up and in sync, so that any one can be restarted; else print why not and exit with
+    /// code 3.
+    Check(CheckArgs),
     /// Release the restart lease of a node that will not be restarted, without waiting for it to expire.
     Release {
         /// The node.id of the broker or controller.
@@ -44,6 +47,47 @@ pub enum NodeKind {
     Brokers,
 }
 
+/// Options of `check`.
+#[derive(Debug, Args)]
+pub struct CheckArgs {
+    /// Check only whether this node would get its restart lease, which a restart that makes nothing worse always does.
+    #[arg(value_name = "ID", conflicts_with = "without")]
+    pub id: Option<i32>,
+    /// The nodes to disregard.
+    #[command(flatten)]
+    pub without: WithoutArgs,
+    /// Connection options.
+    #[command(flatten)]
+    pub at: ControllerArgs,
+}
+
+/// The nodes that a roll disregards.
+#[derive(Debug, Args)]
+pub struct WithoutArgs {
+    /// Neither restart nor wait for these nodes, such as a dead broker: comma-separated IDs. Partitions must still keep
+    /// their min.insync.replicas.
+    #[arg(long, value_name = "ID")]
+    without: Vec<CommaList<i32>>,
+}
+
+impl WithoutArgs {
+    /// Returns true if the node is to be disregarded.
+    pub fn names(&self, node: ClusterNode) -> bool {
+        flatten_lists(&self.without).contains(&node.role_and_id().1)
+    }
+
+    /// Returns the named nodes.
+    ///
+    /// # Errors
+    /// The cluster has no such node.
+    pub fn nodes(&self, view: &ClusterView) -> Result<BTreeSet<ClusterNode>, CliError> {
+        flatten_lists(&self.without)
+            .into_iter()
+            .map(|id| view.node(id))
+            .collect()
+    }
+}
+
 /// Options of `plan`.
 #[derive(Debug, Args)]
 pub struct PlanArgs {
@@ -56,6 +100,9 @@ pub struct PlanArgs {
     /// The in-sync replicas that must remain beyond min.insync.replicas, where the replication factor allows it.
     #[arg(long, value_name = "N", default_value_t = 0)]
     pub isr_margin: u32,
+    /// The nodes to disregard.
+    #[command(flatten)]
+    pub without: WithoutArgs,
     /// Connection options.
     #[command(flatten)]
     pub at: ControllerArgs,
@@ -78,6 +125,9 @@ pub struct RunArgs {
     /// The way to stop and start nodes.
     #[command(flatten)]
     pub nodes: NodeControlArgs,
+    /// Stop unless each restarted node runs this release, such as 0.2.0.
+    #[arg(long, value_name = "VERSION")]
+    pub release: Option<String>,
     /// The file that records the progress. It is deleted when the roll is complete.
     #[arg(
         long,

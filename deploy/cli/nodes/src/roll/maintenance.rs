@@ -1,19 +1,27 @@
 //! `millrace broker maintenance`: moves leadership away from a broker, or back, without moving data.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use cli_client::options::ControllerArgs;
 use cli_client::restart_lease::set_maintenance;
+use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, print, print_json};
-use controller_core::restart::safety::list_partitions;
-use ids::BrokerId;
+use controller_core::diskless::leaders::place;
+use ids::{BrokerId, PartitionId};
+use metadata::image::Image;
+use metadata::readiness::list_partitions;
+use metadata::record::Record;
 use millrace_proto::v1::MaintenanceRequest;
 use serde_json::json;
 
 use super::view::ClusterView;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const MOVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Options of `maintenance`.
 #[derive(Debug, Args)]
@@ -38,13 +46,30 @@ enum Mode {
 /// Sets the mode, and reports what the broker leads afterwards.
 ///
 /// # Errors
-/// The broker is unknown, or no controller is active.
+/// The broker is unknown, no controller is active, or a leadership does not move.
 pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
     let broker = args.id;
     let is_on = args.mode == Mode::On;
     let controllers = args.at.quorum().await?.addresses();
     set_maintenance(&controllers, MaintenanceRequest { broker, is_on }).await?;
-    let image = ClusterView::fetch(&controllers).await?.image;
+    let retry = Retry::every(POLL_INTERVAL).with_timeout(MOVE_TIMEOUT);
+    let is_moving = |view: &Result<ClusterView, CliError>| {
+        is_on
+            && view
+                .as_ref()
+                .is_ok_and(|view| !movable_partitions(&view.image, BrokerId(broker)).is_empty())
+    };
+    let image = retry
+        .poll_while(async || ClusterView::fetch(&controllers).await, is_moving)
+        .await?
+        .image;
+    let moving = movable_partitions(&image, BrokerId(broker));
+    if is_on && !moving.is_empty() {
+        return Err(CliError::Failed(format!(
+            "broker {broker} is in maintenance mode, but still leads {}; run `millrace status`",
+            list_partitions(&image, &moving)
+        )));
+    }
     let led: BTreeSet<_> = image.lookup().led_by(BrokerId(broker)).collect();
     if style == Style::Json {
         print_json(&json!({ "broker": broker, "maintenance": is_on, "leads": led.len() }));
@@ -62,4 +87,20 @@ pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
         ));
     }
     Ok(())
+}
+
+/// Returns the broker's diskless partitions that the controller is about to move. It does that after the mode is set.
+fn movable_partitions(image: &Image, broker: BrokerId) -> BTreeSet<PartitionId> {
+    let moves = place(image, false).records.into_iter();
+    let moved = moves.filter_map(|record| match record {
+        Record::PartitionChanged(change) => Some(change.partition),
+        _ => None,
+    });
+    moved
+        .filter(|id| {
+            image
+                .partition(*id)
+                .is_some_and(|state| state.leader == Some(broker))
+        })
+        .collect()
 }

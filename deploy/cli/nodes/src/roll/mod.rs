@@ -1,27 +1,32 @@
 //! `millrace roll`: rolling restarts that keep every partition writable.
 //!
-//! `view` reads the cluster, `plan` orders the restarts, and `runner` executes them and records them in `progress`. The
-//! active controller decides on each restart lease, so a plan that has become stale cannot cause an outage.
+//! `view` reads the cluster, `plan` orders the restarts, and `runner` executes them and records them in `progress`, and
+//! `verify` checks each. The active controller decides on each restart lease, so a plan that has become stale cannot cause an outage.
 
 mod args;
 pub mod maintenance;
+mod obstacles;
 mod plan;
 mod preferred;
 mod progress;
+mod resume;
 mod runner;
+mod verify;
 mod view;
 
-use metadata::restart::ClusterNode;
-use serde_json::json;
+use std::collections::BTreeSet;
 
-use self::args::PlanArgs;
-pub use self::args::RollCommand;
 use cli_client::options::ControllerArgs;
 use cli_client::restart_lease::RestartLeases;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print, print_json};
+use metadata::restart::ClusterNode;
+use serde_json::json;
 
+pub use self::args::RollCommand;
+use self::args::{CheckArgs, PlanArgs};
+use self::obstacles::Tolerated;
 use self::plan::Planner;
 use self::view::ClusterView;
 
@@ -37,34 +42,21 @@ async fn execute(command: &RollCommand, style: Style) -> Result<(), CliError> {
     match command {
         RollCommand::Plan(args) => show_plan(args, style).await,
         RollCommand::Run(args) => runner::run(args, style).await,
-        RollCommand::Check(at) => check(at, style).await,
+        RollCommand::Check(args) => check(args, style).await,
         RollCommand::Release { id, at } => release(*id, at, style).await,
     }
 }
 
 async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
-    let view = ClusterView::fetch(&args.at.quorum().await?.addresses()).await?;
-    let nodes: Vec<ClusterNode> = view
-        .hosts
-        .keys()
-        .copied()
-        .filter(|node| args.selects(*node))
-        .collect();
+    let view = fetch_with_reports(&args.at).await?;
+    let without = args.without.nodes(&view)?;
+    let mut nodes: Vec<ClusterNode> = view.hosts.keys().copied().collect();
+    nodes.retain(|node| args.selects(*node) && !without.contains(node));
     let planner = Planner::new(&view, args);
     let steps = planner.steps(&nodes);
     let warnings = plan::warnings(&view, &nodes);
-    let denials = nodes.iter().filter_map(|node| {
-        Some(format!(
-            "{node} cannot restart: {}",
-            planner.objection(node.broker()?, &[])?
-        ))
-    });
-    let blocked: Vec<String> = view
-        .obstacles()
-        .into_iter()
-        .map(|obstacle| obstacle.text)
-        .chain(denials)
-        .collect();
+    let mut blocked = obstacle_texts(&view, without);
+    blocked.extend(denials(&view, &nodes, args.isr_margin));
     if style == Style::Json {
         let to_json = |step: &Vec<ClusterNode>| {
             step.iter()
@@ -92,19 +84,59 @@ async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
     blocked.is_empty().then_some(()).ok_or(CliError::Negative)
 }
 
-async fn check(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
-    let view = ClusterView::fetch(&at.quorum().await?.addresses()).await?;
-    let blocked: Vec<String> = view
-        .obstacles()
-        .into_iter()
-        .map(|obstacle| obstacle.text)
-        .collect();
+async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
+    let view = fetch_with_reports(&args.at).await?;
+    let (blocked, success) = match args.id {
+        Some(id) => {
+            let node = view.node(id)?;
+            (denials(&view, &[node], 0), format!("{node} may restart"))
+        }
+        None => {
+            let without = args.without.nodes(&view)?;
+            let mut nodes: Vec<ClusterNode> = view.hosts.keys().copied().collect();
+            nodes.retain(|node| !without.contains(node));
+            let others = if without.is_empty() { "" } else { " other" };
+            let mut blocked = obstacle_texts(&view, without);
+            if blocked.is_empty() {
+                blocked = denials(&view, &nodes, 0);
+            }
+            (blocked, format!("every{others} node is up and in sync"))
+        }
+    };
     match style {
         Style::Json => print_json(&json!({ "blocked": blocked })),
-        Style::Text if blocked.is_empty() => print("every node is up and in sync"),
+        Style::Text if blocked.is_empty() => print(&success),
         Style::Text => blocked.iter().for_each(|line| print(line)),
     }
     blocked.is_empty().then_some(()).ok_or(CliError::Negative)
+}
+
+async fn fetch_with_reports(at: &ControllerArgs) -> Result<ClusterView, CliError> {
+    let brokers = at.bootstrap.conn_config()?;
+    let mut view = ClusterView::fetch(&at.quorum_with(&brokers).await?.addresses()).await?;
+    view.add_broker_reports(at.names_brokers(&brokers).then_some(&brokers))
+        .await;
+    Ok(view)
+}
+
+fn obstacle_texts(view: &ClusterView, nodes: BTreeSet<ClusterNode>) -> Vec<String> {
+    let tolerated = Tolerated {
+        nodes,
+        ..Tolerated::default()
+    };
+    let found = obstacles::find(view, &tolerated).into_iter();
+    found.map(|obstacle| obstacle.text).collect()
+}
+
+/// Returns one line for each of these nodes that would not get its restart lease.
+fn denials(view: &ClusterView, nodes: &[ClusterNode], margin: u32) -> Vec<String> {
+    let denial = |node: &ClusterNode| {
+        Some(format!(
+            "{node} cannot restart: {}",
+            view.objection(*node, margin)?
+        ))
+    };
+    nodes.iter().filter_map(denial).collect()
 }
 
 async fn release(id: i32, at: &ControllerArgs, style: Style) -> Result<(), CliError> {

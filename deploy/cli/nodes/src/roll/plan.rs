@@ -4,10 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use controller_core::restart::safety::{broker_impact, broker_objection, list_partitions};
+use controller_core::restart::safety::BrokerRestart;
 use ids::{BrokerId, PartitionId};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
+use metadata::readiness::list_partitions;
 use metadata::restart::ClusterNode;
 
 use super::args::PlanArgs;
@@ -21,7 +22,7 @@ const RACKS_MIN: usize = 3;
 pub struct Planner<'a> {
     view: &'a ClusterView,
     batch_max: usize,
-    margin: usize,
+    margin: u32,
 }
 
 impl<'a> Planner<'a> {
@@ -32,12 +33,13 @@ impl<'a> Planner<'a> {
         Self {
             view,
             batch_max: args.max_batch.map_or(half, |given| half.min(given.into())),
-            margin: args.isr_margin.max(view.isr_margin) as usize,
+            margin: args.isr_margin,
         }
     }
 
     /// Returns the steps that restart these nodes. The active controller is last among the controllers, so that
-    /// leadership moves only once.
+    /// leadership moves only once. Brokers that the cluster cannot spare yet come last, because the restart of another may
+    /// repair their partitions.
     pub fn steps(&self, nodes: &[ClusterNode]) -> Vec<Vec<ClusterNode>> {
         let mut controllers: Vec<ClusterNode> = nodes
             .iter()
@@ -46,7 +48,7 @@ impl<'a> Planner<'a> {
             .collect();
         controllers.sort_by_key(|node| *node == controller_node(self.view.active));
         let mut brokers: Vec<BrokerId> = nodes.iter().filter_map(|node| node.broker()).collect();
-        brokers.sort_by_key(|id| self.rack(*id));
+        brokers.sort_by_cached_key(|id| (self.objection(*id, &[]).is_some(), self.rack(*id)));
         let mut batches: Vec<Vec<BrokerId>> = Vec::new();
         for broker in brokers {
             match batches
@@ -92,9 +94,9 @@ impl<'a> Planner<'a> {
 
     /// Returns the reason why the broker cannot restart now, together with `others`.
     pub fn objection(&self, broker: BrokerId, others: &[BrokerId]) -> Option<String> {
-        let mut staying = self.view.staying_brokers();
-        staying.retain(|id| !others.contains(id));
-        broker_objection(&self.view.image, broker, &staying, self.margin)
+        let mut restart = self.view.broker_restart(broker, self.margin);
+        restart.staying.retain(|id| !others.contains(id));
+        restart.objection(&self.view.image)
     }
 
     /// Names the nodes of a step, with their racks.
@@ -111,11 +113,16 @@ impl<'a> Planner<'a> {
 /// Returns the partitions that no order of restarting these nodes can keep writable.
 pub fn never_safe(image: &Image, nodes: &[ClusterNode]) -> BTreeSet<PartitionId> {
     // Any other broker can take over a diskless partition.
-    let brokers = image.brokers.keys().copied().collect();
+    let restart = |broker| BrokerRestart {
+        broker,
+        staying: image.brokers.keys().copied().collect(),
+        unusable: BTreeSet::new(),
+        margin: 0,
+    };
     nodes
         .iter()
         .filter_map(|node| node.broker())
-        .flat_map(|id| broker_impact(image, id, &brokers, 0).never_safe)
+        .flat_map(|id| restart(id).impact(image).never_safe)
         .collect()
 }
 
@@ -123,10 +130,22 @@ pub fn never_safe(image: &Image, nodes: &[ClusterNode]) -> BTreeSet<PartitionId>
 pub fn warnings(view: &ClusterView, nodes: &[ClusterNode]) -> Vec<String> {
     let never_safe = never_safe(&view.image, nodes);
     let voters = view.hosts.keys().filter(|node| node.broker().is_none()).count();
-    let all = [
-(!never_safe.is_empty()).then(|| format!("too few replicas to stay writable during a restart: {}", list_partitions(&view.image, &never_safe))),
-(voters < 3 && nodes.iter().any(|node| node.broker().is_none())).then(|| "with fewer than three voters, the metadata cannot change while a controller restarts".to_owned()),
-(!RequiredLevel::FOR_RESTARTS.is_met(&view.image)).then(|| "restart leases need millrace.version 4, so nothing keeps another operator from stopping a node meanwhile".to_owned()),
-];
-    all.into_iter().flatten().collect()
+    let mut warnings = Vec::new();
+    if !never_safe.is_empty() {
+        let partitions = list_partitions(&view.image, &never_safe);
+        warnings.push(format!(
+            "too few replicas to stay writable during a restart: {partitions}"
+        ));
+    }
+    if voters < 3 && nodes.iter().any(|node| node.broker().is_none()) {
+        warnings.push(
+            "with fewer than three voters, the metadata cannot change while a controller restarts".to_owned(),
+        );
+    }
+    if !RequiredLevel::FOR_RESTARTS.is_met(&view.image) {
+        warnings.push(
+            "restart leases need millrace.version 4, so nothing keeps another operator from stopping a node meanwhile".to_owned(),
+        );
+    }
+    warnings
 }

@@ -1,6 +1,6 @@
 //! The state file from which an interrupted rolling restart continues.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::Path;
 
@@ -31,6 +31,9 @@ pub struct Progress {
     pub cluster_id: String,
     /// The name under which the leases are held. It stays the same when the roll continues.
     pub tool: String,
+    /// The partitions that were unavailable before the roll, and therefore do not stop it.
+    #[serde(default)]
+    pub unavailable: BTreeSet<String>,
     nodes: Vec<NodeProgress>,
 }
 
@@ -40,6 +43,9 @@ struct NodeProgress {
     is_controller: bool,
     host: String,
     stage: Stage,
+    /// The process that the restart must replace.
+    #[serde(default)]
+    previous: Option<String>,
 }
 
 impl NodeProgress {
@@ -53,23 +59,51 @@ impl NodeProgress {
 }
 
 impl Progress {
-    /// Begins a roll of the selected nodes.
-    pub fn new(view: &ClusterView, is_selected: impl Fn(ClusterNode) -> bool) -> Progress {
-        let nodes = view
-            .hosts
-            .iter()
-            .filter(|(node, _)| is_selected(**node))
-            .map(|(node, host)| NodeProgress {
-                id: node.role_and_id().1,
-                is_controller: node.broker().is_none(),
-                host: host.clone(),
-                stage: Stage::Pending,
-            });
+    /// Begins a roll without nodes.
+    pub fn new(cluster_id: String, unavailable: BTreeSet<String>) -> Progress {
         Progress {
-            cluster_id: view.cluster_id.clone(),
+            cluster_id,
             tool: tool_name("roll run"),
-            nodes: nodes.collect(),
+            unavailable,
+            nodes: Vec::new(),
         }
+    }
+
+    /// Adds the selected nodes that the roll does not have yet.
+    pub fn add_nodes(&mut self, view: &ClusterView, is_selected: impl Fn(ClusterNode) -> bool) {
+        let known = self.hosts();
+        for (node, host) in &view.hosts {
+            if is_selected(*node) && !known.contains_key(node) {
+                self.nodes.push(NodeProgress {
+                    id: node.role_and_id().1,
+                    is_controller: node.broker().is_none(),
+                    host: host.clone(),
+                    stage: Stage::Pending,
+                    previous: None,
+                });
+            }
+        }
+    }
+
+    /// Returns the incarnation that a node's restart must replace, if it is known.
+    pub fn previous(&self, node: ClusterNode) -> Option<&str> {
+        self.nodes
+            .iter()
+            .find(|entry| entry.node() == node)?
+            .previous
+            .as_deref()
+    }
+
+    /// Sets that incarnation. The next [`Self::advance`] stores it.
+    pub fn set_previous(&mut self, node: ClusterNode, incarnation: &str) {
+        if let Some(entry) = self.nodes.iter_mut().find(|entry| entry.node() == node) {
+            entry.previous = Some(incarnation.to_owned());
+        }
+    }
+
+    /// Returns true if any node has been touched.
+    pub fn has_begun(&self) -> bool {
+        self.nodes.iter().any(|entry| entry.stage != Stage::Pending)
     }
 
     /// Reads the file, if it exists.

@@ -1,9 +1,11 @@
-//! `millrace roll run`: waits until the cluster is whole, takes the leases of the next step, restarts its nodes, and
-//! repeats. Each step is planned on the current metadata.
+//! `millrace roll run`: waits until the last step is verified and the cluster is whole, takes the leases of the next step,
+//! restarts its nodes, and repeats. Each step is planned on the current metadata.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::controllers::query_statuses;
 use cli_client::restart_lease::{LeaseOutcome, RestartLeases};
 use cli_client::retry::Retry;
 use cli_io::error::CliError;
@@ -15,78 +17,109 @@ use metadata::restart::ClusterNode;
 use serde_json::json;
 
 use super::args::RunArgs;
-use super::plan::{self, Planner};
+use super::obstacles::{self, Obstacle, Tolerated};
+use super::plan::Planner;
 use super::preferred::restore_preferred_leaders;
 use super::progress::{Progress, Stage};
-use super::view::{ClusterView, Obstacle};
-use crate::node_control::{FaultKind, NodeControl};
+use super::view::ClusterView;
+use super::{resume, verify};
+use crate::node_control::{FaultKind, NodeControl, controller_node};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(500);
-/// A node that seems down for less than this may only be reconnecting after a controller failover.
-const FAILURE_GRACE: Duration = Duration::from_secs(5);
 
 struct RollRunner<'a> {
     args: &'a RunArgs,
     progress: Progress,
     control: NodeControl,
     leases: RestartLeases,
+    /// `None` if only controllers are named.
+    brokers: Option<ConnectionConfig>,
+    /// The nodes that this command has stopped.
+    stopped: BTreeSet<ClusterNode>,
+    /// The started nodes that still run their old process, and so would never release their leases.
+    unreplaced: Vec<ClusterNode>,
+    /// True until the work of an earlier run has been compared with the cluster.
+    is_resuming: bool,
 }
+
+/// The nodes of the next step, or the reason to wait.
+type NextStep = Result<Vec<ClusterNode>, Obstacle>;
 
 /// Runs or continues a rolling restart.
 ///
 /// # Errors
-/// The cluster degrades, a step times out, or a node cannot be stopped or started.
+/// The cluster degrades, a step times out or has no effect, or a node cannot be stopped or started.
 pub async fn run(args: &RunArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
     let started_at = clock.now();
     let mut roll = RollRunner::open(args).await?;
     if let Err(error) = roll.run_steps().await {
-        // A lease that cannot be released expires.
-        let _ = roll.leases.release(roll.progress.nodes_in(Stage::Pending)).await;
-        return Err(CliError::Failed(format!(
-            "the roll has stopped: {error}\n{}run the same command to continue, or delete {} to start over",
-            roll.control.unrestored_report(),
-            args.state.display()
-        )));
+        return Err(roll.abandon(&error).await);
     }
     let elected = restore_preferred_leaders(&roll.leases.controllers).await?;
     Progress::delete(&args.state)?;
-    let restarted: Vec<String> = roll
-        .progress
-        .nodes_in(Stage::Done)
-        .iter()
-        .map(ToString::to_string)
-        .collect();
+    let names = |nodes: &[ClusterNode]| -> Vec<String> { nodes.iter().map(ToString::to_string).collect() };
+    let restarted = roll.progress.nodes_in(Stage::Done);
+    let mut earlier = restarted.clone();
+    earlier.retain(|node| !roll.stopped.contains(node));
+    let skipped =
+        [Stage::Pending, Stage::Stopping, Stage::Started].map(|stage| roll.progress.nodes_in(stage));
+    let skipped = names(&skipped.concat());
     let seconds = clock.now().since(started_at).as_secs_f64();
-    match style {
-        Style::Json => print_json(
-            &json!({ "restarted": restarted, "preferred_leaders_elected": elected, "seconds": seconds }),
-        ),
-        Style::Text => print(&format!(
-            "restarted {} and elected {} in {seconds:.1} s",
-            pluralize(restarted.len(), "node"),
-            pluralize(elected, "preferred leader")
-        )),
+    if style == Style::Json {
+        print_json(&json!({
+            "restarted": names(&restarted), "restarted_by_earlier_run": names(&earlier), "not_restarted": skipped,
+            "preferred_leaders_elected": elected, "seconds": seconds,
+        }));
+        return Ok(());
+    }
+    print(&format!(
+        "restarted {} and elected {} in {seconds:.1} s",
+        pluralize(restarted.len(), "node"),
+        pluralize(elected, "preferred leader")
+    ));
+    if !earlier.is_empty() {
+        print(&format!(
+            "an earlier run restarted {}",
+            names(&earlier).join(", ")
+        ));
+    }
+    if !skipped.is_empty() {
+        print(&format!("not restarted: {}", skipped.join(", ")));
     }
     Ok(())
 }
 
 impl<'a> RollRunner<'a> {
     async fn open(args: &'a RunArgs) -> Result<Self, CliError> {
-        let brokers = args.nodes.conn_config(&args.plan.at.bootstrap)?;
+        let at = &args.plan.at;
+        let bootstrap = args.nodes.conn_config(&at.bootstrap)?;
+        let brokers = at.names_brokers(&bootstrap).then(|| bootstrap.clone());
         // An interrupted roll may have left the only controller stopped, so no controller needs to respond here.
-        let controllers = args.plan.at.query(&brokers).await?.conn_config;
-        let mut progress = match Progress::load(&args.state)? {
-            Some(progress) => resume(args, &controllers, progress).await?,
-            None => begin(args, &brokers).await?,
+        let controllers = at.query(&bootstrap).await?.conn_config;
+        let stored = Progress::load(&args.state)?;
+        let is_resuming = stored.is_some();
+        let mut progress = if let Some(mut progress) = stored {
+            let view = ClusterView::fetch(&controllers).await.ok();
+            resume::check(args, &progress, view.as_ref())?;
+            if let Some(view) = &view {
+                progress.add_nodes(view, |node| args.plan.selects(node));
+            }
+            eprint(&format!(
+                "continuing {} from {}",
+                progress.tool,
+                args.state.display()
+            ));
+            progress
+        } else {
+            let mut view = ClusterView::fetch(&at.quorum_with(&bootstrap).await?.addresses()).await?;
+            view.add_broker_reports(brokers.as_ref()).await;
+            resume::begin(args, &view)?
         };
-        let control = NodeControl::new(
-            &args.nodes,
-            &progress.cluster_id,
-            progress.hosts(),
-            Duration::ZERO,
-        )?;
+        let mut hosts = progress.hosts();
+        hosts.retain(|node, _| !args.plan.without.names(*node));
+        let control = NodeControl::new(&args.nodes, &progress.cluster_id, hosts, Duration::ZERO)?;
         // A file that cannot be written must fail the command before it takes a lease.
         progress.advance(&[], Stage::Pending, &args.state)?;
         let leases = RestartLeases {
@@ -99,7 +132,31 @@ impl<'a> RollRunner<'a> {
             progress,
             control,
             leases,
+            brokers,
+            stopped: BTreeSet::new(),
+            unreplaced: Vec::new(),
+            is_resuming,
         })
+    }
+
+    /// Releases the leases that no restart will end, and returns the command's error.
+    async fn abandon(&mut self, error: &CliError) -> CliError {
+        let path = &self.args.state;
+        let idle = [self.progress.nodes_in(Stage::Pending), self.unreplaced.clone()].concat();
+        // A lease that cannot be released expires.
+        let _ = self.leases.release(idle).await;
+        let next = if !self.progress.has_begun() && Progress::delete(path).is_ok() {
+            "no node was restarted".to_owned()
+        } else {
+            format!(
+                "run the same command to continue, or delete {} to start over",
+                path.display()
+            )
+        };
+        CliError::Failed(format!(
+            "the roll has stopped: {error}\n{}{next}",
+            self.control.unrestored_report()
+        ))
     }
 
     async fn run_steps(&mut self) -> Result<(), CliError> {
@@ -116,7 +173,7 @@ impl<'a> RollRunner<'a> {
                 return Ok(());
             }
             self.progress.advance(&step, Stage::Stopping, &self.args.state)?;
-            let stopped = self.control.inject(FaultKind::Term, &step).await;
+            let stopped = self.stop(&step).await;
             stopped.and(self.control.restore(|_| true).await)?;
             self.progress.advance(&step, Stage::Started, &self.args.state)?;
         }
@@ -124,14 +181,37 @@ impl<'a> RollRunner<'a> {
 
     /// Restarts the nodes that an earlier run may have left stopped. One that is still running takes its own lease.
     async fn finish_interrupted_step(&mut self) -> Result<(), CliError> {
-        let step = self.progress.nodes_in(Stage::Stopping);
-        if let Err(error) = self.control.inject(FaultKind::Term, &step).await {
+        let step = self.nodes_in(Stage::Stopping);
+        if let Err(error) = self.stop(&step).await {
             eprint(&format!(
                 "warning: {error}; the node has probably stopped already"
             ));
         }
         self.control.restore(|_| true).await?;
         self.progress.advance(&step, Stage::Started, &self.args.state)
+    }
+
+    async fn stop(&mut self, step: &[ClusterNode]) -> Result<(), CliError> {
+        self.stopped.extend(step);
+        let result = self.control.inject(FaultKind::Term, step).await;
+        // Only its absence shows that a controller without an incarnation has stopped.
+        for node in step {
+            if self.progress.previous(*node) == Some("") {
+                let responses = query_statuses(&self.leases.controllers).await;
+                let mut statuses = responses.iter().flat_map(|(_, response)| response);
+                if !statuses.any(|status| controller_node(status.id) == *node) {
+                    self.progress.set_previous(*node, verify::STOPPED);
+                }
+            }
+        }
+        result
+    }
+
+    /// Returns the nodes in a stage, except those that the roll disregards.
+    fn nodes_in(&self, stage: Stage) -> Vec<ClusterNode> {
+        let mut nodes = self.progress.nodes_in(stage);
+        nodes.retain(|node| !self.args.plan.without.names(*node));
+        nodes
     }
 
     /// Waits until the last step is complete, and returns the nodes that hold a lease for the next one. Returns no node
@@ -148,14 +228,12 @@ impl<'a> RollRunner<'a> {
                 Ok(step) => return Ok(step),
                 Err(obstacle) => obstacle,
             };
-            if !obstacle.is_failure {
-                no_failure_at = clock.now();
-            }
-            if FAILURE_GRACE < clock.now().since(no_failure_at) {
-                return Err(CliError::Failed(format!(
-                    "the cluster is degraded: {}; run `millrace explain`",
-                    obstacle.text
-                )));
+            match obstacle.fails_after {
+                None => no_failure_at = clock.now(),
+                Some(grace) if grace < clock.now().since(no_failure_at) => {
+                    return Err(self.failure(&obstacle));
+                }
+                Some(_) => {}
             }
             if retry.is_exhausted() {
                 return Err(CliError::Failed(format!(
@@ -167,115 +245,139 @@ impl<'a> RollRunner<'a> {
         }
     }
 
-    async fn try_next_step(&mut self) -> Result<Result<Vec<ClusterNode>, Obstacle>, CliError> {
-        let wait = |text| {
-            Ok(Err(Obstacle {
-                node: None,
-                is_failure: false,
-                text,
-            }))
-        };
+    fn failure(&self, obstacle: &Obstacle) -> CliError {
+        let text = &obstacle.text;
+        CliError::Failed(match obstacle.node {
+            Some(node) if self.nodes_in(Stage::Started).contains(&node) => text.clone(),
+            Some(node) => format!(
+                "the cluster is degraded: {text}; run `millrace explain`, or add --without {} to roll the other nodes",
+                node.role_and_id().1
+            ),
+            None => format!("the cluster is degraded: {text}; run `millrace explain`"),
+        })
+    }
+
+    async fn try_next_step(&mut self) -> Result<NextStep, CliError> {
         let mut view = match ClusterView::fetch(&self.leases.controllers).await {
             Ok(view) => view,
-            Err(error) => return wait(error.to_string()),
+            Err(error) => return Ok(wait(error.to_string())),
         };
-        check_cluster(self.args, &self.progress, &view)?;
+        resume::check_cluster(self.args, &self.progress, &view)?;
         self.leases
             .controllers
             .brokers
             .clone_from(&view.controller_addresses);
-        let started = self.progress.nodes_in(Stage::Started);
-        let mut pending = self.progress.nodes_in(Stage::Pending);
+        view.add_broker_reports(self.brokers.as_ref()).await;
+        if std::mem::take(&mut self.is_resuming) {
+            let again = verify::needing_another_restart(&view, &self.progress, self.args.release.as_deref());
+            self.progress.advance(&again, Stage::Pending, &self.args.state)?;
+        }
+        let mut pending = self.nodes_in(Stage::Pending);
         pending.retain(|node| view.hosts.contains_key(node));
         // An earlier run may have died between taking a lease and recording it.
         view.image
             .restarts
             .leases
             .retain(|node, lease| !(pending.contains(node) && lease.tool == self.leases.tool));
-        let is_own = |obstacle: &Obstacle| obstacle.node.is_some_and(|node| started.contains(&node));
-        let relevant = view
-            .obstacles()
-            .into_iter()
-            .filter(|obstacle| is_own(obstacle) || !pending.is_empty());
-        let obstacles = relevant.map(|obstacle| Obstacle {
-            is_failure: obstacle.is_failure && !is_own(&obstacle),
-            ..obstacle
-        });
-        if let Some(obstacle) = obstacles.min_by_key(|obstacle| !obstacle.is_failure) {
-            return Ok(Err(obstacle));
+        let started = self.nodes_in(Stage::Started);
+        let (own, others) = self.find_obstacles(&view, &started)?;
+        if own.is_empty() {
+            self.progress.advance(&started, Stage::Done, &self.args.state)?;
+            if pending.is_empty() {
+                return Ok(Ok(Vec::new()));
+            }
+            // The restart of a running broker that is not ready makes nothing worse, and may be what repairs it.
+            let is_repairable = |node: &ClusterNode| {
+                pending.contains(node)
+                    && !view.down.contains(node)
+                    && !view.image.restarts.leases.contains_key(node)
+            };
+            let repairable: Option<Vec<_>> = others
+                .iter()
+                .map(|obstacle| obstacle.node.filter(is_repairable))
+                .collect();
+            match repairable {
+                Some(nodes) if nodes.is_empty() => return self.acquire_step(&view, &pending).await,
+                Some(nodes) => return self.acquire_step(&view, &nodes).await,
+                None => {}
+            }
         }
-        self.progress.advance(&started, Stage::Done, &self.args.state)?;
-        let planner = Planner::new(&view, &self.args.plan);
+        // Other nodes cannot keep the last step from completing.
+        let others = if pending.is_empty() { Vec::new() } else { others };
+        let all = own.into_iter().chain(others);
+        let first = all.min_by_key(|obstacle| obstacle.fails_after.unwrap_or(Duration::MAX));
+        Ok(Err(first.expect("a step waits only for an obstacle")))
+    }
+
+    /// Returns the obstacles of the started nodes, and all others.
+    fn find_obstacles(
+        &mut self,
+        view: &ClusterView,
+        started: &[ClusterNode],
+    ) -> Result<(Vec<Obstacle>, Vec<Obstacle>), CliError> {
+        let tolerated = Tolerated {
+            nodes: self.args.plan.without.nodes(view)?,
+            partitions: self.progress.unavailable.clone(),
+            offline_replicas: true,
+        };
+        let (mut own, others): (Vec<_>, Vec<_>) = obstacles::find(view, &tolerated)
+            .into_iter()
+            .partition(|obstacle| obstacle.node.is_some_and(|node| started.contains(&node)));
+        for obstacle in &mut own {
+            obstacle.fails_after = None;
+        }
+        let release = self.args.release.as_deref();
+        own.extend(
+            started
+                .iter()
+                .filter_map(|node| verify::check(view, &self.progress, *node, release)),
+        );
+        self.unreplaced = started.to_vec();
+        self.unreplaced
+            .retain(|node| verify::runs_old_process(view, &self.progress, *node));
+        Ok((own, others))
+    }
+
+    /// Takes the leases for the first step that restarts these nodes.
+    async fn acquire_step(
+        &mut self,
+        view: &ClusterView,
+        nodes: &[ClusterNode],
+    ) -> Result<NextStep, CliError> {
+        let planner = Planner::new(view, &self.args.plan);
         let mut step = Vec::new();
-        for node in planner.steps(&pending).into_iter().next().unwrap_or_default() {
+        for node in planner.steps(nodes).into_iter().next().unwrap_or_default() {
             let denial = match self.leases.try_acquire(node).await? {
                 LeaseOutcome::Granted => None,
                 LeaseOutcome::Denied(reason) => Some(reason),
-                LeaseOutcome::Unsupported => node.broker().and_then(|id| planner.objection(id, &[])),
+                LeaseOutcome::Unsupported => view.objection(node, self.args.plan.isr_margin),
             };
             match denial {
                 None => step.push(node),
                 Some(reason) if step.is_empty() => {
-                    return wait(format!("{node} cannot restart yet: {reason}"));
+                    return Ok(wait(format!("{node} cannot restart yet: {reason}")));
                 }
                 Some(_) => {}
             }
         }
-        if !step.is_empty() {
-            let done = self.progress.nodes_in(Stage::Done).len();
-            eprint(&format!(
-                "{done} of {} nodes done; restarting {}",
-                done + pending.len(),
-                planner.describe(&step)
-            ));
+        for node in &step {
+            let incarnation = view.incarnations.get(node).map_or("", String::as_str);
+            self.progress.set_previous(*node, incarnation);
         }
+        let done = self.progress.nodes_in(Stage::Done).len();
+        eprint(&format!(
+            "{done} of {} nodes done; restarting {}",
+            done + self.nodes_in(Stage::Pending).len(),
+            planner.describe(&step)
+        ));
         Ok(Ok(step))
     }
 }
 
-async fn begin(args: &RunArgs, brokers: &ConnectionConfig) -> Result<Progress, CliError> {
-    let view = ClusterView::fetch(&args.plan.at.quorum_with(brokers).await?.addresses()).await?;
-    let progress = Progress::new(&view, |node| args.plan.selects(node));
-    for warning in plan::warnings(&view, &progress.nodes_in(Stage::Pending)) {
-        eprint(&format!("warning: {warning}"));
-    }
-    Ok(progress)
-}
-
-async fn resume(
-    args: &RunArgs,
-    controllers: &ConnectionConfig,
-    progress: Progress,
-) -> Result<Progress, CliError> {
-    if let Ok(view) = ClusterView::fetch(controllers).await {
-        check_cluster(args, &progress, &view)?;
-    }
-    if let Some(node) = progress
-        .nodes_in(Stage::Pending)
-        .into_iter()
-        .find(|node| !args.plan.selects(*node))
-    {
-        return Err(CliError::Usage(vec![format!(
-            "the unfinished roll in {} includes {node}; omit --only, or delete the file",
-            args.state.display()
-        )]));
-    }
-    eprint(&format!(
-        "continuing {} from {}",
-        progress.tool,
-        args.state.display()
-    ));
-    Ok(progress)
-}
-
-fn check_cluster(args: &RunArgs, progress: &Progress, view: &ClusterView) -> Result<(), CliError> {
-    if progress.cluster_id == view.cluster_id {
-        return Ok(());
-    }
-    Err(CliError::Usage(vec![format!(
-        "--state {}: this roll belongs to cluster {}, not to {}; name another file",
-        args.state.display(),
-        progress.cluster_id,
-        view.cluster_id
-    )]))
+fn wait(text: String) -> NextStep {
+    Err(Obstacle {
+        node: None,
+        fails_after: None,
+        text,
+    })
 }

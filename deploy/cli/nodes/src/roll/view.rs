@@ -3,11 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::describe::BrokerView;
+use cli_client::following;
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
 use cli_client::quorum::Quorum;
 use cli_io::address::Address;
 use cli_io::error::CliError;
-use controller_core::restart::safety::{lagging_partitions, list_partitions};
+use controller_core::command::VoterHealth;
+use controller_core::restart::safety::{BrokerRestart, quorum_objection};
 use ids::BrokerId;
 use metadata::config::split_host_port;
 use metadata::image::Image;
@@ -33,16 +36,12 @@ pub struct ClusterView {
     pub down: BTreeSet<ClusterNode>,
     /// The active controller's `restart.lease.isr.margin`.
     pub isr_margin: u32,
-}
-
-/// A reason to wait before the next restart.
-#[derive(Debug)]
-pub struct Obstacle {
-    /// The node that it concerns.
-    pub node: Option<ClusterNode>,
-    /// True if no restart explains it, so it will probably not pass by itself.
-    pub is_failure: bool,
-    pub text: String,
+    /// The process of every broker, and of every voter that responds. It is empty if a controller's release reports none.
+    pub incarnations: BTreeMap<ClusterNode, String>,
+    /// The releases that the nodes report.
+    pub releases: BTreeMap<ClusterNode, String>,
+    /// Empty until [`Self::add_broker_reports`].
+    pub reports: BTreeMap<BrokerId, BrokerView>,
 }
 
 impl ClusterView {
@@ -93,7 +92,11 @@ impl ClusterView {
         let mut controller_addresses = quorum.addresses().brokers;
         controller_addresses.retain(|address| !controllers.brokers.contains(address));
         controller_addresses.extend_from_slice(&controllers.brokers);
+        let (incarnations, releases) = processes(&quorum, &image);
         Ok(ClusterView {
+            incarnations,
+            releases,
+            reports: BTreeMap::new(),
             controller_addresses,
             cluster_id: active.cluster_id.clone(),
             active: active.id,
@@ -105,7 +108,7 @@ impl ClusterView {
     }
 
     /// Returns the brokers that are up and hold no lease.
-    pub fn staying_brokers(&self) -> BTreeSet<BrokerId> {
+    fn staying_brokers(&self) -> BTreeSet<BrokerId> {
         let staying = self
             .hosts
             .keys()
@@ -113,43 +116,82 @@ impl ClusterView {
         staying.filter_map(|node| node.broker()).collect()
     }
 
-    /// Returns everything that keeps the cluster from being whole.
-    pub fn obstacles(&self) -> Vec<Obstacle> {
-        let mut found: Vec<Obstacle> = self
-            .hosts
-            .keys()
-            .filter_map(|node| self.obstacle_of(*node))
-            .collect();
-        let leaderless: BTreeSet<_> = self.image.lookup().leaderless().collect();
-        if !leaderless.is_empty() {
-            found.push(Obstacle {
-                node: None,
-                is_failure: found.is_empty(),
-                text: format!("no leader for {}", list_partitions(&self.image, &leaderless)),
-            });
+    /// Returns the stop of a broker, with the facts that the active controller would have.
+    pub fn broker_restart(&self, broker: BrokerId, margin: u32) -> BrokerRestart {
+        let report = self.reports.get(&broker);
+        BrokerRestart {
+            broker,
+            staying: self.staying_brokers(),
+            unusable: report
+                .map(|report| report.unusable_replicas.clone())
+                .unwrap_or_default(),
+            margin: margin.max(self.isr_margin) as usize,
         }
-        found
     }
 
-    fn obstacle_of(&self, node: ClusterNode) -> Option<Obstacle> {
-        let lease = self.image.restarts.leases.get(&node);
-        let lagging: BTreeSet<_> = node
-            .broker()
-            .into_iter()
-            .flat_map(|id| lagging_partitions(&self.image, id))
-            .collect();
-        let is_down = self.down.contains(&node);
-        let states = [
-            is_down.then(|| "is down".to_owned()),
-            (!is_down && !lagging.is_empty())
-                .then(|| format!("is not in the ISR of {}", list_partitions(&self.image, &lagging))),
-            lease.map(|lease| format!("holds a restart lease for {}", lease.purpose())),
-        ];
-        let states: Vec<String> = states.into_iter().flatten().collect();
-        (!states.is_empty()).then(|| Obstacle {
-            node: Some(node),
-            is_failure: is_down && lease.is_none(),
-            text: format!("{node} {}", states.join(" and ")),
+    /// Returns the reason why a node would not get its restart lease now.
+    pub fn objection(&self, node: ClusterNode, margin: u32) -> Option<String> {
+        let id = match node {
+            ClusterNode::Broker(id) => return self.broker_restart(id, margin).objection(&self.image),
+            ClusterNode::Controller(id) => id,
+        };
+        let mut quorum = VoterHealth::default();
+        for voter in self.hosts.keys() {
+            if let ClusterNode::Controller(voter_id) = *voter {
+                quorum.voters.insert(voter_id);
+                if !self.down.contains(voter) {
+                    quorum.available.insert(voter_id);
+                }
+            }
+        }
+        let leases = &self.image.restarts.leases;
+        quorum_objection(&quorum, id, |other| {
+            leases.contains_key(&ClusterNode::Controller(other))
         })
     }
+
+    /// Returns the voter or broker with this ID.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn node(&self, id: i32) -> Result<ClusterNode, CliError> {
+        let found = self.hosts.keys().find(|node| node.role_and_id().1 == id);
+        found.copied().ok_or_else(|| {
+            CliError::Usage(vec![format!(
+                "the cluster has no node {id}; `millrace status` lists the nodes"
+            )])
+        })
+    }
+
+    /// Adds what the brokers report about themselves, as far as they respond.
+    pub async fn add_broker_reports(&mut self, brokers: Option<&ConnectionConfig>) {
+        let Some(brokers) = brokers else {
+            return;
+        };
+        let probed = following::list_and_probe(brokers, &self.cluster_id, None).await;
+        for report in probed.into_iter().flatten() {
+            let release = report.release.clone().filter(|release| !release.is_empty());
+            self.releases
+                .extend(release.map(|release| (broker_node(report.id), release)));
+            self.reports.insert(BrokerId(report.id), report);
+        }
+    }
+}
+
+type ByNode = BTreeMap<ClusterNode, String>;
+
+/// Returns the incarnations of all nodes, and the releases of the controllers.
+fn processes(quorum: &Quorum, image: &Image) -> (ByNode, ByNode) {
+    let mut incarnations = ByNode::new();
+    let mut releases = ByNode::new();
+    for (id, broker) in &image.brokers {
+        incarnations.insert(broker_node(id.0), broker.incarnation.to_string());
+    }
+    for (_, status) in &quorum.members {
+        incarnations.insert(controller_node(status.id), status.incarnation.clone());
+        if !status.release.is_empty() {
+            releases.insert(controller_node(status.id), status.release.clone());
+        }
+    }
+    (incarnations, releases)
 }

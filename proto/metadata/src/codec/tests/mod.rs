@@ -1,5 +1,6 @@
 //! Golden bytes of every record type, and rejection of invalid bytes.
 
+mod losses;
 mod mirrors;
 
 use super::*;
@@ -104,6 +105,7 @@ fn golden() -> Vec<(Record, &'static str)> {
         golden_security(),
         golden_rollback(),
         restart_records(),
+        losses::records(),
         remote_records(),
         mirrors::records(),
         wal_records(),

@@ -30,3 +30,21 @@ fn leases_for_both_replicas_are_rejected() {
     });
     assert_eq!(rejected_by(&history), ["graceful restarts keep the minimum ISR"]);
 }
+
+#[test]
+fn a_failure_that_the_status_no_longer_names_is_rejected() {
+    let fails = |seconds, status: Option<&str>| Observation::ClientFails {
+        what: "client 1 fails to write".to_owned(),
+        at: std::time::Duration::from_secs(seconds),
+        duration: std::time::Duration::from_secs(seconds),
+        status: status.map(str::to_owned),
+    };
+    let history = [
+        fails(20, None),
+        fails(25, Some("the disk is full")),
+        fails(35, None),
+        fails(36, None),
+    ];
+    assert!(rejected_by(&history[..3]).is_empty());
+    assert_eq!(rejected_by(&history), ["the status names every lasting failure"]);
+}

@@ -12,7 +12,7 @@ use cli_client::options::ControllerArgs;
 use cli_io::error::CliError;
 use cli_io::parse::parse_duration;
 use cli_io::terminal::table::{format_bytes, pluralize};
-use cli_io::terminal::{Style, eprint, print};
+use cli_io::terminal::{Style, eprint, eprint_json, print, print_json};
 use serde::Serialize;
 
 use super::backup_file::BackupSummary;
@@ -53,14 +53,11 @@ pub async fn run(args: &BackupArgs, style: Style) -> Result<(), CliError> {
         stored: destination.store(&backup)?,
         backup: BackupSummary::new(&backup, backup.image().ok().as_ref()),
     };
-    let output = if destination == Destination::Stdout {
-        eprint
-    } else {
-        print
-    };
-    match style {
-        Style::Json => output(&format!("{:#}", serde_json::json!(report))),
-        Style::Text => describe(&report).iter().for_each(|line| output(line)),
+    match (style, destination == Destination::Stdout) {
+        (Style::Json, false) => print_json(&report),
+        (Style::Json, true) => eprint_json(&serde_json::json!(report)),
+        (Style::Text, false) => describe(&report).iter().for_each(|line| print(line)),
+        (Style::Text, true) => describe(&report).iter().for_each(|line| eprint(line)),
     }
     Ok(())
 }

@@ -62,8 +62,8 @@ pub fn expected_brokers(image: &Image, inventories: &[Inventory]) -> BTreeSet<Br
 }
 
 impl Losses {
-    /// Compares the inventories with the metadata.
-    pub fn new(image: &Image, inventories: &[Inventory]) -> Losses {
+    /// Compares the inventories with the metadata. `adopted` is that metadata with the configurations that will be adopted.
+    pub fn new(image: &Image, adopted: &Image, inventories: &[Inventory]) -> Losses {
         let reported: Vec<i32> = inventories.iter().map(|inventory| inventory.broker.0).collect();
         let diverged = inventories
             .iter()
@@ -82,7 +82,7 @@ impl Losses {
             unreadable: unreadable.map(|inventory| inventory.broker.0).collect(),
             topics: unknown_topics(image, inventories, lost),
             changes: lost
-                .map(|lost| lost_changes(image, lost))
+                .map(|lost| lost_changes(adopted, lost))
                 .or(is_nothing_lost.then(Vec::new)),
             reported,
         }
@@ -196,6 +196,7 @@ fn lost_changes(image: &Image, lost: &Image) -> Vec<String> {
             .insert(resource.clone(), std::sync::Arc::new(visible.collect()));
     }
     before.brokers.clear();
+    before.losses.clone_from(&lost.losses);
     before.next_producer_id = lost.next_producer_id;
     let mut after = lost.clone();
     for name in lost
@@ -203,7 +204,9 @@ fn lost_changes(image: &Image, lost: &Image) -> Vec<String> {
         .keys()
         .filter(|name| !image.topic_names.contains_key(*name))
     {
-        after.configs.remove(&ConfigResource::Topic(name.clone()));
+        let resource = ConfigResource::Topic(name.clone());
+        before.configs.remove(&resource);
+        after.configs.remove(&resource);
     }
     let is_listed = |change: &Change| {
         let path = change.path.to_string();

@@ -120,7 +120,7 @@ async fn restore(
         }
         None => OlderMetadata::from_quorum(&config, addresses).await?,
     };
-    let (mut inventories, mut losses) = older.compare(REPORT_TIMEOUT).await?;
+    let (mut inventories, mut losses) = older.compare(&args.adoption_policy(), REPORT_TIMEOUT).await?;
     losses
         .lines(|topic| args.adopts(topic))
         .iter()
@@ -137,7 +137,7 @@ async fn restore(
                 format_ids(&losses.missing)
             ));
             // A broker that was started against the empty controllers has exited, and may be back by now.
-            (inventories, losses) = older.compare(args.timeout).await?;
+            (inventories, losses) = older.compare(&args.adoption_policy(), args.timeout).await?;
             check_none_missing(&losses)?;
             losses
                 .lines(|topic| args.adopts(topic))

@@ -111,7 +111,11 @@ impl OlderMetadata {
     ///
     /// # Errors
     /// Fails if the controller does not respond.
-    pub async fn compare(&mut self, timeout: Duration) -> Result<(Vec<Inventory>, Losses), CliError> {
+    pub async fn compare(
+        &mut self,
+        policy: &AdoptionPolicy,
+        timeout: Duration,
+    ) -> Result<(Vec<Inventory>, Losses), CliError> {
         let collector = (&self.collector, &self.controllers);
         let expected = expected_brokers(&self.image, &[]);
         let inventories = brokers::collect(collector, &self.cluster_id, &expected, timeout).await?;
@@ -125,7 +129,20 @@ impl OlderMetadata {
             .collect();
         let decoded = decoded
             .map_err(|problem| CliError::Failed(format!("a broker's report is invalid: {problem}")))?;
-        Ok((inventories, Losses::new(&self.image, &decoded)))
+        let losses = Losses::new(&self.image, &self.adopted_image(&decoded, policy), &decoded);
+        Ok((inventories, losses))
+    }
+
+    fn adopted_image(
+        &self,
+        inventories: &[metadata::inventory::Inventory],
+        policy: &AdoptionPolicy,
+    ) -> Image {
+        if policy.adopts_served {
+            with_adopted_configs(&self.image, inventories)
+        } else {
+            self.image.clone()
+        }
     }
 
     /// Returns the records whose retention stays paused, or `None` if no pause is expected.
@@ -144,11 +161,7 @@ impl OlderMetadata {
         if !is_rolled_back {
             return None;
         }
-        let adopted = if policy.adopts_served {
-            with_adopted_configs(&self.image, &inventories)
-        } else {
-            self.image.clone()
-        };
+        let adopted = self.adopted_image(&inventories, policy);
         RecordsAtStake::new(&self.image, &adopted, &inventories)
     }
 

@@ -2,6 +2,7 @@
 
 use cli_admin::explain::controllers::explain_quorum;
 use cli_admin::explain::group::finding;
+use cli_admin::loss;
 use cli_admin::status::view::StatusView;
 use cli_io::terminal::table::pluralize;
 use metadata::explain::{self, Explanation, Health};
@@ -59,22 +60,19 @@ impl Assessment {
                 .map(|text| problem(Health::Degraded, text, None))
                 .collect(),
         ));
+        if let Some(status) = status
+            && view.access.sees_everything(state)
+        {
+            let losses = status.loss_lines().into_iter();
+            problems.extend(losses.map(|text| problem(Health::Degraded, text, Some(loss::NEXT_STEP))));
+        }
         if !view.access.sees_cluster() {
             problems.clear();
         }
         let partition_health = partitions
             .as_ref()
             .map_or_else(|| status_health(view), |explanation| explanation.health);
-        let (health, title) = match partition_health {
-            _ if !has_brokers => (Health::Down, "No broker responds"),
-            Health::Down => (Health::Down, "Some partitions are unavailable"),
-            Health::ReadOnly => (Health::ReadOnly, "Some partitions reject writes"),
-            _ if quorum.is_some_and(|quorum| quorum.leader.is_none()) => {
-                (Health::Down, "No controller is active")
-            }
-            Health::Healthy if !has_node_problems => (Health::Healthy, "Healthy"),
-            _ => (Health::Degraded, "Degraded"),
-        };
+        let (health, title) = verdict(status, partition_health, has_node_problems);
         let summary = summary(
             partitions.as_ref(),
             health,
@@ -87,6 +85,28 @@ impl Assessment {
             summary,
             problems,
         })
+    }
+}
+
+fn verdict(
+    status: Option<&StatusView>,
+    partitions: Health,
+    has_node_problems: bool,
+) -> (Health, &'static str) {
+    let Some(status) = status.filter(|status| status.broker_responded) else {
+        return (Health::Down, "No broker responds");
+    };
+    let lacks_leader = status
+        .quorum
+        .as_ref()
+        .is_some_and(|quorum| quorum.leader.is_none());
+    match partitions {
+        Health::Down => (Health::Down, "Some partitions are unavailable"),
+        Health::ReadOnly => (Health::ReadOnly, "Some partitions reject writes"),
+        _ if lacks_leader => (Health::Down, "No controller is active"),
+        _ if !status.outages().is_empty() => (Health::Down, "Some requests fail"),
+        Health::Healthy if !has_node_problems => (Health::Healthy, "Healthy"),
+        _ => (Health::Degraded, "Degraded"),
     }
 }
 

@@ -1,0 +1,8 @@
+//! Health from what this broker can serve: one report for `millrace status`, the readiness probe and the metrics.
+//!
+//! Requests record their own failures in [`broker_storage::outages`]. `probe` finds those that need no client, and
+//! `report` lists what has lasted.
+
+pub mod mutants;
+pub(crate) mod probe;
+pub mod report;

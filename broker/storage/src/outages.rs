@@ -1,0 +1,97 @@
+//! The place where every part of a broker reports the work that it fails to do. Only failures take its lock.
+
+use std::borrow::Cow;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::outage::{Activity, Failure, OUTAGE_AFTER, Outage, OutageTracker};
+use host::Clock;
+use ids::{Moment, PartitionId};
+use parking_lot::Mutex;
+
+use crate::delayed_produce::DelayedProduce;
+
+/// The interval at which work that still waits is reported again.
+const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The recent failures of this broker.
+pub struct Outages {
+    clock: Arc<dyn Clock>,
+    tracker: Mutex<OutageTracker>,
+}
+
+impl Outages {
+    /// Starts without failures.
+    pub fn new(clock: Arc<dyn Clock>) -> Self {
+        Self {
+            clock,
+            tracker: Mutex::default(),
+        }
+    }
+
+    /// Records a failure for which this broker is to blame, and not its client.
+    pub fn record(&self, partition: PartitionId, activity: Activity, error: impl Into<Cow<'static, str>>) {
+        self.record_wait(partition, activity, error.into(), self.clock.now());
+    }
+
+    fn record_wait(
+        &self,
+        partition: PartitionId,
+        activity: Activity,
+        error: Cow<'static, str>,
+        began: Moment,
+    ) {
+        let failure = Failure {
+            partition,
+            activity,
+            error,
+        };
+        self.tracker.lock().record(failure, began, self.clock.now());
+    }
+
+    /// Runs `work`, and reports an outage for as long as it is overdue.
+    pub async fn watch<T>(
+        &self,
+        partition: PartitionId,
+        activity: Activity,
+        error: &'static str,
+        work: impl Future<Output = T>,
+    ) -> T {
+        let report = |began| self.record_wait(partition, activity.clone(), error.into(), began);
+        self.report_while_overdue(work, report).await
+    }
+
+    /// Runs `work`, which waits for these appends, and reports those that are overdue.
+    pub async fn watch_appends<T>(&self, delayed: &DelayedProduce, work: impl Future<Output = T>) -> T {
+        let report = |began| {
+            for (partition, reason) in delayed.incomplete() {
+                self.record_wait(partition, Activity::Write, reason.into(), began);
+            }
+        };
+        self.report_while_overdue(work, report).await
+    }
+
+    async fn report_while_overdue<T>(&self, work: impl Future<Output = T>, report: impl Fn(Moment)) -> T {
+        let began = self.clock.now();
+        let mut work = pin!(work);
+        let mut wait = OUTAGE_AFTER;
+        loop {
+            if let Ok(output) = task::timeout(wait, &mut work).await {
+                return output;
+            }
+            report(began);
+            wait = REPEAT_INTERVAL;
+        }
+    }
+
+    /// Replaces the failures that the broker has found in its own state.
+    pub fn on_probed(&self, failures: Vec<Failure>) {
+        self.tracker.lock().on_probed(failures, self.clock.now());
+    }
+
+    /// Returns the failures that have lasted, ordered by partition and activity.
+    pub fn lasting(&self) -> Vec<Outage> {
+        self.tracker.lock().outages(self.clock.now())
+    }
+}

@@ -1,0 +1,124 @@
+//! `millrace loss`: lists and acknowledges the events that lost or may have lost records.
+
+use std::collections::BTreeSet;
+
+use clap::{Args, Subcommand};
+use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
+use cli_client::options::ControllerArgs;
+use cli_client::outages::LossView;
+use cli_client::quorum::Quorum;
+use cli_client::recovery;
+use cli_io::command::CommandFuture;
+use cli_io::error::CliError;
+use cli_io::parse::{CommaList, flatten_lists};
+use cli_io::terminal::{Style, eprint, print, print_json};
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use millrace_proto::v1::AcknowledgeLossesRequest;
+use serde_json::json;
+
+/// The next step for any loss.
+pub const NEXT_STEP: &str = "once the records are replaced or given up, run `millrace loss acknowledge`";
+
+/// Loss subcommands.
+#[derive(Debug, Subcommand)]
+pub enum LossCommand {
+    /// List the losses that no operator has acknowledged.
+    List(ControllerArgs),
+    /// Acknowledge losses, so that `millrace status` no longer shows them. This changes no records.
+    Acknowledge(AcknowledgeArgs),
+}
+
+/// Options of `acknowledge`.
+#[derive(Debug, Args)]
+pub struct AcknowledgeArgs {
+    /// A partition as TOPIC-NUMBER, or `metadata`.
+    #[arg(value_name = "NAME", required_unless_present = "all", conflicts_with = "all")]
+    names: Vec<CommaList<String>>,
+    /// Acknowledge every loss.
+    #[arg(long)]
+    all: bool,
+    #[command(flatten)]
+    at: ControllerArgs,
+}
+
+/// Runs a `loss` subcommand.
+///
+/// # Errors
+/// No controller is active, or a name has no loss.
+pub fn run(command: &LossCommand, style: Style) -> CommandFuture<'_> {
+    Box::pin(async move {
+        match command {
+            LossCommand::List(at) => list(at, style).await,
+            LossCommand::Acknowledge(args) => acknowledge(args, style).await,
+        }
+    })
+}
+
+/// Returns the unacknowledged losses of an image.
+pub fn losses_in(image: &Image) -> Vec<LossView> {
+    millrace_proto::convert::losses(image).map(Into::into).collect()
+}
+
+async fn load_image(quorum: &Quorum) -> Result<Image, CliError> {
+    let history = MetadataHistory::open(quorum, HistoryDepth::Latest).await?;
+    let image = history.replay(|_| {}).await?;
+    let required = RequiredLevel::FOR_LOSSES;
+    if !required.is_met(&image) {
+        eprint(&format!(
+            "warning: losses are recorded only from {} {} on; run `millrace features upgrade`",
+            required.feature, required.level
+        ));
+    }
+    Ok(image)
+}
+
+async fn list(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
+    let losses = losses_in(&load_image(&at.quorum().await?).await?);
+    match style {
+        Style::Json => print_json(&losses),
+        Style::Text if losses.is_empty() => print("no unacknowledged losses"),
+        Style::Text => losses.iter().for_each(|loss| print(&loss.describe())),
+    }
+    Ok(())
+}
+
+async fn acknowledge(args: &AcknowledgeArgs, style: Style) -> Result<(), CliError> {
+    let quorum = args.at.quorum().await?;
+    let image = load_image(&quorum).await?;
+    let names: BTreeSet<String> = flatten_lists(&args.names).into_iter().collect();
+    let mut losses = losses_in(&image);
+    if !args.all {
+        losses.retain(|loss| names.contains(&loss.name));
+    }
+    let found: BTreeSet<String> = losses.iter().map(|loss| loss.name.clone()).collect();
+    if let Some(name) = names.difference(&found).next() {
+        return Err(CliError::Failed(format!(
+            "{name} has no unacknowledged loss, so nothing was changed; run `millrace loss list`"
+        )));
+    }
+    if !losses.is_empty() {
+        let request = AcknowledgeLossesRequest {
+            names: names.into_iter().collect(),
+            seen_end: image.next_offset.0,
+        };
+        recovery::acknowledge_losses(&quorum, request).await?;
+        let remaining = losses_in(&load_image(&quorum).await?);
+        if let Some(loss) = remaining.iter().find(|loss| found.contains(&loss.name)) {
+            return Err(CliError::Failed(format!(
+                "a newer loss stays unacknowledged: {}",
+                loss.describe()
+            )));
+        }
+    }
+    match style {
+        Style::Json => print_json(&json!({ "acknowledged": losses })),
+        Style::Text if losses.is_empty() => print("no unacknowledged losses"),
+        Style::Text => {
+            for loss in &losses {
+                print(&format!("acknowledged: {}", loss.describe()));
+            }
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,38 @@
+//! A last fault that lasts long enough for the status to have to name it.
+
+use std::time::Duration;
+
+use super::{Constraints, Fault, FaultKind, Plan, is_enabled};
+use crate::rng::Rng;
+
+/// The plans of lower seeds have a long outage only on request.
+const FIRST_SEED: u64 = 20_200_000;
+
+const DURATION: Duration = Duration::from_secs(36);
+
+impl Plan {
+    /// Extends the safety phase of some runs by one long fault.
+    pub(super) fn add_long_outage(&mut self, limits: &Constraints) {
+        self.faults.retain(|fault| fault.kind != FaultKind::LongOutage);
+        let is_allowed = FIRST_SEED <= self.seed || limits.only.is_some();
+        if !is_allowed || !is_enabled(self.seed, limits, FaultKind::LongOutage, 80) {
+            return;
+        }
+        let mut kinds = vec![FaultKind::FullDisk, FaultKind::PartitionBrokers];
+        if self.tiering.is_some() {
+            kinds.extend([
+                FaultKind::StoreOutage,
+                FaultKind::StoreOutage,
+                FaultKind::DamageObjects,
+            ]);
+        }
+        let mut rng = Rng::new(self.seed, "the long outage");
+        self.faults.push(Fault {
+            kind: *rng.pick(&kinds),
+            at: self.safety,
+            duration: DURATION,
+            entropy: rng.next_u64(),
+        });
+        self.safety += DURATION;
+    }
+}

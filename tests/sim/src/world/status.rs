@@ -1,0 +1,50 @@
+//! What `millrace status` would say about the partition on which a client fails.
+
+use ids::PartitionId;
+
+use super::World;
+use super::client_failures::FailingClient;
+use crate::coverage::Mark;
+use crate::message::NodeId;
+use crate::observation::Observation;
+
+impl World {
+    pub(super) fn report_failing_client(&mut self, failing: &FailingClient) {
+        let Some(partition) = failing.work.partition(&self.latest_image) else {
+            return;
+        };
+        let status = self.status_of(partition, failing.stream.opener);
+        self.observe(&Observation::ClientFails {
+            what: format!("{:?} fails to {:?}", failing.stream.opener, failing.work),
+            at: self.now,
+            duration: failing.duration,
+            status,
+        });
+    }
+
+    /// Returns the cause that the status names. Only the broker's report is shipped code; the rest stands for the checks
+    /// of the `millrace` command.
+    fn status_of(&mut self, id: PartitionId, client: NodeId) -> Option<String> {
+        let Some(leader) = self.latest_image.partition(id)?.leader else {
+            return Some("the partition has no leader".to_owned());
+        };
+        let slot = &self.brokers[&leader.0];
+        let is_reachable =
+            slot.paused_until <= self.now && self.network.is_connected(client, NodeId::Broker(leader.0));
+        let (Some(broker), true) = (&slot.process, is_reachable) else {
+            return Some(format!("broker {leader} does not respond"));
+        };
+        if broker
+            .image()
+            .partition(id)
+            .is_none_or(|state| state.leader != Some(leader))
+        {
+            return Some(format!("broker {leader} does not follow the controllers"));
+        }
+        let name = &self.latest_image.topics[&id.topic].name;
+        let mut outages = broker.outages().into_iter();
+        let outage = outages.find(|outage| outage.topic == *name && outage.partition == id.index.0)?;
+        self.coverage.hit(Mark::OutageReported);
+        Some(outage.last_error)
+    }
+}
