@@ -38,7 +38,7 @@ fn a_roll_stops_when_another_broker_fails_and_continues_where_it_stopped() -> Re
         "blocked: broker 2 cannot restart: rolled-0",
     )?;
     cluster.start(broker(3))?;
-    cluster.wait_until_serving()?;
+    diagnosis::wait_for(&cluster, "roll check", 0, &[]);
     millrace(&cluster.bootstrap(), "features upgrade")?;
     run_command_with_hook(&mut cluster, command, |cluster, action, id| match action {
         "start" => bail!("no power"),

@@ -102,14 +102,15 @@ fn open_transaction(bootstrap: &str) -> Result<()> {
     TxnProducer::start(bootstrap, "open", TxnVersion::Second)?.write(("payments", 0), &["pending"])
 }
 
-/// Starts a cluster with records in `copied-0`, and without a leader of `leaderless-0`.
+/// Starts a cluster with records in `copied-0`, without a leader of `leaderless-0`, and with a restart lease of broker 3.
 fn start_source() -> Result<Cluster> {
-    let mut source = mirrors::builder(2).set("restart.lease.wait.ms", 1_000).start()?;
+    let mut source = mirrors::builder(3).set("restart.lease.wait.ms", 500).start()?;
     diagnosis::create_topic(&source, "copied", &[1]);
     mirrors::write(&source, "copied", 0..3);
     diagnosis::create_topic(&source, "leaderless", &[2, 1]);
-    source.terminate(broker(1))?;
-    source.terminate(broker(2))?;
+    for id in [3, 1, 2] {
+        source.terminate(broker(id))?;
+    }
     source.start(broker(1))?;
     source.wait_until_serving()?;
     Ok(source)

@@ -245,7 +245,7 @@ impl Driver {
         let Some(term) = self.role.active_term() else {
             return Err(Refusal::NotActive);
         };
-        let mut unclean = unclean_election::unclean_elections_in(
+        let unclean = unclean_election::unclean_elections_in(
             &self.decided,
             &self.liveness.log_reports,
             &decision.records,
@@ -276,8 +276,7 @@ impl Driver {
             }
             return Ok(());
         }
-        let last = batches.len() - 1;
-        for (index, (batch, bytes)) in batches.into_iter().enumerate() {
+        for (batch, bytes) in batches {
             let base_offset = batch.base_offset;
             effects.push(Effect::Propose {
                 term,
@@ -289,18 +288,14 @@ impl Driver {
                 base_offset,
                 end: batch.end_offset(),
                 bytes,
-                reply: if index == last {
-                    reply_to.map(|id| (id, decision.reply.clone()))
-                } else {
-                    None
-                },
+                reply: None,
                 request: request.clone(),
-                unclean_elections: if index == last {
-                    std::mem::take(&mut unclean)
-                } else {
-                    Vec::new()
-                },
+                unclean_elections: Vec::new(),
             });
+        }
+        if let Some(last) = self.pending.back_mut() {
+            last.reply = reply_to.map(|id| (id, decision.reply.clone()));
+            last.unclean_elections = unclean;
         }
         self.last_proposal = now.at;
         Ok(())

@@ -56,6 +56,7 @@ fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, ma
         "t",
         &[("min.insync.replicas", &min_isr.to_string())],
     );
+    cluster.start(&[0, 1, 2, 3, 4, 5]);
     let mut image = cluster.image().clone();
     let (mut blocking, mut never_safe) = (BTreeSet::new(), BTreeSet::new());
     for (index, &[isr, lagging, one, other]) in
@@ -78,7 +79,7 @@ fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, ma
             isr: ids(isr, BrokerId),
             elr: ids(elr, BrokerId),
             removing_replicas: ids(removing, BrokerId),
-            leader: None,
+            leader: ids::<_, Vec<_>>(isr, BrokerId).pop(),
             ..state(&cluster, "t").clone()
         };
         image

@@ -103,7 +103,8 @@ async fn acknowledge(args: &AcknowledgeArgs, style: Style) -> Result<(), CliErro
             seen_end: image.next_offset.0,
         };
         recovery::acknowledge_losses(&quorum, request).await?;
-        let remaining = losses_in(&load_image(&quorum).await?);
+        // The earlier view of the quorum ends before the acknowledgement.
+        let remaining = losses_in(&load_image(&args.at.quorum().await?).await?);
         if let Some(loss) = remaining.iter().find(|loss| found.contains(&loss.name)) {
             return Err(CliError::Failed(format!(
                 "a newer loss stays unacknowledged: {}",

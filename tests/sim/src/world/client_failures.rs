@@ -19,9 +19,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(10);
 const REPORTED_AFTER: Duration = Duration::from_secs(15);
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The work that a client attempts. Each kind succeeds or fails by itself.
+/// What a client attempts. Each kind succeeds or fails by itself.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Work {
+pub(super) enum Operation {
     Write(PartitionId),
     Read(PartitionId),
     Acknowledge(PartitionId),
@@ -32,7 +32,7 @@ pub(super) enum Work {
 /// A client that has had no success for a while.
 pub(super) struct FailingClient {
     pub stream: StreamKey,
-    pub work: Work,
+    pub operation: Operation,
     pub duration: Duration,
 }
 
@@ -46,12 +46,12 @@ struct Attempts {
 #[derive(Default)]
 pub(super) struct ClientFailures {
     /// The offset is that of a `read_uncommitted` fetch.
-    in_flight: BTreeMap<(StreamKey, u64), (Vec<Work>, Option<Offset>)>,
-    attempts: BTreeMap<(NodeId, Work), Attempts>,
+    in_flight: BTreeMap<(StreamKey, u64), (Vec<Operation>, Option<Offset>)>,
+    attempts: BTreeMap<(NodeId, Operation), Attempts>,
 }
 
-impl Work {
-    /// Returns the partition whose leader does the work.
+impl Operation {
+    /// Returns the partition whose leader serves it.
     pub fn partition(&self, image: &Image) -> Option<PartitionId> {
         match self {
             Self::Write(id) | Self::Read(id) | Self::Acknowledge(id) => image.partition(*id).map(|_| *id),
@@ -63,7 +63,7 @@ impl Work {
 }
 
 impl ClientFailures {
-    /// Notes a message between a client and a broker. Returns the work that is due for a report.
+    /// Notes a message between a client and a broker. Returns the operations that are due for a report.
     pub fn on_message(
         &mut self,
         stream: StreamKey,
@@ -72,21 +72,23 @@ impl ClientFailures {
     ) -> Vec<FailingClient> {
         match message {
             StreamMessage::Request(request) => {
-                let (works, offset) = work_of(&request.body);
-                let failing = works.iter().filter_map(|work| self.on_attempt(stream, work, now));
+                let (operations, offset) = operations_of(&request.body);
+                let failing = operations
+                    .iter()
+                    .filter_map(|operation| self.on_attempt(stream, operation, now));
                 let failing = failing.collect();
                 self.in_flight
-                    .insert((stream, request.correlation_id), (works, offset));
+                    .insert((stream, request.correlation_id), (operations, offset));
                 failing
             }
             StreamMessage::Response(correlation_id, body) => {
-                let (works, offset) = self
+                let (operations, offset) = self
                     .in_flight
                     .remove(&(stream, *correlation_id))
                     .unwrap_or_default();
-                for work in works {
-                    if !is_failure(&work, offset, body) {
-                        self.attempts.remove(&(stream.opener, work));
+                for operation in operations {
+                    if !is_failure(&operation, offset, body) {
+                        self.attempts.remove(&(stream.opener, operation));
                     }
                 }
                 Vec::new()
@@ -95,10 +97,15 @@ impl ClientFailures {
         }
     }
 
-    fn on_attempt(&mut self, stream: StreamKey, work: &Work, now: Duration) -> Option<FailingClient> {
+    fn on_attempt(
+        &mut self,
+        stream: StreamKey,
+        operation: &Operation,
+        now: Duration,
+    ) -> Option<FailingClient> {
         let attempts = self
             .attempts
-            .entry((stream.opener, work.clone()))
+            .entry((stream.opener, operation.clone()))
             .or_insert(Attempts {
                 first_at: now,
                 last_at: now,
@@ -115,14 +122,14 @@ impl ClientFailures {
         attempts.reported_at = now;
         Some(FailingClient {
             stream,
-            work: work.clone(),
+            operation: operation.clone(),
             duration,
         })
     }
 }
 
-fn work_of(request: &RequestBody) -> (Vec<Work>, Option<Offset>) {
-    let works = match request {
+fn operations_of(request: &RequestBody) -> (Vec<Operation>, Option<Offset>) {
+    let operations = match request {
         RequestBody::Fetch {
             partition,
             offset,
@@ -130,24 +137,24 @@ fn work_of(request: &RequestBody) -> (Vec<Work>, Option<Offset>) {
             ..
         } => {
             let offset = (*isolation == IsolationLevel::ReadUncommitted).then_some(*offset);
-            return (vec![Work::Read(*partition)], offset);
+            return (vec![Operation::Read(*partition)], offset);
         }
-        RequestBody::Produce { partition, .. } => vec![Work::Write(*partition)],
+        RequestBody::Produce { partition, .. } => vec![Operation::Write(*partition)],
         RequestBody::Group(group, request) => match **request {
-            GroupRequest::Commit { .. } => vec![Work::Commit(group.clone())],
-            _ => vec![Work::Membership(group.clone())],
+            GroupRequest::Commit { .. } => vec![Operation::Commit(group.clone())],
+            _ => vec![Operation::Membership(group.clone())],
         },
         RequestBody::ShareFetch(fetch) => {
             let acknowledged = fetch.acknowledgements.iter();
-            acknowledged.map(|(id, _)| Work::Acknowledge(*id)).collect()
+            acknowledged.map(|(id, _)| Operation::Acknowledge(*id)).collect()
         }
         _ => Vec::new(),
     };
-    (works, None)
+    (operations, None)
 }
 
 /// Returns false for a success, and for an error that the client has to correct.
-fn is_failure(work: &Work, offset: Option<Offset>, response: &ResponseBody) -> bool {
+fn is_failure(operation: &Operation, offset: Option<Offset>, response: &ResponseBody) -> bool {
     match response {
         ResponseBody::Produce(Err(error)) | ResponseBody::Fetch(Err(error)) => {
             matches!(error, ClientError::Retriable(_))
@@ -156,7 +163,7 @@ fn is_failure(work: &Work, offset: Option<Offset>, response: &ResponseBody) -> b
             data.batches.is_empty() && offset.is_some_and(|offset| offset < data.high_watermark.0)
         }
         ResponseBody::ShareFetch(Some(fetched)) => {
-            matches!(work, Work::Acknowledge(id) if !fetched.confirmed.contains(id))
+            matches!(operation, Operation::Acknowledge(id) if !fetched.confirmed.contains(id))
         }
         ResponseBody::Group(Ok(reply)) => matches!(refusal_in(reply), Some(Refusal::WriteFailed(_))),
         ResponseBody::Group(Err(_)) => true,

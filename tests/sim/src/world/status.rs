@@ -10,12 +10,12 @@ use crate::observation::Observation;
 
 impl World {
     pub(super) fn report_failing_client(&mut self, failing: &FailingClient) {
-        let Some(partition) = failing.work.partition(&self.latest_image) else {
+        let Some(partition) = failing.operation.partition(&self.latest_image) else {
             return;
         };
         let status = self.status_of(partition, failing.stream.opener);
         self.observe(&Observation::ClientFails {
-            what: format!("{:?} fails to {:?}", failing.stream.opener, failing.work),
+            what: format!("{:?} fails to {:?}", failing.stream.opener, failing.operation),
             at: self.now,
             duration: failing.duration,
             status,

@@ -3,6 +3,7 @@
 //! The script is above the line `----`, and the expected output is below it. With `MILLRACE_TRANSCRIPTS=write` in the
 //! environment, the output is rewritten instead of compared; review it before you commit it.
 
+mod configs;
 mod elections;
 mod features;
 mod losses;
@@ -15,19 +16,18 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use controller_core::command::{
-    AlterConfigs, AlterPartition, AlterPartitionEntry, AlterPartitionReassignments, AssignDirectories,
-    Command, ConfigAlteration, ConfigChange, ConfigOperation, CreatePartitions, CreateTopics, DeleteTopics,
-    IsrMember, NewPartitions, NewTopic, Reassignment, ReplicaAssignment, Reply, TopicRef,
+    AlterPartition, AlterPartitionEntry, AlterPartitionReassignments, AssignDirectories, Command,
+    CreatePartitions, CreateTopics, DeleteTopics, IsrMember, NewPartitions, NewTopic, Reassignment,
+    ReplicaAssignment, Reply, TopicRef,
 };
 use controller_core::driver::event::Effect;
 use controller_core::liveness::StreamEnd;
 use controller_core::refusal::Refusal;
 use ids::{
-    BrokerEpoch, BrokerId, ControllerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId,
-    PartitionIndex, Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, Uuid,
 };
 use metadata::image::Partition;
-use metadata::record::{ConfigResource, LeaderChange, LeaderRecovery, PartitionChanged, Record};
+use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged, Record};
 
 use crate::fixture::{CommitMode, Fixture, settings};
 
@@ -341,45 +341,6 @@ impl ScriptRunner {
             timeout_ms: 1000,
             strict_quota: false,
             entropy: 1,
-        }))
-    }
-
-    /// Runs `configure`: `key=value` sets, `key+=items` and `key-=items` change a list, `-key` deletes, and `replace`
-    /// drops all other overrides.
-    fn configure(&mut self, line: &Line<'_>) -> Option<String> {
-        let resource = match line.words[0] {
-            "all-brokers" => ConfigResource::ClusterDefault,
-            name => match (name.parse().map(BrokerId), name.split_once(':')) {
-                (Ok(broker), _) => ConfigResource::Broker(broker),
-                (_, Some(("group", name))) => ConfigResource::Group(name.to_owned()),
-                (_, Some((_, name))) => ConfigResource::ClientMetrics(name.to_owned()),
-                _ => ConfigResource::Topic(name.to_owned()),
-            },
-        };
-        let sets = line.pairs.iter().map(|(key, value)| {
-            let value = (*value).to_owned();
-            match (key.strip_suffix('+'), key.strip_suffix('-')) {
-                (Some(key), _) => (key.to_owned(), ConfigOperation::Append(value)),
-                (_, Some(key)) => (key.to_owned(), ConfigOperation::Subtract(value)),
-                _ => ((*key).to_owned(), ConfigOperation::Set(value)),
-            }
-        });
-        let deletes = line.words.iter().filter_map(|word| word.strip_prefix('-'));
-        let deletes = deletes.map(|key| (key.to_owned(), ConfigOperation::Delete));
-        let change = if line.has_word("replace") {
-            let pairs = line.pairs.iter();
-            ConfigChange::Replace(
-                pairs
-                    .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
-                    .collect(),
-            )
-        } else {
-            ConfigChange::Incremental(sets.chain(deletes).collect())
-        };
-        self.call(Command::AlterConfigs(AlterConfigs {
-            controllers: [ControllerId(101), ControllerId(102)].into(),
-            resources: vec![ConfigAlteration { resource, change }],
-            validate_only: line.has_word("validate-only"),
         }))
     }
 

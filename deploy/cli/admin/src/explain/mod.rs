@@ -246,10 +246,8 @@ async fn explain_kind(
     let history = || load_history(quorum);
     let (mut explanation, image, broker) = match kind {
         ExplainKind::Controller => {
-            return Ok(ExplanationView::new(controllers::explain_controller(
-                &view,
-                node_id("controller")?,
-            )));
+            let explanation = controllers::explain_controller(&view, node_id("controller")?);
+            return Ok(ExplanationView::new(explanation));
         }
         ExplainKind::Feature => {
             let (image, trail) = history().await?;
