@@ -100,6 +100,26 @@ fn a_roll_continues_without_a_named_dead_broker() -> Result<()> {
 }
 
 #[test]
+fn a_continued_roll_starts_a_node_that_exited_after_its_start() -> Result<()> {
+    let mut cluster = Cluster::builder().brokers(2).start()?;
+    let command = "roll run --only brokers";
+    run_command_with_hook(
+        &mut cluster,
+        &format!("{command} --timeout 1"),
+        |cluster, action, id| match action {
+            "start" => Ok(()),
+            _ => signal_hook(cluster, action, id),
+        },
+    )?
+    .expect_exit(1, "its log has the reason")?;
+
+    run_command_with_hook(&mut cluster, command, signal_hook)?.expect_exit(0, "continuing")?;
+
+    ensure!(cluster.is_running(broker(1)));
+    Ok(())
+}
+
+#[test]
 fn a_roll_of_up_starts_the_only_controller_that_a_killed_roll_left_stopped() -> Result<()> {
     let up = LocalCluster::start("--controllers 1 --brokers 2 --secure")?;
     // This hook kills the controller and the roll.

@@ -449,14 +449,18 @@ impl Connection {
             .filter(|meter| meter.has_request_quota());
         let sending = writer::send_parts(&mut self.socket, parts, idle, pool);
         let mut sending = pin!(charge_cpu_time(sending, &*self.node.clock, meter));
-        match sending.as_mut().now_or_never() {
+        let sent = match sending.as_mut().now_or_never() {
             Some(sent) => sent,
             None => {
                 // A reservation granted while sending would go unused.
                 self.frame_reader.cancel_pending_reservation();
                 sending.await
             }
+        };
+        if sent.as_ref().is_err_and(writer::is_file_error) {
+            self.node.outages().suspect_files();
         }
+        sent
     }
 
     /// Waits for memory for the next request's response if it may be large. That request then runs alone on this

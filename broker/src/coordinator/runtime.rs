@@ -86,6 +86,9 @@ impl CoordinatorRuntime {
                 self.context.on_loaded(shard, now)
             }
             CoordinatorReport::Written(writes, outcome) => {
+                if let WriteOutcome::Failed(error) = outcome {
+                    self.record_failed_write(error);
+                }
                 // A committed write may start the group's next one.
                 self.context.set_batch_limit(self.batch_limit());
                 let written = |write| self.context.on_write_completed(write, outcome, now);
@@ -121,6 +124,22 @@ impl CoordinatorRuntime {
         self.prepare_step(None);
         let effects = self.context.on_topics_deleted(deleted, now);
         self.apply_effects(effects);
+    }
+
+    fn record_failed_write(&self, error: WriteError) {
+        let error = match error {
+            WriteError::Invalid => {
+                "the log rejects the coordinator's records; check max.message.bytes of the topic"
+            }
+            WriteError::NotEnoughReplicas => "the coordinator's records cannot be written or replicated",
+            // These concern one producer, or a leadership that has ended.
+            WriteError::NotLeader
+            | WriteError::ProducerFenced
+            | WriteError::CoordinatorFenced
+            | WriteError::InvalidTxnState => return,
+        };
+        let outages = &self.metrics.storage.outages;
+        outages.record(self.handle.id, Activity::Coordinate, error);
     }
 
     fn report_damage(&self, damaged: Vec<DamagedRecord>) {

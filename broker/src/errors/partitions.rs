@@ -177,6 +177,9 @@ pub fn code_for_read(error: &ReadError) -> ErrorCode {
 /// Remote records are missing or damaged, or this broker has no object store.
 pub const REMOTE_UNREADABLE: ErrorCode = ErrorCode::KAFKA_STORAGE_ERROR;
 
+/// A segment file is shorter than the log knows, or its disk fails.
+pub const UNREADABLE_FILE: ErrorCode = ErrorCode::KAFKA_STORAGE_ERROR;
+
 /// Returns the code for an I/O or resource failure, or for corrupt data.
 pub fn code_for_fault(fault: &LogFault) -> ErrorCode {
     match fault {

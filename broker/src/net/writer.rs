@@ -66,6 +66,12 @@ pub async fn send_parts(
     }
 }
 
+/// Returns true if sending failed because of a file, and not because of the socket.
+pub fn is_file_error(error: &io::Error) -> bool {
+    error.kind() == io::ErrorKind::UnexpectedEof
+        || error.raw_os_error() == Some(rustix::io::Errno::IO.raw_os_error())
+}
+
 /// Tries to send a small response and returns the bytes written. It never waits, so no copy is kept for a slow peer.
 fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io::Result<usize> {
     if SMALL_BYTES < size {

@@ -1,15 +1,58 @@
 //! The problems of tiered storage on this broker, for `millrace status`, `millrace explain` and the alerts.
 
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
 use broker_core::replica::ServingState;
 use broker_storage::partition_handle::PartitionHandle;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use millrace_proto::v1::TieringProblem;
+use remote_log::keys::IDENTITY;
+use remote_log::{Outcome, StoreRequest};
 
 use super::remote_storage::RemoteStorage;
 use crate::node::Node;
 
 const CHECK_STORE: &str = "run `millrace store check` with the broker's configuration";
+
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Limits the requests that a console causes.
+const READ_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Reads the store's identity if there are diskless topics. An idle broker sends no other requests, so it would otherwise
+/// learn of an outage only when it fails to take over a partition.
+pub async fn check_store(remote: &RemoteStorage, image: &Image) -> Option<TieringProblem> {
+    let now = remote.node.now();
+    let is_recent = remote
+        .checked_at
+        .lock()
+        .is_some_and(|at| now.since(at) < READ_INTERVAL);
+    if is_recent || image.diskless_topics().next().is_none() || !remote.is_verified.load(Ordering::Relaxed) {
+        return None;
+    }
+    let request = StoreRequest::Get {
+        key: IDENTITY.to_owned(),
+        range: 0..1,
+    };
+    let reason = match task::timeout(READ_TIMEOUT, remote.client.send(&request)).await {
+        Ok(Outcome::Read(Some(_))) => {
+            *remote.checked_at.lock() = Some(now);
+            return None;
+        }
+        Ok(Outcome::Read(None)) => format!("it has no object `{IDENTITY}`"),
+        _ => remote
+            .client
+            .last_error()
+            .unwrap_or_else(|| "it does not respond".to_owned()),
+    };
+    Some(TieringProblem {
+        partition: None,
+        cause: format!("cannot read the object store {}: {reason}", remote.url),
+        next_step: CHECK_STORE.to_owned(),
+    })
+}
 
 /// Returns the problem that affects all tiered partitions of this broker.
 pub fn store_problem(node: &Node, remote: Option<&RemoteStorage>, image: &Image) -> Option<TieringProblem> {

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 use broker_core::fetch::WakeReason;
 use broker_storage::metrics::RemoteCounter;
 use broker_storage::partition_handle::PartitionHandle;
+use ids::Moment;
 use parking_lot::Mutex;
 use remote_log::{Download, Outcome, RemoteCache, RemoteSettings, WalSettings};
 use task::TaskGuard;
@@ -36,6 +37,8 @@ pub struct RemoteStorage {
     pub is_verified: AtomicBool,
     /// The reason why the store is not used.
     pub identity_problem: Mutex<Option<String>>,
+    /// The time at which a check for a report last succeeded.
+    pub(super) checked_at: Mutex<Option<Moment>>,
     cache: Mutex<RemoteCache>,
     runtime: Option<Handle>,
 }
@@ -60,6 +63,7 @@ impl RemoteStorage {
             upload_memory: Semaphore::new(UPLOAD_BYTES_MAX),
             is_verified: AtomicBool::new(false),
             identity_problem: Mutex::default(),
+            checked_at: Mutex::default(),
             cache: Mutex::new(RemoteCache::new(opened.settings)),
             runtime: opened.runtime,
         })

@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use broker_core::outage::{Activity, Failure, OUTAGE_AFTER, Outage, OutageTracker};
@@ -15,10 +16,16 @@ use crate::delayed_produce::DelayedProduce;
 /// The interval at which work that still waits is reported again.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Longer than a client takes to reconnect and fetch again.
+const FILES_SUSPECT_FOR: Duration = Duration::from_secs(10);
+
 /// The recent failures of this broker.
 pub struct Outages {
     clock: Arc<dyn Clock>,
     tracker: Mutex<OutageTracker>,
+    /// The time of the last file error that names no partition.
+    file_failed_at: Mutex<Option<Moment>>,
+    has_file_failed: AtomicBool,
 }
 
 impl Outages {
@@ -27,6 +34,8 @@ impl Outages {
         Self {
             clock,
             tracker: Mutex::default(),
+            file_failed_at: Mutex::default(),
+            has_file_failed: AtomicBool::new(false),
         }
     }
 
@@ -83,6 +92,18 @@ impl Outages {
             report(began);
             wait = REPEAT_INTERVAL;
         }
+    }
+
+    /// Records that a file could not be read while its bytes were sent to a client.
+    pub fn suspect_files(&self) {
+        *self.file_failed_at.lock() = Some(self.clock.now());
+        self.has_file_failed.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns true if fetches should read their records before they respond, to find the partition that fails.
+    pub fn are_files_suspect(&self) -> bool {
+        let is_recent = |at: Moment| self.clock.now().since(at) < FILES_SUSPECT_FOR;
+        self.has_file_failed.load(Ordering::Relaxed) && self.file_failed_at.lock().is_some_and(is_recent)
     }
 
     /// Replaces the failures that the broker has found in its own state.

@@ -11,7 +11,7 @@ use crate::handlers::context::RequestContext;
 use crate::mirror::report::{self, Detail};
 use crate::mirror::sync::{self, Trigger};
 use crate::outages;
-use crate::tiering::problems::{partition_problem, store_problem};
+use crate::tiering::problems::{check_store, partition_problem, store_problem};
 
 /// A lost bucket affects every partition, and a few examples show that.
 const TIERING_PROBLEMS_MAX: usize = 100;
@@ -50,7 +50,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         release: millrace_proto::RELEASE.to_owned(),
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
-        tiering_problems: tiering_problems(ctx),
+        tiering_problems: tiering_problems(ctx).await,
         paused_retention: paused_retention(ctx),
         coordinator_problems: ctx.node.health.damaged_records.problems(),
         mirrors: mirrors(ctx, request).await,
@@ -117,12 +117,14 @@ fn paused_retention(ctx: &RequestContext) -> Option<v1::PausedRetention> {
     })
 }
 
-fn tiering_problems(ctx: &RequestContext) -> Vec<v1::TieringProblem> {
-    let mut problems = Vec::from_iter(store_problem(
-        &ctx.node,
-        ctx.services.remote.as_deref(),
-        &ctx.image,
-    ));
+async fn tiering_problems(ctx: &RequestContext) -> Vec<v1::TieringProblem> {
+    let remote = ctx.services.remote.as_deref();
+    let mut problems = Vec::from_iter(store_problem(&ctx.node, remote, &ctx.image));
+    if let Some(remote) = remote
+        && problems.is_empty()
+    {
+        problems.extend(check_store(remote, &ctx.image).await);
+    }
     ctx.node
         .partitions
         .for_each(|handle| problems.extend(partition_problem(&ctx.node, &ctx.image, handle)));

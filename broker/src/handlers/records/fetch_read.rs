@@ -303,6 +303,18 @@ async fn read_records(
             disk_read::run(|| fetch_slice::read(log, reader, offsets.clone(), size_max)).await
         }
     };
+    if let Ok(SliceRead {
+        slice: Some(slice), ..
+    }) = &read
+        && ctx.node.outages().are_files_suspect()
+        && let Err(error) = disk_read::blocking(|| slice.read()).await
+    {
+        let outages = ctx.node.outages();
+        outages.suspect_files();
+        let error = format!("its log cannot be read at offset {}: {error}", offsets.start);
+        outages.record(handle.id, Activity::Read(offsets.start), error);
+        return Err(PartitionFetchError::new(errors::UNREADABLE_FILE));
+    }
     let failure = match &read {
         Ok(read) if read.is_remote && read.slice.is_none() => Some(AWAITS_STORE.into()),
         Ok(_) | Err(ErrorCode::OFFSET_OUT_OF_RANGE | ErrorCode::OFFSET_MOVED_TO_TIERED_STORAGE) => None,

@@ -18,7 +18,7 @@ use millrace_proto::v1::AcknowledgeLossesRequest;
 use serde_json::json;
 
 /// The next step for any loss.
-pub const NEXT_STEP: &str = "once the records are replaced or given up, run `millrace loss acknowledge`";
+pub const NEXT_STEP: &str = "once the records are replaced or given up, run `millrace loss acknowledge NAME`";
 
 /// Loss subcommands.
 #[derive(Debug, Subcommand)]

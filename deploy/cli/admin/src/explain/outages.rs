@@ -73,7 +73,7 @@ fn add_outages(
         qualify_state(explanation, "requests fail");
         explanation.next_step = Some(format!(
             "remove the cause that the error names; if only broker {broker} is affected, `millrace broker maintenance on \
-             {broker}` lets other replicas lead"
+             {broker}` lets other replicas lead, if there are any"
         ));
     }
     // Too few in-sync replicas already explain why writes fail.

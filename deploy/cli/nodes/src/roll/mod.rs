@@ -73,6 +73,9 @@ async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
             &json!({ "steps": steps, "blocked": blocked, "never_safe": never_safe, "warnings": warnings }),
         );
     } else {
+        if steps.is_empty() {
+            print("no node is selected");
+        }
         (1..)
             .zip(&steps)
             .for_each(|(number, step)| print(&format!("{number}. {}", planner.describe(step))));

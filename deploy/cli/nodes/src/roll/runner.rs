@@ -105,6 +105,10 @@ impl<'a> RollRunner<'a> {
             resume::check(args, &progress, view.as_ref())?;
             if let Some(view) = &view {
                 progress.add_nodes(view, |node| args.plan.selects(node));
+                // A process that exited after its start needs another one.
+                let mut exited = progress.nodes_in(Stage::Started);
+                exited.retain(|node| view.down.contains(node));
+                progress.advance(&exited, Stage::Stopping, &args.state)?;
             }
             eprint(&format!(
                 "continuing {} from {}",
@@ -325,6 +329,9 @@ impl<'a> RollRunner<'a> {
             .partition(|obstacle| obstacle.node.is_some_and(|node| started.contains(&node)));
         for obstacle in &mut own {
             obstacle.fails_after = None;
+            if obstacle.node.is_some_and(|node| view.down.contains(&node)) {
+                obstacle.text += "; if it does not come up, its log has the reason";
+            }
         }
         let release = self.args.release.as_deref();
         own.extend(
@@ -338,6 +345,18 @@ impl<'a> RollRunner<'a> {
         Ok((own, others))
     }
 
+    /// Takes a node's lease, or returns the reason why it must not restart now.
+    async fn try_acquire(&self, view: &ClusterView, node: ClusterNode) -> Result<Option<String>, CliError> {
+        if let Some(reason) = node.broker().and_then(|id| view.store_objection(id)) {
+            return Ok(Some(reason));
+        }
+        Ok(match self.leases.try_acquire(node).await? {
+            LeaseOutcome::Granted => None,
+            LeaseOutcome::Denied(reason) => Some(reason),
+            LeaseOutcome::Unsupported => view.objection(node, self.args.plan.isr_margin),
+        })
+    }
+
     /// Takes the leases for the first step that restarts these nodes.
     async fn acquire_step(
         &mut self,
@@ -347,12 +366,7 @@ impl<'a> RollRunner<'a> {
         let planner = Planner::new(view, &self.args.plan);
         let mut step = Vec::new();
         for node in planner.steps(nodes).into_iter().next().unwrap_or_default() {
-            let denial = match self.leases.try_acquire(node).await? {
-                LeaseOutcome::Granted => None,
-                LeaseOutcome::Denied(reason) => Some(reason),
-                LeaseOutcome::Unsupported => view.objection(node, self.args.plan.isr_margin),
-            };
-            match denial {
+            match self.try_acquire(view, node).await? {
                 None => step.push(node),
                 Some(reason) if step.is_empty() => {
                     return Ok(wait(format!("{node} cannot restart yet: {reason}")));

@@ -14,6 +14,7 @@ use controller_core::restart::safety::{BrokerRestart, quorum_objection};
 use ids::BrokerId;
 use metadata::config::split_host_port;
 use metadata::image::Image;
+use metadata::readiness::list_partitions;
 use metadata::restart::ClusterNode;
 use millrace_proto::v1::VoterStatus;
 
@@ -132,7 +133,10 @@ impl ClusterView {
     /// Returns the reason why a node would not get its restart lease now.
     pub fn objection(&self, node: ClusterNode, margin: u32) -> Option<String> {
         let id = match node {
-            ClusterNode::Broker(id) => return self.broker_restart(id, margin).objection(&self.image),
+            ClusterNode::Broker(id) => {
+                let objection = self.broker_restart(id, margin).objection(&self.image);
+                return objection.or_else(|| self.store_objection(id));
+            }
             ClusterNode::Controller(id) => id,
         };
         let mut quorum = VoterHealth::default();
@@ -148,6 +152,32 @@ impl ClusterView {
         quorum_objection(&quorum, id, |other| {
             leases.contains_key(&ClusterNode::Controller(other))
         })
+    }
+
+    /// Returns an objection if the broker leads diskless partitions, and all others report a problem with the object store.
+    /// The controller learns of that later, and only from brokers that write.
+    pub fn store_objection(&self, broker: BrokerId) -> Option<String> {
+        let restart = self.broker_restart(broker, 0);
+        let mut led: BTreeSet<_> = self.image.lookup().led_by(broker).collect();
+        led.retain(|id| self.image.is_diskless(id.topic) && !restart.unusable.contains(id));
+        let store_problem = |id: &BrokerId| {
+            let mut problems = self.reports.get(id)?.tiering_problems.iter();
+            Some(
+                problems
+                    .find(|problem| problem.partition.is_none())?
+                    .describe(id.0),
+            )
+        };
+        let others = restart.staying.iter().filter(|id| **id != broker);
+        let problems: Vec<String> = others.map(store_problem).collect::<Option<_>>()?;
+        let first = problems.first()?;
+        if led.is_empty() {
+            return None;
+        }
+        Some(format!(
+            "no other broker can use the object store to take over {} ({first})",
+            list_partitions(&self.image, &led)
+        ))
     }
 
     /// Returns the voter or broker with this ID.
