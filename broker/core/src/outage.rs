@@ -65,12 +65,14 @@ pub struct Outage {
 struct Streak {
     first_at: Moment,
     last_at: Moment,
+    /// The time within which the failure has to recur.
+    quiet_period: Duration,
     error: Cow<'static, str>,
 }
 
 impl Streak {
     fn has_ended(&self, now: Moment) -> bool {
-        QUIET_PERIOD < now.since(self.last_at)
+        self.quiet_period < now.since(self.last_at)
     }
 }
 
@@ -89,10 +91,17 @@ impl OutageTracker {
         debug_assert!(!failure.activity.is_probed());
         let key = (failure.partition, failure.activity);
         let earlier = self.requests.remove(&key).filter(|streak| !streak.has_ended(now));
+        let mut quiet_period = QUIET_PERIOD;
+        let waited = now.since(began);
+        if waited < OUTAGE_AFTER {
+            // The client gave up before its request was overdue, and its next attempt will take as long.
+            quiet_period += waited;
+        }
         if self.requests.len() < REQUEST_FAILURES_MAX {
             let streak = Streak {
                 first_at: earlier.map_or(began, |streak| streak.first_at.min(began)),
                 last_at: now,
+                quiet_period,
                 error: failure.error,
             };
             self.requests.insert(key, streak);
@@ -108,6 +117,7 @@ impl OutageTracker {
             let streak = Streak {
                 first_at: previous.get(&key).map_or(now, |streak| streak.first_at),
                 last_at: now,
+                quiet_period: QUIET_PERIOD,
                 error: failure.error,
             };
             self.probes.insert(key, streak);
@@ -195,6 +205,17 @@ mod tests {
         let mut tracker = OutageTracker::default();
         tracker.record(failure(Activity::Write, "waiting"), at(0), at(5));
         assert_eq!(tracker.outages(at(6))[0].duration, Duration::from_secs(6));
+    }
+
+    #[test]
+    fn waits_that_a_client_keeps_abandoning_are_an_outage() {
+        let mut tracker = OutageTracker::default();
+        tracker.record(failure(Activity::Write, "waiting"), at(0), at(4));
+        assert!(errors(&tracker, 8).is_empty());
+
+        tracker.record(failure(Activity::Write, "waiting"), at(5), at(9));
+
+        assert_eq!(errors(&tracker, 14), ["waiting"]);
     }
 
     #[test]

@@ -16,6 +16,9 @@ use crate::delayed_produce::DelayedProduce;
 /// The interval at which work that still waits is reported again.
 const REPEAT_INTERVAL: Duration = Duration::from_secs(1);
 
+/// A client that disconnects sooner has probably not timed out.
+const ABANDONED_AFTER: Duration = Duration::from_secs(1);
+
 /// Longer than a client takes to reconnect and fetch again.
 const FILES_SUSPECT_FOR: Duration = Duration::from_secs(10);
 
@@ -82,14 +85,20 @@ impl Outages {
     }
 
     async fn report_while_overdue<T>(&self, work: impl Future<Output = T>, report: impl Fn(Moment)) -> T {
-        let began = self.clock.now();
+        let mut waiting = Wait {
+            clock: &*self.clock,
+            began: self.clock.now(),
+            report,
+            is_finished: false,
+        };
         let mut work = pin!(work);
         let mut wait = OUTAGE_AFTER;
         loop {
             if let Ok(output) = task::timeout(wait, &mut work).await {
+                waiting.is_finished = true;
                 return output;
             }
-            report(began);
+            (waiting.report)(waiting.began);
             wait = REPEAT_INTERVAL;
         }
     }
@@ -114,5 +123,21 @@ impl Outages {
     /// Returns the failures that have lasted, ordered by partition and activity.
     pub fn lasting(&self) -> Vec<Outage> {
         self.tracker.lock().outages(self.clock.now())
+    }
+}
+
+/// Reports work that is dropped unfinished, as it is when a client with a short timeout disconnects.
+struct Wait<'a, R: Fn(Moment)> {
+    clock: &'a dyn Clock,
+    began: Moment,
+    report: R,
+    is_finished: bool,
+}
+
+impl<R: Fn(Moment)> Drop for Wait<'_, R> {
+    fn drop(&mut self) {
+        if !self.is_finished && ABANDONED_AFTER <= self.clock.now().since(self.began) {
+            (self.report)(self.began);
+        }
     }
 }

@@ -47,7 +47,10 @@ struct Workload {
 pub fn upgrade_and_roll_back(previous: &Path) -> Result<String> {
     let source = mirrors::builder(1).start()?;
     let TieredCluster {
-        cluster, bucket, cli, ..
+        cluster,
+        bucket: _bucket,
+        cli,
+        ..
     } = start_cluster(previous, &source)?;
     let mut workloads = Vec::new();
     for reader in READERS {
@@ -77,7 +80,11 @@ pub fn upgrade_and_roll_back(previous: &Path) -> Result<String> {
     for workload in workloads {
         lines.push(workload.finish(&streams.cluster)?);
     }
-    ensure!(!bucket.list("")?.is_empty(), "no segment was copied");
+    let tiers = &cli.json("topic describe tiered")?[0]["tiers"];
+    ensure!(
+        tiers[0]["remote_bytes"].as_u64() > Some(0),
+        "no segment was copied: {tiers}"
+    );
     lines.push(format!("streams: {}", streams.finish()?));
     Ok(lines.join("\n"))
 }

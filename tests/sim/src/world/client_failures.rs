@@ -23,6 +23,7 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Operation {
     Write(PartitionId),
+    TransactionalWrite(PartitionId, String),
     Read(PartitionId),
     Acknowledge(PartitionId),
     Membership(String),
@@ -51,14 +52,24 @@ pub(super) struct ClientFailures {
 }
 
 impl Operation {
-    /// Returns the partition whose leader serves it.
-    pub fn partition(&self, image: &Image) -> Option<PartitionId> {
-        match self {
-            Self::Write(id) | Self::Read(id) | Self::Acknowledge(id) => image.partition(*id).map(|_| *id),
-            Self::Membership(group) | Self::Commit(group) => {
-                coordinator_partition(image, CoordinatorType::Groups, group).map(|(id, _)| id)
+    /// Returns the partitions whose leaders serve it.
+    pub fn partitions(&self, image: &Image) -> Vec<PartitionId> {
+        let coordinator = |kind, key| coordinator_partition(image, kind, key).map(|(id, _)| id);
+        let mut partitions = match self {
+            Self::Write(id) | Self::Read(id) | Self::Acknowledge(id) => vec![*id],
+            Self::TransactionalWrite(id, transactional_id) => {
+                let coordinator = coordinator(CoordinatorType::Transactions, transactional_id);
+                [*id].into_iter().chain(coordinator).collect()
             }
+            Self::Membership(group) | Self::Commit(group) => {
+                Vec::from_iter(coordinator(CoordinatorType::Groups, group))
+            }
+        };
+        if partitions.iter().any(|id| image.partition(*id).is_none()) {
+            // The topic was deleted, so the client is not correct.
+            partitions.clear();
         }
+        partitions
     }
 }
 
@@ -139,7 +150,15 @@ fn operations_of(request: &RequestBody) -> (Vec<Operation>, Option<Offset>) {
             let offset = (*isolation == IsolationLevel::ReadUncommitted).then_some(*offset);
             return (vec![Operation::Read(*partition)], offset);
         }
-        RequestBody::Produce { partition, .. } => vec![Operation::Write(*partition)],
+        RequestBody::Produce {
+            partition, writer, ..
+        } => match writer {
+            Some(writer) => vec![Operation::TransactionalWrite(
+                *partition,
+                writer.id.as_str().to_owned(),
+            )],
+            None => vec![Operation::Write(*partition)],
+        },
         RequestBody::Group(group, request) => match **request {
             GroupRequest::Commit { .. } => vec![Operation::Commit(group.clone())],
             _ => vec![Operation::Membership(group.clone())],

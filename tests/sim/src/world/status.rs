@@ -10,10 +10,13 @@ use crate::observation::Observation;
 
 impl World {
     pub(super) fn report_failing_client(&mut self, failing: &FailingClient) {
-        let Some(partition) = failing.operation.partition(&self.latest_image) else {
+        let partitions = failing.operation.partitions(&self.latest_image);
+        if partitions.is_empty() {
             return;
-        };
-        let status = self.status_of(partition, failing.stream.opener);
+        }
+        let status = partitions
+            .into_iter()
+            .find_map(|partition| self.status_of(partition, failing.stream.opener));
         self.observe(&Observation::ClientFails {
             what: format!("{:?} fails to {:?}", failing.stream.opener, failing.operation),
             at: self.now,

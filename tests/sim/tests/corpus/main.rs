@@ -130,7 +130,17 @@ fn the_status_names_a_long_outage() {
         diskless: true,
         ..Constraints::default()
     };
-    assert_reached(&assert_passes(1, &limits).coverage, corpus::OUTAGE_MARKS);
+    assert_reached(&assert_passes_as_given(6, &limits).coverage, corpus::OUTAGE_MARKS);
+}
+
+/// The leader cannot reach the transaction coordinator, and the producer gives up before a request is overdue.
+#[test]
+fn the_status_names_requests_that_clients_abandon() {
+    let limits = Constraints {
+        only: Some(vec![FaultKind::LongOutage]),
+        ..Constraints::default()
+    };
+    assert_eq!(run(20_200_005, &limits).violation, None);
 }
 
 #[test]
@@ -140,7 +150,7 @@ fn crashes_during_compaction_keep_the_latest_values() {
         ..Constraints::default()
     };
     let mut coverage = Coverage::default();
-    for seed in 9..19 {
+    for seed in 5..15 {
         coverage.merge(&assert_passes(seed, &limits).coverage);
     }
     assert_reached(&coverage, corpus::CLEANER_MARKS);
@@ -193,6 +203,12 @@ fn share_groups_survive_crashes_and_isolated_brokers() {
     };
     let mut coverage = Coverage::default();
     (1..9).for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &limits).coverage));
+    // A paused leader writes its share state after it has been replaced.
+    let pauses = Constraints {
+        only: Some(vec![FaultKind::Pause, FaultKind::WorkerCrash]),
+        ..Constraints::default()
+    };
+    (9..11).for_each(|seed| coverage.merge(&assert_passes_as_given(seed, &pauses).coverage));
     assert_reached(&coverage, corpus::SHARE_GROUP_MARKS);
 }
 

@@ -34,7 +34,8 @@ fn tiered_topics_survive_faults_and_reach_every_mark() {
         Pause,
     ];
     let runs = [
-        (1..5, with_groups),
+        (1..5, with_groups.clone()),
+        (7..9, with_groups),
         (9..13, tiered_limits(1, &[DamageObjects])),
         (3..5, tiered_limits(3, &[LoseIsr])),
         (15..19, tiered_limits(3, &[PowerLoss, Rollback, CleanShutdown])),
