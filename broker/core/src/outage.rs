@@ -91,12 +91,8 @@ impl OutageTracker {
         debug_assert!(!failure.activity.is_probed());
         let key = (failure.partition, failure.activity);
         let earlier = self.requests.remove(&key).filter(|streak| !streak.has_ended(now));
-        let mut quiet_period = QUIET_PERIOD;
-        let waited = now.since(began);
-        if waited < OUTAGE_AFTER {
-            // The client gave up before its request was overdue, and its next attempt will take as long.
-            quiet_period += waited;
-        }
+        // The next attempt will take as long before it fails or is overdue.
+        let quiet_period = QUIET_PERIOD + now.since(began).min(OUTAGE_AFTER);
         if self.requests.len() < REQUEST_FAILURES_MAX {
             let streak = Streak {
                 first_at: earlier.map_or(began, |streak| streak.first_at.min(began)),

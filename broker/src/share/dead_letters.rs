@@ -47,12 +47,14 @@ pub async fn write(
     let outages = share.node.outages();
     let id = handle.key.partition;
     loop {
+        let began = share.node.now();
         let error = "dead letters wait for their topic";
         let result = outages
             .watch(id, handle.activity(), error, attempt(share, handle, &due))
             .await;
         if let Err(Failure::Misconfigured(why) | Failure::Retriable(why)) = &result {
-            outages.record(id, handle.activity(), format!("cannot write dead letters: {why}"));
+            let error = format!("cannot write dead letters: {why}");
+            outages.record_wait(id, handle.activity(), error.into(), began);
         }
         match result {
             Ok(written) => return written,

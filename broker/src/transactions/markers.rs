@@ -50,12 +50,14 @@ pub fn send(node: &Arc<Node>, marker_request: MarkerRequest, coordinator_handle:
         task::detach(async move {
             let write = write_to_leader(&node, &image, leader, WriteMarkers(marker, partitions.clone()));
             let source = coordinator_handle.partition();
+            let began = node.now();
             let report = |partitions, codes: &PartitionErrors| {
                 let result = to_marker_result(id.clone(), partitions, codes);
                 if let Some(failed @ (topic, index)) = result.failed.first() {
                     let code = codes.get(failed).copied().unwrap_or(errors::UNREACHABLE);
                     let error = format!("a transaction marker for {topic}-{index} fails with {code}");
-                    node.outages().record(source, Activity::Coordinate, error);
+                    node.outages()
+                        .record_wait(source, Activity::Coordinate, error.into(), began);
                 }
                 coordinator_handle.on_markers_written(result);
             };

@@ -77,6 +77,7 @@ pub async fn verify_partitions(
         partitions: unverified.map(|(handle, _)| name(handle)).collect(),
         mode,
     };
+    let began = node.now();
     let codes = match each().find(|(_, guarded)| matches!(guarded, VerificationStatus::Required(_))) {
         None => PartitionErrors::new(),
         Some((first, _)) => {
@@ -94,7 +95,8 @@ pub async fn verify_partitions(
                     node.metrics.transactions.verification_failures.inc();
                     if errors::is_coordinator_failure(code) {
                         let error = format!("the verification of transactional writes fails with {code}");
-                        node.outages().record(handle.id, Activity::Write, error);
+                        node.outages()
+                            .record_wait(handle.id, Activity::Write, error.into(), began);
                     }
                     Err(code)
                 }

@@ -47,7 +47,8 @@ impl Outages {
         self.record_wait(partition, activity, error.into(), self.clock.now());
     }
 
-    fn record_wait(
+    /// Like [`Self::record`], for an attempt that has waited since `began`.
+    pub fn record_wait(
         &self,
         partition: PartitionId,
         activity: Activity,

@@ -345,7 +345,7 @@ fn different_value(keys: &[String], value: &Value) -> Value {
 #[test]
 fn every_value_changes_what_is_rendered() {
     let variants = variants().into_iter().skip(1);
-    let variants: Vec<_> = variants
+    let mut variants: Vec<_> = variants
         .map(|values| (render(&values).unwrap(), values))
         .collect();
     for (keys, value) in leaves(&values("values.yaml").unwrap(), &[]) {
@@ -354,7 +354,11 @@ fn every_value_changes_what_is_rendered() {
             *keys.iter().fold(&mut values, |inner, key| &mut inner[key]) = different_value(&keys, &value);
             render(&values).is_ok_and(|after| after != *baseline)
         };
-        assert!(variants.iter().any(changes), "{}", keys.join("."));
+        let Some(position) = variants.iter().position(changes) else {
+            panic!("{} changes nothing", keys.join("."));
+        };
+        // The next key probably needs the same variant, and each attempt runs Helm.
+        variants[..=position].rotate_right(1);
     }
 }
 

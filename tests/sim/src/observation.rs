@@ -495,6 +495,7 @@ pub enum Observation {
         what: String,
         at: Duration,
         duration: Duration,
+        last_response: Option<String>,
         /// The cause that the status names, if any.
         status: Option<String>,
     },
@@ -590,7 +591,12 @@ impl Observation {
             Self::MirrorSource(event) => format!("at the source: {event:?}"),
             Self::Share(event) => format!("{event:?}"),
             Self::UncleanElection(election) => election.to_string(),
-            Self::ClientFails { what, status, .. } => format!("{what}, and the status says {status:?}"),
+            Self::ClientFails {
+                what,
+                last_response,
+                status,
+                ..
+            } => format!("{what} with {last_response:?}, and the status says {status:?}"),
             Self::Alarm { by, message: what } => format!("{by} raises an alarm: {what}"),
             _ => return None,
         })

@@ -32,6 +32,7 @@ impl Invariant for OutagesAreNamed {
             at,
             duration,
             status,
+            ..
         } = observation
         else {
             return Ok(());

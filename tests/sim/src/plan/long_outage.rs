@@ -34,5 +34,7 @@ impl Plan {
             entropy: rng.next_u64(),
         });
         self.safety += DURATION;
+        // The run writes several times as many objects, and some plans delete only four per request.
+        self.converge_max *= 2;
     }
 }

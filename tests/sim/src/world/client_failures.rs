@@ -35,12 +35,15 @@ pub(super) struct FailingClient {
     pub stream: StreamKey,
     pub operation: Operation,
     pub duration: Duration,
+    pub last_response: Option<String>,
 }
 
 struct Attempts {
     first_at: Duration,
     last_at: Duration,
     reported_at: Duration,
+    /// Kept only once the failure is reported.
+    last_response: Option<String>,
 }
 
 /// The requests in flight, and each client's attempts since its last success.
@@ -98,8 +101,14 @@ impl ClientFailures {
                     .remove(&(stream, *correlation_id))
                     .unwrap_or_default();
                 for operation in operations {
-                    if !is_failure(&operation, offset, body) {
-                        self.attempts.remove(&(stream.opener, operation));
+                    let has_failed = is_failure(&operation, offset, body);
+                    let key = (stream.opener, operation);
+                    if !has_failed {
+                        self.attempts.remove(&key);
+                    } else if let Some(attempts) = self.attempts.get_mut(&key)
+                        && REPORTED_AFTER <= now - attempts.first_at
+                    {
+                        attempts.last_response = Some(format!("{body:?}"));
                     }
                 }
                 Vec::new()
@@ -121,6 +130,7 @@ impl ClientFailures {
                 first_at: now,
                 last_at: now,
                 reported_at: now,
+                last_response: None,
             });
         if attempts.last_at + PAUSE_MAX < now {
             attempts.first_at = now;
@@ -135,6 +145,7 @@ impl ClientFailures {
             stream,
             operation: operation.clone(),
             duration,
+            last_response: attempts.last_response.take(),
         })
     }
 }

@@ -18,6 +18,7 @@ impl World {
             .into_iter()
             .find_map(|partition| self.status_of(partition, failing.stream.opener));
         self.observe(&Observation::ClientFails {
+            last_response: failing.last_response.clone(),
             what: format!("{:?} fails to {:?}", failing.stream.opener, failing.operation),
             at: self.now,
             duration: failing.duration,

@@ -143,6 +143,12 @@ fn the_status_names_requests_that_clients_abandon() {
     assert_eq!(run(20_200_005, &limits).violation, None);
 }
 
+/// Each attempt to send a marker fails after a few seconds, before it is overdue.
+#[test]
+fn the_status_names_attempts_that_fail_slowly() {
+    assert_passes_with_all_faults(20_200_734);
+}
+
 #[test]
 fn crashes_during_compaction_keep_the_latest_values() {
     let limits = Constraints {

@@ -37,6 +37,7 @@ fn a_failure_that_the_status_no_longer_names_is_rejected() {
         what: "client 1 fails to write".to_owned(),
         at: std::time::Duration::from_secs(seconds),
         duration: std::time::Duration::from_secs(seconds),
+        last_response: None,
         status: status.map(str::to_owned),
     };
     let history = [
