@@ -118,6 +118,8 @@ impl MirrorIsSourceHistory {
             match image.mirrors.stopped.get(&id) {
                 Some(StopCause::Truncated(_)) if source.is_truncated => {}
                 Some(StopCause::Recreated) if self.is_recreated => {}
+                // The copy has no batch left to compare, but still has a transaction that the source has lost.
+                Some(StopCause::MissedMarker(_)) if source.is_truncated => {}
                 Some(StopCause::MissedMarker(_)) if copy.has_gap || !source.deleted.is_empty() => {}
                 Some(cause) => return Err(format!("{id} has stopped without a reason: {cause}")),
                 None => {}

@@ -4,7 +4,7 @@ use sim::corpus;
 use sim::coverage::Coverage;
 use sim::plan::{Constraints, Extension};
 
-use super::{assert_passes_as_given, assert_reached};
+use super::{assert_passes_as_given, assert_passes_with_all_faults, assert_reached};
 
 #[test]
 fn a_diskless_mirror_writes_gaps_and_empty_batches_to_its_wal() {
@@ -52,4 +52,10 @@ fn a_clock_that_jumps_back_hides_no_missed_tombstone() {
         ..Constraints::default()
     };
     assert_passes_as_given(56, &limits);
+}
+
+/// The broker was killed before it stored that the source had truncated, and retention then emptied its copy.
+#[test]
+fn a_truncated_source_may_be_noticed_by_a_missing_marker() {
+    assert_passes_with_all_faults(20_202_311);
 }

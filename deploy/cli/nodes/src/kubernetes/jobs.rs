@@ -4,6 +4,8 @@ use std::time::Duration;
 
 use cli_admin::partition::balance::{self, BalanceArgs};
 use cli_admin::reassignment::cluster_state::ClusterState;
+use cli_admin::reassignment::plan::TargetAssignments;
+use cli_admin::reassignment::proposal;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
 use cli_client::retry::Retry;
@@ -74,7 +76,7 @@ pub async fn rebalance(args: &BalanceArgs, style: Style) -> Result<(), CliError>
         return balance::run(args, style).await;
     }
     match style {
-        Style::Json => print_json(&serde_json::json!({ "moves": [], "executed": false })),
+        Style::Json => print_json(&proposal::json(&state, &TargetAssignments::new(), false)),
         Style::Text => {
             print("every broker has at least half the average number of replicas; nothing was moved")
         }
