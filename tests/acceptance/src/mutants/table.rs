@@ -126,7 +126,7 @@ pub const ALL: &[Mutant] = &[
         "committed offsets never regress",
     ),
     by_sim("truncate_one_too_few", MANY, "convergence after healing"),
-    by_sim("duplicate_sequence_accepted", MANY, "the oracle: Duplicate"),
+    by_sim("duplicate_sequence_accepted", MANY, "atomic across partitions"),
     by_sim_with(
         "producer_state_not_rebuilt",
         "--without transactions",
@@ -140,7 +140,7 @@ pub const ALL: &[Mutant] = &[
     by_sim(
         "published_before_registration",
         MANY,
-        "logs are equal below the high watermark",
+        "leaders have all acknowledged records",
     ),
     by_sim(
         "image_published_mid_batch",
@@ -227,13 +227,17 @@ pub const ALL: &[Mutant] = &[
         "the newest value of each key is kept",
     ),
     by_cleaner_sim("old_segments_go_first", "the newest value of each key is kept"),
-    by_sim_with(
-        "markers_before_decision",
-        "--only cut-brokers,crash --topology 1+3",
-        "atomic across partitions",
-    ),
-    by_sim("prepared_completed_unmarked", MANY, "no aborted read"),
-    by_sim("failed_marker_counts_as_written", FEW, "no aborted read"),
+    // The coordinator must lose its decision after a marker is committed, which few runs bring about.
+    Mutant {
+        name: "markers_before_decision",
+        checker: Checker::Seeds {
+            max_seeds: 300,
+            options: "--only cut-brokers,crash --topology 1+3",
+            invariant: "atomic across partitions",
+        },
+    },
+    by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
+    by_sim("failed_marker_counts_as_written", FEW, "atomic across partitions"),
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
     by_sim(
         "transaction_answered_before_written",
@@ -261,7 +265,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "failed_write_stays_queued",
         "--only crash,cut-brokers --topology 3+3",
-        "every request gets a response",
+        "the status names every lasting failure",
     ),
     by_consumer_group_sim("partition_assigned_before_release"),
     by_consumer_group_sim("revocation_not_awaited"),
@@ -340,7 +344,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with("seals_deleted", WAL_RACES, WAL_END),
     by_sim_with("seal_taken_as_own", WAL_RACES, DISKLESS_STORED),
     by_sim_with("confirmed_out_of_order", WAL_RACES, DISKLESS_STORED),
-    by_sim_with("not_written_again", WAL_RACES, DISKLESS_STORED),
+    by_sim_with("not_written_again", WAL_RACES, "convergence after healing"),
     by_sim_with("wal_deleted_before_metadata_copy", WAL_RACES, DISKLESS_STORED),
     by_sim_with("closed_wal_trimmed", WAL_RACES, DISKLESS_STORED),
     by_sim_with(
@@ -366,7 +370,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "packed_manifests_ignored",
         "--diskless --only rollback,wipe-all --topology 1+1 --without groups",
-        "the remote log is the committed log",
+        DISKLESS_STORED,
     ),
     by_sim_with(
         "pack_floor_ignored",
