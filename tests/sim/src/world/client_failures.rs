@@ -13,7 +13,7 @@ use crate::message::{
     ClientError, GroupRequest, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage,
 };
 
-/// A client that pauses for longer has given up, and its next request begins anew.
+/// A client that pauses for longer has stopped retrying, so its next request counts as a first attempt.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 /// Shorter failures are not reported.
 const REPORTED_AFTER: Duration = Duration::from_secs(15);

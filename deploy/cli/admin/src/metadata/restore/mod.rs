@@ -137,7 +137,9 @@ async fn restore(
                 format_ids(&losses.missing)
             ));
             // A broker that was started against the empty controllers has exited, and may be back by now.
-            (inventories, losses) = older.compare(&args.adoption_policy(), args.timeout).await?;
+            let (new_inventories, new_losses) = older.compare(&args.adoption_policy(), args.timeout).await?;
+            inventories = new_inventories;
+            losses = new_losses;
             check_none_missing(&losses)?;
             losses
                 .lines(|topic| args.adopts(topic))
