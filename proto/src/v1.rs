@@ -1025,6 +1025,21 @@ pub struct BrokerReport {
     pub losses: ::prost::alloc::vec::Vec<Loss>,
     #[prost(uint32, tag = "20")]
     pub loss_count: u32,
+    /// Only some thousands are listed.
+    #[prost(message, repeated, tag = "21")]
+    pub slow_producers: ::prost::alloc::vec::Vec<SlowProducer>,
+}
+/// A connection that keeps reaching its limit of requests in flight, with small batches for a diskless topic.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SlowProducer {
+    #[prost(string, tag = "1")]
+    pub client_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub host: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(uint32, tag = "4")]
+    pub batch_bytes: u32,
 }
 /// Something that a broker leads and has been unable to serve for some seconds.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

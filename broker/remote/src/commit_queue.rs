@@ -18,6 +18,7 @@ pub struct CommitQueue<Sender> {
     waiting: VecDeque<(RemoteChange, Sender)>,
     next_at: Moment,
     urgent_at: Moment,
+    is_hurried: bool,
 }
 
 impl<Sender> Default for CommitQueue<Sender> {
@@ -26,6 +27,7 @@ impl<Sender> Default for CommitQueue<Sender> {
             waiting: VecDeque::new(),
             next_at: Moment::START,
             urgent_at: Moment::START,
+            is_hurried: false,
         }
     }
 }
@@ -37,7 +39,8 @@ impl<Sender> CommitQueue<Sender> {
             RemoteChange::Wal(
                 WalRequest::Open { .. }
                 | WalRequest::Report(_)
-                | WalRequest::Leader(_, _, LeaderRequest::CheckEpoch),
+                | WalRequest::Prepared(_)
+                | WalRequest::Leader(_, _, LeaderRequest::CheckEpoch | LeaderRequest::HandOver(_)),
             ) => {
                 self.next_at = self.urgent_at;
                 self.waiting.push_front((change, sender));
@@ -47,9 +50,21 @@ impl<Sender> CommitQueue<Sender> {
         self.assert_invariants();
     }
 
+    /// Makes every change urgent, while a handover waits for a flush. Returns true if that differs from before.
+    pub fn set_hurried(&mut self, is_hurried: bool) -> bool {
+        let was_hurried = std::mem::replace(&mut self.is_hurried, is_hurried);
+        self.assert_invariants();
+        was_hurried != is_hurried
+    }
+
     /// Returns when the next commit is due, or `None` if nothing waits.
     pub fn due_at(&self) -> Option<Moment> {
-        (!self.waiting.is_empty()).then_some(self.next_at)
+        let due_at = if self.is_hurried {
+            self.urgent_at
+        } else {
+            self.next_at
+        };
+        (!self.waiting.is_empty()).then_some(due_at)
     }
 
     /// Returns the changes of the next commit, if it is due.

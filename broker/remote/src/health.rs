@@ -20,6 +20,9 @@ const SLOW_AFTER: Duration = Duration::from_secs(10);
 /// A failure is no longer reported after this time, in which a retry would have failed or become slow.
 const FAILURE_EXPIRY: Duration = BACKOFF_MAX.saturating_add(SLOW_AFTER);
 
+/// No limit on the size of a request affects one of this size.
+const SMALL_BYTES_MAX: u64 = 256 << 10;
+
 /// The kinds of request. Each has its own limit and health, because a store may permit one and deny another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RequestKind {
@@ -60,15 +63,19 @@ pub struct StoreHealth {
     /// The limit that throttling has imposed.
     throttled_to: Option<usize>,
     failures: Option<Failures>,
+    /// A request has succeeded since the latest failure.
+    has_succeeded: bool,
     /// The time and the message of the latest failure.
     last_error: Option<(Moment, String)>,
 }
 
-/// The failures since the last success.
+/// The failures since the last success of a similar request.
 #[derive(Debug)]
 struct Failures {
     count: u32,
     first_at: Moment,
+    /// The size of the last request that failed.
+    size_bytes: u64,
 }
 
 impl StoreHealth {
@@ -83,27 +90,33 @@ impl StoreHealth {
         Some(self.next_request)
     }
 
-    /// Frees a request's place. A failed request keeps it during its backoff, which limits the rate of retries.
+    /// Frees a request's place.
     pub fn finish(&mut self, request: u64) {
         self.in_flight.remove(&request);
         self.assert_invariants();
     }
 
-    /// Records a success.
-    pub fn on_success(&mut self) {
-        self.failures = None;
+    /// Records a success. It does not end the failures of much larger requests, which a size limit or a slow link causes.
+    pub fn on_success(&mut self, size_bytes: u64) {
+        self.failures
+            .take_if(|failures| failures.size_bytes <= SMALL_BYTES_MAX.max(size_bytes.saturating_mul(2)));
+        self.has_succeeded = true;
         self.throttled_to = self.throttled_to.and_then(|limit| limit.checked_add(1));
         self.assert_invariants();
     }
 
-    /// Halves the concurrency, because the store has requested fewer requests.
+    /// Halves the concurrency, because the store has requested that, or the link is too slow for so many transfers.
     pub fn on_throttled(&mut self) {
         self.throttled_to = Some((self.in_flight.len() / 2).max(1));
         self.assert_invariants();
     }
 
     /// Records a failure, and returns the time to wait before the next attempt. `random` adds jitter.
-    pub fn on_failure(&mut self, message: String, now: Moment, random: u64) -> Duration {
+    pub fn on_failure(&mut self, message: String, size_bytes: u64, now: Moment, random: u64) -> Duration {
+        if self.has_succeeded && self.last_error(now).is_none() {
+            self.failures = None;
+        }
+        self.has_succeeded = false;
         let (count, first_at) = self
             .failures
             .as_ref()
@@ -111,6 +124,7 @@ impl StoreHealth {
         self.failures = Some(Failures {
             count: count.saturating_add(1),
             first_at,
+            size_bytes,
         });
         self.last_error = Some((now, message));
         // Many requests can fail at once, so the backoff also grows no faster than the outage.
@@ -126,6 +140,16 @@ impl StoreHealth {
     pub fn last_error(&self, now: Moment) -> Option<String> {
         let (at, message) = self.last_error.as_ref()?;
         (now.since(*at) < FAILURE_EXPIRY).then(|| message.clone())
+    }
+
+    /// Returns true if a request has succeeded since the latest failure.
+    pub fn has_succeeded(&self) -> bool {
+        self.has_succeeded
+    }
+
+    /// Returns true if a request has failed recently, and no similar one has succeeded since.
+    pub fn is_failing(&self, now: Moment) -> bool {
+        self.failures.is_some() && self.last_error(now).is_some()
     }
 
     /// Describes a lasting failure or a request that hangs.

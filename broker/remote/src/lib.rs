@@ -51,6 +51,6 @@ pub use replica::{LocalLog, may_lead, remote_tier};
 pub use settings::{CompactionPolicy, PackSettings, RemoteSettings, TopicPolicy, WalSettings};
 pub use step::{Outcome, StoreRequest};
 pub use wal::{
-    Appended, EncodeJob, LeadershipCheck, LocalReplica, LogCommand, WalContext, WalManager, WalStatus,
-    WalStep, WalTicket,
+    Appended, EncodeJob, FULL_BATCH_BYTES_MIN, LeadershipCheck, LocalReplica, LogCommand, REQUESTS_IN_FLIGHT,
+    WalContext, WalManager, WalStatus, WalStep, WalTicket,
 };

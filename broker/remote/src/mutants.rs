@@ -27,6 +27,8 @@ metadata::define_mutants! {
     ConfirmedOutOfOrder = "confirmed_out_of_order",
     /// Unconfirmed records are not written again after their WAL was closed.
     NotWrittenAgain = "not_written_again",
+    /// A leader hands a partition over before its last records are confirmed.
+    HandedOverEarly = "handed_over_early",
     /// A leader keeps its local log in a new leader epoch.
     LogKeptAcrossEpochs = "log_kept_across_epochs",
     /// The collector deletes seals.

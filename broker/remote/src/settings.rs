@@ -141,7 +141,7 @@ impl From<&TopicSettings> for TopicPolicy {
 pub struct WalSettings {
     /// `diskless.wal.interval.ms`.
     pub interval: Duration,
-    /// The interval while a transaction waits, because it needs several writes in a row.
+    /// The interval while a transaction waits or a partition is handed over, because both need several writes in a row.
     pub urgent_interval: Duration,
     /// An object is written early when this many bytes wait. Its last batch may exceed the size.
     pub object_bytes: u32,

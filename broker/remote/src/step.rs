@@ -35,6 +35,18 @@ pub enum StoreRequest {
     Delete { keys: Vec<String> },
 }
 
+impl StoreRequest {
+    /// Returns the most bytes of objects that this request transfers.
+    pub fn size_bytes(&self) -> u64 {
+        match self {
+            Self::Put { parts, .. } => parts.iter().map(|part| part.len() as u64).sum(),
+            Self::Create { bytes, .. } => bytes.len() as u64,
+            Self::Get { range, .. } => range.end.saturating_sub(range.start),
+            Self::List { .. } | Self::ListSizes { .. } | Self::ListFolders { .. } | Self::Delete { .. } => 0,
+        }
+    }
+}
+
 /// The outcome of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -61,6 +73,9 @@ pub enum Outcome {
     Throttled,
     /// The controller rejected the commit, or the local log did not allow the step.
     Rejected,
+    /// The store rejects this object, for the given reason, although it serves others. Only the steps that read for a
+    /// client, and those of the write-ahead log, get this instead of `Failed`.
+    Refused(String),
     /// The request failed or timed out. It may have taken effect, or may still do so.
     Failed,
 }

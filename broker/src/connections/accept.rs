@@ -150,6 +150,7 @@ impl ListenerContext {
             session: Arc::new(accepted.session),
             authorization_cache: Arc::default(),
             pipelined_errors: Arc::default(),
+            produce_window: Arc::default(),
             lifetime: tokio::sync::watch::Sender::new(()),
         };
         let transport = Transport {

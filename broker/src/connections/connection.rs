@@ -44,6 +44,10 @@ use crate::peers::broker_client;
 use crate::quotas::{self, ClientQuotas, QuotaMeter};
 use crate::services::Services;
 
+/// The Produce requests that a connection may have in flight if they can wait for the object store. librdkafka sends one for
+/// each partition, and each waits some hundred milliseconds.
+const DISKLESS_REQUESTS_MAX: usize = 512;
+
 /// The interval at which a muted connection checks whether its quota has changed.
 const MUTE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// The amount of work after which a connection yields. Appends run on the connection's own thread, so a client that
@@ -150,6 +154,10 @@ pub async fn serve(
     set_buffer_sizes(&socket, pool.socket_bytes)?;
     let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
     let listener = Arc::clone(&client.listener);
+    let mut limits = PipelineLimits::default();
+    if services.remote.is_some() {
+        limits.requests = DISKLESS_REQUESTS_MAX;
+    }
     let mut connection = Connection {
         idle_timer: IdleTimer::new(idle),
         read_at: node.clock.now(),
@@ -166,7 +174,7 @@ pub async fn serve(
             .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
             .with_frame_limit(frame_bytes_max),
         quotas: ClientQuotas::default(),
-        pipeline: Pipeline::new(Pipelining::Produce(PipelineLimits::default())),
+        pipeline: Pipeline::new(Pipelining::Produce(limits)),
         queued: VecDeque::new(),
         in_flight: SmallFutureSet::default(),
         timings: Vec::new(),

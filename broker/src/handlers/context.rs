@@ -22,6 +22,7 @@ use crate::auto_create::FindReserved;
 use crate::controller_client::{forwarding, status};
 use crate::mirror::reserved;
 use crate::node::clients::{Registration, truncated};
+use crate::node::produce_window::ProduceWindow;
 use crate::node::{Node, PublishedMetadata};
 use crate::quotas::QuotaMeter;
 use crate::services::Services;
@@ -40,6 +41,7 @@ pub struct ConnectionContext {
     pub authorization_cache: Arc<AuthorizationCache>,
     /// The client's batches that recently failed with a transient error.
     pub pipelined_errors: Arc<PipelinedErrors>,
+    pub produce_window: Arc<ProduceWindow>,
     /// Dropped when the connection closes.
     pub lifetime: watch::Sender<()>,
 }
@@ -54,6 +56,7 @@ impl ConnectionContext {
             session: Arc::new(ClientSession::new(Peer::anonymous())),
             authorization_cache: Arc::default(),
             pipelined_errors: Arc::default(),
+            produce_window: Arc::default(),
             lifetime: tokio::sync::watch::Sender::new(()),
         }
     }
@@ -62,6 +65,7 @@ impl ConnectionContext {
     pub fn record_request(&self, registration: &mut Registration, header: &RequestHeader) {
         registration.record(header.api_key, header.api_version, |client| {
             truncated(header.client_id.as_deref().unwrap_or_default()).clone_into(&mut client.client_id);
+            client.produce_window = Arc::clone(&self.produce_window);
             client.principal = self.session.peer().principal.to_string();
             client.software = self.session.software().cloned().unwrap_or_default();
         });
@@ -88,6 +92,7 @@ pub struct RequestContext {
     pub authorization_cache: Arc<AuthorizationCache>,
     /// The client's batches that recently failed with a transient error.
     pub pipelined_errors: Arc<PipelinedErrors>,
+    pub produce_window: Arc<ProduceWindow>,
     /// Reports an error once the connection has closed.
     pub connection: watch::Receiver<()>,
     /// The request's API version.
@@ -118,6 +123,7 @@ impl RequestContext {
             session: Arc::clone(&client.session),
             authorization_cache: Arc::clone(&client.authorization_cache),
             pipelined_errors: Arc::clone(&client.pipelined_errors),
+            produce_window: Arc::clone(&client.produce_window),
             connection: client.lifetime.subscribe(),
             version: header.api_version,
             meter,

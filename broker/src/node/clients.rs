@@ -11,6 +11,8 @@ use ids::Moment;
 use parking_lot::Mutex;
 use wire::{ApiKey, ApiVersion};
 
+use super::produce_window::ProduceWindow;
+
 /// The length to which a client's own texts are truncated before the broker keeps them.
 const TEXT_BYTES_MAX: usize = 255;
 
@@ -32,6 +34,7 @@ pub struct ConnectedClient {
     pub software: Software,
     /// The APIs that the connection has used, each with the version of its latest request.
     pub apis: Vec<(ApiKey, ApiVersion)>,
+    pub produce_window: Arc<ProduceWindow>,
 }
 
 /// All open connections that have sent a request.
@@ -55,6 +58,7 @@ impl ClientRegistry {
                 principal: String::new(),
                 software: Software::default(),
                 apis: Vec::new(),
+                produce_window: Arc::default(),
             }),
         }
     }

@@ -8,6 +8,7 @@ mod connection_quotas;
 mod cordon;
 pub mod fetch_sessions;
 mod lineage;
+pub(crate) mod produce_window;
 mod producer_ids;
 pub mod stop;
 

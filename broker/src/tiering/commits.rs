@@ -26,9 +26,24 @@ impl Committer {
     /// Commits a change together with those of other partitions.
     pub async fn commit(&self, change: RemoteChange) -> Outcome {
         let (sender, outcome) = oneshot::channel();
-        self.queue.lock().push(change, sender);
-        self.queued.notify_one();
+        self.enqueue([(change, sender)]);
         outcome.await.unwrap_or(Outcome::Failed)
+    }
+
+    /// Adds changes in one step, so that no commit starts between them. A sender is dropped if its outcome is unknown.
+    pub fn enqueue(&self, changes: impl IntoIterator<Item = (RemoteChange, oneshot::Sender<Outcome>)>) {
+        let mut queue = self.queue.lock();
+        for (change, sender) in changes {
+            queue.push(change, sender);
+            self.queued.notify_one();
+        }
+    }
+
+    /// See [`CommitQueue::set_hurried`].
+    pub fn set_hurried(&self, is_hurried: bool) {
+        if self.queue.lock().set_hurried(is_hurried) {
+            self.queued.notify_one();
+        }
     }
 
     /// Sends one commit at a time, until it is cancelled.

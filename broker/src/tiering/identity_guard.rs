@@ -55,6 +55,15 @@ impl IdentityGuard {
         Ok(outcome)
     }
 
+    /// Returns true if the cluster's store serves its identity now. A request that has just failed then has its own cause.
+    pub(super) async fn is_reachable(&self, store: &dyn ObjectStore) -> bool {
+        let expected = *self.expected.lock();
+        match expected {
+            Some(expected) => self.check(store, expected).await.is_ok(),
+            None => false,
+        }
+    }
+
     async fn check(&self, store: &dyn ObjectStore, expected: Uuid) -> Result<(), StoreError> {
         let read = StoreRequest::Get {
             key: IDENTITY.to_owned(),

@@ -144,7 +144,7 @@ impl Leader {
             return LeaderStep::Wait(node.now().after(RECHECK_INTERVAL));
         }
         let policy = TopicPolicy::from(&node.topics.settings(image, handle.id.topic));
-        let step = self.remote.with_cache(handle, |cache| {
+        let step = self.remote.with_cache(|cache| {
             task.next_step(&mut LeaderContext {
                 partition: handle.id,
                 image,

@@ -21,8 +21,8 @@ pub struct DynamicSettings {
     pool_sizes: [u64; 3],
 }
 
-/// Enough for a takeover's reads beside the uploads, both of which limit themselves.
-const WAL_REQUESTS_MAX: usize = 64;
+/// Enough for the reads of takeovers and preparations beside the uploads, all of which limit themselves.
+const WAL_REQUESTS_MAX: usize = 160;
 
 /// The limits of this broker.
 pub struct Limits {

@@ -6,6 +6,7 @@
 //!    └─► remote_storage (the cache) ─► client ─► identity_guard ─► the object store
 //! ```
 
+mod backoffs;
 mod client;
 mod collector;
 mod commits;

@@ -8,6 +8,7 @@ use broker_storage::partition_handle::PartitionHandle;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use millrace_proto::v1::TieringProblem;
+use remote_log::format::FormatError;
 use remote_log::keys::IDENTITY;
 use remote_log::{Outcome, StoreRequest};
 
@@ -132,17 +133,20 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
     {
         return Some(problem(
             format!("the new leader does not serve, because {why}"),
-            "restore the objects under wal/, or delete the topic",
+            "restore the objects under wal/ or make them readable, or delete the topic",
         ));
     }
     if let Some(object) = handle.remote.unreadable(node.now()) {
-        return Some(problem(
-            object.to_string(),
-            &format!(
+        let next_step = match object.reason {
+            FormatError::Refused(_) => {
+                "make the object readable again; it is neither missing nor damaged".to_owned()
+            }
+            _ => format!(
                 "restore the object, or run `millrace store rebuild-manifest {}` to see what remains without it",
                 handle.name
             ),
-        ));
+        };
+        return Some(problem(object.to_string(), &next_step));
     }
     if let Some(fault) = &handle.remote.leader.lock().log_fault {
         return Some(problem(

@@ -50,7 +50,7 @@ impl TieredLog<'_> {
     ) -> Result<Option<T>, ErrorCode> {
         let remote = self.remote.ok_or(errors::REMOTE_UNREADABLE)?;
         let image = &remote.node.published.load().image;
-        match remote.with_cache(self.handle, |cache| {
+        match remote.with_cache(|cache| {
             lookup(&mut RemoteReader::new(
                 cache,
                 image,

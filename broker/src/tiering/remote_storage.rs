@@ -5,7 +5,6 @@ use std::sync::atomic::AtomicBool;
 
 use broker_core::fetch::WakeReason;
 use broker_storage::metrics::RemoteCounter;
-use broker_storage::partition_handle::PartitionHandle;
 use ids::Moment;
 use parking_lot::Mutex;
 use remote_log::{Download, Outcome, RemoteCache, RemoteSettings, WalSettings};
@@ -83,16 +82,12 @@ impl RemoteStorage {
         task::spawn_guarded(task)
     }
 
-    /// Uses the cache for one partition, and starts the downloads that this has queued.
-    pub fn with_cache<T>(
-        self: &Arc<Self>,
-        partition: &Arc<PartitionHandle>,
-        lookup: impl FnOnce(&mut RemoteCache) -> T,
-    ) -> T {
+    /// Uses the cache, and starts the downloads that this has queued.
+    pub fn with_cache<T>(self: &Arc<Self>, lookup: impl FnOnce(&mut RemoteCache) -> T) -> T {
         let mut cache = self.cache.lock();
         let result = lookup(&mut cache);
         for download in cache.take_downloads() {
-            self.detach(Arc::clone(self).download(Arc::clone(partition), download));
+            self.detach(Arc::clone(self).download(download));
         }
         result
     }
@@ -103,12 +98,20 @@ impl RemoteStorage {
         (cache.record_bytes(), cache.index_bytes())
     }
 
-    async fn download(self: Arc<Self>, partition: Arc<PartitionHandle>, download: Download) {
+    async fn download(self: Arc<Self>, download: Download) {
+        let id = download.partition();
         let request = download.request();
-        let outcome = self.client.send(&request).await;
+        let outcome = if download.is_urgent() {
+            self.client.send_hedged(&request).await
+        } else {
+            self.client.send_or_refuse(&request).await
+        };
         let has_failed = outcome == Outcome::Failed;
         let done = download.verify(outcome);
         let unreadable = done.unreadable();
+        let Some(partition) = self.node.partitions.get(id) else {
+            return self.cache.lock().complete(done, self.node.now());
+        };
         partition
             .traffic
             .remote

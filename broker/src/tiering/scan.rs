@@ -61,7 +61,7 @@ impl RemoteScan {
         let log = image.remote.log(handle.id);
         while handle.is_leader() && offsets.end <= log.start.max(log.end) {
             let changed = handle.remote.changed.notified();
-            let read = remote.with_cache(handle, |cache| {
+            let read = remote.with_cache(|cache| {
                 RemoteReader::new(cache, image, handle.id, remote.node.now()).read(offsets.start, u32::MAX)
             });
             let (batches, next) = match read {

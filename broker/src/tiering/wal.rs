@@ -8,7 +8,11 @@ use broker_core::replica::ServingState;
 use broker_storage::event::Event;
 use futures::future::BoxFuture;
 use ids::{LeaderEpoch, PartitionId};
-use remote_log::{EncodeJob, LocalReplica, LogCommand, Outcome, WalContext, WalManager, WalStatus, WalStep};
+use metadata::remote::RemoteChange;
+use remote_log::{
+    EncodeJob, LocalReplica, LogCommand, Outcome, RemoteError, RemoteReader, StoreRequest, WalContext,
+    WalManager, WalStatus, WalStep,
+};
 use task::sleep_or_pending;
 use tokio::sync::{mpsc, oneshot};
 use tracing::{error, warn};
@@ -22,6 +26,8 @@ use crate::node::Node;
 const APPEND_BATCHING: Duration = Duration::from_millis(5);
 /// After this time, the other partitions of a takeover continue without the one whose manifest does not arrive.
 const RESTART_TIMEOUT: Duration = Duration::from_secs(10);
+/// A partition without a local replica is not notified of its downloads.
+const PREFETCH_INTERVAL: Duration = Duration::from_millis(25);
 
 /// Runs until it is cancelled.
 pub(super) async fn run(remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
@@ -48,12 +54,16 @@ pub(super) async fn run(remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
             is_disk_full: node.dirs.is_any_full(),
             now: node.now(),
         });
+        let mut commits = Vec::new();
         for (ticket, step) in steps {
-            let outcome = start(Arc::clone(&remote), Arc::clone(&committer), step);
+            let outcome = start(Arc::clone(&remote), step, &mut commits);
             let completions = completions.clone();
             remote.detach(async move { drop(completions.send((ticket, outcome.await))) });
         }
-        publish_status(&node, manager.status());
+        committer.enqueue(commits);
+        let status = manager.status();
+        committer.set_hurried(status.is_handing_over);
+        publish_status(&node, status);
         let timers = [
             manager.next_poll_at().map(|at| at.since(node.now())),
             is_busy.then_some(APPEND_BATCHING),
@@ -83,18 +93,34 @@ fn local_replica(node: &Node, id: PartitionId) -> Option<LocalReplica> {
 
 fn start(
     remote: Arc<RemoteStorage>,
-    committer: Arc<Committer>,
     step: WalStep,
+    commits: &mut Vec<(RemoteChange, oneshot::Sender<Outcome>)>,
 ) -> BoxFuture<'static, Outcome> {
     match step {
-        WalStep::Store(request) => Box::pin(async move { remote.client.send(&request).await }),
-        WalStep::Commit(change) => Box::pin(async move { committer.commit(change).await }),
+        // The manager sends the second attempt of an upload itself.
+        WalStep::Store(request) if is_upload(&request) => {
+            Box::pin(async move { remote.client.send_or_refuse(&request).await })
+        }
+        WalStep::Store(request) => Box::pin(async move { remote.client.send_hedged(&request).await }),
+        WalStep::Commit(change) => {
+            let (sender, outcome) = oneshot::channel();
+            commits.push((change, sender));
+            Box::pin(async move { outcome.await.unwrap_or(Outcome::Failed) })
+        }
+        WalStep::Prefetch(id) => Box::pin(async move {
+            let prefetched = task::timeout(RESTART_TIMEOUT, prefetch(&remote, id)).await;
+            prefetched.unwrap_or(Outcome::Failed)
+        }),
         WalStep::Encode(job) => Box::pin(async move { encode(&remote.node, job) }),
         WalStep::Restart(id, epoch) => {
             Box::pin(async move { restart(&remote, id, epoch).await.unwrap_or(Outcome::Failed) })
         }
         WalStep::Log(id, epoch, command) => Box::pin(send_command(&remote.node, id, epoch, command)),
     }
+}
+
+fn is_upload(request: &StoreRequest) -> bool {
+    matches!(request, StoreRequest::Create { bytes, .. } if !bytes.is_empty())
 }
 
 /// Queues the command at once, so that commands keep their order.
@@ -134,6 +160,21 @@ async fn restart(remote: &Arc<RemoteStorage>, id: PartitionId, epoch: LeaderEpoc
     .wait_for(|reader| reader.restart_point(reader.end()));
     let point = task::timeout(RESTART_TIMEOUT, lookup).await.ok()?.ok()?;
     Some(send_command(node, id, epoch, LogCommand::Restart(point)).await)
+}
+
+async fn prefetch(remote: &Arc<RemoteStorage>, id: PartitionId) -> Outcome {
+    loop {
+        let found = remote.with_cache(|cache| {
+            let image = &remote.node.published.load().image;
+            let mut reader = RemoteReader::new(cache, image, id, remote.node.now());
+            reader.restart_point(reader.end())
+        });
+        match found {
+            Ok(_) => return Outcome::Done,
+            Err(RemoteError::Unreadable(_)) => return Outcome::Rejected,
+            Err(RemoteError::Pending) => task::sleep(PREFETCH_INTERVAL).await,
+        }
+    }
 }
 
 fn publish_status(node: &Node, status: WalStatus) {

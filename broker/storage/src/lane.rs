@@ -202,9 +202,11 @@ impl Lane {
             ReplicaChange::Delete(_) | ReplicaChange::Stop(_) => {
                 self.unopened.remove(&partition);
                 match self.partitions.remove(&partition) {
-                    Some(local) => self
-                        .deleted
-                        .delete(&self.shared, partition, local.remove(&self.shared)),
+                    Some(local) => self.deleted.delete(
+                        &self.shared,
+                        partition,
+                        local.remove(&self.shared, configs.image),
+                    ),
                     None => self.shared.partitions.remove(partition),
                 }
             }

@@ -15,6 +15,8 @@ pub struct WalInbox {
     pub appended: Notify,
     /// Notified when a partition starts to serve after its takeover, which no metadata image shows.
     pub taken_over: Notify,
+    /// The same for the requests that wait for a takeover. All of them are notified.
+    pub serving: Notify,
     is_backlogged: AtomicBool,
     status: Mutex<WalStatus>,
 }

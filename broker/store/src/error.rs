@@ -21,9 +21,11 @@ pub enum StoreErrorKind {
     AlreadyExists,
     /// The server responded with 503 or 429.
     Throttled,
-    /// Credentials or permissions are missing or wrong, or the key is invalid.
+    /// The request itself is rejected, so a retry does not help until an operator acts: because of credentials or
+    /// permissions, its size, an archived object or an invalid key.
     Denied,
-    /// Any other failure, including timeouts.
+    TimedOut,
+    /// Any other failure.
     Unavailable,
 }
 
@@ -32,5 +34,9 @@ impl StoreError {
         let characters = message.as_ref().chars().take(MESSAGE_CHARS_MAX);
         let message = characters.map(|c| if c.is_control() { ' ' } else { c }).collect();
         StoreError { kind, message }
+    }
+
+    pub(crate) fn denied(message: impl AsRef<str>) -> StoreError {
+        StoreError::new(StoreErrorKind::Denied, message)
     }
 }

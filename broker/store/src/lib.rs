@@ -1,13 +1,14 @@
-//! The object store of tiered storage and diskless topics: an S3 bucket or a directory behind one interface.
+//! The object store of tiered storage and diskless topics: a bucket of S3, Azure or Google, or a directory,
+//! behind one interface.
 //!
-//! Every request has a timeout and is sent once. The caller decides about retries, so that the simulator covers them. A
+//! Every request has a timeout. Only a read on a broken connection is repeated here. Otherwise the caller decides about retries, so that the simulator covers them. A
 //! write that failed or timed out may still take effect.
 
 #![deny(clippy::unwrap_used)]
 
+mod cloud;
 mod directory;
 mod error;
-mod s3;
 mod timeout;
 
 use std::ops::Range;
@@ -16,9 +17,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use metadata::config::StoreLocation;
 
+use cloud::{Bucket, Host};
 use directory::Directory;
 pub use error::{StoreError, StoreErrorKind};
-use s3::Bucket;
 
 /// The most keys that S3 deletes in one request.
 const DELETE_KEYS_MAX: usize = 1000;
@@ -32,7 +33,7 @@ pub struct Store(Backend);
 #[derive(Clone)]
 enum Backend {
     Directory(Arc<Directory>),
-    S3(Arc<Bucket>),
+    Cloud(Arc<Bucket>),
 }
 
 impl Store {
@@ -40,7 +41,11 @@ impl Store {
     pub fn open(location: &StoreLocation) -> Result<Store, StoreError> {
         Ok(Store(match location {
             StoreLocation::Directory(root) => Backend::Directory(Arc::new(Directory::open(root)?)),
-            StoreLocation::S3(location) => Backend::S3(Arc::new(Bucket::open(location)?)),
+            StoreLocation::S3(location) => Backend::Cloud(cloud::s3::open(location, &Host::new()?)?.into()),
+            StoreLocation::Azure(location) => {
+                Backend::Cloud(cloud::azure::open(location, &Host::new()?)?.into())
+            }
+            StoreLocation::Gcs(location) => Backend::Cloud(cloud::gcs::open(location, &Host::new()?)?.into()),
         }))
     }
 
@@ -49,7 +54,7 @@ impl Store {
         validate_key(key)?;
         match &self.0 {
             Backend::Directory(directory) => directory.put(key, parts).await,
-            Backend::S3(bucket) => bucket.put(key, parts).await,
+            Backend::Cloud(bucket) => bucket.put(key, parts).await,
         }
     }
 
@@ -58,7 +63,7 @@ impl Store {
         validate_key(key)?;
         match &self.0 {
             Backend::Directory(directory) => directory.create(key, content).await,
-            Backend::S3(bucket) => bucket.create(key, content).await,
+            Backend::Cloud(bucket) => bucket.create(key, content).await,
         }
     }
 
@@ -73,7 +78,7 @@ impl Store {
         }
         match &self.0 {
             Backend::Directory(directory) => directory.get(key, range).await,
-            Backend::S3(bucket) => bucket.get(key, range).await,
+            Backend::Cloud(bucket) => bucket.get(key, range).await,
         }
     }
 
@@ -99,7 +104,7 @@ impl Store {
         validate_prefix(prefix)?;
         match &self.0 {
             Backend::Directory(directory) => directory.list(prefix, after, limit).await,
-            Backend::S3(bucket) => bucket.list(prefix, after, limit).await,
+            Backend::Cloud(bucket) => bucket.list(prefix, after, limit).await,
         }
     }
 
@@ -108,7 +113,7 @@ impl Store {
         validate_prefix(prefix)?;
         match &self.0 {
             Backend::Directory(directory) => directory.list_folders(prefix).await,
-            Backend::S3(bucket) => bucket.list_folders(prefix).await,
+            Backend::Cloud(bucket) => bucket.list_folders(prefix).await,
         }
     }
 
@@ -118,7 +123,7 @@ impl Store {
         for batch in keys.chunks(DELETE_KEYS_MAX) {
             match &self.0 {
                 Backend::Directory(directory) => directory.delete(batch).await?,
-                Backend::S3(bucket) => bucket.delete(batch).await?,
+                Backend::Cloud(bucket) => bucket.delete(batch).await?,
             }
         }
         Ok(())

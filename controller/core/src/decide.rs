@@ -79,6 +79,9 @@ fn dispatch(
         Command::SetMaintenance { broker, is_on } => maintenance::set(context, *broker, *is_on),
         Command::EnforceMaintenance => Ok(maintenance::enforce(context)),
         Command::PlaceDisklessLeaders { balances } => Ok(diskless::leaders::place(context.image, *balances)),
+        Command::ExpireHandovers(partitions) => {
+            Ok(diskless::leaders::expire_handovers(context.image, partitions))
+        }
         Command::CommitRemote {
             broker,
             epoch,

@@ -24,6 +24,8 @@ pub struct Settings {
     pub restart_lease_timeout: Duration,
     /// `restart.lease.isr.margin`.
     pub restart_isr_margin: usize,
+    /// `diskless.balance.delay.ms`.
+    pub diskless_balance_delay: Duration,
     /// `broker.heartbeat.interval.ms`.
     pub heartbeat_interval: Duration,
     /// `metadata.max.idle.interval.ms`: a no-op is written after this much idle time; `None` disables it.
@@ -60,6 +62,7 @@ impl Settings {
             unclean_election_wait: config.unclean_election_wait,
             restart_lease_timeout: node.millis("restart.lease.timeout.ms"),
             restart_isr_margin: usize::try_from(node.integer("restart.lease.isr.margin")).unwrap_or(0),
+            diskless_balance_delay: node.millis("diskless.balance.delay.ms"),
             heartbeat_interval: config.heartbeat_interval,
             idle_interval: config.idle_interval,
             quorum_lease: config.election.max,

@@ -5,7 +5,5 @@ broker:
   volume: {size: 10Gi}
   resources:
     requests: {ephemeral-storage: 4Gi}
-  # Makes glibc return freed upload buffers to the kernel, which halves the memory of a busy broker.
-  env: [{name: MALLOC_MMAP_THRESHOLD_, value: "1048576"}]
 # A drain copies no records.
 scaleDown: {drainSeconds: 300}

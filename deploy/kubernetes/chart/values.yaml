@@ -108,16 +108,28 @@ broker:
 
 # Topics with remote.storage.enable=true keep their older segments in a bucket.
 tieredStorage:
-  # s3://BUCKET or s3://BUCKET/PREFIX. The bucket must exist and be private. Empty disables tiered storage.
+  # s3://BUCKET, az://CONTAINER or gs://BUCKET, with an optional /PREFIX. The bucket must exist and be private. Empty disables
+  # tiered storage.
   url: ""
-  # The address of an S3-compatible server, such as https://minio.example.com:9000. Empty selects Amazon S3.
+  # The address of another server than the cloud's own, such as https://minio.example.com:9000.
   endpoint: ""
-  # Required for Amazon S3.
-  region: ""
-  # static (with existingSecret), web-identity (with a role in broker.serviceAccountAnnotations), container or instance.
+  # static (with existingSecret), instance, web-identity (S3 and Azure, with a role in broker.serviceAccountAnnotations) or
+  # container (S3).
   credentials: ""
-  # The name of a Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN.
+  # The name of a Secret. For S3, it has AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN; for Azure,
+  # AZURE_STORAGE_KEY or AZURE_STORAGE_SAS_TOKEN; and for Google, key.json.
   existingSecret: ""
+  # The storage account of an az:// URL.
+  account: ""
+  # The remaining values are for S3. The region is required for Amazon S3.
+  region: ""
+  # path or virtual-hosted.
+  addressing: ""
+  # crc64nvme, sha256 or none.
+  checksum: ""
+  # AES256, aws:kms or aws:kms:dsse. Empty leaves the encryption to the bucket.
+  encryption: ""
+  kmsKeyId: ""
 
 # Keeps all topics in the bucket of `tieredStorage` alone. Brokers get an emptyDir of `broker.volume.size` instead of a volume
 # claim. It cannot be changed after the install. See diskless.yaml.

@@ -70,6 +70,19 @@ fn cgroup_mount(mounts: &str, controllers: &str) -> Option<(PathBuf, PathBuf)> {
     })
 }
 
+/// Makes the allocator return every freed block of 1 MiB or more to the kernel. By default, glibc raises that threshold
+/// to the largest block that was freed, and then keeps such blocks in each thread's arena.
+#[allow(unsafe_code, reason = "neither rustix nor nix has this call")]
+pub fn release_large_allocations() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the calls take numbers only.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 1 << 20);
+        // A fixed threshold also fixes this one, at a value that would make the heap shrink and grow all the time.
+        libc::mallopt(libc::M_TRIM_THRESHOLD, 2 << 20);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

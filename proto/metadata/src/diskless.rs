@@ -7,7 +7,7 @@ use crate::image::{Image, Topic};
 use crate::record::{ConfigResource, Record};
 use crate::remote::COMMIT_CHANGES_MAX;
 use crate::tiering::is_enabled;
-use crate::wal::{WalChange, WalImage};
+use crate::wal::{Handover, WalChange, WalImage};
 
 pub use crate::remote::DISKLESS_ENABLE;
 
@@ -25,6 +25,15 @@ pub fn release_records(released: impl IntoIterator<Item = (PartitionId, Metadata
         .collect()
 }
 
+/// Returns the records that set or remove handovers.
+pub fn handover_records(changes: impl IntoIterator<Item = (PartitionId, Option<Handover>)>) -> Vec<Record> {
+    let changes: Vec<_> = changes.into_iter().collect();
+    let chunks = changes.chunks(COMMIT_CHANGES_MAX);
+    chunks
+        .map(|chunk| Record::WalChanged(WalChange::Handovers(chunk.to_vec())))
+        .collect()
+}
+
 /// Returns the records of a snapshot.
 pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
     let logs = wal
@@ -36,9 +45,11 @@ pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
         .iter()
         .map(|(id, report)| WalChange::Reported(*id, Some(*report)));
     let floor = (MetadataOffset(0) < wal.pack_floor).then_some(WalChange::PackFloor(wal.pack_floor));
+    let handovers = wal.handovers.iter().map(|(id, handover)| (*id, Some(*handover)));
     release_records(wal.released.clone())
         .into_iter()
         .chain(logs.chain(reports).chain(floor).map(Record::WalChanged))
+        .chain(handover_records(handovers))
 }
 
 /// Returns the records that remove what is left after the last diskless topic was deleted.

@@ -233,6 +233,10 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
     if name == RequiredLevel::FOR_KEPT_PRODUCERS.feature && level < RequiredLevel::FOR_KEPT_PRODUCERS.level {
         records.extend(kept_producer_removals(image));
     }
+    if name == RequiredLevel::FOR_HANDOVERS.feature && level < RequiredLevel::FOR_HANDOVERS.level {
+        let removals = image.wal.handovers.keys().map(|id| (*id, None));
+        records.extend(diskless::handover_records(removals));
+    }
     if name == RequiredLevel::FOR_DISKLESS.feature && level < RequiredLevel::FOR_DISKLESS.level {
         records.extend(diskless::removal_records(&image.wal));
         records.extend(diskless_key_removals(image));

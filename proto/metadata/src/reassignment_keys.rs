@@ -3,6 +3,15 @@
 /// The broker key that lists the directories that get no new replicas.
 pub const CORDONED_LOG_DIRS: &str = "cordoned.log.dirs";
 
+/// The start of the cluster-wide keys in which `millrace` commands record their changes.
+pub const MARKER_PREFIX: &str = "millrace.reassignment.";
+
+/// Returns the cluster-wide key that is set while a broker is being drained.
+#[must_use]
+pub fn drain_marker(broker: i32) -> String {
+    format!("{MARKER_PREFIX}drain:{broker}")
+}
+
 /// The list value that means all directories or all replicas.
 pub const ALL: &str = "*";
 

@@ -37,6 +37,35 @@ pub struct StoreReport {
     pub checked_at: MetadataOffset,
 }
 
+/// A position in a WAL. All objects before it are confirmed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct WalPosition {
+    pub wal: WalId,
+    pub number: u64,
+}
+
+/// A planned move of a diskless partition. Any other change of the partition's leader epoch removes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Handover {
+    pub to: BrokerId,
+    /// An operator has requested the move, so it is listed as a reassignment.
+    pub is_reassignment: bool,
+    pub stage: HandoverStage,
+}
+
+/// The progress of a [`Handover`]. The old leader serves until the last stage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HandoverStage {
+    /// The old leader flushes.
+    Requested,
+    /// The new leader reads the manifest, and the WAL up to this position.
+    Flushed(WalPosition),
+    /// The old leader stops writing the partition to its WAL, and waits until the last records are confirmed.
+    Prepared,
+    /// The new leader is elected. This WAL has no records of the partition from this position on, so it needs no seal.
+    Done(WalPosition),
+}
+
 /// The state of all WALs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WalImage {
@@ -47,6 +76,8 @@ pub struct WalImage {
     pub reports: OrdMap<BrokerId, StoreReport>,
     /// No pointer uses a pack that was written below this offset, and the controller rejects one that does.
     pub pack_floor: MetadataOffset,
+    /// A finished handover stays until the partition has released its WAL.
+    pub handovers: OrdMap<PartitionId, Handover>,
 }
 
 /// The content of a record.
@@ -58,6 +89,7 @@ pub enum WalChange {
     Released(Vec<(PartitionId, MetadataOffset)>),
     Reported(BrokerId, Option<StoreReport>),
     PackFloor(MetadataOffset),
+    Handovers(Vec<(PartitionId, Option<Handover>)>),
 }
 
 /// A request of a broker to the controller.
@@ -75,6 +107,8 @@ pub enum WalRequest {
     Report(StoreReport),
     /// Raises the pack floor as far towards this offset as the pointers allow.
     RaisePackFloor(MetadataOffset),
+    /// The broker is ready to take over a partition that is being handed to it.
+    Prepared(PartitionId),
     /// A request that only the current leader of a partition may make.
     Leader(PartitionId, LeaderEpoch, LeaderRequest),
 }
@@ -88,6 +122,10 @@ pub enum LeaderRequest {
     Release(MetadataOffset),
     /// The local log has failed, so the partition needs a new leader epoch.
     Resign,
+    /// The flush before a handover has ended, and the WAL has reached this position.
+    Flushed(WalPosition),
+    /// Like `Resign`. The leader also promises to write no record of the partition at or after this position.
+    HandOver(WalPosition),
 }
 
 impl WalImage {
@@ -96,6 +134,22 @@ impl WalImage {
     pub fn open_log(&self, broker: BrokerId) -> Option<(WalId, &Wal)> {
         let mut logs = self.logs.iter().map(|(id, wal)| (*id, wal));
         logs.find(|(_, wal)| wal.broker == broker && wal.closed_at.is_none())
+    }
+
+    /// Returns a partition's handover, unless it has finished.
+    #[must_use]
+    pub fn running_handover(&self, partition: PartitionId) -> Option<Handover> {
+        let handover = self.handovers.get(&partition).copied();
+        handover.filter(|handover| !matches!(handover.stage, HandoverStage::Done(_)))
+    }
+
+    /// Returns the end of a partition's records in the WAL of the leader that has just handed it over.
+    #[must_use]
+    pub fn handed_over_at(&self, partition: PartitionId) -> Option<WalPosition> {
+        match self.handovers.get(&partition)?.stage {
+            HandoverStage::Done(end) => Some(end),
+            _ => None,
+        }
     }
 
     /// Returns the offset below which a partition has released all closed WALs.
@@ -114,6 +168,9 @@ impl WalImage {
             self.logs[&id].pending.remove(&partition);
             if self.logs[&id].pending.is_empty() {
                 self.logs.remove(&id);
+            }
+            if self.handed_over_at(partition).is_some_and(|end| end.wal == id) {
+                self.handovers.remove(&partition);
             }
         }
     }

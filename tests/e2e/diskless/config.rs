@@ -74,7 +74,8 @@ fn a_roll_plan_warns_of_a_diskless_partition_only_if_no_other_broker_can_lead_it
         let tiered = start(brokers(count), UNFLUSHED);
         write(&tiered.bootstrap, 0..1);
 
-        let plan = millrace(&tiered.bootstrap, "roll plan").unwrap();
+        // A plan is refused until the other broker has reported that its store works.
+        let plan = wait::until("a plan", TIMEOUT, || millrace(&tiered.bootstrap, "roll plan")).unwrap();
 
         assert_eq!(plan.contains("too few replicas"), is_warned, "{plan}");
     }

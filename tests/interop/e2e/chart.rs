@@ -29,7 +29,7 @@ fn variants() -> Vec<Value> {
             "placement": { "rackFromZone": false },
             "ownVolumes": false,
             "drills": true,
-            "tieredStorage": { "url": "s3://records", "region": "eu-west-1", "credentials": "web-identity" },
+            "tieredStorage": { "url": "s3://records", "region": "eu-west-1", "credentials": "web-identity", "encryption": "aws:kms" },
             "broker": { "serviceAccountAnnotations": { "eks.amazonaws.com/role-arn": "role" } },
             "backup": { "enabled": true, "existingClaim": "vault" },
         }),
@@ -39,6 +39,7 @@ fn variants() -> Vec<Value> {
             "commonAnnotations": { "revision": 1 },
             "provisioning": { "topics": [{ "name": "orders" }], "users": [{ "name": "shop", "namespace": "shop" }] },
             "scaleUp": { "rebalance": true },
+            "tieredStorage": { "url": "az://records", "account": "shop", "credentials": "web-identity" },
             "external": { "type": "NodePort", "protocol": "SSL", "tlsSecret": "public", "externalTrafficPolicy": "Local" },
             "broker": {
                 "config": { "log.retention.hours": 1 },
@@ -287,6 +288,37 @@ fn only_brokers_get_the_store_and_its_secret() {
 }
 
 #[test]
+fn brokers_get_the_secrets_of_azure_and_google_and_the_label_of_a_workload_identity() {
+    for (url, account, key, text) in [
+        (
+            "az://records",
+            "shop",
+            "object.store.azure.sas.token",
+            "keys/AZURE_STORAGE_SAS_TOKEN",
+        ),
+        (
+            "gs://records",
+            "",
+            "object.store.gcs.service.account.key",
+            "keys/key.json",
+        ),
+    ] {
+        let store =
+            json!({ "url": url, "account": account, "credentials": "static", "existingSecret": "keys" });
+        assert_eq!(
+            configurations(&json!({ "tieredStorage": store }))[0].raw_value(key),
+            Some(text)
+        );
+    }
+    let all = objects(&render(variants().last().unwrap()).unwrap()).unwrap();
+    let sets = all.iter().filter(|object| object["kind"] == "StatefulSet");
+    let labels: Vec<_> = sets
+        .map(|set| set["spec"]["template"]["metadata"]["labels"]["azure.workload.identity/use"].as_str())
+        .collect();
+    assert_eq!(labels, [Some("true"), None]);
+}
+
+#[test]
 fn incomplete_or_conflicting_store_values_are_rejected_by_name() {
     let rejection = |values: Value| render(&values).map(drop).unwrap_err().to_string();
     for (key, value, message) in [
@@ -294,6 +326,8 @@ fn incomplete_or_conflicting_store_values_are_rejected_by_name() {
         ("url", "file:///store", "tieredStorage.url must be"),
         ("endpoint", "store.invalid", "tieredStorage.endpoint must be"),
         ("endpoint", "", "tieredStorage.region is required"),
+        ("url", "az://records", "tieredStorage.account is required"),
+        ("kmsKeyId", "key", "tieredStorage.kmsKeyId needs"),
         ("credentials", "", "tieredStorage.credentials is required"),
         ("credentials", "container", "tieredStorage.existingSecret needs"),
         ("existingSecret", "", "tieredStorage.existingSecret is required"),
@@ -333,6 +367,9 @@ fn different_value(keys: &[String], value: &Value) -> Value {
         ("tieredStorage.url", _) => json!("s3://other"),
         ("tieredStorage.endpoint", _) => json!("https://other.invalid"),
         ("tieredStorage.credentials", _) => json!("container"),
+        ("tieredStorage.addressing", _) => json!("virtual-hosted"),
+        ("tieredStorage.checksum", _) => json!("sha256"),
+        ("tieredStorage.encryption", _) => json!("AES256"),
         ("tls.source", _) => json!("generated"),
         (name, Value::Number(_)) => json!(if name.starts_with("config") { 1 } else { 7 }),
         (_, Value::Bool(truth)) => json!(!truth),

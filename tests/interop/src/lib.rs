@@ -1,13 +1,15 @@
-//! The harness for programs that others wrote: librdkafka, kcat, Apache Kafka's tools, Python and Go clients, MinIO, Helm
-//! and Chromium. The second tier of tests and the acceptance suites use it.
+//! The harness for programs that others wrote: librdkafka, kcat, Apache Kafka's tools, Python and Go clients, MinIO, Azurite,
+//! Helm and Chromium. The second tier of tests and the acceptance suites use it.
 #![deny(clippy::unwrap_used)]
 
+pub mod azurite;
 pub mod browser;
 pub mod chart;
 pub mod conformance;
 pub mod connect;
 pub mod console;
 pub mod consumers;
+pub mod gcs;
 pub mod kafka;
 pub mod kcat;
 pub mod librdkafka;

@@ -30,6 +30,12 @@ static INSTALLING: Mutex<()> = Mutex::new(());
 
 /// Starts a server with an empty bucket, and waits until it accepts writes.
 pub fn bucket() -> Result<Bucket> {
+    let (process, port, dir) = start()?;
+    Bucket::s3(process, port, dir)
+}
+
+/// Like [`bucket`], and returns the process, its port and its directory.
+pub(crate) fn start() -> Result<(Process, u16, TempDir)> {
     let temp_dir = TempDir::with_prefix("millrace-minio-")?;
     let dir = temp_dir.path();
     let port = ports::free()?;
@@ -48,7 +54,7 @@ pub fn bucket() -> Result<Bucket> {
         Ok(())
     })
     .with_context(|| std::fs::read_to_string(&log).unwrap_or_default())?;
-    Bucket::s3(process, port, temp_dir)
+    Ok((process, port, temp_dir))
 }
 
 /// Returns the path of MinIO in the cache, installing it if needed.

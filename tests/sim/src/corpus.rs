@@ -84,6 +84,7 @@ pub const DISKLESS_MARKS: &[Mark] = &[
     Mark::WalWriterFenced,
     Mark::WalSealRaceLost,
     Mark::WalReplayed,
+    Mark::HandedOver,
     Mark::WalDeleted,
     Mark::WalBacklogged,
     Mark::StoreConflict,

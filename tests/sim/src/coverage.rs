@@ -199,6 +199,8 @@ named_enum! {
         WalSealRaceLost = "wal_seal_race_lost",
         /// A takeover appended records from a WAL.
         WalReplayed = "wal_replayed",
+        /// A diskless partition was handed over, so its takeover needed no seal.
+        HandedOver = "handed_over",
         /// Flushed WAL objects were deleted.
         WalDeleted = "wal_deleted",
         /// An append was rejected, because too many bytes waited for the store.

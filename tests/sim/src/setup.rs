@@ -249,6 +249,7 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
         unclean_election_wait: Duration::from_secs(30),
         restart_lease_timeout: Duration::from_secs(8),
         restart_isr_margin: 0,
+        diskless_balance_delay: Duration::from_millis(300),
         disconnect_grace: Duration::from_millis(1000),
         witness_silence_timeout: plan.witnesses.then_some(Duration::from_millis(2300)),
         heartbeat_interval: plan.heartbeat_interval,

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-/// Fails unless an S3 store in `properties` has static credentials and a loopback endpoint. A node with such a store
+/// Fails unless a bucket in `properties` has static credentials and a loopback endpoint. A node with such a store
 /// inherits only the variables that tests use, so it finds neither the user's credentials nor an HTTP proxy.
 pub fn confine(command: &mut Command, properties: &str) -> Result<()> {
     let pairs = properties.lines().filter_map(|line| line.split_once('='));
@@ -22,7 +22,13 @@ pub fn confine(command: &mut Command, properties: &str) -> Result<()> {
         "a test must set object.store.credentials=static"
     );
     let endpoint = keys.get("object.store.endpoint");
-    let address = endpoint.and_then(|url| url.strip_prefix("http://")?.parse::<SocketAddr>().ok());
+    let address = endpoint.and_then(|url| {
+        url.strip_prefix("http://")?
+            .split('/')
+            .next()?
+            .parse::<SocketAddr>()
+            .ok()
+    });
     ensure!(
         address.is_some_and(|address| address.ip().is_loopback()),
         "a test must set object.store.endpoint=http://127.0.0.1:PORT"

@@ -230,6 +230,14 @@ impl Connection {
         Ok(responses)
     }
 
+    /// Sends one Produce request for each batch, and leaves the responses unread.
+    pub fn send_produce_requests(&mut self, topic: &str, index: i32, batches: &[&[u8]]) -> Result<()> {
+        for batch in batches {
+            self.send(0, 8, produce_body(-1, &[(topic, index, batch)]).bytes())?;
+        }
+        Ok(())
+    }
+
     /// Fetch v11 from one partition, without a session; waits at most `wait_ms` for `min_bytes`.
     pub fn fetch(
         &mut self,

@@ -1,16 +1,16 @@
-//! The object store of a test. Brokers reach an S3 server through the proxy; the test reads it directly.
+//! The object store of a test. Brokers reach a server through the proxy; the test reads it directly.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use anyhow::Result;
+use anyhow::{Result, anyhow};
 use bytes::Bytes;
-use metadata::config::{S3Location, Secret, StoreCredentials, StoreLocation};
+use metadata::config::{NodeConfig, ObjectStoreSettings, StoreLocation};
 use store::Store;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 
-use super::proxy::StoreProxy;
+use super::proxy::{StoreProxy, Translation};
 use crate::process::Process;
 
 /// The bucket that an S3 server must have.
@@ -19,17 +19,21 @@ pub const BUCKET: &str = "millrace";
 pub const ACCESS_KEY_ID: &str = "millracetest";
 pub const SECRET_ACCESS_KEY: &str = "millracetestsecret";
 
-const REGION: &str = "us-east-1";
+/// Returns the `object.store.*` keys for a server at this URL.
+pub type StoreKeys<'a> = &'a dyn Fn(&str) -> Vec<(&'static str, String)>;
 
 /// More keys than any test creates.
 const KEYS_MAX: usize = 1_000_000;
 
-/// A directory or an S3 bucket, which is removed when this is dropped.
+/// A directory or a bucket, which is removed when this is dropped.
 pub struct Bucket {
-    url: String,
+    /// The `object.store.*` keys of the brokers.
+    keys: Vec<(&'static str, String)>,
     store: Store,
     runtime: Runtime,
     server: Option<(StoreProxy, Process)>,
+    /// Translates all requests, those of the test too.
+    _gateway: Option<StoreProxy>,
     dir: TempDir,
 }
 
@@ -42,59 +46,79 @@ impl Bucket {
     /// Creates an empty directory under `parent`.
     pub fn directory_in(parent: &Path) -> Result<Bucket> {
         let dir = TempDir::with_prefix_in("millrace-store-", parent)?;
-        Bucket::open(&StoreLocation::Directory(dir.path().to_owned()), dir, None)
+        let location = StoreLocation::Directory(dir.path().to_owned());
+        let keys = vec![("object.store.url", location.to_string())];
+        Bucket::open(&location, keys, dir, None)
     }
 
     /// Takes over an S3 server on loopback that keeps its files in `dir`, and starts a proxy in front of it.
     pub fn s3(server: Process, port: u16, dir: TempDir) -> Result<Bucket> {
-        let location = StoreLocation::S3(S3Location {
-            bucket: BUCKET.to_owned(),
-            prefix: "cluster".to_owned(),
-            endpoint: Some(endpoint(port)),
-            region: REGION.to_owned(),
-            credentials: StoreCredentials::Static {
-                access_key_id: ACCESS_KEY_ID.to_owned(),
-                secret_access_key: Secret::new(SECRET_ACCESS_KEY),
-                session_token: None,
-            },
-        });
-        Bucket::open(&location, dir, Some((StoreProxy::start(port)?, server)))
+        Bucket::on_server(server, port, dir, &s3_keys)
     }
 
-    fn open(location: &StoreLocation, dir: TempDir, server: Option<(StoreProxy, Process)>) -> Result<Bucket> {
+    /// Like [`Bucket::s3`], for a server of any kind.
+    pub fn on_server(server: Process, port: u16, dir: TempDir, keys: StoreKeys<'_>) -> Result<Bucket> {
+        let direct: Vec<_> = keys(&endpoint(port))
+            .into_iter()
+            .map(|(key, value)| (key.to_owned(), value))
+            .collect();
+        let settings = NodeConfig::resolve(Some("process.roles=broker\nnode.id=0"), &[], &direct)
+            .and_then(|config| ObjectStoreSettings::from_config(&config))
+            .map_err(|errors| anyhow!("{errors:?}"))?;
+        let proxy = StoreProxy::start(port)?;
+        Bucket::open(
+            &settings.location,
+            keys(&endpoint(proxy.port)),
+            dir,
+            Some((proxy, server)),
+        )
+    }
+
+    /// Like [`Bucket::on_server`], for a server that understands the requests only after their translation.
+    pub fn behind_gateway(
+        server: Process,
+        port: u16,
+        dir: TempDir,
+        keys: StoreKeys<'_>,
+        translate: Translation,
+    ) -> Result<Bucket> {
+        let gateway = StoreProxy::start_translating(port, translate)?;
+        let bucket = Bucket::on_server(server, gateway.port, dir, keys)?;
         Ok(Bucket {
-            url: location.to_string(),
+            _gateway: Some(gateway),
+            ..bucket
+        })
+    }
+
+    fn open(
+        location: &StoreLocation,
+        keys: Vec<(&'static str, String)>,
+        dir: TempDir,
+        server: Option<(StoreProxy, Process)>,
+    ) -> Result<Bucket> {
+        Ok(Bucket {
+            keys,
             store: Store::open(location)?,
             runtime: Builder::new_current_thread().enable_all().build()?,
             server,
+            _gateway: None,
             dir,
         })
     }
 
     /// Returns the configuration with which a broker uses this bucket.
     pub fn broker_keys(&self) -> Vec<(&'static str, String)> {
-        let mut keys = vec![
-            ("remote.log.storage.system.enable", "true".to_owned()),
-            ("object.store.url", self.url.clone()),
-        ];
-        if let Some((proxy, _)) = &self.server {
-            keys.extend([
-                ("object.store.endpoint", endpoint(proxy.port)),
-                ("object.store.region", REGION.to_owned()),
-                ("object.store.credentials", "static".to_owned()),
-                ("object.store.access.key.id", ACCESS_KEY_ID.to_owned()),
-                ("object.store.secret.access.key", SECRET_ACCESS_KEY.to_owned()),
-            ]);
-        }
+        let mut keys = vec![("remote.log.storage.system.enable", "true".to_owned())];
+        keys.extend(self.keys.iter().cloned());
         keys
     }
 
-    /// Returns the proxy in front of the S3 server. Panics if the bucket is a directory.
+    /// Returns the proxy in front of the server. Panics if the bucket is a directory.
     pub fn proxy(&self) -> &StoreProxy {
         &self
             .server
             .as_ref()
-            .expect("a test that needs the proxy starts an S3 server")
+            .expect("a test that needs the proxy starts a server")
             .0
     }
 
@@ -113,6 +137,16 @@ impl Bucket {
     pub fn read(&self, key: &str) -> Result<Bytes> {
         Ok(self.runtime.block_on(self.store.get(key, 0..u64::MAX))?)
     }
+}
+
+fn s3_keys(endpoint: &str) -> Vec<(&'static str, String)> {
+    vec![
+        ("object.store.url", format!("s3://{BUCKET}/cluster")),
+        ("object.store.endpoint", endpoint.to_owned()),
+        ("object.store.credentials", "static".to_owned()),
+        ("object.store.access.key.id", ACCESS_KEY_ID.to_owned()),
+        ("object.store.secret.access.key", SECRET_ACCESS_KEY.to_owned()),
+    ]
 }
 
 fn endpoint(port: u16) -> String {

@@ -10,5 +10,5 @@ mod request;
 
 pub use bucket::{ACCESS_KEY_ID, BUCKET, Bucket, SECRET_ACCESS_KEY};
 pub use cluster::{TieredCluster, tiered_topic};
-pub use proxy::{StoreFault, StoreProxy};
+pub use proxy::{StoreFault, StoreProxy, Translation};
 pub use request::{Operation, StoreRequest};

@@ -39,10 +39,15 @@ pub enum StoreFault {
     /// Responds with 200 without forwarding, so every conditional PUT succeeds. The proxy cannot remove
     /// `If-None-Match` instead, because the request's signature covers it.
     FakeSuccess,
+    /// Responds with this status line, these headers and this body.
+    Respond(&'static [u8]),
 }
 
 /// Selects requests.
 type Selector = fn(&StoreRequest) -> bool;
+
+/// Returns the head of a request as the server understands it, or else the response to give.
+pub type Translation = fn(Vec<u8>) -> Result<Vec<u8>, &'static [u8]>;
 
 /// A running proxy, which stops when this is dropped.
 pub struct StoreProxy {
@@ -53,6 +58,7 @@ pub struct StoreProxy {
 struct Shared {
     state: Mutex<State>,
     fault_changed: Condvar,
+    translate: Translation,
 }
 
 struct State {
@@ -74,8 +80,20 @@ enum Action {
 
 impl StoreProxy {
     pub(super) fn start(server_port: u16) -> Result<StoreProxy> {
-        let port = ports::free()?;
-        let listener = TcpListener::bind(("127.0.0.1", port))?;
+        StoreProxy::start_translating(server_port, Ok)
+    }
+
+    pub(super) fn start_translating(server_port: u16, translate: Translation) -> Result<StoreProxy> {
+        StoreProxy::serve(
+            TcpListener::bind(("127.0.0.1", ports::free()?))?,
+            server_port,
+            translate,
+        )
+    }
+
+    /// Forwards the connections of a listener to a server on loopback.
+    pub fn serve(listener: TcpListener, server_port: u16, translate: Translation) -> Result<StoreProxy> {
+        let port = listener.local_addr()?.port();
         let state = Mutex::new(State {
             fault: None,
             requests: Vec::new(),
@@ -88,6 +106,7 @@ impl StoreProxy {
         let shared = Arc::new(Shared {
             state,
             fault_changed: Condvar::new(),
+            translate,
         });
         let proxy = StoreProxy {
             port,
@@ -177,6 +196,7 @@ impl Shared {
                 (Duration::ZERO, Action::Respond(SLOW_DOWN))
             }
             Some(StoreFault::FakeSuccess) => (Duration::ZERO, Action::Respond(STORED)),
+            Some(StoreFault::Respond(response)) => (Duration::ZERO, Action::Respond(response)),
             Some(StoreFault::Disconnect) => (Duration::ZERO, Action::Disconnect),
             _ => (Duration::ZERO, Action::Forward),
         };
@@ -217,16 +237,20 @@ fn relay_requests(shared: &Shared, mut client: &TcpStream, mut server: &TcpStrea
             );
         }
         let request = StoreRequest::parse(&head)?;
-        match shared.admit(&request) {
-            Action::Forward => {
+        let translated = match shared.admit(&request) {
+            Action::Forward => (shared.translate)(head),
+            Action::Respond(response) => Err(response),
+            Action::Disconnect => return Ok(()),
+        };
+        match translated {
+            Ok(head) => {
                 server.write_all(&head)?;
                 copy(&mut input, server, request.body_bytes)?;
             }
-            Action::Respond(response) => {
+            Err(response) => {
                 copy(&mut input, std::io::sink(), request.body_bytes)?;
                 client.write_all(response)?;
             }
-            Action::Disconnect => return Ok(()),
         }
     }
 }

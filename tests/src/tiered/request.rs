@@ -51,7 +51,7 @@ impl StoreRequest {
             Some("PUT") => Operation::Put,
             // Brokers use POST only to delete several objects.
             Some("DELETE" | "POST") => Operation::Delete,
-            _ if target.contains("list-type=") => Operation::List,
+            _ if target.contains("list-type=") || target.contains("comp=list") => Operation::List,
             _ => Operation::Get,
         };
         Ok(StoreRequest {

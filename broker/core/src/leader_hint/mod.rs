@@ -9,12 +9,34 @@ use std::time::Duration;
 use ids::{BrokerId, Moment, PartitionId};
 use metadata::image::Image;
 use metadata::record::Endpoint;
+use metadata::wal::HandoverStage;
 
 use crate::fetch::LeaderHint;
 
 /// The time that a Produce request may wait for metadata that makes this broker the leader. A client learns of a leader
 /// change from the first broker to see it. The other brokers follow within one controller round trip.
 pub const MAX_PRODUCE_DELAY: Duration = Duration::from_millis(50);
+
+/// The same for a diskless partition that is being handed over to this broker, which has to read the last WAL objects.
+pub const MAX_HANDOVER_DELAY: Duration = Duration::from_millis(500);
+
+/// Returns true if a Produce request should wait for a handover. A rejection would cost the client its retry backoff.
+#[must_use]
+pub fn awaits_handover(
+    image: &Image,
+    partition: PartitionId,
+    me: BrokerId,
+    is_starting: impl FnOnce() -> bool,
+) -> bool {
+    match image.wal.handovers.get(&partition) {
+        Some(handover) if handover.to == me => match handover.stage {
+            HandoverStage::Requested | HandoverStage::Flushed(_) => false,
+            HandoverStage::Prepared => true,
+            HandoverStage::Done(_) => is_starting(),
+        },
+        _ => false,
+    }
+}
 
 /// Returns a broker's endpoint for a listener, and its rack. A hint includes only endpoints that exist (F-6, A-20).
 #[must_use]

@@ -31,6 +31,7 @@ mod tests;
 use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
+use metadata::image::Partition;
 
 pub use self::assignment::{
     IsrEligibility, MinIsr, ReplicaAssignment, ReplicaRegistration, min_isr, registration,
@@ -160,15 +161,16 @@ impl Replica {
         }
     }
 
-    /// Removes the replica from this broker.
+    /// Removes the replica from this broker. `current` is the partition's state without it, unless the topic was deleted.
     #[must_use]
-    pub fn remove(self) -> Vec<Effect> {
+    pub fn remove(self, current: Option<&Partition>) -> Vec<Effect> {
         match self.role {
             Role::Offline(_) => Vec::new(),
             // A diskless replica is removed at every change of its leader.
             Role::Leader(leader_state) if leader_state.assignment().is_diskless() => {
-                let epoch = leader_state.assignment().state.leader_epoch;
-                leader_state.resign(WaitOutcome::NotLeader { leader: None, epoch })
+                let leader = current.and_then(|state| state.leader);
+                let epoch = current.unwrap_or(&leader_state.assignment().state).leader_epoch;
+                leader_state.resign(WaitOutcome::NotLeader { leader, epoch })
             }
             Role::Leader(leader_state) => leader_state.resign(WaitOutcome::PartitionRemoved),
             Role::Follower(_) => vec![Effect::StopFetching, Effect::RoleChanged],

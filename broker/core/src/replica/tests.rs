@@ -510,7 +510,7 @@ fn a_waiter_keeps_waiting_when_the_isr_shrinks() {
     );
     replica.cancel_waiter(ONE);
     assert_eq!(
-        replica.remove(),
+        replica.remove(None),
         [Effect::RoleChanged],
         "forgotten: no client is notified"
     );

@@ -107,6 +107,14 @@ impl Download {
         self.key.partition
     }
 
+    /// Returns true if a replica may be unable to serve until it has this part.
+    pub fn is_urgent(&self) -> bool {
+        matches!(
+            self.kind,
+            PartKind::Manifest | PartKind::Page | PartKind::Snapshot
+        )
+    }
+
     /// Returns the request to send.
     pub fn request(&self) -> StoreRequest {
         let (key, range) = self.location();
@@ -121,6 +129,7 @@ impl Download {
                     .ok_or(FormatError::Missing)
                     .and_then(|bytes| self.decode(bytes)),
             ),
+            Outcome::Refused(reason) => Some(Err(FormatError::Refused(reason))),
             _ => None,
         };
         Downloaded {
@@ -155,8 +164,9 @@ impl Download {
 }
 
 impl Downloaded {
-    /// Returns the object if it turned out to be missing or damaged.
+    /// Returns the object if it turned out to be missing, damaged or refused.
     pub fn unreadable(&self) -> Option<UnreadableObject> {
-        Some(self.download.unreadable(*self.result.as_ref()?.as_ref().err()?))
+        let reason = self.result.as_ref()?.as_ref().err()?;
+        Some(self.download.unreadable(reason.clone()))
     }
 }

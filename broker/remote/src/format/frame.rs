@@ -12,7 +12,7 @@ use ids::{MetadataOffset, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
 use metadata::remote::ObjectId;
 
 /// The reason why bytes from the store cannot be used.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormatError {
     #[error("is missing")]
     Missing,
@@ -22,6 +22,9 @@ pub enum FormatError {
     UnknownVersion(u16),
     #[error("has records that the leader's log lacks")]
     NotInLocalLog,
+    /// The object may be intact, for example in an archive.
+    #[error("cannot be read: {0}")]
+    Refused(String),
 }
 
 impl From<TryGetError> for FormatError {

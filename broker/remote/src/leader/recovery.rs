@@ -296,7 +296,7 @@ impl Recovery {
                 Some(Ok(segment)) if ctx.is_diskless() => found.push(segment.clone()),
                 Some(Ok(segment)) => found.push(segment.clone().into_tiered()),
                 Some(Err(reason)) if *reason != FormatError::Missing && !ctx.is_serving => {
-                    return Err(unreadable_segment(ctx, *id, *reason));
+                    return Err(unreadable_segment(ctx, *id, reason.clone()));
                 }
                 _ => {}
             }

@@ -46,6 +46,7 @@ impl WalRecords {
                         object,
                         positions,
                         slice,
+                        bytes: None,
                     });
                 }
             }

@@ -1,11 +1,13 @@
 //! The first half of a takeover: seals the WALs that its partitions need, and reads the directories of their objects.
+//! The WAL of a leader that hands a partition over needs no seal, because that leader names the end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use bytes::Bytes;
 use ids::{MetadataOffset, PartitionId};
 use metadata::image::Image;
-use metadata::wal::{WalId, WalImage};
+use metadata::wal::{WalId, WalImage, WalPosition};
 
 use super::seal::Sealer;
 use super::step::TakeoverPurpose;
@@ -16,7 +18,7 @@ use crate::keys::{WAL, parse_wal_object, wal_object};
 use crate::settings::WalSettings;
 use crate::step::{Outcome, StoreRequest};
 
-/// The concurrent reads of a takeover.
+/// The concurrent reads of all takeovers.
 pub(super) const READS_MAX: usize = 32;
 
 #[derive(Debug)]
@@ -34,6 +36,8 @@ pub(super) struct Discovery {
     /// The partitions that need every WAL that was opened below `lost_below`.
     rolled_back: BTreeSet<PartitionId>,
     lost_below: MetadataOffset,
+    /// The WAL that needs no seal, and the numbers of its objects to read.
+    handed_over: Option<(WalId, Range<u64>)>,
     phase: Phase,
     sealers: BTreeMap<WalId, Sealer>,
     /// The objects whose directories are not requested yet.
@@ -42,6 +46,8 @@ pub(super) struct Discovery {
     directory_bytes: u64,
     requested_bytes: BTreeMap<(WalId, u64), u64>,
     in_flight: usize,
+    /// The memory that is left for batches which arrive with a directory.
+    spare_bytes: u64,
     pub found: BTreeMap<PartitionId, Vec<Piece>>,
 }
 
@@ -73,6 +79,7 @@ impl Discovery {
             wals: image.wal.clone(),
             rolled_back,
             lost_below,
+            handed_over: None,
             phase: if rollback.is_some() {
                 Phase::FindLost(None)
             } else {
@@ -85,12 +92,39 @@ impl Discovery {
             directory_bytes: settings.directory_bytes,
             requested_bytes: BTreeMap::new(),
             in_flight: 0,
+            spare_bytes: settings.object_bytes.into(),
             found,
         }
     }
 
+    /// Reads a WAL from the object `from` up to `end`, without sealing it.
+    pub(super) fn read_handed_over(&mut self, from: u64, end: WalPosition) {
+        let first_live = self
+            .wals
+            .logs
+            .get(&end.wal)
+            .map_or(end.number, |wal| wal.first_live);
+        self.sealers.remove(&end.wal);
+        self.handed_over = Some((end.wal, from.max(first_live)..end.number));
+        // The last objects before a handover are few and small, so one request for each usually gets their batches too.
+        self.directory_bytes = self
+            .directory_bytes
+            .max(u64::from(self.settings.object_bytes) / 8);
+    }
+
+    /// Leaves the closed WALs alone, because the partitions still have their old leader.
+    pub(super) fn skip_seals(&mut self) {
+        self.sealers.clear();
+        self.phase = Phase::Seal;
+    }
+
+    /// Returns true if the end of every WAL was known beforehand.
+    pub(super) fn is_handover_only(&self) -> bool {
+        self.handed_over.is_some() && self.sealers.is_empty()
+    }
+
     /// The discovery has finished when this returns nothing while no request is in flight.
-    pub(super) fn next_requests(&mut self) -> Vec<(TakeoverPurpose, StoreRequest)> {
+    pub(super) fn next_requests(&mut self, reads_max: usize) -> Vec<(TakeoverPurpose, StoreRequest)> {
         let limit = self.settings.request_keys;
         let mut requests = Vec::new();
         match &self.phase {
@@ -117,12 +151,15 @@ impl Discovery {
                         .iter()
                         .flat_map(|(wal, sealer)| sealer.content().map(|number| (*wal, number)))
                         .collect();
+                    if let Some((wal, numbers)) = self.handed_over.clone() {
+                        self.unread.extend(numbers.map(|number| (wal, number)));
+                    }
                     self.phase = Phase::ReadDirectories;
-                    return self.next_requests();
+                    return self.next_requests(reads_max);
                 }
             }
             Phase::ReadDirectories => {
-                while self.requested_bytes.len() < READS_MAX
+                while self.requested_bytes.len() < reads_max
                     && let Some((wal, number)) = self.unread.pop()
                 {
                     self.requested_bytes.insert((wal, number), self.directory_bytes);
@@ -139,7 +176,7 @@ impl Discovery {
     }
 
     /// # Errors
-    /// An object of a sealed WAL is missing or damaged.
+    /// An object of a sealed WAL is missing, damaged or refused.
     pub(super) fn complete(
         &mut self,
         purpose: TakeoverPurpose,
@@ -153,6 +190,10 @@ impl Discovery {
             (TakeoverPurpose::Seal(wal, number), outcome) => self.sealer(wal).on_sealed(number, &outcome),
             (TakeoverPurpose::Directory(wal, number), outcome) => {
                 let requested = self.requested_bytes.remove(&(wal, number)).unwrap_or_default();
+                let unreadable = |reason| UnreadableObject {
+                    key: wal_object(wal, number),
+                    reason,
+                };
                 match outcome {
                     Outcome::Read(Some(bytes))
                         if bytes.len() as u64 == requested && requested < directory_bytes(&bytes) =>
@@ -161,14 +202,8 @@ impl Discovery {
                             .directory_bytes
                             .max(directory_bytes(&bytes).min(8 * requested));
                     }
-                    Outcome::Read(bytes) => {
-                        return self
-                            .add_slices(wal, number, bytes)
-                            .map_err(|reason| UnreadableObject {
-                                key: wal_object(wal, number),
-                                reason,
-                            });
-                    }
+                    Outcome::Read(bytes) => return self.add_slices(wal, number, bytes).map_err(unreadable),
+                    Outcome::Refused(reason) => return Err(unreadable(FormatError::Refused(reason))),
                     _ => {}
                 }
                 self.unread.push((wal, number));
@@ -211,6 +246,7 @@ impl Discovery {
             .logs
             .get(&wal)
             .is_some_and(|state| state.pending.contains(&partition))
+            || self.handed_over.as_ref().is_some_and(|(id, _)| *id == wal)
             || (wal.opened_at < self.lost_below && self.rolled_back.contains(&partition))
     }
 
@@ -221,14 +257,25 @@ impl Discovery {
             wal,
             number,
         };
-        for (slice, positions) in WalDirectory::decode(&bytes.ok_or(FormatError::Missing)?)?.0 {
+        let start = bytes.ok_or(FormatError::Missing)?;
+        for (slice, positions) in WalDirectory::decode(&start)?.0 {
             if self.needs(slice.partition, wal)
                 && let Some(pieces) = self.found.get_mut(&slice.partition)
             {
+                let size_bytes = u64::from(slice.size_bytes);
+                let mut bytes = None;
+                if positions.end <= start.len() as u64 && size_bytes <= self.spare_bytes {
+                    self.spare_bytes -= size_bytes;
+                    // A copy does not keep the slices of other partitions in memory.
+                    bytes = Some(Bytes::copy_from_slice(
+                        &start[positions.start as usize..positions.end as usize],
+                    ));
+                }
                 pieces.push(Piece {
                     object,
                     positions,
                     slice,
+                    bytes,
                 });
             }
         }

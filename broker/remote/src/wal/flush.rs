@@ -57,6 +57,18 @@ impl Flusher {
         }
     }
 
+    /// Makes the next poll start a flush, if there is anything to flush.
+    pub(super) fn start_soon(&mut self, writer: &Writer, now: Moment) {
+        if self.started_bytes < writer.confirmed_bytes {
+            self.due_at = Some(now);
+        }
+    }
+
+    /// Returns true if the WAL no longer has the first `confirmed_bytes` that this process has written.
+    pub(super) fn has_trimmed(&self, confirmed_bytes: u64) -> bool {
+        confirmed_bytes <= self.flushed_bytes && self.trimmable.is_none()
+    }
+
     fn maybe_start(&mut self, poll: &mut Poll<'_>, writer: &Writer, serving: &[(Leadership, ReadView)]) {
         let new_bytes = writer.confirmed_bytes - self.started_bytes;
         let now = poll.ctx.now;

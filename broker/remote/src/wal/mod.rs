@@ -4,6 +4,7 @@
 //!  append ─► local log ─► writer ─► WAL object ─► high watermark ─► acknowledgement
 //!                      └► flush ─► remote segments; the WAL is trimmed
 //!  election ─► takeover: seal the old leader's WAL, and rebuild the local log from the store
+//!  planned move ─► handover (old leader), preparation (new leader) ─► election ─► a short takeover without a seal
 //! ```
 //!
 //! Timers decide only when something happens. No safety rule depends on them.
@@ -11,12 +12,16 @@
 mod discovery;
 mod encode;
 mod flush;
+mod handover;
 mod pack_scan;
+mod preparation;
 mod probe;
 mod seal;
+mod stall;
 mod step;
 mod tail;
 mod takeover;
+mod takeovers;
 mod uploads;
 mod writer;
 
@@ -26,15 +31,19 @@ use std::time::Duration;
 
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Moment, PartitionId};
 use metadata::wal::{LeaderRequest, WalRequest};
+use partition_log::ReadView;
 
 pub use self::encode::EncodeJob;
 use self::flush::Flusher;
+use self::handover::Handovers;
 use self::pack_scan::PackScanner;
+use self::preparation::Preparations;
 use self::probe::Prober;
+pub use self::stall::{FULL_BATCH_BYTES_MIN, REQUESTS_IN_FLIGHT};
 pub use self::step::{Appended, LeadershipCheck, LocalReplica, LogCommand, WalContext, WalStep, WalTicket};
-use self::step::{Leadership, Poll, Purpose, RETRY_PAUSE, Retry, TakeoverPurpose};
+use self::step::{Leadership, Poll, Purpose, Retry, TakeoverPurpose};
 pub(crate) use self::tail::{ObjectPlace, Piece, Tail};
-use self::takeover::Takeover;
+use self::takeovers::Takeovers;
 use self::writer::Writer;
 use crate::cache::UnreadableObject;
 use crate::pack_catalog::PackCatalog;
@@ -43,6 +52,9 @@ use crate::step::Outcome;
 
 /// The longest time between two visits to all partitions.
 const SCAN_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The same while the logs of new partitions are being opened, which no image shows.
+const OPENING_SCAN_INTERVAL: Duration = Duration::from_millis(5);
 
 /// What the broker reports about its WAL.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -53,6 +65,8 @@ pub struct WalStatus {
     pub is_backlogged: bool,
     /// The store overwrites objects despite `If-None-Match`, so this broker writes no WAL.
     pub ignores_conditions: bool,
+    /// A handover waits for commits: the input for [`crate::CommitQueue::set_hurried`].
+    pub is_handing_over: bool,
     /// The reasons why takeovers have failed.
     pub problems: BTreeMap<PartitionId, String>,
     /// The input for [`crate::LeaderContext::packs`].
@@ -75,10 +89,9 @@ pub struct WalManager {
     writer: Writer,
     flusher: Flusher,
     pack_scanner: PackScanner,
-    takeover: Option<Takeover>,
-    takeovers: u64,
-    /// The partitions whose takeover has failed, with the time of the next attempt and the reason.
-    failed: BTreeMap<Leadership, (Moment, Option<String>)>,
+    handovers: Handovers,
+    preparations: Preparations,
+    takeovers: Takeovers,
     /// The partitions without a usable log, and since when.
     offline: BTreeMap<Leadership, Moment>,
     resignations: BTreeMap<Leadership, Retry>,
@@ -99,9 +112,9 @@ impl WalManager {
             writer: Writer::default(),
             flusher: Flusher::default(),
             pack_scanner: PackScanner::default(),
-            takeover: None,
-            takeovers: 0,
-            failed: BTreeMap::new(),
+            handovers: Handovers::default(),
+            preparations: Preparations::default(),
+            takeovers: Takeovers::default(),
             offline: BTreeMap::new(),
             resignations: BTreeMap::new(),
         }
@@ -143,18 +156,15 @@ impl WalManager {
             led: &led,
             steps: Vec::new(),
         };
-        self.continue_takeover(&mut poll);
+        self.continue_takeovers(&mut poll);
         if self.scan_at <= ctx.now {
-            self.scan_at = ctx.now.after(SCAN_INTERVAL);
-            self.writer.follow_image(&mut poll, self.writer_id);
-            self.check_store(&mut poll);
-            self.scan_partitions(&mut poll);
-            self.pack_scanner.poll(&mut poll);
+            self.scan(&mut poll);
         }
         self.pack_scanner.send_requests(&mut poll);
         if self.can_write(&poll) {
             self.writer.poll(&mut poll);
         }
+        self.handovers.finish(&mut poll, &self.writer);
         let timers = [
             self.writer.due_at,
             self.writer
@@ -185,11 +195,8 @@ impl WalManager {
             is_backlogged: self.settings.unconfirmed_bytes_max < unconfirmed_bytes
                 || self.settings.unflushed_bytes_max < unflushed_bytes,
             ignores_conditions: self.is_needed && self.prober.ignores_conditions,
-            problems: self
-                .failed
-                .iter()
-                .filter_map(|((id, _), (_, reason))| Some((*id, reason.clone()?)))
-                .collect(),
+            is_handing_over: self.handovers.is_flushing(),
+            problems: self.takeovers.problems(),
             packs: self.pack_scanner.result.clone(),
         }
     }
@@ -202,7 +209,10 @@ impl WalManager {
                 Purpose::Log(leadership) | Purpose::Takeover(_, TakeoverPurpose::Log(leadership)),
                 Outcome::Rejected,
             ) => self.resign(leadership, now),
-            (Purpose::Takeover(..), Outcome::Failed) => self.prober.suspect(now, now),
+            (Purpose::Takeover(..) | Purpose::Preparation(..), Outcome::Failed | Outcome::Refused(_)) => {
+                self.prober.suspect(now, now)
+            }
+            (Purpose::Upload(..), _) => self.prober.on_upload(&outcome, &self.settings, now),
             _ => {}
         }
         match (purpose, outcome) {
@@ -232,14 +242,14 @@ impl WalManager {
                     uploads.complete(number, &outcome, now);
                 }
             }
+            (Purpose::Flushed(leadership), _) => self.handovers.on_flush_reported(leadership, now),
+            (Purpose::HandOver(leadership), _) => self.handovers.on_election_requested(leadership, now),
+            (Purpose::Prepared(id), _) => self.preparations.on_reported(id, now),
+            (Purpose::Preparation(number, purpose), outcome) => {
+                self.preparations.complete(number, purpose, outcome, now)
+            }
             (Purpose::Takeover(number, purpose), outcome) => {
-                if let Some(takeover) = self
-                    .takeover
-                    .as_mut()
-                    .filter(|takeover| takeover.number == number)
-                {
-                    takeover.complete(purpose, outcome);
-                }
+                self.takeovers.complete(number, purpose, outcome)
             }
             (Purpose::PackScan(number, request), outcome) => {
                 self.pack_scanner
@@ -275,54 +285,70 @@ impl WalManager {
         }
     }
 
-    fn continue_takeover(&mut self, poll: &mut Poll<'_>) {
-        let Some(takeover) = &mut self.takeover else {
-            return;
-        };
-        let has_ended = takeover.poll(poll);
-        let retry_at = poll.ctx.now.after(RETRY_PAUSE);
-        self.failed.extend(
-            takeover
-                .failed
-                .drain(..)
-                .map(|(leadership, reason)| (leadership, (retry_at, reason))),
-        );
-        if has_ended {
-            self.failed
-                .retain(|(id, _), _| !takeover.partitions.contains_key(id));
-            self.takeover = None;
+    fn continue_takeovers(&mut self, poll: &mut Poll<'_>) {
+        if self.preparations.poll(poll) {
+            self.scan_at = poll.ctx.now;
+        }
+        if self.takeovers.poll(poll) {
+            self.writer.hurry(poll.ctx.now);
             self.scan_at = poll.ctx.now;
         }
     }
 
-    fn scan_partitions(&mut self, poll: &mut Poll<'_>) {
+    fn scan(&mut self, poll: &mut Poll<'_>) {
+        let now = poll.ctx.now;
+        self.scan_at = now.after(SCAN_INTERVAL);
+        self.writer.follow_image(poll, self.writer_id);
+        self.takeovers.follow_image(poll);
+        self.check_store(poll);
+        self.handovers
+            .follow_image(poll, &mut self.writer, &mut self.flusher);
+        let (serving, waiting) = self.find_replicas(poll);
+        self.send_resignations(poll);
+        self.flusher.poll(poll, &self.writer, &serving);
+        self.handovers.report_flushes(poll, &self.writer, &self.flusher);
+        if self.can_write(poll) {
+            self.preparations.follow_image(poll);
+            // Partitions that were elected together share their takeover.
+            if self
+                .offline
+                .values()
+                .any(|since| now.since(*since) < SCAN_INTERVAL)
+            {
+                self.scan_at = now.after(OPENING_SCAN_INTERVAL);
+            } else {
+                self.takeovers.start(poll, &waiting, &mut self.preparations);
+            }
+            self.continue_takeovers(poll);
+        }
+        self.pack_scanner.poll(poll);
+    }
+
+    /// Returns the partitions that serve, and those that need a takeover.
+    fn find_replicas(&mut self, poll: &Poll<'_>) -> (Vec<(Leadership, ReadView)>, Vec<Leadership>) {
         let now = poll.ctx.now;
         let was_offline = std::mem::take(&mut self.offline);
         let mut serving = Vec::new();
-        let mut waiting = BTreeMap::new();
-        for leadership @ (id, epoch) in poll.led.iter().map(|(id, epoch)| (*id, *epoch)) {
+        let mut waiting = Vec::new();
+        for leadership @ (id, _) in poll.led.iter().map(|(id, epoch)| (*id, *epoch)) {
             match poll.replica(leadership) {
                 Some(replica) if replica.is_serving => serving.push((leadership, replica.log)),
                 // After a rollback, the partition's task first finds the newest manifest.
-                Some(_)
-                    if poll.ctx.image.is_remote_log_stale(id)
-                        || self
-                            .failed
-                            .get(&leadership)
-                            .is_some_and(|(retry_at, _)| now < *retry_at) => {}
-                Some(_) => drop(waiting.insert(id, epoch)),
+                Some(_) if poll.ctx.image.is_remote_log_stale(id) => {}
+                Some(_) => waiting.push(leadership),
                 None => {
-                    let since = *self
-                        .offline
-                        .entry(leadership)
-                        .or_insert(was_offline.get(&leadership).copied().unwrap_or(now));
+                    let since = was_offline.get(&leadership).copied().unwrap_or(now);
+                    self.offline.insert(leadership, since);
                     if self.settings.failing_after / 2 <= now.since(since) {
                         self.resign(leadership, now);
                     }
                 }
             }
         }
-        self.failed.retain(|leadership, _| poll.leads(*leadership));
+        (serving, waiting)
+    }
+
+    fn send_resignations(&mut self, poll: &mut Poll<'_>) {
         self.resignations.retain(|leadership, _| poll.leads(*leadership));
         for (&(id, epoch), retry) in &mut self.resignations {
             poll.commit(
@@ -330,12 +356,6 @@ impl WalManager {
                 Purpose::Resign((id, epoch)),
                 WalRequest::Leader(id, epoch, LeaderRequest::Resign),
             );
-        }
-        self.flusher.poll(poll, &self.writer, &serving);
-        if self.takeover.is_none() && !waiting.is_empty() && self.can_write(poll) {
-            self.takeovers += 1;
-            self.takeover = Some(Takeover::new(self.takeovers, waiting, poll));
-            self.continue_takeover(poll);
         }
     }
 

@@ -111,11 +111,11 @@ impl PackScanner {
             (PackRequest::List, Outcome::Listed(keys)) => scan.on_listed(keys, settings),
             (PackRequest::Directory(pack, requested), Outcome::Read(bytes)) => {
                 if let Err(reason) = scan.on_read(pack, requested, bytes) {
-                    let key = keys::pack(pack);
-                    self.result = Some(Err(UnreadableObject { key, reason }));
-                    self.scan_at = now.after(RETRY_PAUSE);
-                    return;
+                    return self.fail(pack, reason, now);
                 }
+            }
+            (PackRequest::Directory(pack, _), Outcome::Refused(reason)) => {
+                return self.fail(pack, FormatError::Refused(reason), now);
             }
             _ => scan.unsent.push(request),
         }
@@ -125,6 +125,12 @@ impl PackScanner {
         } else {
             self.scan = Some(scan);
         }
+    }
+
+    fn fail(&mut self, pack: ObjectId, reason: FormatError, now: Moment) {
+        let key = keys::pack(pack);
+        self.result = Some(Err(UnreadableObject { key, reason }));
+        self.scan_at = now.after(RETRY_PAUSE);
     }
 }
 

@@ -1,16 +1,22 @@
-//! Tests whether this broker can write a WAL, and reports the result to the controller.
+//! Tests whether this broker can write a WAL and take one over, and reports the result to the controller.
 //!
 //! The test creates one object until the store says that it exists. A store that accepts it twice ignores the condition,
-//! and would let a deposed leader overwrite a seal.
+//! and would let a deposed leader overwrite a seal. The test then lists a WAL, as a takeover does.
 
 use bytes::Bytes;
 use ids::{MetadataOffset, Moment};
-use metadata::wal::{StoreReport, WalRequest};
+use metadata::wal::{StoreReport, WalId, WalRequest};
 
 use super::step::{Poll, Purpose, Retry, WalStep};
-use crate::keys::PROBE;
+use crate::keys::{PROBE, wal_prefix};
 use crate::settings::WalSettings;
 use crate::step::{Outcome, StoreRequest};
+
+/// No WAL has this ID, so the listing is empty.
+const UNUSED_WAL: WalId = WalId {
+    opened_at: MetadataOffset(0),
+    writer: 0,
+};
 
 #[derive(Debug, Default)]
 pub(super) struct Prober {
@@ -22,6 +28,10 @@ pub(super) struct Prober {
     has_created: bool,
     /// The next offset of the image when the request in flight was sent.
     in_flight: Option<MetadataOffset>,
+    /// The same for a write that has passed, while the listing has not.
+    written_at: Option<MetadataOffset>,
+    /// The store has refused an upload, so no test counts until this time. It may still accept the test's small object.
+    distrusted_until: Moment,
     paused_until: Moment,
     result: Option<StoreReport>,
     pub report: Retry,
@@ -32,6 +42,17 @@ impl Prober {
     pub(super) fn suspect(&mut self, since: Moment, now: Moment) {
         if self.paused_until <= now {
             self.started_at.get_or_insert(since.max(self.paused_until));
+        }
+    }
+
+    pub(super) fn on_upload(&mut self, outcome: &Outcome, settings: &WalSettings, now: Moment) {
+        match outcome {
+            Outcome::Refused(_) => {
+                self.started_at.get_or_insert(now);
+                self.distrusted_until = now.after(6 * settings.failing_after);
+            }
+            Outcome::Done => self.distrusted_until = now,
+            _ => {}
         }
     }
 
@@ -63,13 +84,10 @@ impl Prober {
             && self.in_flight.is_none()
             && poll.ctx.is_store_verified
             && !self.ignores_conditions
+            && self.distrusted_until <= now
         {
             self.in_flight = Some(image.next_offset);
-            let request = StoreRequest::Create {
-                key: PROBE.to_owned(),
-                bytes: Bytes::from_static(b"millrace"),
-            };
-            poll.push(Purpose::Probe, WalStep::Store(request));
+            poll.push(Purpose::Probe, WalStep::Store(self.next_request()));
         }
         let Some(result) = self.result else {
             return;
@@ -89,19 +107,38 @@ impl Prober {
         }
     }
 
+    fn next_request(&self) -> StoreRequest {
+        match self.written_at {
+            None => StoreRequest::Create {
+                key: PROBE.to_owned(),
+                bytes: Bytes::from_static(b"millrace"),
+            },
+            Some(_) => StoreRequest::ListSizes {
+                prefix: wal_prefix(UNUSED_WAL),
+                after: None,
+                limit: 1,
+            },
+        }
+    }
+
     pub(super) fn complete(&mut self, outcome: &Outcome, settings: &WalSettings, now: Moment) {
-        let mut checked_at = self.in_flight.take().unwrap_or_default();
+        let sent_at = self.in_flight.take();
+        let written_at = self.written_at.take();
         match outcome {
             Outcome::Done => self.ignores_conditions = std::mem::replace(&mut self.has_created, true),
             Outcome::Exists => {
+                self.is_verified = true;
+                self.has_created = false;
+                self.written_at = sent_at;
+            }
+            Outcome::ListedSizes(_) if self.distrusted_until <= now => {
+                let mut checked_at = written_at.unwrap_or_default();
                 self.paused_until = now.after(settings.failing_after / 10);
                 if self.result.is_some_and(|report| !report.is_working) {
                     // After an outage, the first broker to notice its end must not attract all partitions.
                     checked_at = MetadataOffset(0);
                     self.paused_until = now.after(settings.failing_after);
                 }
-                self.is_verified = true;
-                self.has_created = false;
                 self.started_at = None;
                 self.result = Some(StoreReport {
                     is_working: true,

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::remote::{ObjectId, RemoteChange};
-use metadata::wal::{WalId, WalRequest};
+use metadata::wal::{HandoverStage, WalId, WalRequest};
 use partition_log::{ReadView, RestartPoint};
 
 use super::encode::EncodeJob;
@@ -64,7 +64,7 @@ pub struct LeadershipCheck {
 }
 
 /// A step for the broker to execute. Each ends with a call of [`super::WalManager::complete`]. Steps run concurrently, but
-/// the commands for one log must be applied in order.
+/// the commands for one log must be applied in order, and the commits of one poll should reach the controller together.
 #[derive(Clone, Debug)]
 pub enum WalStep {
     Store(StoreRequest),
@@ -75,6 +75,8 @@ pub enum WalStep {
     /// Look up [`crate::RemoteReader::restart_point`] at the remote end, and apply it as [`LogCommand::Restart`]. The
     /// outcome is `Failed` if the lookup fails or times out.
     Restart(PartitionId, LeaderEpoch),
+    /// Only look up that restart point, so that the cache has it. The partition has no local replica yet.
+    Prefetch(PartitionId),
     /// The outcome is `Done`, or `Rejected` if the log has failed or the replica is in another leader epoch.
     Log(PartitionId, LeaderEpoch, LogCommand),
 }
@@ -113,6 +115,11 @@ pub(super) enum Purpose {
     Trim,
     Release(Leadership),
     Resign(Leadership),
+    Flushed(Leadership),
+    HandOver(Leadership),
+    Prepared(PartitionId),
+    /// A step of the preparation with this number.
+    Preparation(u64, TakeoverPurpose),
     /// A command whose outcome matters only if the log has failed.
     Log(Leadership),
     /// A step of the takeover with this number.
@@ -137,6 +144,7 @@ pub(super) enum TakeoverPurpose {
     Read(usize),
     Log(Leadership),
     CheckEpoch(Leadership),
+    Prefetch(PartitionId),
 }
 
 /// What the parts of the manager share during one poll.
@@ -164,6 +172,14 @@ impl Poll<'_> {
     pub(super) fn flushed_end(&self, partition: PartitionId) -> Offset {
         let log = self.ctx.image.remote.log(partition);
         log.start.max(log.end)
+    }
+
+    /// Returns the handovers of the partitions that this broker is about to get, or has just got.
+    pub(super) fn incoming(&self) -> impl Iterator<Item = (PartitionId, HandoverStage)> {
+        let handovers = self.ctx.image.wal.handovers.iter();
+        handovers
+            .filter(|(_, handover)| handover.to == self.me)
+            .map(|(id, handover)| (*id, handover.stage))
     }
 
     pub(super) fn push(&mut self, purpose: Purpose, step: WalStep) {

@@ -25,6 +25,8 @@ pub(crate) struct Piece {
     pub object: ObjectPlace,
     pub positions: Range<u64>,
     pub slice: WalSlice,
+    /// The bytes at these positions, if they came with the directory.
+    pub bytes: Option<Bytes>,
 }
 
 /// The records of one partition that only WALs have.
@@ -37,7 +39,7 @@ pub(crate) struct Tail {
     pub pieces: Vec<Piece>,
 }
 
-/// One request, and the pieces in it.
+/// One request, and the pieces in it. The range is empty if every piece already has its bytes.
 #[derive(Debug)]
 pub(super) struct Read {
     pub object: ObjectPlace,
@@ -117,7 +119,8 @@ pub(super) fn plan_reads(tails: Vec<Vec<Piece>>) -> Vec<Read> {
             let count = tail.iter().take_while(|piece| piece.object == object).count();
             pieces.extend(tail.drain(..count));
         }
-        let positions = pieces.iter().map(|piece| piece.positions.clone());
+        let missing = pieces.iter().filter(|piece| piece.bytes.is_none());
+        let positions = missing.map(|piece| piece.positions.clone());
         let range = positions
             .reduce(|one, other| one.start.min(other.start)..one.end.max(other.end))
             .unwrap_or_default();
@@ -133,17 +136,23 @@ pub(super) fn plan_reads(tails: Vec<Vec<Piece>>) -> Vec<Read> {
 impl Read {
     /// Returns the needed batches of a piece from the downloaded range, or `None` if they are damaged.
     pub(super) fn batches(&self, piece: &Piece, downloaded: &Bytes) -> Option<Bytes> {
-        let start = (piece.positions.start - self.range.start) as usize;
-        let end = (piece.positions.end - self.range.start) as usize;
-        let bytes = downloaded
-            .get(start..end)
-            .filter(|bytes| crc32c::crc32c(bytes) == piece.slice.crc)?;
-        let buffer = BatchBuffer(downloaded.slice_ref(bytes));
+        let bytes = match &piece.bytes {
+            Some(bytes) => bytes.clone(),
+            None => {
+                let start = (piece.positions.start - self.range.start) as usize;
+                let end = (piece.positions.end - self.range.start) as usize;
+                downloaded.slice_ref(downloaded.get(start..end)?)
+            }
+        };
+        if crc32c::crc32c(&bytes) != piece.slice.crc {
+            return None;
+        }
+        let buffer = BatchBuffer(bytes);
         let position = |offset: Offset| {
             buffer
                 .headers()
                 .find(|(_, header)| offset.0 <= header.last_offset())
-                .map_or(bytes.len(), |(position, _)| position)
+                .map_or(buffer.0.len(), |(position, _)| position)
         };
         Some(
             buffer

@@ -6,8 +6,10 @@
 //! ```
 //!
 //! The leader epochs are checked with the controller, because the WALs of a deposed broker's partitions may have been
-//! deleted. It could acknowledge nothing, but would show consumers a log that is too short.
+//! deleted. It could acknowledge nothing, but would show consumers a log that is too short. After a handover, the objects
+//! to read are known, so a deleted one is noticed without that.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
@@ -34,7 +36,7 @@ enum Phase {
 
 #[derive(Debug)]
 pub(super) struct Takeover {
-    pub number: u64,
+    number: u64,
     /// The partitions that have not failed.
     pub partitions: BTreeMap<PartitionId, LeaderEpoch>,
     /// The partitions that need another takeover, with the reason if an operator should know it.
@@ -46,18 +48,22 @@ pub(super) struct Takeover {
     /// The number of reads that were passed to the logs.
     appended: usize,
     /// The following reads that were requested, with their results.
-    downloads: VecDeque<Option<Option<Bytes>>>,
+    downloads: VecDeque<Option<Result<Bytes, FormatError>>>,
     queued: Vec<(TakeoverPurpose, WalStep)>,
-    /// The steps that are queued or in flight, and those of them that change a log.
+    /// The steps that are queued or in flight, and for each partition those of them that change its log.
     unfinished: usize,
-    unfinished_commands: usize,
+    unfinished_commands: BTreeMap<PartitionId, usize>,
 }
 
 impl Takeover {
-    pub(super) fn new(number: u64, partitions: BTreeMap<PartitionId, LeaderEpoch>, poll: &Poll<'_>) -> Self {
+    pub(super) fn new(
+        number: u64,
+        partitions: BTreeMap<PartitionId, LeaderEpoch>,
+        discovery: Discovery,
+    ) -> Self {
         let mut takeover = Self {
             number,
-            discovery: Discovery::new(poll.ctx.image, partitions.keys().copied(), poll.settings),
+            discovery,
             partitions: partitions.clone(),
             failed: Vec::new(),
             phase: Phase::Discovery,
@@ -67,7 +73,7 @@ impl Takeover {
             downloads: VecDeque::new(),
             queued: Vec::new(),
             unfinished: 0,
-            unfinished_commands: 0,
+            unfinished_commands: BTreeMap::new(),
         };
         for (id, epoch) in partitions {
             takeover.queue(TakeoverPurpose::Log((id, epoch)), WalStep::Restart(id, epoch));
@@ -75,22 +81,27 @@ impl Takeover {
         takeover
     }
 
-    /// Returns true once the takeover has ended.
-    pub(super) fn poll(&mut self, poll: &mut Poll<'_>) -> bool {
+    /// Returns true while no other takeover may build this partition's log, because a command could still reach it.
+    pub(super) fn uses_log(&self, id: PartitionId) -> bool {
+        self.partitions.contains_key(&id) || self.unfinished_commands.contains_key(&id)
+    }
+
+    /// Returns true once the takeover has ended. It shares the limits on reads with the others of `running` takeovers.
+    pub(super) fn poll(&mut self, poll: &mut Poll<'_>, running: usize) -> bool {
         self.partitions.retain(|id, epoch| poll.leads((*id, *epoch)));
         if !self.partitions.is_empty() {
-            self.advance(poll);
+            self.advance(poll, running);
         }
         for (purpose, step) in self.queued.drain(..) {
             poll.push(Purpose::Takeover(self.number, purpose), step);
         }
-        // A command must not reach a log that the next takeover is building.
-        self.unfinished_commands == 0 && (self.partitions.is_empty() || self.phase == Phase::Serve)
+        self.unfinished_commands.is_empty() && (self.partitions.is_empty() || self.phase == Phase::Serve)
     }
 
-    fn advance(&mut self, poll: &Poll<'_>) {
+    fn advance(&mut self, poll: &Poll<'_>, running: usize) {
+        let reads_max = (READS_MAX / running).max(1);
         if self.phase == Phase::Discovery {
-            for (purpose, request) in self.discovery.next_requests() {
+            for (purpose, request) in self.discovery.next_requests(reads_max) {
                 self.queue(purpose, WalStep::Store(request));
             }
             if self.unfinished == 0 {
@@ -98,7 +109,13 @@ impl Takeover {
             }
         }
         if self.phase == Phase::Replay {
-            self.replay(UNCONFIRMED_OBJECTS_MAX * u64::from(poll.settings.object_bytes));
+            let bytes_max = UNCONFIRMED_OBJECTS_MAX * u64::from(poll.settings.object_bytes) / running as u64;
+            loop {
+                self.request_downloads(reads_max, bytes_max);
+                if !self.append_next_download() {
+                    break;
+                }
+            }
             if self.unfinished == 0 {
                 self.phase = Phase::Serve;
                 for (id, start) in std::mem::take(&mut self.log_starts) {
@@ -116,7 +133,9 @@ impl Takeover {
                 self.discovery.found.remove(&id).unwrap_or_default(),
             ) {
                 Ok(tail) => {
-                    self.check_epoch((id, epoch));
+                    if !self.discovery.is_handover_only() {
+                        self.check_epoch((id, epoch));
+                    }
                     if let Some(start) = tail.restart_at {
                         self.command(id, LogCommand::Restart(empty_log(start)));
                     }
@@ -136,37 +155,45 @@ impl Takeover {
         self.phase = Phase::Replay;
     }
 
-    /// Appends one download at a time, and keeps up to `bytes_max` of further ones in flight.
-    fn replay(&mut self, bytes_max: u64) {
-        while self.unfinished_commands == 0
-            && let Some(bytes) = self.downloads.front_mut().and_then(Option::take)
-        {
-            for piece in std::mem::take(&mut self.reads[self.appended].pieces) {
-                let batches = bytes.as_ref().map(|bytes| {
-                    self.reads[self.appended]
-                        .batches(&piece, bytes)
-                        .ok_or(FormatError::Damaged)
-                });
-                match batches.unwrap_or(Err(FormatError::Missing)) {
-                    Ok(batches) => self.command(piece.slice.partition, LogCommand::Append(batches)),
-                    Err(reason) => {
-                        let key = wal_object(piece.object.wal, piece.object.number);
-                        self.fail(
-                            piece.slice.partition,
-                            Some(UnreadableObject { key, reason }.to_string()),
-                        );
-                    }
+    /// Appends one download at a time. Returns false if the next one has to wait.
+    fn append_next_download(&mut self) -> bool {
+        if !self.unfinished_commands.is_empty() {
+            return false;
+        }
+        let Some(Some(downloaded)) = self.downloads.pop_front_if(|download| download.is_some()) else {
+            return false;
+        };
+        for piece in std::mem::take(&mut self.reads[self.appended].pieces) {
+            let read = &self.reads[self.appended];
+            let batches = downloaded
+                .clone()
+                .and_then(|bytes| read.batches(&piece, &bytes).ok_or(FormatError::Damaged));
+            match batches {
+                Ok(batches) => self.command(piece.slice.partition, LogCommand::Append(batches)),
+                Err(reason) => {
+                    let key = wal_object(piece.object.wal, piece.object.number);
+                    let object = UnreadableObject { key, reason };
+                    self.fail(piece.slice.partition, Some(object.to_string()));
                 }
             }
-            self.downloads.pop_front();
-            self.appended += 1;
         }
+        self.appended += 1;
+        true
+    }
+
+    /// Keeps at least one download in flight, and further ones within the limits.
+    fn request_downloads(&mut self, reads_max: usize, bytes_max: u64) {
         let mut bytes = 0;
-        for index in (self.appended..self.reads.len()).take(READS_MAX) {
-            bytes += self.reads[index].range.end - self.reads[index].range.start;
-            if index == self.appended + self.downloads.len()
-                && (bytes <= bytes_max || self.downloads.is_empty())
-            {
+        for index in (self.appended..self.reads.len()).take(reads_max) {
+            let range = &self.reads[index].range;
+            bytes += range.end - range.start;
+            let is_next = index == self.appended + self.downloads.len();
+            if !is_next || (bytes_max < bytes && !self.downloads.is_empty()) {
+                continue;
+            }
+            if range.is_empty() {
+                self.downloads.push_back(Some(Ok(Bytes::new())));
+            } else {
                 self.downloads.push_back(None);
                 self.download(index);
             }
@@ -175,13 +202,23 @@ impl Takeover {
 
     pub(super) fn complete(&mut self, purpose: TakeoverPurpose, outcome: Outcome) {
         self.unfinished -= 1;
-        self.unfinished_commands -= usize::from(matches!(purpose, TakeoverPurpose::Log(_)));
+        if let TakeoverPurpose::Log((id, _)) = purpose
+            && let Entry::Occupied(mut count) = self.unfinished_commands.entry(id)
+        {
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
+            }
+        }
         match (purpose, outcome) {
             (TakeoverPurpose::Log(_) | TakeoverPurpose::CheckEpoch(_), Outcome::Done) => {}
             (TakeoverPurpose::CheckEpoch(leadership), Outcome::Failed) => self.check_epoch(leadership),
             (TakeoverPurpose::Log((id, _)) | TakeoverPurpose::CheckEpoch((id, _)), _) => self.fail(id, None),
             (TakeoverPurpose::Read(index), Outcome::Read(bytes)) => {
-                self.downloads[index - self.appended] = Some(bytes)
+                self.downloads[index - self.appended] = Some(bytes.ok_or(FormatError::Missing));
+            }
+            (TakeoverPurpose::Read(index), Outcome::Refused(reason)) => {
+                self.downloads[index - self.appended] = Some(Err(FormatError::Refused(reason)));
             }
             (TakeoverPurpose::Read(index), _) => self.download(index),
             (_, outcome) => {
@@ -231,7 +268,9 @@ impl Takeover {
 
     fn queue(&mut self, purpose: TakeoverPurpose, step: WalStep) {
         self.unfinished += 1;
-        self.unfinished_commands += usize::from(matches!(purpose, TakeoverPurpose::Log(_)));
+        if let TakeoverPurpose::Log((id, _)) = purpose {
+            *self.unfinished_commands.entry(id).or_default() += 1;
+        }
         self.queued.push((purpose, step));
     }
 }

@@ -57,6 +57,14 @@ impl Uploads {
         }
     }
 
+    /// Returns the uploads of the next WAL, which keep the measured latencies.
+    pub(super) fn continue_in(self, wal: WalId) -> Self {
+        Self {
+            latencies: self.latencies,
+            ..Self::new(wal)
+        }
+    }
+
     pub(super) fn first_unconfirmed(&self) -> u64 {
         self.unconfirmed
             .keys()
@@ -84,12 +92,14 @@ impl Uploads {
             .min()
     }
 
-    pub(super) fn add(&mut self, object: WalObject, now: Moment) {
+    /// In a hurry, half of the uploads get a second attempt.
+    pub(super) fn add(&mut self, object: WalObject, is_hurried: bool, now: Moment) {
+        let factor = if is_hurried { 1 } else { 2 };
         let mut sorted = Vec::from(self.latencies.clone());
         sorted.sort_unstable();
         let hedge_at = sorted
             .get(sorted.len() / 2)
-            .map(|median| now.after(HEDGE_DELAY_MIN.max(2 * *median)));
+            .map(|median| now.after(HEDGE_DELAY_MIN.max(factor * *median)));
         let upload = Upload {
             object,
             state: State::Unstored,

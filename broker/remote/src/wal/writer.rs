@@ -4,15 +4,20 @@
 //! leader epoch closes that WAL, so the next leader seals it before it serves.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ids::{Moment, Offset};
-use metadata::wal::{WalId, WalRequest};
+use metadata::wal::{WalId, WalPosition, WalRequest};
 
 use super::encode::{EncodeJob, Source};
+use super::stall::StallDetector;
 use super::step::{Appended, Leadership, LeadershipCheck, LogCommand, Poll, Purpose, Retry, WalStep};
 use super::uploads::Uploads;
 use crate::format::{WalObject, WalSlice};
 use crate::mutants::{self, Mutant};
+
+/// Covers the retries of the producers whose partitions have moved.
+const HURRY_TIME: Duration = Duration::from_secs(1);
 
 /// An offset, and the bytes that were appended before it in the leader epoch.
 #[derive(Clone, Copy, Debug)]
@@ -61,6 +66,11 @@ pub(super) struct Writer {
     /// The cursors with unconfirmed records.
     active: BTreeSet<Leadership>,
     checks: BTreeMap<Leadership, PendingCheck>,
+    /// The partitions that are being handed over, each with the bytes that were appended too late.
+    stopped: BTreeMap<Leadership, u64>,
+    /// Until this time, objects are written at the urgent interval.
+    hurried_until: Moment,
+    stall: StallDetector,
     pub uploads: Option<Uploads>,
     pub open: Retry,
     is_encoding: bool,
@@ -74,6 +84,10 @@ pub(super) struct Writer {
 impl Writer {
     pub(super) fn on_appended(&mut self, appended: &Appended) {
         let leadership = (appended.partition, appended.leader_epoch);
+        if let Some(ignored_bytes) = self.stopped.get_mut(&leadership) {
+            *ignored_bytes += u64::from(appended.size_bytes);
+            return;
+        }
         let start = Position {
             offset: appended.offsets.start,
             bytes: 0,
@@ -88,6 +102,7 @@ impl Writer {
             is_unreadable: false,
         });
         cursor.appended.advance(appended.offsets.end, appended.size_bytes);
+        self.stall.on_appended(appended.size_bytes);
         if appended.is_urgent {
             cursor.urgent_end = appended.offsets.end;
         }
@@ -95,10 +110,37 @@ impl Writer {
     }
 
     pub(super) fn check_leadership(&mut self, check: LeadershipCheck) {
-        let id = check.id;
-        let object = self.next_object();
-        self.checks
-            .insert((check.partition, check.leader_epoch), PendingCheck { id, object });
+        let leadership = (check.partition, check.leader_epoch);
+        // After a handover, a WAL without a seal does not prove that there is no newer leader.
+        if !self.stopped.contains_key(&leadership) {
+            let id = check.id;
+            let object = self.next_object();
+            self.checks.insert(leadership, PendingCheck { id, object });
+        }
+    }
+
+    /// Writes what the partition has appended so far, and nothing more in this leader epoch.
+    pub(super) fn stop_writing(&mut self, leadership: Leadership, now: Moment) {
+        self.stopped.insert(leadership, 0);
+        self.encoded_at = None;
+        self.hurry(now);
+    }
+
+    /// Shortens the interval for a moment, because writes have already waited for a change of their leader.
+    pub(super) fn hurry(&mut self, now: Moment) {
+        self.hurried_until = now.after(HURRY_TIME);
+    }
+
+    pub(super) fn is_confirmed(&self, leadership: Leadership) -> bool {
+        !self.active.contains(&leadership)
+    }
+
+    /// Returns the end of the confirmed objects of the open WAL.
+    pub(super) fn position(&self) -> Option<WalPosition> {
+        self.uploads.as_ref().map(|uploads| WalPosition {
+            wal: uploads.wal,
+            number: uploads.first_unconfirmed(),
+        })
     }
 
     fn next_object(&self) -> u64 {
@@ -116,6 +158,7 @@ impl Writer {
             .iter()
             .map(|leadership| &self.cursors[leadership])
             .map(|cursor| cursor.appended.bytes - cursor.confirmed.bytes)
+            .chain(self.stopped.values().copied())
             .sum()
     }
 
@@ -136,13 +179,18 @@ impl Writer {
         self.active
             .retain(|leadership| self.cursors.contains_key(leadership));
         self.checks.retain(|leadership, _| poll.leads(*leadership));
+        self.stopped.retain(|leadership, _| poll.leads(*leadership));
         let open = image
             .wal
             .open_log(poll.me)
             .map(|(id, _)| id)
             .filter(|id| id.writer == writer);
         if open != self.uploads.as_ref().map(|uploads| uploads.wal) {
-            self.uploads = open.map(Uploads::new);
+            let previous = self.uploads.take();
+            self.uploads = open.map(|wal| match previous {
+                Some(previous) => previous.continue_in(wal),
+                None => Uploads::new(wal),
+            });
             self.open = Retry::default();
             self.encoded_at = None;
             for check in self.checks.values_mut() {
@@ -154,13 +202,15 @@ impl Writer {
                 }
             }
         }
-        if open.is_none() && !poll.led.is_empty() {
+        let needs_wal = !poll.led.is_empty() || poll.incoming().next().is_some();
+        if open.is_none() && needs_wal {
             poll.commit(&mut self.open, Purpose::Open, WalRequest::Open { writer });
         }
     }
 
     pub(super) fn poll(&mut self, poll: &mut Poll<'_>) {
         self.due_at = None;
+        self.stall.on_polled(poll.ctx.now);
         let Some(uploads) = &mut self.uploads else { return };
         let confirmed = uploads.poll(poll);
         let first_unconfirmed = uploads.first_unconfirmed();
@@ -182,6 +232,7 @@ impl Writer {
     fn confirm(&mut self, poll: &mut Poll<'_>, slice: &WalSlice) {
         let leadership = (slice.partition, slice.leader_epoch);
         self.confirmed_bytes += u64::from(slice.size_bytes);
+        self.stall.on_confirmed(poll.ctx.now);
         let Some(cursor) = self.cursors.get_mut(&leadership) else {
             return;
         };
@@ -202,17 +253,14 @@ impl Writer {
         let mut waiting: Vec<_> = cursors
             .filter(|(_, cursor)| cursor.written.offset < cursor.appended.offset && !cursor.is_unreadable)
             .collect();
-        let is_urgent = |cursor: &Cursor| cursor.written.offset < cursor.urgent_end;
-        let interval = if waiting.iter().any(|(_, cursor)| is_urgent(cursor)) {
-            settings.urgent_interval.min(settings.interval)
-        } else {
-            settings.interval
-        };
         let bytes: u64 = waiting
             .iter()
             .map(|(_, cursor)| cursor.appended.bytes - cursor.written.bytes)
             .sum();
-        let due_at = self.encoded_at.map_or(now, |at| at.after(interval));
+        let is_urgent = waiting
+            .iter()
+            .any(|(_, cursor)| cursor.written.offset < cursor.urgent_end);
+        let due_at = self.next_object_at(is_urgent, bytes, poll);
         if now < due_at && bytes < settings.object_bytes.into() {
             self.due_at = (0 < bytes || self.has_unwritten_check()).then_some(due_at);
             return;
@@ -234,8 +282,22 @@ impl Writer {
         if !job.sources.is_empty() || self.has_unwritten_check() {
             self.is_encoding = true;
             self.encoded_at = Some(now);
+            self.stall.on_written();
             poll.push(Purpose::Encode(wal), WalStep::Encode(job));
         }
+    }
+
+    fn next_object_at(&self, is_urgent: bool, waiting_bytes: u64, poll: &Poll<'_>) -> Moment {
+        let Some(encoded_at) = self.encoded_at else {
+            return poll.ctx.now;
+        };
+        let regular = encoded_at.after(poll.settings.interval);
+        let earliest = regular.min(encoded_at.after(poll.settings.urgent_interval));
+        if is_urgent || poll.ctx.now < self.hurried_until {
+            return earliest;
+        }
+        let stalls_at = self.stall.stalls_at(waiting_bytes);
+        stalls_at.map_or(regular, |at| at.clamp(earliest, regular))
     }
 
     pub(super) fn on_encoded(&mut self, wal: WalId, object: WalObject, now: Moment) {
@@ -256,7 +318,7 @@ impl Writer {
                 .and_modify(|cursor| cursor.is_unreadable = true);
         }
         if is_needed {
-            uploads.add(object, now);
+            uploads.add(object, now < self.hurried_until, now);
         }
     }
 }

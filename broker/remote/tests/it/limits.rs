@@ -37,7 +37,7 @@ fn throttling_halves_the_concurrency_and_successes_restore_it() {
     running.iter().for_each(|request| health.finish(*request));
     assert_eq!((running.len(), start_all(&mut health).len()), (8, 4));
 
-    (0..10).for_each(|_| health.on_success());
+    (0..10).for_each(|_| health.on_success(0));
     assert_eq!(start_all(&mut health).len(), 4);
 }
 
@@ -45,11 +45,11 @@ fn throttling_halves_the_concurrency_and_successes_restore_it() {
 fn the_backoff_grows_from_50_ms_to_at_most_5_s() {
     let mut health = StoreHealth::default();
     assert_eq!(
-        health.on_failure("503".into(), at(0), 0),
+        health.on_failure("503".into(), 0, at(0), 0),
         Duration::from_millis(50)
     );
     let longest = (1..100)
-        .map(|second| health.on_failure("503".into(), at(second), second * 1_234_567))
+        .map(|second| health.on_failure("503".into(), 0, at(second), second * 1_234_567))
         .max()
         .unwrap();
     assert!(Duration::from_secs(4) < longest && longest <= Duration::from_secs(5));
@@ -58,19 +58,40 @@ fn the_backoff_grows_from_50_ms_to_at_most_5_s() {
 #[test]
 fn only_lasting_failures_and_hanging_requests_are_reported() {
     let mut health = StoreHealth::default();
-    health.on_failure("access denied".into(), at(0), 0);
+    health.on_failure("access denied".into(), 0, at(0), 0);
     assert_eq!(health.problem(at(4)), None);
-    health.on_failure("access denied".into(), at(4), 0);
+    health.on_failure("access denied".into(), 0, at(4), 0);
     assert_eq!(
         health.problem(at(5)).unwrap(),
         "requests have failed for 5 s: access denied"
     );
 
-    health.on_success();
+    health.on_success(0);
     health.try_start(1, at(5));
     assert_eq!(health.problem(at(6)), None);
     assert_eq!(
         health.problem(at(15)).unwrap(),
         "a request has had no response for 10 s"
     );
+}
+
+#[test]
+fn small_successes_do_not_hide_that_large_requests_fail() {
+    let large = 8 << 20;
+    let mut health = StoreHealth::default();
+    for second in 0..5 {
+        health.on_failure("413".into(), large, at(second), 0);
+        health.on_success(1000);
+    }
+    assert_eq!(
+        health.problem(at(5)).unwrap(),
+        "requests have failed for 5 s: 413"
+    );
+
+    // A single failure much later starts a new count.
+    health.on_failure("500".into(), large, at(100), 0);
+    assert_eq!(health.problem(at(100)), None);
+    health.on_success(large);
+    health.on_failure("500".into(), large, at(105), 0);
+    assert_eq!(health.problem(at(105)), None);
 }

@@ -45,6 +45,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
             .take(LISTED_MAX)
             .collect(),
         loss_count: ctx.image.losses.len().try_into().unwrap_or(u32::MAX),
+        slow_producers: client_report::slow_producers(ctx).take(LISTED_MAX).collect(),
         cluster_id: ctx.cluster_id().to_owned(),
         founding: controllers.followed_founding_id(),
         release: millrace_proto::RELEASE.to_owned(),

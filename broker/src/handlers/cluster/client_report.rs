@@ -37,6 +37,25 @@ pub fn connections(ctx: &RequestContext) -> v1::ConnectedClients {
     }
 }
 
+/// Lists the producers that their own settings slow down, for the topics that the caller may describe.
+pub fn slow_producers(ctx: &RequestContext) -> impl Iterator<Item = v1::SlowProducer> {
+    let connections = match ctx.image.diskless_topics().next() {
+        Some(_) => ctx.node.clients.list(),
+        None => Vec::new(),
+    };
+    let producers = connections.into_iter().filter_map(|connection| {
+        let limited = connection.produce_window.limited(ctx.node.now())?;
+        Some(v1::SlowProducer {
+            client_id: connection.client_id.clone(),
+            host: connection.host.to_string(),
+            topic: ctx.image.topics.get(&limited.topic)?.name.clone(),
+            batch_bytes: limited.batch_bytes.try_into().unwrap_or(u32::MAX),
+        })
+    });
+    producers
+        .filter(|producer| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, &producer.topic))
+}
+
 /// Lists the lags that running consumers have pushed, for the topics that the caller may describe.
 pub fn position_lags(ctx: &RequestContext) -> Vec<v1::PositionLag> {
     let clients = ctx.node.telemetry.lock().metrics(ctx.node.now());

@@ -33,6 +33,7 @@ use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
 use crate::handlers::response::{HandlerResult, HandlerState, HandlerStep, PendingStep, respond_throttled};
 use crate::metrics::AppendTimings;
+use crate::node::produce_window::WindowPlace;
 use crate::share::dead_letters::is_dead_letter_topic;
 
 /// First version that names topics by id.
@@ -66,6 +67,8 @@ struct ValidatedProduce {
     verification_errors: BTreeMap<usize, ErrorCode>,
     /// The time at which the batches were sent to their lanes.
     dispatched_at: Moment,
+    /// Counts the request while it waits for the write-ahead log.
+    in_window: Option<WindowPlace>,
 }
 
 /// Starts handling a Produce request. On return its batches are appended or queued for their lanes.
@@ -146,11 +149,18 @@ fn hold_deadline(ctx: &RequestContext, request: &ProduceRequest, arrived: Moment
         topic.partition_data.iter().filter_map(of_topic)
     });
     ids.filter_map(|id| {
-        let led = ctx
-            .node
-            .partitions
-            .get(id)
-            .and_then(|handle| handle.snapshot.load().last_leader_epoch);
+        let handle = ctx.node.partitions.get(id);
+        let is_starting = || {
+            !handle.as_ref().is_some_and(|handle| handle.is_leader())
+                && !ctx
+                    .node
+                    .wal
+                    .with_status(|status| status.problems.contains_key(&id))
+        };
+        if leader_hint::awaits_handover(&ctx.image, id, ctx.node.id, is_starting) {
+            return Some(arrived.after(leader_hint::MAX_HANDOVER_DELAY));
+        }
+        let led = handle.and_then(|handle| handle.snapshot.load().last_leader_epoch);
         match leader_hint::route_produce(&ctx.image, id, ctx.node.id, led, arrived, now) {
             ProduceRouting::Delay { until } => Some(until),
             ProduceRouting::Reject(_) | ProduceRouting::UnknownPartition | ProduceRouting::Accept => None,
@@ -159,20 +169,24 @@ fn hold_deadline(ctx: &RequestContext, request: &ProduceRequest, arrived: Moment
     .max()
 }
 
-/// Waits for newer images until the request no longer needs to be held.
+/// Waits for newer images and for takeovers until the request no longer needs to be held.
 async fn wait_for_leadership(
     mut ctx: RequestContext,
     request: &ProduceRequest,
     until: Moment,
 ) -> RequestContext {
-    let arrived = ctx.node.now();
-    while hold_deadline(&ctx, request, arrived).is_some() {
-        let pause = until.since(ctx.node.now());
-        if task::timeout(pause, ctx.node.wait_for_next_image(ctx.image.next_offset))
-            .await
-            .is_err()
-        {
+    let node = Arc::clone(&ctx.node);
+    let arrived = node.now();
+    loop {
+        let taken_over = node.wal.serving.notified();
+        if hold_deadline(&ctx, request, arrived).is_none() {
             break;
+        }
+        tokio::select! {
+            biased;
+            () = node.wait_for_next_image(ctx.image.next_offset) => {}
+            () = taken_over => {}
+            () = task::sleep(until.since(node.now())) => break,
         }
         ctx = ctx.with_latest_image();
     }
@@ -187,6 +201,7 @@ fn dispatch(
     guards: impl Iterator<Item = Result<Option<VerificationGuard>, ErrorCode>>,
 ) {
     validated.dispatched_at = ctx.node.clock.now();
+    validated.in_window = enter_window(ctx, &batches, validated.dispatched_at);
     for (slot, ((partition, batch), guard)) in batches.into_iter().zip(guards).enumerate() {
         match (ctx.node.partitions.get(partition), validated.acks, guard) {
             (Some(handle), Some(acks), Ok(guard)) => handle.lane.send_or_run_inline(Event::Append {
@@ -214,6 +229,20 @@ fn dispatch(
             .delayed_produce
             .add_write_time(ctx.node.clock.now().since(validated.dispatched_at));
     }
+}
+
+fn enter_window(ctx: &RequestContext, batches: &PendingBatches, now: Moment) -> Option<WindowPlace> {
+    ctx.services.remote.as_ref()?;
+    let (id, batch) = batches.iter().max_by_key(|(_, batch)| batch.bytes.len())?;
+    let is_diskless = ctx
+        .node
+        .partitions
+        .get(*id)?
+        .snapshot
+        .load()
+        .assignment
+        .is_diskless();
+    is_diskless.then(|| ctx.produce_window.enter(id.topic, batch.bytes.len(), now))
 }
 
 /// Looks up a requested topic by ID or name, depending on the version.
@@ -313,14 +342,14 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
             }
         }
     }
-    let delayed = Arc::new(DelayedProduce::new(batches.iter().map(|(id, _)| *id).collect()));
     let validated = ValidatedProduce {
         topics,
-        delayed_produce: delayed,
+        delayed_produce: Arc::new(DelayedProduce::new(batches.iter().map(|(id, _)| *id).collect())),
         acks,
         timeout: Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)),
         verification_errors: BTreeMap::new(),
         dispatched_at: Moment::default(),
+        in_window: None,
     };
     (validated, batches)
 }

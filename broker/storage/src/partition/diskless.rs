@@ -161,6 +161,7 @@ impl LocalPartition {
         self.apply_effects(shared, effects);
         self.on_log_start_moved(shared, LogStart(self.log.log_start()));
         shared.outbox.wal.taken_over.notify_one();
+        shared.outbox.wal.serving.notify_waiters();
         Ok(aligned?)
     }
 }

@@ -107,11 +107,11 @@ impl LocalPartition {
     }
 
     /// Stops a replica that was reassigned away or whose topic was deleted, and returns the log to delete.
-    pub fn remove(mut self, shared: &LaneContext) -> RemovedLog {
+    pub fn remove(mut self, shared: &LaneContext, image: &Image) -> RemovedLog {
         shared.partitions.remove(self.handle.id);
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
         let ended = std::mem::replace(&mut self.replica, offline);
-        let effects = ended.remove();
+        let effects = ended.remove(image.partition(self.handle.id).map(AsRef::as_ref));
         self.apply_effects(shared, effects);
         self.fail_unsynced_appends(shared);
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);

@@ -9,6 +9,7 @@ use metadata::record::Record;
 use super::cordon;
 use crate::command::{Heartbeat, HeartbeatReply, Reply};
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
+use crate::diskless::handovers::can_hand_over;
 use crate::leaders::{broker_changes, full_disk};
 use crate::liveness::BrokerLiveness;
 use crate::refusal::Refusal;
@@ -163,7 +164,12 @@ fn transition_records(
                     change.in_controlled_shutdown = Some(true);
                 }));
             }
-            records.extend(broker_changes::remove_from_isrs(image, settings, id));
+            // The placement of diskless leaders starts the handovers, and the shutdown waits for them.
+            let mut changes = broker_changes::remove_from_isrs(image, settings, id);
+            changes.retain(|record| {
+                !matches!(record, Record::PartitionChanged(change) if can_hand_over(image, change.partition))
+            });
+            records.extend(changes);
             records
         }
         (BrokerControlState::Unfenced, BrokerControlState::Fenced)

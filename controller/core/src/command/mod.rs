@@ -132,6 +132,8 @@ pub enum Command {
     EnforceMaintenance,
     /// Elects and moves the leaders of diskless partitions, and evens out their numbers if `balances` is set.
     PlaceDisklessLeaders { balances: bool },
+    /// Ends the handovers of these diskless partitions, because they have taken too long.
+    ExpireHandovers(Vec<ids::PartitionId>),
     /// Commits what a broker has written to the object store.
     CommitRemote {
         broker: BrokerId,

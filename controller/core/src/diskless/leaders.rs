@@ -3,10 +3,13 @@
 use std::collections::BTreeMap;
 
 use ids::{BrokerId, PartitionId};
+use metadata::diskless::handover_records;
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
+use metadata::wal::Handover;
 
-use super::placement::{LeaderPlacer, can_lead};
+use super::handovers;
+use super::placement::{LeaderPlacer, can_lead, planned_leader};
 use crate::command::Reply;
 use crate::decision::{Atomicity, Decision};
 use crate::directories::DirectoryAssigner;
@@ -37,13 +40,44 @@ pub fn add_elections(image: &Image, decision: &mut Decision) {
 /// the number of leaders.
 #[must_use]
 pub fn place(image: &Image, balances: bool) -> Decision {
+    let moves = plan(image, balances);
+    let mut changes = BTreeMap::new();
+    let mut elections = Vec::new();
+    for (id, to) in &moves {
+        let running = image.wal.running_handover(*id);
+        match handovers::request(image, *id, *to) {
+            Some(_) if running.is_some_and(|handover| handover.to == *to) => {}
+            Some(handover) => drop(changes.insert(*id, Some(handover))),
+            None => elections.push((*id, *to)),
+        }
+    }
+    for id in image.wal.handovers.keys() {
+        if image.wal.running_handover(*id).is_some() && !moves.contains_key(id) {
+            changes.insert(*id, None);
+        }
+    }
+    let mut records = handover_records(changes);
+    records.extend(election_records(image, elections));
+    let without_successor = image.diskless_partitions().filter(|id| !moves.contains_key(id));
+    records.extend(without_successor.filter_map(|id| depose_if_shutting_down(image, id)));
+    decision(records, "placement of diskless leaders")
+}
+
+/// Returns the next leader of each partition that needs one or should move, including the moves in progress.
+#[must_use]
+pub fn plan(image: &Image, balances: bool) -> BTreeMap<PartitionId, BrokerId> {
     let mut placer = LeaderPlacer::new(image);
     let mut moves = BTreeMap::new();
     let mut led = Vec::new();
     // A broker that follows the lost history may write to a WAL that the store does not show yet.
     let awaits_brokers = image.brokers_yet_to_rejoin().next().is_some();
     for id in image.diskless_partitions() {
-        match image.partition(id).and_then(|state| valid_leader(image, state)) {
+        let is_reassigned_to = |leader| {
+            let handover = image.wal.running_handover(id);
+            handover.is_some_and(|handover| handover.is_reassignment && handover.to == leader)
+        };
+        match valid_leader(image, id) {
+            Some(leader) if is_reassigned_to(leader) => drop(moves.insert(id, leader)),
             Some(leader) => led.push((id, leader)),
             None if awaits_brokers && image.has_lost_wals(id) => {}
             None => moves.extend(placer.successor(id).map(|leader| (id, leader))),
@@ -55,32 +89,81 @@ pub fn place(image: &Image, balances: bool) -> Decision {
             let Some(other) = placer.alternative(id.topic, *leader) else {
                 continue;
             };
-            let [from, to] = [*leader, other].map(|candidate| {
-                (
-                    placer.penalty(id.topic, candidate),
-                    placer.load(id.topic, candidate),
-                )
-            });
-            if to.0 < from.0 || (to.0 == from.0 && is_uneven(from.1, to.1)) {
+            let from = placer.penalty_as_leader(id.topic, *leader);
+            let to = placer.penalty(id.topic, other);
+            if to < from
+                || (to == from && is_uneven(placer.load(id.topic, *leader), placer.load(id.topic, other)))
+            {
                 placer.record_move(id.topic, Some(*leader), other);
                 *leader = other;
-                moves.insert(*id, other);
             }
         }
     }
+    led.retain(|(id, leader)| {
+        image
+            .partition(*id)
+            .is_some_and(|state| state.leader != Some(*leader))
+    });
+    moves.extend(led);
+    moves
+}
+
+/// Ends handovers that have taken too long. The partitions move anyway, unless that would only even out the load: the new
+/// leader may be unable to read them.
+#[must_use]
+pub fn expire_handovers(image: &Image, partitions: &[PartitionId]) -> Decision {
+    let placer = LeaderPlacer::new(image);
+    let mut cancelled = Vec::new();
+    let mut elections = Vec::new();
+    for id in partitions.iter().copied() {
+        let Some(Handover {
+            to, is_reassignment, ..
+        }) = image.wal.running_handover(id)
+        else {
+            continue;
+        };
+        let leader = image.partition(id).and_then(|state| state.leader);
+        let is_better = || {
+            leader
+                .filter(|leader| can_lead(image, *leader))
+                .is_none_or(|leader| {
+                    placer.penalty(id.topic, to) < placer.penalty_as_leader(id.topic, leader)
+                })
+        };
+        if can_lead(image, to) && (is_reassignment || is_better()) {
+            elections.push((id, to));
+        } else {
+            cancelled.push((id, None));
+        }
+    }
+    let mut records = handover_records(cancelled);
+    records.extend(election_records(image, elections));
+    decision(records, "a handover of diskless partitions timed out")
+}
+
+fn decision(records: Vec<Record>, reason: &'static str) -> Decision {
     Decision {
-        records: election_records(image, moves),
-        ..Decision::new(Reply::Done)
-            .splittable()
-            .with_reason("placement of diskless leaders")
+        records,
+        ..Decision::new(Reply::Done).splittable().with_reason(reason)
     }
 }
 
 /// The recovery from a rollback can add replicas.
-fn valid_leader(image: &Image, state: &Partition) -> Option<BrokerId> {
-    state
-        .leader
-        .filter(|leader| state.replicas.len() == 1 && can_lead(image, *leader))
+fn valid_leader(image: &Image, id: PartitionId) -> Option<BrokerId> {
+    let has_one_replica = image.partition(id)?.replicas.len() == 1;
+    planned_leader(image, id).filter(|leader| has_one_replica && can_lead(image, *leader))
+}
+
+/// A broker in controlled shutdown keeps its partitions only to hand them over.
+fn depose_if_shutting_down(image: &Image, id: PartitionId) -> Option<Record> {
+    let leader = image.brokers.get(&image.partition(id)?.leader?)?;
+    leader.in_controlled_shutdown.then(|| {
+        Record::PartitionChanged(PartitionChanged {
+            leader: Some(LeaderChange::Nobody),
+            isr: Some(Vec::new()),
+            ..PartitionChanged::new(id)
+        })
+    })
 }
 
 pub(super) fn election_records(

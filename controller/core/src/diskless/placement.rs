@@ -6,6 +6,7 @@ use ids::{BrokerId, PartitionId, TopicId};
 use metadata::diskless::LEADER_RACK;
 use metadata::image::Image;
 use metadata::readiness::can_use_store_instead;
+use metadata::reassignment_keys::drain_marker;
 use metadata::record::ConfigResource;
 
 /// The reasons against a broker as the leader of a topic, most important first. The lowest value is best.
@@ -13,6 +14,8 @@ use metadata::record::ConfigResource;
 pub(super) struct Penalty {
     has_failing_store: bool,
     is_out_of_service: bool,
+    /// A drain marks all its brokers at once, and then cordons one after the other.
+    is_draining: bool,
     is_in_other_rack: bool,
 }
 
@@ -56,6 +59,20 @@ pub fn ready_brokers(image: &Image) -> Vec<BrokerId> {
         .collect()
 }
 
+/// Returns the broker that leads a partition once its handover has finished, or else its current leader.
+pub(super) fn planned_leader(image: &Image, id: PartitionId) -> Option<BrokerId> {
+    let target = image.wal.running_handover(id).map(|handover| handover.to);
+    target
+        .filter(|broker| can_lead(image, *broker))
+        .or(image.partition(id)?.leader)
+}
+
+fn is_draining(image: &Image, id: BrokerId) -> bool {
+    image
+        .config(&ConfigResource::ClusterDefault, &drain_marker(id.0))
+        .is_some()
+}
+
 fn is_out_of_service(image: &Image, id: BrokerId) -> bool {
     image.restarts.maintenance.contains(&id) || image.is_cordoned(id)
 }
@@ -69,6 +86,7 @@ impl<'a> LeaderPlacer<'a> {
             let penalty = Penalty {
                 has_failing_store: image.wal.reports.get(id).is_some_and(|report| !report.is_working),
                 is_out_of_service: is_out_of_service(image, *id),
+                is_draining: is_draining(image, *id),
                 is_in_other_rack: false,
             };
             (
@@ -93,8 +111,14 @@ impl<'a> LeaderPlacer<'a> {
                     .filter(|rack| !rack.is_empty())
                     .map(|rack| (topic.id, rack)),
             );
-            for leader in topic.partitions.values().filter_map(|partition| partition.leader) {
-                placer.record_move(topic.id, None, leader);
+            for index in topic.partitions.keys() {
+                let id = PartitionId {
+                    topic: topic.id,
+                    index: *index,
+                };
+                if let Some(leader) = planned_leader(image, id) {
+                    placer.record_move(topic.id, None, leader);
+                }
             }
         }
         placer
@@ -132,7 +156,7 @@ impl<'a> LeaderPlacer<'a> {
                     self.load(id.topic, *broker),
                 )
             })?;
-        self.record_move(id.topic, state.leader, chosen);
+        self.record_move(id.topic, planned_leader(self.image, id), chosen);
         Some(chosen)
     }
 
@@ -155,6 +179,14 @@ impl<'a> LeaderPlacer<'a> {
                 .get(&topic)
                 .is_some_and(|rack| candidate.rack != Some(rack)),
             ..candidate.penalty
+        }
+    }
+
+    /// Returns the penalty of a broker that already leads. A drain that may still withdraw must not move anything.
+    pub(super) fn penalty_as_leader(&self, topic: TopicId, broker: BrokerId) -> Penalty {
+        Penalty {
+            is_draining: false,
+            ..self.penalty(topic, broker)
         }
     }
 

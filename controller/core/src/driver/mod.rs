@@ -14,6 +14,7 @@
 
 mod clock_jumps;
 mod commit;
+mod diskless_timers;
 pub mod event;
 mod heartbeat_replies;
 mod leadership;
@@ -47,6 +48,7 @@ use crate::rollback::reset::term_to_reach;
 use crate::settings::Settings;
 use crate::time::Now;
 use clock_jumps::ClockBaseline;
+use diskless_timers::DisklessTimers;
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
 use pending_elections::PendingElections;
 use retries::RetryCache;
@@ -96,8 +98,7 @@ pub struct Driver {
     deferred_changed_at: Moment,
     deferred_tried_at: Moment,
     restarts_checked_at: Moment,
-    /// The image in which diskless leaders were last placed, and the brokers that were ready for them.
-    diskless_placed: ((Term, MetadataOffset), Vec<BrokerId>),
+    diskless: DisklessTimers,
     last_tick: Option<Moment>,
     clock_baseline: ClockBaseline,
     /// Set when the log cannot be replayed. Nothing is applied or decided after that.
@@ -173,7 +174,7 @@ impl Driver {
             deferred_changed_at: Moment::default(),
             deferred_tried_at: Moment::default(),
             restarts_checked_at: Moment::default(),
-            diskless_placed: Default::default(),
+            diskless: DisklessTimers::default(),
             last_tick: None,
             clock_baseline: ClockBaseline::default(),
             quarantine: None,

@@ -10,7 +10,6 @@ use super::Driver;
 use super::event::Effect;
 use crate::command::{Command, Reply};
 use crate::decision::Decision;
-use crate::diskless::placement::ready_brokers;
 use crate::leaders::preferred::ELECTIONS_MAX;
 use crate::liveness::FenceCause;
 use crate::mutation_quota::MutationQuota;
@@ -118,27 +117,33 @@ impl Driver {
         }
     }
 
-    /// Places diskless leaders after each change of the metadata, and balances them when another broker is ready.
+    /// Places diskless leaders after each change of the metadata, and balances them after brokers have joined.
     pub(super) fn place_diskless_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let image = &self.decided;
-        let position = (image.last_term, image.next_offset);
-        if self.diskless_placed.0 == position || !image.brokers.values().any(|broker| broker.has_object_store)
-        {
+        if !image.brokers.values().any(|broker| broker.has_object_store) {
             return;
         }
-        let ready = ready_brokers(image);
-        let balances = ready.iter().any(|id| !self.diskless_placed.1.contains(id));
-        if image.diskless_topics().next().is_none()
-            || self
-                .run_internal_command(
-                    now,
-                    &Command::PlaceDisklessLeaders { balances },
-                    String::new(),
-                    effects,
-                )
-                .is_some()
-        {
-            self.diskless_placed = (position, ready);
+        let position = (image.last_term, image.next_offset);
+        let has_changed = self.diskless.placed_in != position;
+        if has_changed {
+            self.diskless
+                .observe(image, self.settings.diskless_balance_delay, now.at);
+        }
+        let balances = self.diskless.balance_at.is_some_and(|at| at <= now.at);
+        if has_changed || balances {
+            let command = Command::PlaceDisklessLeaders { balances };
+            if image.diskless_topics().next().is_none()
+                || self
+                    .run_internal_command(now, &command, String::new(), effects)
+                    .is_some()
+            {
+                self.diskless.placed_in = position;
+                self.diskless.balance_at.take_if(|_| balances);
+            }
+        }
+        let overdue = self.diskless.take_overdue(now.at);
+        if !overdue.is_empty() {
+            self.run_internal_command(now, &Command::ExpireHandovers(overdue), String::new(), effects);
         }
     }
 

@@ -20,6 +20,7 @@ fn settings() -> Settings {
         unclean_election_wait: Duration::from_secs(30),
         restart_lease_timeout: Duration::from_secs(600),
         restart_isr_margin: 0,
+        diskless_balance_delay: Duration::ZERO,
         disconnect_grace: Duration::from_secs(1),
         witness_silence_timeout: None,
         heartbeat_interval: Duration::from_secs(2),

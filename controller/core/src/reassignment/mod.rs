@@ -4,13 +4,16 @@
 //! that brings the new replicas into the ISR.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
+use metadata::diskless::handover_records;
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 use metadata::security::Operation;
+use metadata::wal::Handover;
 
 use crate::command::{AlterPartitionReassignments, Reassignment, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
+use crate::diskless::handovers;
 use crate::diskless::leaders::election;
 use crate::election_config::{
     ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy, is_elr_enabled,
@@ -78,16 +81,14 @@ impl ReassignmentPlanner<'_> {
             .get(&id.index)
             .ok_or_else(|| Refusal::UnknownPartition(named()))?;
         let config = self.rules.for_topic(topic);
+        if config.is_diskless {
+            let records = self.move_diskless(id, reassignment.target.as_deref(), named())?;
+            self.add(records);
+            return Ok(());
+        }
         let changed = match &reassignment.target {
             None if !current.is_reassigning() => return Err(Refusal::NoReassignmentInProgress(named())),
             None => cancel(id, current, &self.after, config)?,
-            Some(target) if config.is_diskless => {
-                // A broker keeps a replica offline whose directory has failed.
-                let mut usable = target.to_vec();
-                usable.retain(|broker| self.after.is_replica_online(current, *broker));
-                let leader = diskless_leader(&self.after, &usable)?;
-                (current.leader != Some(leader)).then(|| election(id, current, leader, &mut self.directories))
-            }
             Some(target) => {
                 self.validate_target(current, target)?;
                 // An empty replica must not be elected just because it was added.
@@ -97,13 +98,55 @@ impl ReassignmentPlanner<'_> {
                     .build()
             }
         };
-        if let Some(record) = changed.map(Record::PartitionChanged) {
+        self.add(changed.map(Record::PartitionChanged));
+        Ok(())
+    }
+
+    fn add(&mut self, records: impl IntoIterator<Item = Record>) {
+        for record in records {
             self.after
                 .replay(&record)
                 .expect("records must replay on the image that they were decided on");
             self.records.push(record);
         }
-        Ok(())
+    }
+
+    fn move_diskless(
+        &mut self,
+        id: PartitionId,
+        target: Option<&[BrokerId]>,
+        name: PartitionName,
+    ) -> Result<Vec<Record>, Refusal> {
+        let image = &self.after;
+        let current = image
+            .partition(id)
+            .ok_or_else(|| Refusal::UnknownPartition(name.clone()))?;
+        let running = image.wal.running_handover(id);
+        let cancellation = handover_records(running.map(|_| (id, None)));
+        let Some(target) = target else {
+            if !running.is_some_and(|handover| handover.is_reassignment) {
+                return Err(Refusal::NoReassignmentInProgress(name));
+            }
+            return Ok(cancellation);
+        };
+        // A broker keeps a replica offline whose directory has failed.
+        let mut usable = target.to_vec();
+        usable.retain(|broker| image.is_replica_online(current, *broker));
+        let leader = diskless_leader(image, &usable)?;
+        if current.leader == Some(leader) {
+            return Ok(cancellation);
+        }
+        let Some(requested) = handovers::request(image, id, leader) else {
+            let change = election(id, current, leader, &mut self.directories);
+            return Ok(vec![Record::PartitionChanged(change)]);
+        };
+        let handover = Handover {
+            is_reassignment: true,
+            ..running
+                .filter(|handover| handover.to == leader)
+                .unwrap_or(requested)
+        };
+        Ok(handover_records([(id, Some(handover))]))
     }
 
     fn validate_target(&self, current: &Partition, target: &[BrokerId]) -> Result<(), Refusal> {

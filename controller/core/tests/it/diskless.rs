@@ -16,7 +16,7 @@ use crate::restart::acquire;
 use crate::rollback::{create, first_partition};
 
 /// Returns three ephemeral brokers, of which 1 and 3 share a rack. Broker 1 leads the topic `orders`.
-fn cluster() -> Fixture {
+pub fn cluster() -> Fixture {
     let mut cluster = Fixture::new(settings(&[]));
     for (id, rack) in [(1, "a"), (2, "b"), (3, "a")] {
         join(&mut cluster, id, rack);
@@ -26,7 +26,7 @@ fn cluster() -> Fixture {
     cluster
 }
 
-fn join(cluster: &mut Fixture, id: i32, rack: &str) {
+pub fn join(cluster: &mut Fixture, id: i32, rack: &str) {
     let registration = RegisterBroker {
         has_object_store: true,
         is_ephemeral: true,
@@ -37,18 +37,18 @@ fn join(cluster: &mut Fixture, id: i32, rack: &str) {
     cluster.send_heartbeat(cluster.heartbeat(BrokerId(id))).unwrap();
 }
 
-fn orders(cluster: &Fixture) -> PartitionId {
+pub fn orders(cluster: &Fixture) -> PartitionId {
     first_partition(cluster.image(), "orders")
 }
 
-fn leader(cluster: &Fixture) -> i32 {
+pub fn leader(cluster: &Fixture) -> i32 {
     let state = cluster.image().partition(orders(cluster)).unwrap();
     assert_eq!(state.replicas, [state.leader.unwrap()]);
     state.replicas[0].0
 }
 
 /// Sends a request through its encoding, and returns true if it is accepted.
-fn request(cluster: &mut Fixture, broker: i32, request: WalRequest) -> bool {
+pub fn request(cluster: &mut Fixture, broker: i32, request: WalRequest) -> bool {
     commit(cluster, BrokerId(broker), vec![RemoteChange::Wal(request)])
 }
 
@@ -90,7 +90,7 @@ fn packed_at(cluster: &Fixture, offset: i64) -> RemoteChange {
     }
 }
 
-fn as_leader(cluster: &Fixture, request: LeaderRequest) -> WalRequest {
+pub fn as_leader(cluster: &Fixture, request: LeaderRequest) -> WalRequest {
     WalRequest::Leader(
         orders(cluster),
         cluster.image().partition(orders(cluster)).unwrap().leader_epoch,
@@ -98,12 +98,12 @@ fn as_leader(cluster: &Fixture, request: LeaderRequest) -> WalRequest {
     )
 }
 
-fn open(cluster: &mut Fixture, broker: i32) -> WalId {
+pub fn open(cluster: &mut Fixture, broker: i32) -> WalId {
     assert!(request(cluster, broker, WalRequest::Open { writer: 7 }));
     cluster.image().wal.open_log(BrokerId(broker)).unwrap().0
 }
 
-fn report(cluster: &mut Fixture, broker: i32, is_working: bool) {
+pub fn report(cluster: &mut Fixture, broker: i32, is_working: bool) {
     let checked_at = cluster.image().next_offset;
     assert!(request(
         cluster,
@@ -201,6 +201,7 @@ fn a_new_broker_gets_its_share_once_its_store_works() {
     (1..=3).for_each(|id| report(&mut cluster, id, true));
     assert_eq!(counts(&cluster), [4, 4, 4, 0]);
     report(&mut cluster, 4, true);
+    cluster.advance(Duration::from_secs(2));
     assert_eq!(counts(&cluster), [3; 4]);
 }
 

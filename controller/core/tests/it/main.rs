@@ -5,6 +5,7 @@ mod directories;
 mod diskless;
 mod driver;
 mod fixture;
+mod handovers;
 mod initial_credentials;
 mod mirrors;
 mod mutation_quota;

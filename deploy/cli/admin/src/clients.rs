@@ -49,6 +49,9 @@ async fn execute(args: &ClientsArgs, style: Style) -> Result<(), CliError> {
             table(&heading, &clients.iter().map(row).collect::<Vec<_>>())
                 .iter()
                 .for_each(|line| print(line));
+            for producer in clients.iter().flat_map(|client| &client.slow_on) {
+                print(&producer.advice());
+            }
         }
     }
     if failures.is_empty() {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cli_io::error::CliError;
-use millrace_proto::v1::ClientConnection;
+use millrace_proto::v1::{BrokerReport, ClientConnection};
 use serde::Serialize;
 use wire::ApiKey;
 use wire::messages::DescribeQuorumRequest;
@@ -13,6 +13,7 @@ use super::broker_report;
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::fan_out::BrokerFanOut;
+use super::slow_producers::{self, SlowProducer};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -39,6 +40,8 @@ pub struct ConnectedClient {
     pub connected_for_ms: u64,
     /// The APIs that the client has used, each with the highest version among its connections.
     pub apis: BTreeMap<String, i32>,
+    /// The diskless topics on which its settings slow it down.
+    pub slow_on: Vec<SlowProducer>,
 }
 
 impl ConnectedClient {
@@ -74,8 +77,11 @@ pub async fn list(conn_config: &ConnectionConfig) -> Result<(Vec<ConnectedClient
     let mut brokers = BrokerFanOut::connect(conn_config, TIMEOUT).await?;
     let mut clients = BTreeMap::new();
     let mut failures = Vec::new();
+    let mut slow = Vec::new();
     for (broker, result) in brokers.call_each(brokers.broker_ids(), list_on_broker).await {
-        for connection in result.map_err(|reason| failures.push(reason)).unwrap_or_default() {
+        let (connections, reported) = result.map_err(|reason| failures.push(reason)).unwrap_or_default();
+        slow.extend(reported);
+        for connection in connections {
             let identity = identity(&connection);
             let client = clients
                 .entry(identity.clone())
@@ -86,25 +92,48 @@ pub async fn list(conn_config: &ConnectionConfig) -> Result<(Vec<ConnectedClient
                     connections: 0,
                     connected_for_ms: 0,
                     apis: BTreeMap::new(),
+                    slow_on: Vec::new(),
                 });
             client.add(broker, connection);
         }
     }
-    Ok((clients.into_values().collect(), failures))
+    let mut clients: Vec<ConnectedClient> = clients.into_values().collect();
+    slow_producers::deduplicate(&mut slow);
+    for producer in slow {
+        let is_producer = |client: &&mut ConnectedClient| {
+            let identity = &client.identity;
+            identity.client_id == producer.client_id
+                && identity.host == producer.host
+                && client.uses(ApiKey::Produce)
+        };
+        if let Some(client) = clients.iter_mut().find(is_producer) {
+            client.slow_on.push(producer);
+        }
+    }
+    Ok((clients, failures))
 }
 
-async fn list_on_broker(_: i32, client: &mut Client) -> Result<Vec<ClientConnection>, CliError> {
+async fn list_on_broker(
+    _: i32,
+    client: &mut Client,
+) -> Result<(Vec<ClientConnection>, Vec<SlowProducer>), CliError> {
     let request = DescribeQuorumRequest {
         include_broker_report: true,
         include_clients: true,
         ..Default::default()
     };
-    let reason = match broker_report::request(client, &request)
-        .await?
-        .map(|report| report.clients)
-    {
-        Some(Some(clients)) => return Ok(clients.connections),
-        Some(None) => "its release does not list clients; upgrade it",
+    let reason = match broker_report::request(client, &request).await? {
+        Some(BrokerReport {
+            clients: Some(clients),
+            slow_producers,
+            ..
+        }) => {
+            return Ok((
+                clients.connections,
+                slow_producers.into_iter().map(Into::into).collect(),
+            ));
+        }
+        Some(_) => "its release does not list clients; upgrade it",
         None => {
             "it lists no clients; that needs a Millrace broker, and the Describe permission on the cluster"
         }

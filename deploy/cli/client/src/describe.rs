@@ -21,6 +21,7 @@ use wire::messages::{
 use super::client::Client;
 use super::errors::check_error;
 use super::outages::{LossView, OutageView};
+use super::slow_producers::SlowProducer;
 
 /// The timeout that the cluster gets for a change.
 pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
@@ -79,6 +80,9 @@ pub struct BrokerView {
     pub losses: Vec<LossView>,
     #[serde(skip)]
     pub loss_count: u32,
+    /// The producers that it reports as slow, if it was probed.
+    #[serde(skip)]
+    pub slow_producers: Vec<SlowProducer>,
 }
 
 /// A reason why a mirror does not follow its source.

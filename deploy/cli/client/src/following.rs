@@ -115,6 +115,7 @@ fn add_report(broker: &mut BrokerView, report: BrokerReport) {
         .collect();
     broker.losses = report.losses.into_iter().map(Into::into).collect();
     broker.loss_count = report.loss_count;
+    broker.slow_producers = report.slow_producers.into_iter().map(Into::into).collect();
 }
 
 /// Returns the end of the broker's metadata. Every release reports its last offset as the epoch of the features.

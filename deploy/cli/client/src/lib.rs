@@ -49,6 +49,7 @@ pub mod retry;
 pub mod sasl_client;
 pub mod share_groups;
 pub mod sizes;
+pub mod slow_producers;
 pub mod streams_groups;
 pub mod temp_topic;
 pub mod transactions;

@@ -28,7 +28,9 @@ fn parse_key_value(text: &str) -> Result<(String, String), String> {
 impl NodeArgs {
     /// Runs a node with its configuration, and prints the reason if it exits abnormally.
     pub fn run(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
-        let exit = self.load_config("").map_or_else(ExitReason::StartupFailed, run);
+        let exit = self
+            .load_completed_config(str::to_owned)
+            .map_or_else(ExitReason::StartupFailed, run);
         let log = observe::stderr();
         if exit == ExitReason::Restart {
             log.drain();
@@ -43,19 +45,20 @@ impl NodeArgs {
         ExitCode::from(code)
     }
 
-    /// Merges the file, the environment and the arguments. Without `--config`, the file's text is `default_file`.
+    /// Merges the file, the environment and the arguments. `complete` can add to the file's text, which is empty without
+    /// `--config`.
     ///
     /// # Errors
     /// Returns one message per problem.
-    pub fn load_config(&self, default_file: &str) -> Result<NodeConfig, Vec<String>> {
+    pub fn load_completed_config(&self, complete: fn(&str) -> String) -> Result<NodeConfig, Vec<String>> {
         let text = match &self.config {
             Some(path) => {
                 let read = host::read_config_file(path);
                 read.map_err(|error| vec![format!("--config {}: {error}", path.display())])?
             }
-            None => default_file.to_owned(),
+            None => String::new(),
         };
-        load_config(&text, &self.sets)
+        load_config(&complete(&text), &self.sets)
     }
 }
 

@@ -111,7 +111,7 @@
   {{- end }}
 {{- end }}
 {{- if ((first .).Values.tieredStorage).url }}
-  {{- range list "url" "endpoint" "region" "credentials" "access.key.id" "secret.access.key" "session.token" }}
+  {{- range list "url" "endpoint" "region" "credentials" "access.key.id" "secret.access.key" "session.token" "azure.account" "azure.account.key" "azure.sas.token" "gcs.service.account.key" "s3.addressing" "s3.checksum" "s3.encryption" "s3.kms.key.id" }}
     {{- if hasKey $keys (print "object.store." .) }}{{ fail (printf "config: object.store.%s is managed by the chart and cannot be set; use tieredStorage" .) }}{{ end }}
   {{- end }}
 {{- end }}

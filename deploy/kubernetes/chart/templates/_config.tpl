@@ -42,6 +42,10 @@ controller.quorum.auto.join.enable: "true"
 listener.security.protocol.map: CONTROLLER:SSL
 # A restarted broker gets its leaderships back within seconds instead of five minutes.
 leader.imbalance.check.interval.seconds: "10"
+{{- if $values.diskless }}
+# The pods of one scale-up start some seconds apart, and should get their partitions in one step.
+diskless.balance.delay.ms: "10000"
+{{- end }}
 {{- else }}
 {{- $protocols := print "CONTROLLER:SSL,BROKERS:SSL,CLIENTS:" $values.clients.protocol }}
 node.id: $(ORDINAL)

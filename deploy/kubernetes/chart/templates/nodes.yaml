@@ -26,7 +26,8 @@ spec:
   template:
     metadata:
       labels:
-        {{- merge (include "millrace.selector" $part | fromYaml) $own.podLabels $.Values.commonLabels | include "millrace.texts" | nindent 8 }}
+        {{- $storeLabels := include "millrace.storeLabels" (and $isBroker $.Values.tieredStorage | default dict) | fromYaml }}
+        {{- merge (include "millrace.selector" $part | fromYaml) $own.podLabels $storeLabels $.Values.commonLabels | include "millrace.texts" | nindent 8 }}
       annotations:
         {{- $annotations := dict "kubectl.kubernetes.io/default-container" "kafka" }}
         {{- if $isEphemeral }}{{ $_ := set $annotations "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "data" }}{{ end }}

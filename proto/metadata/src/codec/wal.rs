@@ -7,13 +7,16 @@ use prost::Message;
 use super::encoded::RecordType;
 use super::error::DecodeError;
 use super::fields::FieldReader;
-use crate::wal::{LeaderRequest, StoreReport, Wal, WalChange, WalId, WalRequest};
+use crate::wal::{
+    Handover, HandoverStage, LeaderRequest, StoreReport, Wal, WalChange, WalId, WalPosition, WalRequest,
+};
 
 const FIELDS: FieldReader = FieldReader {
     kind: RecordType::WalChanged,
 };
 
-/// The record sets a WAL if it has `id`, a report if it has `reporter`, or the pack floor. Otherwise it releases partitions.
+/// The record sets a WAL if it has `id`, a report if it has `reporter`, the pack floor, or handovers. Otherwise it
+/// releases partitions.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WalChanged {
     #[prost(message, optional, tag = "1")]
@@ -28,6 +31,35 @@ pub(super) struct WalChanged {
     released: Vec<Partition>,
     #[prost(int64, optional, tag = "6")]
     pack_floor: Option<i64>,
+    #[prost(message, repeated, tag = "7")]
+    handovers: Vec<HandoverChange>,
+}
+
+/// Removes the handover if it has no `to`. At most one of the last three fields is set; none means `Requested`.
+#[derive(Clone, PartialEq, Message)]
+struct HandoverChange {
+    #[prost(message, optional, tag = "1")]
+    partition: Option<Partition>,
+    #[prost(int32, optional, tag = "2")]
+    to: Option<i32>,
+    #[prost(bool, tag = "3")]
+    is_reassignment: bool,
+    #[prost(message, optional, tag = "4")]
+    flushed: Option<Position>,
+    #[prost(bool, tag = "5")]
+    is_prepared: bool,
+    #[prost(message, optional, tag = "6")]
+    done: Option<Position>,
+}
+
+#[derive(Clone, Copy, PartialEq, Message)]
+struct Position {
+    #[prost(int64, tag = "1")]
+    opened_at: i64,
+    #[prost(fixed64, tag = "2")]
+    writer: u64,
+    #[prost(uint64, tag = "3")]
+    number: u64,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -87,6 +119,13 @@ pub(super) struct Request {
     resigns: bool,
     #[prost(int64, optional, tag = "8")]
     pack_floor: Option<i64>,
+    #[prost(message, optional, tag = "9")]
+    flushed: Option<Position>,
+    /// Set together with `resigns`, which is all that a controller of an older release reads.
+    #[prost(message, optional, tag = "10")]
+    hand_over: Option<Position>,
+    #[prost(bool, tag = "11")]
+    is_prepared: bool,
 }
 
 pub(super) fn encode_change(change: &WalChange) -> WalChanged {
@@ -101,6 +140,7 @@ pub(super) fn encode_change(change: &WalChange) -> WalChanged {
             stored.report = report.map(encode_report);
         }
         WalChange::PackFloor(floor) => stored.pack_floor = Some(floor.0),
+        WalChange::Handovers(handovers) => stored.handovers = handovers.iter().map(encode_handover).collect(),
         WalChange::Released(released) => {
             stored.released = released
                 .iter()
@@ -126,6 +166,10 @@ pub(super) fn decode_change(stored: &WalChanged) -> Result<WalChange, DecodeErro
             stored.report.map(decode_report),
         ),
         (.., Some(floor)) => WalChange::PackFloor(MetadataOffset(floor)),
+        _ if !stored.handovers.is_empty() => {
+            let handovers = stored.handovers.iter().map(decode_handover);
+            WalChange::Handovers(handovers.collect::<Result<_, _>>()?)
+        }
         _ => WalChange::Released(
             stored
                 .released
@@ -146,14 +190,24 @@ pub(super) fn encode_request(request: WalRequest) -> Request {
         }
         WalRequest::Report(report) => stored.report = Some(encode_report(report)),
         WalRequest::RaisePackFloor(floor) => stored.pack_floor = Some(floor.0),
+        WalRequest::Prepared(partition) => {
+            stored.partition = Some(encode_partition(partition, None));
+            stored.is_prepared = true;
+        }
         WalRequest::Leader(partition, epoch, request) => {
-            let upto = match request {
-                LeaderRequest::Release(upto) => Some(upto),
-                LeaderRequest::CheckEpoch | LeaderRequest::Resign => None,
-            };
+            let mut upto = None;
+            match request {
+                LeaderRequest::CheckEpoch => {}
+                LeaderRequest::Release(offset) => upto = Some(offset),
+                LeaderRequest::Resign => stored.resigns = true,
+                LeaderRequest::Flushed(position) => stored.flushed = Some(encode_position(position)),
+                LeaderRequest::HandOver(position) => {
+                    stored.hand_over = Some(encode_position(position));
+                    stored.resigns = true;
+                }
+            }
             stored.partition = Some(encode_partition(partition, upto));
             stored.leader_epoch = epoch.0;
-            stored.resigns = request == LeaderRequest::Resign;
         }
     }
     stored
@@ -168,11 +222,14 @@ pub(super) fn decode_request(stored: &Request) -> Result<WalRequest, DecodeError
                 first_live: stored.first_live,
             },
             (_, _, Some(report), _) => WalRequest::Report(decode_report(report)),
+            (.., Some(partition)) if stored.is_prepared => WalRequest::Prepared(decode_partition(partition)?),
             (.., Some(partition)) => {
-                let request = match partition.released_below {
-                    Some(upto) => LeaderRequest::Release(MetadataOffset(upto)),
-                    None if stored.resigns => LeaderRequest::Resign,
-                    None => LeaderRequest::CheckEpoch,
+                let request = match (partition.released_below, stored.flushed, stored.hand_over) {
+                    (Some(upto), ..) => LeaderRequest::Release(MetadataOffset(upto)),
+                    (_, Some(position), _) => LeaderRequest::Flushed(decode_position(position)),
+                    (.., Some(position)) => LeaderRequest::HandOver(decode_position(position)),
+                    _ if stored.resigns => LeaderRequest::Resign,
+                    _ => LeaderRequest::CheckEpoch,
                 };
                 WalRequest::Leader(
                     decode_partition(partition)?,
@@ -185,6 +242,62 @@ pub(super) fn decode_request(stored: &Request) -> Result<WalRequest, DecodeError
             )),
         },
     )
+}
+
+fn encode_handover((partition, handover): &(PartitionId, Option<Handover>)) -> HandoverChange {
+    let mut stored = HandoverChange {
+        partition: Some(encode_partition(*partition, None)),
+        ..HandoverChange::default()
+    };
+    if let Some(handover) = handover {
+        stored.to = Some(handover.to.0);
+        stored.is_reassignment = handover.is_reassignment;
+        match handover.stage {
+            HandoverStage::Requested => {}
+            HandoverStage::Flushed(position) => stored.flushed = Some(encode_position(position)),
+            HandoverStage::Prepared => stored.is_prepared = true,
+            HandoverStage::Done(position) => stored.done = Some(encode_position(position)),
+        }
+    }
+    stored
+}
+
+fn decode_handover(stored: &HandoverChange) -> Result<(PartitionId, Option<Handover>), DecodeError> {
+    let partition = decode_partition(stored.partition.as_ref().ok_or(FIELDS.invalid("partition"))?)?;
+    let Some(to) = stored.to else {
+        return Ok((partition, None));
+    };
+    let stage = match (stored.flushed, stored.is_prepared, stored.done) {
+        (None, false, None) => HandoverStage::Requested,
+        (Some(position), false, None) => HandoverStage::Flushed(decode_position(position)),
+        (None, true, None) => HandoverStage::Prepared,
+        (None, false, Some(position)) => HandoverStage::Done(decode_position(position)),
+        _ => return Err(FIELDS.invalid("stage")),
+    };
+    let handover = Handover {
+        to: FIELDS.broker("to", to)?,
+        is_reassignment: stored.is_reassignment,
+        stage,
+    };
+    Ok((partition, Some(handover)))
+}
+
+fn encode_position(position: WalPosition) -> Position {
+    Position {
+        opened_at: position.wal.opened_at.0,
+        writer: position.wal.writer,
+        number: position.number,
+    }
+}
+
+fn decode_position(stored: Position) -> WalPosition {
+    WalPosition {
+        wal: WalId {
+            opened_at: MetadataOffset(stored.opened_at),
+            writer: stored.writer,
+        },
+        number: stored.number,
+    }
 }
 
 fn encode_id(id: WalId) -> Id {

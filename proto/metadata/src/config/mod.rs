@@ -42,7 +42,6 @@ mod sasl;
 mod sasl_parser;
 mod sasl_scope;
 mod skip_offsets;
-mod store_url;
 mod tiering;
 mod tls;
 mod topic;
@@ -84,7 +83,10 @@ pub use jaas::JaasConfig;
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;
 pub use node::{NodeConfig, NodeId, Role};
-pub use object_store::{ObjectStoreSettings, S3Location, StoreCredentials, StoreLocation};
+pub use object_store::{
+    AzureCredentials, AzureLocation, GcsCredentials, GcsLocation, ObjectStoreSettings, S3Addressing,
+    S3Checksum, S3Credentials, S3Encryption, S3Location, S3Options, StoreLocation,
+};
 pub use per_ip_limits::parse_per_ip_limits;
 pub use properties::ValueOrigin;
 pub use providers::ConfigSources;

@@ -9,6 +9,7 @@ use crate::mirror::MirrorChange;
 use crate::record::Record;
 use crate::remote::RemoteLog;
 use crate::security::{HostKind, SecurityImage};
+use crate::wal::WalChange;
 
 /// A feature level that a kind of metadata requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,12 +53,13 @@ const MIRROR_HISTORY: RequiredLevel = required_level(
     9,
 );
 const LOSSES: RequiredLevel = required_level("unacknowledged losses", MILLRACE_VERSION, 10);
+const HANDOVERS: RequiredLevel = required_level("handovers of diskless partitions", MILLRACE_VERSION, 11);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 17] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -72,6 +74,7 @@ impl RequiredLevel {
         KEPT_PRODUCERS,
         MIRROR_HISTORY,
         LOSSES,
+        HANDOVERS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -98,6 +101,8 @@ impl RequiredLevel {
     pub const FOR_KEPT_PRODUCERS: Self = KEPT_PRODUCERS;
     /// The requirement of the losses that wait for an acknowledgement.
     pub const FOR_LOSSES: Self = LOSSES;
+    /// The requirement of planned moves of diskless partitions. Below it, they are elections without preparation.
+    pub const FOR_HANDOVERS: Self = HANDOVERS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -121,6 +126,7 @@ impl RequiredLevel {
             }
             Record::RemoteLogsChanged(logs) if any_keeps_only_producers(logs) => &[TIERING, KEPT_PRODUCERS],
             Record::RemoteLogsChanged(_) | Record::ObjectStoreSet(_) => &[TIERING],
+            Record::WalChanged(WalChange::Handovers(_)) => &[HANDOVERS],
             Record::WalChanged(_) => &[DISKLESS],
             Record::MirrorChanged(
                 _,

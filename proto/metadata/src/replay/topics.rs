@@ -54,6 +54,7 @@ impl Image {
             self.remote.logs.remove(&partition_id);
             self.wal.release(partition_id, self.next_offset);
             self.wal.released.remove(&partition_id);
+            self.wal.handovers.remove(&partition_id);
         }
         self.topic_names.remove(&topic.name);
         self.mirrors.remove_topic(id);

@@ -24,20 +24,34 @@ impl Image {
                     self.wal.released.insert(*id, *upto);
                 }
             }
+            WalChange::Handovers(handovers) => {
+                if let Some((unknown, _)) = handovers.iter().find(|(id, _)| self.partition(*id).is_none()) {
+                    return Err(ReplayErrorKind::UnknownPartition(*unknown));
+                }
+                for (id, handover) in handovers {
+                    match handover {
+                        Some(handover) => self.wal.handovers.insert(*id, *handover),
+                        None => self.wal.handovers.remove(id),
+                    };
+                }
+            }
         }
         Ok(())
     }
 
     /// Closes the WAL of a diskless partition's leader if `after` ends its leader epoch. The next leader then seals that
-    /// WAL, which fences the old one.
+    /// WAL, which fences the old one. A handover belongs to one leader epoch, so it ends too.
     pub(super) fn close_wal_of_deposed_leader(&mut self, id: PartitionId, after: &Partition) {
-        if !self.wal.logs.is_empty()
-            && let Some(before) = self.partition(id)
+        if self.wal.logs.is_empty() && self.wal.handovers.is_empty() {
+            return;
+        }
+        if let Some(before) = self.partition(id)
             && let Some(leader) = before.leader
             && (before.leader, before.leader_epoch) != (after.leader, after.leader_epoch)
             && self.is_diskless(id.topic)
         {
             self.close_wal(leader);
+            self.wal.handovers.remove(&id);
         }
     }
 

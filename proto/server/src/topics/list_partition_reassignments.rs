@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ids::BrokerId;
-use metadata::image::Topic;
+use ids::{BrokerId, PartitionId};
+use metadata::image::{Image, Partition, Topic};
 use metadata::security::Operation;
 use wire::ErrorCode;
 use wire::messages::list_partition_reassignments::{
@@ -43,11 +43,11 @@ pub async fn handle(ctx: impl AdminContext, request: Request) -> Response {
         None => image
             .topics
             .values()
-            .filter_map(|topic| ongoing(topic, None))
+            .filter_map(|topic| ongoing(&image, topic, None))
             .collect(),
         Some(_) => requested
             .iter()
-            .filter_map(|(name, only)| ongoing(image.topic_by_name(name)?, Some(only)))
+            .filter_map(|(name, only)| ongoing(&image, image.topic_by_name(name)?, Some(only)))
             .collect(),
     };
     Response {
@@ -56,20 +56,41 @@ pub async fn handle(ctx: impl AdminContext, request: Request) -> Response {
     }
 }
 
-fn ongoing(topic: &Topic, only: Option<&BTreeSet<i32>>) -> Option<OngoingTopicReassignment> {
-    let numbers = |brokers: &[BrokerId]| brokers.iter().map(|broker| broker.0).collect();
+fn ongoing(image: &Image, topic: &Topic, only: Option<&BTreeSet<i32>>) -> Option<OngoingTopicReassignment> {
     let partitions: Vec<_> = (topic.partitions.iter())
-        .filter(|(index, state)| state.is_reassigning() && only.is_none_or(|only| only.contains(&index.0)))
-        .map(|(index, state)| OngoingPartitionReassignment {
-            partition_index: index.0,
-            replicas: numbers(&state.replicas),
-            adding_replicas: numbers(&state.adding_replicas),
-            removing_replicas: numbers(&state.removing_replicas),
+        .filter(|(index, _)| only.is_none_or(|only| only.contains(&index.0)))
+        .filter_map(|(index, state)| {
+            let id = PartitionId {
+                topic: topic.id,
+                index: *index,
+            };
+            describe(image, id, state)
         })
         .collect();
     (!partitions.is_empty()).then(|| OngoingTopicReassignment {
         name: topic.name.clone(),
         partitions,
+    })
+}
+
+/// The handover of a diskless partition looks like the replacement of its only replica.
+fn describe(image: &Image, id: PartitionId, state: &Partition) -> Option<OngoingPartitionReassignment> {
+    let numbers = |brokers: &[BrokerId]| brokers.iter().map(|broker| broker.0).collect::<Vec<_>>();
+    if let Some(handover) = image.wal.running_handover(id)
+        && handover.is_reassignment
+    {
+        return Some(OngoingPartitionReassignment {
+            partition_index: id.index.0,
+            replicas: [vec![handover.to.0], numbers(&state.replicas)].concat(),
+            adding_replicas: vec![handover.to.0],
+            removing_replicas: numbers(&state.replicas),
+        });
+    }
+    state.is_reassigning().then(|| OngoingPartitionReassignment {
+        partition_index: id.index.0,
+        replicas: numbers(&state.replicas),
+        adding_replicas: numbers(&state.adding_replicas),
+        removing_replicas: numbers(&state.removing_replicas),
     })
 }
 

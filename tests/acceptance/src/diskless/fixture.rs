@@ -5,7 +5,7 @@ use interop::minio;
 use tests::cluster::ClusterBuilder;
 use tests::diskless::diskless_topic;
 use tests::queries;
-use tests::tiered::{StoreFault, TieredCluster};
+use tests::tiered::{Bucket, StoreFault, TieredCluster};
 
 use super::workload::{TOPIC, wait_until_writable};
 use crate::comparison::verdict;
@@ -20,12 +20,22 @@ const BROKER_KEYS: &[(&str, &str)] = &[
 
 /// Starts ephemeral brokers on MinIO with delays like S3's, and waits until every partition of `TOPIC` is writable.
 pub fn start(builder: ClusterBuilder, partitions: i32, keys: &[(&str, &str)]) -> Result<TieredCluster> {
+    start_on(minio::bucket()?, builder, partitions, keys)
+}
+
+/// Like [`start`], on another server.
+pub fn start_on(
+    bucket: Bucket,
+    builder: ClusterBuilder,
+    partitions: i32,
+    keys: &[(&str, &str)],
+) -> Result<TieredCluster> {
     let builder = builder
         .set("offsets.topic.num.partitions", 3)
         .set("transaction.state.log.num.partitions", 3);
     let mut all_keys = keys.to_vec();
     all_keys.extend_from_slice(BROKER_KEYS);
-    let tiered = TieredCluster::start(builder, minio::bucket()?, &all_keys)?;
+    let tiered = TieredCluster::start(builder, bucket, &all_keys)?;
     queries::create_topic(&tiered.bootstrap, diskless_topic(TOPIC, partitions))?;
     wait_until_writable(&tiered.bootstrap, (0..partitions).collect(), 0)?;
     tiered.bucket.proxy().inject(StoreFault::S3Latency, |_| true);

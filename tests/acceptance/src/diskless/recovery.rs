@@ -6,10 +6,10 @@ use anyhow::{Context, Result, ensure};
 use tests::cluster::{Cluster, broker};
 use tests::diskless::{delete_nodes, kill_and_wipe, led_by, restore_from_bucket, wait_for_metadata_copy};
 use tests::tiered::partition::{OffsetSpec, offset};
-use tests::tiered::{StoreFault, orphans};
+use tests::tiered::{Bucket, StoreFault, orphans};
 use tests::wait;
 
-use super::fixture::{goals, start};
+use super::fixture::{goals, start, start_on};
 use super::workload::{TOPIC, Workload, wait_until_writable};
 
 /// Half of the flush interval, after which the WAL has its average length.
@@ -93,9 +93,10 @@ pub fn new_broker(stored_mib: i64) -> Result<String> {
 }
 
 /// Deletes all nodes under load, and measures from the start of empty controllers until every partition is writable.
-pub fn restore() -> Result<String> {
+pub fn restore(bucket: Bucket) -> Result<String> {
     let builder = Cluster::builder().controllers(3).brokers(3);
-    let mut tiered = start(
+    let mut tiered = start_on(
+        bucket,
         builder,
         1_000,
         &[

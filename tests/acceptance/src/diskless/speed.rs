@@ -5,13 +5,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use interop::kafka;
 use tests::cluster::{Cluster, broker};
 use tests::load::transactional::{TxnProducer, TxnVersion};
 use tests::raw::Connection;
 use tests::raw::requests::{FetchLimits, code};
 use tests::raw::transactions::TxnResult;
 use tests::tiered::StoreFault;
-use tests::{queries, wait};
+use tests::{clients, queries, wait};
 
 use super::fixture::{goals, start};
 use super::workload::{TOPIC, Workload, wait_until_writable};
@@ -101,6 +102,20 @@ pub fn transaction_latency() -> Result<String> {
     goals(&[(median(samples.into_iter()), "s at the median", 1.2)])
 }
 
+/// Measures a Java producer without settings on one partition, and checks that `millrace clients` names it.
+pub fn default_java_producer() -> Result<String> {
+    let tiered = start(Cluster::builder(), 1, &[])?;
+    let mut perf_test = kafka::tool("kafka-producer-perf-test")?;
+    perf_test.args(["--bootstrap-server", &tiered.bootstrap, "--topic", TOPIC]);
+    perf_test.args("--num-records 10000 --record-size 1000 --throughput -1".split(' '));
+    let producer = Background::start(move |_| clients::run(perf_test, &[]));
+    tiered
+        .cli
+        .wait_for_output("clients", "is slow on the diskless topic events")?;
+    let output = String::from_utf8(producer.finish()??)?;
+    Ok(output.lines().last().context("no result")?.to_owned())
+}
+
 /// Measures one broker at full speed without delays, and then through a store outage.
 pub fn throughput() -> Result<String> {
     let (tiered, workload) = (
@@ -118,8 +133,8 @@ pub fn throughput() -> Result<String> {
     wait_until_writable(&tiered.bootstrap, (0..12).collect(), 0)?;
     let unit = format!("MiB peak RSS at {rate:.1} MiB/s");
     let summary = goals(&[
-        (busy, unit.as_str(), 300.0),
-        (in_outage, "MiB in an outage of 60 s", 300.0),
+        (busy, unit.as_str(), 200.0),
+        (in_outage, "MiB in an outage of 60 s", 200.0),
     ])?;
     ensure!(40.0 <= rate, "below the goal of 40 MiB/s\n{summary}");
     Ok(summary)

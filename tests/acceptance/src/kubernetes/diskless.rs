@@ -1,8 +1,9 @@
-//! Scales brokers without volumes with Helm under load. The bucket is a MinIO pod in the clients' namespace.
+//! Scales brokers without volumes with Helm under load. The bucket is a MinIO pod in the clients' namespace, with
+//! delays like S3's.
 
 use std::time::Instant;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use interop::chart;
 use interop::minio;
 use serde_json::{Value, json};
@@ -10,21 +11,32 @@ use tests::http_probe;
 use tests::tiered::{ACCESS_KEY_ID, BUCKET, SECRET_ACCESS_KEY};
 
 use super::helm;
+use super::in_pod::{self, SLOW_STORE_PORT, STORE_PORT};
 use super::kube_cluster::{KubeCluster, publish_image, until};
-use super::pod_client::under_load;
+use super::pod_client::PodClient;
 use super::release::{Release, pods};
 
 const LEADERS: &str = "kafka_server_replicamanager_leadercount";
 const TRAFFIC: &str = "kafka_server_brokertopicmetrics";
 
-/// Scales from 3 brokers to 6 and then to 2.
+/// Scales from 3 brokers to 6 and then to 2, and restarts those.
 pub fn scaled(kube: &KubeCluster) -> Result<String> {
     let release = Release::create_namespaces(kube)?;
     let summary = install(&release).and_then(|first| {
-        under_load(&release, "", |_| {
-            let steps = [scale(&release, 6)?, scale(&release, 2)?];
-            Ok(format!("{first}; 3 brokers, then {}", steps.join(", then ")))
-        })
+        release.wait_until_ready()?;
+        let client = PodClient::start(&release, "latency", "")?;
+        let steps = [scale(&release, 6)?, scale(&release, 2)?];
+        release
+            .namespace
+            .kubectl("rollout restart statefulset/millrace-broker")?;
+        release.wait_for_rollout()?;
+        let leaders = wait_for_shares(&release, 2)?;
+        let steps = format!(
+            "{first}; 3 brokers, then {}; after their restart {leaders:?}",
+            steps.join(", then ")
+        );
+        let verdict = client.verdict().with_context(|| steps.clone())?;
+        Ok(format!("{steps}\n{verdict}"))
     });
     helm::uninstall(&release.namespace);
     summary
@@ -60,14 +72,20 @@ fn start_minio(release: &Release) -> Result<String> {
         "containers": [{
             "name": "minio",
             "image": image,
-            "command": ["minio", "server", "--quiet", "--address", ":9000", "/data/buckets"],
+            "command": ["minio", "server", "--quiet", "--address", format!(":{STORE_PORT}"), "/data/buckets"],
             "env": environment.map(|(name, value)| json!({ "name": name, "value": value })).collect::<Value>(),
-            "readinessProbe": { "httpGet": { "port": 9000, "path": "/minio/health/cluster" }, "periodSeconds": 1 },
+            "readinessProbe": { "httpGet": { "port": STORE_PORT, "path": "/minio/health/cluster" }, "periodSeconds": 1 },
             "volumeMounts": [
                 { "name": "data", "mountPath": "/data" },
                 // Kubernetes creates this folder, which MinIO then serves as a bucket.
                 { "name": "data", "mountPath": "/bucket", "subPath": format!("buckets/{BUCKET}") },
             ],
+            "resources": { "requests": { "cpu": "200m" } },
+        }, {
+            "name": "delays",
+            "image": release.kube.tools_image,
+            "command": ["show", in_pod::NAME, "slow-store"],
+            "resources": { "requests": { "cpu": "200m" } },
         }],
         "volumes": [{ "name": "data", "emptyDir": {} }],
     });
@@ -79,7 +97,7 @@ fn start_minio(release: &Release) -> Result<String> {
     let address = release
         .clients
         .kubectl("get pod minio -o jsonpath={.status.podIP}")?;
-    Ok(format!("http://{address}:9000"))
+    Ok(format!("http://{address}:{SLOW_STORE_PORT}"))
 }
 
 /// Scales the brokers, and checks that the leaders spread by themselves and that no broker replicates a byte.
@@ -87,7 +105,21 @@ fn scale(release: &Release, brokers: usize) -> Result<String> {
     let started = Instant::now();
     helm::scale(&release.namespace, [3, brokers])?;
     let seconds = started.elapsed().as_secs();
-    let leaders = until("every broker leads its share and takes writes", || {
+    let leaders = wait_for_shares(release, brokers)?;
+    for direction in ["in", "out"] {
+        let replicated = broker_metric(release, &format!("{TRAFFIC}_replicationbytes{direction}_total"))?;
+        ensure!(
+            replicated.iter().all(|bytes| *bytes == 0.0),
+            "they replicated {replicated:?} bytes"
+        );
+    }
+    Ok(format!(
+        "{brokers} in {seconds} s, which lead {leaders:?} partitions and have replicated 0 bytes"
+    ))
+}
+
+fn wait_for_shares(release: &Release, brokers: usize) -> Result<Vec<f64>> {
+    until("every broker leads its share and takes writes", || {
         let (leaders, written) = (
             broker_metric(release, LEADERS)?,
             broker_metric(release, &format!("{TRAFFIC}_bytesin_total"))?,
@@ -99,17 +131,7 @@ fn scale(release: &Release, brokers: usize) -> Result<String> {
         );
         ensure!(!written.contains(&0.0), "they took {written:?} bytes");
         Ok(leaders)
-    })?;
-    for direction in ["in", "out"] {
-        let replicated = broker_metric(release, &format!("{TRAFFIC}_replicationbytes{direction}_total"))?;
-        ensure!(
-            replicated.iter().all(|bytes| *bytes == 0.0),
-            "they replicated {replicated:?} bytes"
-        );
-    }
-    Ok(format!(
-        "{brokers} in {seconds} s, which lead {leaders:?} partitions and have replicated 0 bytes"
-    ))
+    })
 }
 
 fn broker_metric(release: &Release, series: &str) -> Result<Vec<f64>> {

@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::{self, Read};
+use std::net::TcpListener;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
@@ -13,9 +14,11 @@ use interop::load::{Load, LoadConfig, under_load};
 use metadata::config::format_host_port;
 use rustix::process::{Pid, Signal, kill_process};
 use tests::client_config::{ConnectionConfig, SaslCredentials};
+use tests::tiered::{StoreFault, StoreProxy};
 use tests::{http_probe, wait};
 
 use super::kube_cluster::TIMEOUT;
+use crate::diskless::scaling;
 
 /// The first argument that selects this mode.
 pub const NAME: &str = "in-pod";
@@ -25,6 +28,10 @@ pub const CREDENTIALS_DIR: &str = "/etc/login";
 pub const STARTED: &str = "begun";
 /// The gauge that is 1 on the active controller once it has committed in its term.
 pub const ACTIVE: &str = "kafka_controller_kafkacontroller_activecontrollercount";
+
+/// The ports of MinIO, and of the proxy in front of it.
+pub const STORE_PORT: u16 = 9000;
+pub const SLOW_STORE_PORT: u16 = 9001;
 
 const PARTITIONS: i32 = 6;
 
@@ -36,6 +43,8 @@ pub fn run(args: &[String]) -> ExitCode {
         },
         ["load", bootstrap, topic] => load(bootstrap, topic, PARTITIONS),
         ["wide", bootstrap, topic] => load(bootstrap, topic, 300),
+        ["latency", bootstrap, topic] => latency(bootstrap, topic),
+        ["slow-store"] => slow_store(),
         ["ballast", bootstrap, topic] => ballast(bootstrap, topic),
         ["kill", namespace, ref others @ ..] => kill(namespace, others),
         _ => Err(anyhow::anyhow!("{args:?} is nothing that runs in a pod")),
@@ -60,6 +69,26 @@ fn admin_config(bootstrap: &str) -> Result<ConnectionConfig> {
 /// Writes throughout a drill.
 fn load(bootstrap: &str, topic: &str, partitions: i32) -> Result<String> {
     under_load::run(&admin_config(bootstrap)?, topic, partitions, wait_for_drill)
+}
+
+/// Measures the slowest acknowledgement of a drill on diskless topics.
+fn latency(bootstrap: &str, topic: &str) -> Result<String> {
+    let client_config = admin_config(bootstrap)?;
+    scaling::judge(&under_load::measure_latency(
+        &client_config,
+        topic,
+        wait_for_drill,
+    )?)
+}
+
+/// Adds delays like S3's to the MinIO server in the same pod.
+fn slow_store() -> Result<String> {
+    let proxy = StoreProxy::serve(TcpListener::bind(("0.0.0.0", SLOW_STORE_PORT))?, STORE_PORT, Ok)?;
+    proxy.inject(StoreFault::S3Latency, |_| true);
+    loop {
+        wait::sleep(Duration::from_secs(10));
+        proxy.take_requests();
+    }
 }
 
 /// Waits for the end of the drill, which closes stdin.

@@ -53,7 +53,9 @@ const VARIANTS: &[Check<KubeCluster>] = &[
     ("helm: application", variants::application),
     ("helm: NodePort", variants::node_port),
     ("helm: given Secrets", variants::existing_secrets),
-    ("helm: diskless", diskless::scaled),
+    ("helm: diskless, run 1", diskless::scaled),
+    ("helm: diskless, run 2", diskless::scaled),
+    ("helm: diskless, run 3", diskless::scaled),
 ];
 
 /// Runs all checks.

@@ -17,7 +17,7 @@ pub struct PodClient {
 }
 
 impl PodClient {
-    /// Starts `load` or `ballast` on a node other than `not_on`.
+    /// Starts a client of [`super::in_pod`], such as `load`, on a node other than `not_on`.
     pub fn start(release: &Release, kind: &str, not_on: &str) -> Result<PodClient> {
         static TOPICS: AtomicUsize = AtomicUsize::new(0);
         let (number, namespace) = (TOPICS.fetch_add(1, Ordering::Relaxed), &release.namespace.0);

@@ -344,6 +344,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with("seals_deleted", WAL_RACES, WAL_END),
     by_sim_with("seal_taken_as_own", WAL_RACES, DISKLESS_STORED),
     by_sim_with("confirmed_out_of_order", WAL_RACES, DISKLESS_STORED),
+    by_sim_with("handed_over_early", WAL_RACES, WAL_END),
     by_sim_with("not_written_again", WAL_RACES, "convergence after healing"),
     by_sim_with("wal_deleted_before_metadata_copy", WAL_RACES, DISKLESS_STORED),
     by_sim_with("closed_wal_trimmed", WAL_RACES, DISKLESS_STORED),

@@ -3,6 +3,7 @@
 mod cleanup;
 mod config;
 mod packs;
+mod providers;
 mod restore;
 mod store_faults;
 mod takeover;

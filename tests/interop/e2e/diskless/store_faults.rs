@@ -1,13 +1,16 @@
-//! A store that is down, throttles, or ignores conditional writes.
+//! A store that is down, throttles, drops connections, refuses objects, or ignores conditional writes.
 
 use interop::minio;
 use tests::diskless::{diskless_topic, kill_and_wipe};
-use tests::fixtures::diskless::{UNFLUSHED, leader, start_on, try_write, write};
+use tests::fixtures::diskless::{EVICTED, UNFLUSHED, leader, start_on, try_write, write};
+use tests::fixtures::tiered::{ORDERS, TIMEOUT};
 use tests::fixtures::tiered::{fetch, offsets_of, wait_for_output};
 use tests::raw::Connection;
 use tests::raw::requests::code;
 use tests::scenarios::transactions::brokers;
+use tests::tiered::partition::{OffsetSpec, wait_for_offset};
 use tests::tiered::{Operation, StoreFault, TieredCluster};
+use tests::wait;
 use wire::ErrorCode;
 
 use crate::tiered::fixture::assert_reads;
@@ -57,4 +60,63 @@ fn a_store_that_ignores_conditional_writes_is_rejected() {
     wait_for_output(&tiered, "status", "ignores conditional writes");
     assert_ne!(try_write(&mut connection, 0), ErrorCode::NONE);
     assert_eq!(tiered.bucket.list("wal/").unwrap().first(), None);
+}
+
+#[test]
+fn a_refused_object_is_named_and_fails_only_its_reads() {
+    let archived: &[u8] =
+        b"HTTP/1.1 403 Forbidden\r\nContent-Length: 31\r\n\r\n<Code>InvalidObjectState</Code>";
+    let broken: &[u8] = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n";
+    let mut tiered = start_on(minio::bucket().unwrap(), brokers(1), EVICTED);
+    tiered.cluster.expect_in_logs("cannot be read");
+    let proxy = tiered.bucket.proxy();
+    write(&tiered.bootstrap, 0..20);
+    wait_for_offset(&tiered.bootstrap, ORDERS, OffsetSpec::EarliestLocal, 10).unwrap();
+
+    for (response, cause) in [
+        (archived, "the object is archived"),
+        (broken, "responded with 500"),
+    ] {
+        proxy.inject(StoreFault::Respond(response), |request| {
+            request.operation == Operation::Get && !request.target.ends_with("/identity")
+        });
+        wait::until("status names the object", TIMEOUT, || {
+            let error = leader(&tiered).1.fetch("orders", 0, 0, Default::default())?.error;
+            anyhow::ensure!(
+                ErrorCode(error) == ErrorCode::KAFKA_STORAGE_ERROR,
+                "error {error}"
+            );
+            let status = tiered.cli.run("status")?;
+            anyhow::ensure!(status.contains(cause) && status.contains("orders-0"), "{status}");
+            Ok(())
+        })
+        .unwrap();
+    }
+    write(&tiered.bootstrap, 20..30);
+    proxy.heal();
+    assert_reads(&tiered, "orders", 0..30);
+}
+
+#[test]
+fn a_takeover_sends_a_request_again_instead_of_waiting_for_its_timeout() {
+    let mut tiered = start_on(minio::bucket().unwrap(), brokers(2), UNFLUSHED);
+    write(&tiered.bootstrap, 0..10);
+    let (old, _) = leader(&tiered);
+    let proxy = tiered.bucket.proxy();
+
+    proxy.inject(StoreFault::Hold, |request| {
+        request.operation == Operation::Get && request.target.contains("/wal/")
+    });
+    kill_and_wipe(&mut tiered.cluster, &[old]).unwrap();
+
+    // The WAL has one object, and the proxy keeps a request even after its timeout.
+    proxy.wait_for_held(2).unwrap();
+    let log = tiered
+        .cluster
+        .brokers()
+        .into_iter()
+        .map(|id| tiered.cluster.log(id).unwrap());
+    assert!(!log.collect::<String>().contains("timed out"));
+    proxy.heal();
+    write(&tiered.bootstrap, 10..20);
 }

@@ -89,6 +89,8 @@ pub struct SendHistory {
     pub sends: Vec<Send>,
     /// The time of each acknowledgement.
     pub acknowledgements: Acknowledgements,
+    /// The longest time from a send to its acknowledgement, since [`Load::take_longest_latency`].
+    pub longest_latency: Duration,
     /// Fatal client errors, and errors of individual sends.
     pub errors: Vec<String>,
 }
@@ -111,15 +113,18 @@ impl ClientContext for DeliveryReports {
 }
 
 impl ProducerContext for DeliveryReports {
-    type DeliveryOpaque = Box<usize>;
+    /// The index and the time of the send.
+    type DeliveryOpaque = Box<(usize, Instant)>;
 
-    fn delivery(&self, result: &DeliveryResult<'_>, index: Box<usize>) {
+    fn delivery(&self, result: &DeliveryResult<'_>, send: Self::DeliveryOpaque) {
+        let (index, sent_at) = *send;
         let now = Instant::now();
         let mut history = self.0.lock().expect("no holder panics");
         match result {
             Ok(message) => {
                 history.acknowledgements.record(now, message.partition());
-                history.sends[*index].outcome = match message.offset() {
+                history.longest_latency = history.longest_latency.max(now - sent_at);
+                history.sends[index].outcome = match message.offset() {
                     offset @ 0.. => Outcome::Acknowledged(offset),
                     _ => Outcome::Confirmed,
                 };
@@ -186,6 +191,11 @@ impl Load {
             .expect("no holder panics")
             .acknowledgements
             .count()
+    }
+
+    /// Returns the longest time from a send to its acknowledgement since the previous call.
+    pub fn take_longest_latency(&self) -> Duration {
+        std::mem::take(&mut self.history.lock().expect("no holder panics").longest_latency)
     }
 
     /// Waits for `count` more acknowledgements.
@@ -283,7 +293,7 @@ fn send_one(
         outcome: Outcome::Unknown,
     });
     let mut message =
-        BaseRecord::<(), Vec<u8>, Box<usize>>::with_opaque_to(&load_config.topic, Box::new(index));
+        BaseRecord::<(), Vec<u8>, _>::with_opaque_to(&load_config.topic, Box::new((index, Instant::now())));
     message = message.partition(partition).payload(&value);
     loop {
         match producer.send(message) {

@@ -1,12 +1,15 @@
 //! All readers of a write-ahead log (WAL) agree on its end, and so does its writer. No object changes, a seal stays, and no
 //! leader of a diskless partition starts below what an earlier one has read from a WAL or acknowledges later. A leader
-//! serves only when each WAL that it needs is an unbroken run of objects that ends in a seal.
+//! serves only when each WAL that it needs is an unbroken run of objects that ends in a seal, or the old leader has
+//! handed the partition over. That leader then writes no more of its records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use ids::{LeaderEpoch, MetadataOffset, Offset, PartitionId};
-use remote_log::keys::{WAL, wal_object};
+use metadata::wal::WalId;
+use remote_log::format::WalDirectory;
+use remote_log::keys::{WAL, parse_wal_object, wal_object};
 
 use super::Invariant;
 use super::newest_image::NewestImage;
@@ -23,6 +26,8 @@ pub struct WalEndIsFinal {
     starts: BTreeMap<PartitionId, BTreeMap<LeaderEpoch, Offset>>,
     /// The next offset of the first image with each leader epoch.
     elected_at: BTreeMap<(PartitionId, LeaderEpoch), MetadataOffset>,
+    /// The end that a handover has named for a partition in a WAL, and the leader epoch that followed.
+    handed_over: BTreeMap<(PartitionId, WalId), (u64, LeaderEpoch)>,
 }
 
 impl WalEndIsFinal {
@@ -33,7 +38,28 @@ impl WalEndIsFinal {
             .filter_map(|id| Some((id, image.partition(id)?.leader_epoch)));
         for leadership in leaderships {
             self.elected_at.entry(leadership).or_insert(image.next_offset);
+            if let Some(end) = image.wal.handed_over_at(leadership.0) {
+                self.handed_over
+                    .insert((leadership.0, end.wal), (end.number, leadership.1));
+            }
         }
+    }
+
+    fn check_handover_ends(&self, key: &str, bytes: &Bytes) -> Result<(), String> {
+        let (Some((wal, number)), Ok(directory)) = (parse_wal_object(key), WalDirectory::decode(bytes))
+        else {
+            return Ok(());
+        };
+        for (slice, _) in directory.0 {
+            let end = self.handed_over.get(&(slice.partition, wal));
+            if end.is_some_and(|(end, _)| *end <= number) {
+                return Err(format!(
+                    "{key} has records of {} after its handover",
+                    slice.partition
+                ));
+            }
+        }
+        Ok(())
     }
 
     fn check_sealed(&self, partition: PartitionId, epoch: LeaderEpoch) -> Result<(), String> {
@@ -46,6 +72,13 @@ impl WalEndIsFinal {
         for (id, wal) in
             logs.filter(|(_, wal)| wal.pending.contains(&partition) && wal.closed_at < elected_at)
         {
+            if self
+                .handed_over
+                .get(&(partition, *id))
+                .is_some_and(|(_, next)| *next == epoch)
+            {
+                continue;
+            }
             let mut run = (wal.first_live..).map_while(|number| self.objects.get(&wal_object(*id, number)));
             if !run.any(Bytes::is_empty) {
                 return Err(format!(
@@ -73,6 +106,7 @@ impl Invariant for WalEndIsFinal {
         }
         match observation {
             Observation::Tiering(TieringEvent::Written { key, bytes }) if key.starts_with(WAL) => {
+                self.check_handover_ends(key, bytes)?;
                 let replaced = self.objects.insert(key.clone(), bytes.clone());
                 if replaced.is_some_and(|previous| previous != bytes) {
                     return Err(format!("{key} is overwritten"));

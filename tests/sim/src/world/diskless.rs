@@ -121,6 +121,13 @@ impl World {
                     "broker {leader} is elected for {id} of {topic} in epoch {epoch}"
                 ));
             }
+            let handover = after.wal.handovers.get(&id);
+            if before.wal.handovers.get(&id) != handover {
+                self.log_trace(format!("the handover of {id} is {handover:?}"));
+                if after.wal.handed_over_at(id).is_some() {
+                    self.coverage.hit(Mark::HandedOver);
+                }
+            }
             if self.compacted.contains(&id) && before.remote.log(id).manifest != after.remote.log(id).manifest
             {
                 self.report_compacted_remote_log(id);

@@ -28,6 +28,8 @@ use super::{cordons, requests};
 
 /// A target broker is replaced after this time without a response. A quick restart keeps what it has copied.
 const TARGET_TIMEOUT: Duration = Duration::from_secs(10);
+/// The controller ends a handover after ten seconds, even if it has not finished.
+const DISKLESS_TIMEOUT: Duration = Duration::from_secs(20);
 /// The number of rounds that a drain waits for a conflicting drain to withdraw.
 const CONFLICT_ROUNDS_MAX: usize = 10;
 
@@ -92,6 +94,7 @@ pub async fn run(
         executor: ReassignmentExecutor::new(pace),
         clock: OsClock::new(),
         responded_at: BTreeMap::new(),
+        emptied_at: None,
     };
     let result = reconcile_until_done(conn_config, async |client, state| {
         drain.round(client, &state).await
@@ -158,6 +161,8 @@ struct Drain<'a> {
     executor: ReassignmentExecutor,
     clock: OsClock,
     responded_at: BTreeMap<i32, Moment>,
+    /// The time from which only diskless partitions were left.
+    emptied_at: Option<Moment>,
 }
 
 impl Drain<'_> {
@@ -248,7 +253,7 @@ impl Drain<'_> {
 
     /// Returns true once a snapshot shows the brokers both empty and unregistered. A broker without a cordon can receive
     /// a partition until it is unregistered.
-    async fn unregister(&self, client: &mut Client, state: &ClusterState) -> Result<bool, CliError> {
+    async fn unregister(&mut self, client: &mut Client, state: &ClusterState) -> Result<bool, CliError> {
         let mut registered = self.leaving.to_vec();
         registered.retain(|id| state.brokers.contains_key(id));
         if registered.is_empty() {
@@ -267,6 +272,10 @@ impl Drain<'_> {
         if self.can_cordon
             && let Some((topic, index)) = state.diskless_led_by(&registered).first()
         {
+            let now = self.clock.now();
+            if now.since(*self.emptied_at.get_or_insert(now)) < DISKLESS_TIMEOUT {
+                return Ok(false);
+            }
             return Err(CliError::Failed(format!(
                 "no other broker has taken over the diskless partition {topic}-{index}; run `millrace status` to check \
                  their object store"

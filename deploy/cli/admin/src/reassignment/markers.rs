@@ -6,10 +6,9 @@
 
 use cli_client::client::Client;
 use cli_io::error::CliError;
+use metadata::reassignment_keys::{MARKER_PREFIX, drain_marker};
 
 use super::configs::{self, KeyChange, KeyChanges, Overrides};
-
-const PREFIX: &str = "millrace.reassignment.";
 
 /// The record of one change. `previous` is the operator's value, if there was one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,18 +43,18 @@ impl Marker {
 
     fn name(&self) -> String {
         let (subject, previous) = match self {
-            Marker::Drain(broker) => (format!("drain:{broker}"), &None),
+            Marker::Drain(broker) => return drain_marker(*broker),
             Marker::Cordon { broker, previous } => (format!("cordon:{broker}"), previous),
             Marker::Rate { key, rate, previous } => (format!("{key}:{rate}"), previous),
         };
         match previous {
-            Some(previous) => format!("{PREFIX}{subject}:{previous}"),
-            None => format!("{PREFIX}{subject}"),
+            Some(previous) => format!("{MARKER_PREFIX}{subject}:{previous}"),
+            None => format!("{MARKER_PREFIX}{subject}"),
         }
     }
 
     fn parse(name: &str) -> Option<Marker> {
-        let mut parts = name.strip_prefix(PREFIX)?.splitn(3, ':');
+        let mut parts = name.strip_prefix(MARKER_PREFIX)?.splitn(3, ':');
         let kind = parts.next()?;
         let number = parts.next()?;
         let previous = parts.next().map(str::to_owned);

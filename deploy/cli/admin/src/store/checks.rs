@@ -1,10 +1,14 @@
 //! The requests of `store check`. They touch only a new folder under `checks/`, so they are safe while brokers run.
 
 use std::error::Error;
+use std::pin::pin;
+use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::join_all;
 use host::{Clock as _, Entropy as _, OsClock, OsEntropy};
 use store::{Store, StoreError, StoreErrorKind};
+use tokio::time::timeout;
 
 use super::report::{CheckResult, CheckStatus};
 
@@ -12,6 +16,15 @@ use super::report::{CheckResult, CheckStatus};
 const OBJECT_COUNT: usize = 5;
 /// Small, so that the times show latency instead of bandwidth.
 const OBJECT_BYTES: usize = 64 << 10;
+
+/// A segment or a pack has 16 MiB of batches, and its index or directory.
+const LARGEST_OBJECT_BYTES: usize = 17 << 20;
+/// The rounds of racing writes, and the writes in each.
+const RACES: usize = 4;
+const RACERS: u8 = 8;
+/// More than one run writes.
+const LISTED_MAX: usize = 100;
+const ANNOUNCE_AFTER: Duration = Duration::from_secs(3);
 
 /// The time of each measured request in milliseconds, or the reason for a failure.
 type Latencies = Result<Vec<f64>, Box<dyn Error + Send + Sync>>;
@@ -22,8 +35,6 @@ pub struct Checker {
     folder: String,
     /// In byte order.
     keys: Vec<String>,
-    /// The key of the conditional write. No object has it before that check.
-    unused_key: String,
     content: Bytes,
 }
 
@@ -38,14 +49,13 @@ impl Checker {
             keys: (0..OBJECT_COUNT)
                 .map(|index| format!("{folder}{index}"))
                 .collect(),
-            unused_key: format!("{folder}conditional"),
             folder,
             content: content.into(),
         }
     }
 
-    /// Runs all checks, or only the first if no object can be written.
-    pub async fn run(&self) -> Vec<CheckResult> {
+    /// Runs all checks, or only the first if no object can be written. `announce` reports a step that takes long.
+    pub async fn run(&self, announce: impl Fn(&str)) -> Vec<CheckResult> {
         let put = CheckResult::required("put", self.put().await);
         if put.status == CheckStatus::Failed {
             // Some objects may exist. An error here would only repeat the first one.
@@ -56,7 +66,10 @@ impl Checker {
             put,
             CheckResult::required("ranged-get", self.ranged_get().await),
             CheckResult::required("list", self.list().await),
-            CheckResult::optional("conditional-put", self.conditional_put().await),
+            CheckResult::required("large-put", self.large_put(announce).await),
+            CheckResult::for_diskless("conditional-put", self.conditional_put().await),
+            CheckResult::for_diskless("conditional-race", self.conditional_race().await),
+            CheckResult::for_diskless("empty-object", self.empty_object().await),
             CheckResult::required(
                 "delete",
                 self.delete()
@@ -68,7 +81,9 @@ impl Checker {
 
     /// Deletes the objects of this run, and verifies that they are gone.
     pub async fn delete(&self) -> Latencies {
-        let keys: Vec<String> = self.keys.iter().chain([&self.unused_key]).cloned().collect();
+        let mut keys = self.keys.clone();
+        keys.extend(["large", "conditional", "seal"].map(|name| self.key(name)));
+        keys.extend((0..RACES).map(|round| self.race_key(round)));
         let ((), latency) = measure(self.store.delete(&keys)).await?;
         // The list check reports a listing that fails.
         let remaining = self.store.list(&self.folder, None, 1).await.unwrap_or_default();
@@ -76,6 +91,14 @@ impl Checker {
             return Err(incompatible("still lists deleted objects"));
         }
         Ok(vec![latency])
+    }
+
+    fn key(&self, name: &str) -> String {
+        format!("{}{name}", self.folder)
+    }
+
+    fn race_key(&self, round: usize) -> String {
+        self.key(&format!("race-{round}"))
     }
 
     async fn put(&self) -> Latencies {
@@ -98,7 +121,7 @@ impl Checker {
             latencies.push(latency);
         }
         // Without s3:ListBucket, S3 responds with 403 here, and brokers cannot recognise a missing object.
-        match self.store.get(&self.unused_key, 0..1).await {
+        match self.store.get(&self.key("missing"), 0..1).await {
             Err(error) if error.kind == StoreErrorKind::NotFound => Ok(latencies),
             Err(error) => Err(format!("reading a missing object: {error}").into()),
             Ok(_) => Err(incompatible("returned an object that does not exist")),
@@ -119,12 +142,98 @@ impl Checker {
         Ok(vec![first, second, third])
     }
 
+    async fn large_put(&self, announce: impl Fn(&str)) -> Latencies {
+        let key = self.key("large");
+        let parts = vec![self.content.clone(); LARGEST_OBJECT_BYTES / OBJECT_BYTES];
+        let mut upload = pin!(measure(self.store.put(&key, parts)));
+        let written = match timeout(ANNOUNCE_AFTER, &mut upload).await {
+            Ok(written) => written,
+            Err(_) => {
+                announce("uploading an object of 17 MiB");
+                upload.await
+            }
+        };
+        let ((), latency) = written.map_err(|error| {
+            format!("brokers write objects of up to 17 MiB, which a size limit or a slow link may prevent: {error}")
+        })?;
+        let end = LARGEST_OBJECT_BYTES as u64;
+        if self.store.get(&key, end - OBJECT_BYTES as u64..end).await? != self.content {
+            return Err(incompatible("returned other bytes than were written"));
+        }
+        Ok(vec![latency])
+    }
+
     async fn conditional_put(&self) -> Latencies {
-        let ((), latency) = measure(self.store.create(&self.unused_key, "first".into())).await?;
-        match self.store.create(&self.unused_key, "second".into()).await {
+        let key = self.key("conditional");
+        let ((), latency) = measure(self.store.create(&key, "first".into())).await?;
+        match self.store.create(&key, "second".into()).await {
+            Err(error) if error.kind == StoreErrorKind::AlreadyExists => {}
+            Err(error) => return Err(error.into()),
+            Ok(()) => return Err("the store ignores If-None-Match".into()),
+        }
+        if self.store.get(&key, 0..16).await? != "first" {
+            return Err(incompatible("replaced an object although it rejected the write"));
+        }
+        Ok(vec![latency])
+    }
+
+    /// A leader's write and its successor's seal race for one key, and at most one may win.
+    async fn conditional_race(&self) -> Latencies {
+        let mut latencies = Vec::new();
+        let mut last_error = None;
+        for round in 0..RACES {
+            let key = self.race_key(round);
+            // Large bodies keep the requests in progress at the same time.
+            let content = |racer: u8| Bytes::from(vec![racer; OBJECT_BYTES]);
+            let writes = (0..RACERS).map(|racer| measure(self.store.create(&key, content(racer))));
+            let mut winners = Vec::new();
+            for (racer, result) in (0..RACERS).zip(join_all(writes).await) {
+                match result {
+                    Ok(((), latency)) => winners.push((racer, latency)),
+                    // A store may also report a conflict, or throttle the writes to one key.
+                    Err(error) => last_error = Some(error),
+                }
+            }
+            match winners[..] {
+                [] => {}
+                [(racer, latency)]
+                    if self.store.get(&key, 0..OBJECT_BYTES as u64).await? == content(racer) =>
+                {
+                    latencies.push(latency);
+                }
+                [_] => {
+                    return Err(incompatible(
+                        "kept the object of a conditional write that it rejected",
+                    ));
+                }
+                _ => {
+                    let count = winners.len();
+                    return Err(format!(
+                        "{count} of {RACERS} concurrent conditional writes to one key succeeded, so a deposed leader could \
+                         lose acknowledged records; use a store whose conditional writes are atomic"
+                    )
+                    .into());
+                }
+            }
+        }
+        match last_error {
+            Some(error) if latencies.is_empty() => Err(error.into()),
+            _ => Ok(latencies),
+        }
+    }
+
+    /// A seal is an empty object, which brokers recognise by its size in a listing and by reading it.
+    async fn empty_object(&self) -> Latencies {
+        let key = self.key("seal");
+        let ((), latency) = measure(self.store.create(&key, Bytes::new())).await?;
+        let listed = self.store.list_sizes(&self.folder, None, LISTED_MAX).await?;
+        if !listed.contains(&(key.clone(), 0)) || !self.store.get(&key, 0..1).await?.is_empty() {
+            return Err(incompatible("does not list and return an empty object as empty"));
+        }
+        match self.store.create(&key, "late".into()).await {
             Err(error) if error.kind == StoreErrorKind::AlreadyExists => Ok(vec![latency]),
             Err(error) => Err(error.into()),
-            Ok(()) => Err("the store ignores If-None-Match".into()),
+            Ok(()) => Err("the store lets a conditional write replace an empty object".into()),
         }
     }
 }

@@ -53,7 +53,7 @@ pub async fn run(args: &RebuildIdentityArgs, style: Style) -> Result<(), CliErro
         written.map_err(|error| request_failed(IDENTITY, &error))?;
     }
     let cluster = escape_control(&identity.cluster_id);
-    match (style, problem) {
+    match (style, &problem) {
         (Style::Json, _) => print_json(&json!({
             "cluster_id": identity.cluster_id, "was_intact": problem.is_none(), "executed": executes,
         })),

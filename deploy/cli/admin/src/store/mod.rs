@@ -11,19 +11,19 @@ use clap::Subcommand;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::node::NodeArgs;
-use cli_io::terminal::Style;
 use cli_io::terminal::interrupt::Interrupt;
+use cli_io::terminal::{Style, eprint};
 
 use checks::Checker;
-use open::{MINIMAL_BROKER, open_store};
+use open::{open_store, with_node_keys};
 
 /// The subcommands of `store`.
 #[derive(Debug, Subcommand)]
 pub enum StoreCommand {
-    /// Write, read, list and delete test objects under checks/, and measure the latency.
+    /// Write, read, list and delete test objects under checks/, and tell whether tiered and diskless topics would work.
     ///
-    /// Reads the object.store.* keys as a broker does: from --config, MILLRACE_CONF_* variables and --set. In a broker
-    /// pod of the Helm chart, it needs no options.
+    /// Reads the object.store.* keys as a broker does: from --config, MILLRACE_CONF_* variables and --set. The file needs
+    /// no other keys. In a broker pod of the Helm chart, the command needs no options.
     Check(NodeArgs),
     /// Rebuild the manifest of a tiered or diskless partition from its segments.
     ///
@@ -49,7 +49,9 @@ pub fn run(command: &StoreCommand, style: Style) -> CommandFuture<'_> {
 }
 
 async fn check(args: &NodeArgs, style: Style) -> Result<(), CliError> {
-    let config = args.load_config(MINIMAL_BROKER).map_err(CliError::Usage)?;
+    let config = args
+        .load_completed_config(with_node_keys)
+        .map_err(CliError::Usage)?;
     let (store, location) = open_store(
         &config,
         "pass a broker's file with --config, or use --set object.store.url=URL",
@@ -58,7 +60,7 @@ async fn check(args: &NodeArgs, style: Style) -> Result<(), CliError> {
     let checker = Checker::new(store);
     let mut interrupt = Interrupt::new()?;
     let results = tokio::select! {
-        results = checker.run() => results,
+        results = checker.run(eprint) => results,
         () = interrupt.recv() => {
             tokio::select! {
                 _ = checker.delete() => {}
@@ -68,5 +70,8 @@ async fn check(args: &NodeArgs, style: Style) -> Result<(), CliError> {
         }
     };
     report::print_results(&location, &results, style);
-    report::outcome(&results)
+    report::outcome(
+        &results,
+        config.boolean("log.dirs.ephemeral") || config.boolean("log.diskless.enable"),
+    )
 }

@@ -8,8 +8,19 @@ use cli_io::node::load_config;
 use metadata::config::{NodeConfig, ObjectStoreSettings, StoreLocation};
 use store::Store;
 
-/// The keys that every node needs. They replace a missing file, so that the store's keys alone are enough.
-pub(super) const MINIMAL_BROKER: &str = "process.roles=broker\nnode.id=0\n";
+/// Adds the keys that every node needs to the text of a file that lacks them, so that the store's keys alone are enough.
+pub(super) fn with_node_keys(text: &str) -> String {
+    let has_key = |key: &str| text.lines().any(|line| line.trim_start().starts_with(key));
+    // The empty line ends a last line that is continued with a backslash.
+    let mut completed = format!("{text}\n\n");
+    if !has_key("process.roles") {
+        completed.push_str("process.roles=broker\n");
+    }
+    if !has_key("node.id") && !has_key("broker.id") {
+        completed.push_str("node.id=0\n");
+    }
+    completed
+}
 
 /// The option that names the store of a cluster.
 #[derive(Debug, Args)]
@@ -29,9 +40,9 @@ impl StoreConfigArgs {
             Some(path) => host::read_config_file(path).map_err(|error| {
                 CliError::Usage(vec![format!("--store-config {}: {error}", path.display())])
             })?,
-            None => MINIMAL_BROKER.to_owned(),
+            None => String::new(),
         };
-        let config = load_config(&text, &[]).map_err(CliError::Usage)?;
+        let config = load_config(&with_node_keys(&text), &[]).map_err(CliError::Usage)?;
         Ok(open_store(&config, "pass a broker's file with --store-config")?.0)
     }
 }

@@ -45,8 +45,8 @@ impl CheckResult {
         }
     }
 
-    /// Summarises a check whose failure is only a warning.
-    pub fn optional(name: &'static str, latencies_ms: Result<Vec<f64>, impl Display>) -> Self {
+    /// Summarises a check of something that only diskless topics need. Its failure is a warning.
+    pub fn for_diskless(name: &'static str, latencies_ms: Result<Vec<f64>, impl Display>) -> Self {
         let mut result = Self::required(name, latencies_ms);
         if result.status == CheckStatus::Failed {
             result.status = CheckStatus::Warning;
@@ -72,26 +72,38 @@ impl CheckResult {
 
 /// Prints the results and the warnings.
 pub fn print_results(location: &StoreLocation, results: &[CheckResult], style: Style) {
-    let is_usable = outcome(results).is_ok();
+    let is_usable = results.iter().all(|result| result.status != CheckStatus::Failed);
+    let is_usable_for_diskless = results.iter().all(|result| result.status == CheckStatus::Passed);
     if style == Style::Json {
-        return print_json(&json!({ "url": location.to_string(), "usable": is_usable, "checks": results }));
+        return print_json(&json!({
+            "url": location.to_string(),
+            "usable": is_usable,
+            "usable_for_diskless": is_usable_for_diskless,
+            "checks": results,
+        }));
     }
     let rows: Vec<_> = results.iter().map(CheckResult::row).collect();
     table(&["CHECK", "RESULT", "MEDIAN", "MAX"], &rows)
         .iter()
         .for_each(|line| print(line));
     for line in errors(results, CheckStatus::Warning) {
-        eprint(&format!(
-            "warning: {line} (diskless topics need conditional writes; tiered topics do not)"
-        ));
+        eprint(&format!("warning: {line}"));
     }
-    let ability = if is_usable { "can" } else { "cannot" };
-    print(&format!("{location} {ability} be used for tiered storage"));
+    for (purpose, is_usable) in [
+        ("tiered storage", is_usable),
+        ("diskless topics", is_usable_for_diskless),
+    ] {
+        let ability = if is_usable { "can" } else { "cannot" };
+        print(&format!("{location} {ability} be used for {purpose}"));
+    }
 }
 
-/// Returns an error with one line per failed check.
-pub fn outcome(results: &[CheckResult]) -> Result<(), CliError> {
-    let lines = errors(results, CheckStatus::Failed);
+/// Returns an error with one line per failed check. With `needs_diskless`, a warning fails too.
+pub fn outcome(results: &[CheckResult], needs_diskless: bool) -> Result<(), CliError> {
+    let mut lines = errors(results, CheckStatus::Failed);
+    if needs_diskless && !errors(results, CheckStatus::Warning).is_empty() {
+        lines.push("the configuration needs diskless topics, which this store cannot hold".to_owned());
+    }
     if lines.is_empty() {
         Ok(())
     } else {
@@ -112,8 +124,10 @@ mod tests {
 
     #[test]
     fn only_a_required_check_fails_the_command() {
-        assert!(outcome(&[CheckResult::optional("conditional-put", Err("ignored"))]).is_ok());
-        let error = outcome(&[CheckResult::required("put", Err("denied"))]).unwrap_err();
+        let warned = [CheckResult::for_diskless("conditional-put", Err("ignored"))];
+        assert!(outcome(&warned, false).is_ok());
+        assert!(outcome(&warned, true).is_err());
+        let error = outcome(&[CheckResult::required("put", Err("denied"))], false).unwrap_err();
         assert_eq!(error.to_string(), "put: denied");
     }
 

@@ -6,6 +6,7 @@ use axum::http::StatusCode;
 use cli_admin::explain::mirrors;
 use cli_admin::explain::tiering::{self, Subject};
 use cli_client::describe::{PartitionView, TopicView};
+use cli_client::slow_producers;
 use cli_io::terminal::table::{format_bytes, format_ids};
 use metadata::explain::{self, Health};
 
@@ -19,8 +20,11 @@ use crate::ui::format;
 use crate::ui::href::Href;
 use crate::ui::markup::{Link, Markup, Tone, badge, link, or_dash, text};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
-use crate::ui::panels::{Card, stats};
+use crate::ui::panels::{Card, notice, stats};
 use crate::ui::table::Table;
+
+/// `millrace clients` lists all of them.
+const SLOW_PRODUCERS_MAX: usize = 5;
 
 /// Returns an empty page with a topic's title and tabs.
 pub fn topic_page(name: &str, current_tab: &str) -> Page {
@@ -108,6 +112,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     Ok(page
         .with(freshness("the topic", &view.state.topics))
         .with(problem(&view, name))
+        .with(slow_producers(&view, name))
         .with([
             totals(&view, &topic),
             chart.render(),
@@ -133,6 +138,25 @@ fn problem(view: &ClusterView<'_>, name: &str) -> Option<Markup> {
     }
     (explanation.health != Health::Healthy)
         .then(|| Card::new("problems", "Why").around([diagnosis(&explanation, &view.access)]))
+}
+
+fn slow_producers(view: &ClusterView<'_>, topic: &str) -> Vec<Markup> {
+    let status = view.state.status.current().filter(|_| view.access.sees_cluster());
+    let brokers = status.iter().flat_map(|status| status.brokers.iter().flatten());
+    let mut producers: Vec<_> = brokers
+        .flat_map(|broker| &broker.slow_producers)
+        .filter(|producer| producer.topic == topic)
+        .cloned()
+        .collect();
+    slow_producers::deduplicate(&mut producers);
+    // A client chooses its ID, so a backtick in it must not start a command.
+    let advice = producers
+        .iter()
+        .map(|producer| producer.advice().replace('`', "'"));
+    advice
+        .take(SLOW_PRODUCERS_MAX)
+        .map(|advice| notice(Tone::Warning, &advice))
+        .collect()
 }
 
 fn totals(view: &ClusterView<'_>, topic: &TopicView) -> Markup {

@@ -10,11 +10,10 @@ use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, print, print_json};
-use controller_core::diskless::leaders::place;
+use controller_core::diskless::leaders::plan;
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::readiness::list_partitions;
-use metadata::record::Record;
 use millrace_proto::v1::MaintenanceRequest;
 use serde_json::json;
 
@@ -91,12 +90,8 @@ pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
 
 /// Returns the broker's diskless partitions that the controller is about to move. It does that after the mode is set.
 fn movable_partitions(image: &Image, broker: BrokerId) -> BTreeSet<PartitionId> {
-    let moves = place(image, false).records.into_iter();
-    let moved = moves.filter_map(|record| match record {
-        Record::PartitionChanged(change) => Some(change.partition),
-        _ => None,
-    });
-    moved
+    plan(image, false)
+        .into_keys()
         .filter(|id| {
             image
                 .partition(*id)

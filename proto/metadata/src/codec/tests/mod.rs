@@ -13,7 +13,7 @@ use crate::security::{
     Acl, EntityName, Operation, PatternType, Permission, QuotaEntity, QuotaKey, Rate, ResourceType,
     ScramCredential, ScramMechanism,
 };
-use crate::wal::{StoreReport, Wal, WalChange, WalId};
+use crate::wal::{Handover, HandoverStage, StoreReport, Wal, WalChange, WalId, WalPosition};
 use ids::Uuid;
 use ids::*;
 
@@ -720,5 +720,37 @@ fn wal_records() -> Vec<(Record, &'static str)> {
             )),
             "08f10710011a081803220408011007",
         ),
+        (
+            Record::WalChanged(WalChange::Handovers(handovers(partition))),
+            "08f10710011aa2013a180a140a1000000000000000000000000000000009100110043a270a140a1000000000000000000000000000000009\
+             10011004220d080111020000000000000018033a1c0a140a100000000000000000000000000000000910011004180128013a270a140a1000\
+             00000000000000000000000000000910011004320d080111020000000000000018033a160a140a1000000000000000000000000000000009\
+             1001",
+        ),
     ]
+}
+
+fn handovers(partition: PartitionId) -> Vec<(PartitionId, Option<Handover>)> {
+    let wal = WalId {
+        opened_at: MetadataOffset(1),
+        writer: 2,
+    };
+    let position = WalPosition { wal, number: 3 };
+    let stages = [
+        HandoverStage::Requested,
+        HandoverStage::Flushed(position),
+        HandoverStage::Prepared,
+        HandoverStage::Done(position),
+    ];
+    let handovers = stages.map(|stage| Handover {
+        to: BrokerId(4),
+        is_reassignment: stage == HandoverStage::Prepared,
+        stage,
+    });
+    handovers
+        .into_iter()
+        .map(Some)
+        .chain([None])
+        .map(|handover| (partition, handover))
+        .collect()
 }

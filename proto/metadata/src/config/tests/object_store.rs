@@ -5,14 +5,16 @@ use std::time::Duration;
 use proptest::prelude::*;
 
 use super::{controller, load_broker};
-use crate::config::store_url::{parse_endpoint, parse_store_url};
+use crate::config::object_store::url::{parse_endpoint, parse_store_url};
 use crate::config::{
-    BrokerSettings, ControllerSettings, ImportStatus, ObjectStoreSettings, S3Location, Secret,
-    StoreCredentials, StoreLocation, describe_broker, import_kafka_config, startup_warnings,
+    AzureCredentials, AzureLocation, BrokerSettings, ControllerSettings, GcsCredentials, GcsLocation,
+    ImportStatus, ObjectStoreSettings, S3Addressing, S3Checksum, S3Credentials, S3Encryption, S3Location,
+    S3Options, Secret, StoreLocation, describe_broker, import_kafka_config, startup_warnings,
 };
 
 const ENABLED: &str = "remote.log.storage.system.enable=true\n";
 const AMAZON: &str = "url=s3://records region=eu-west-1";
+const AZURE: &str = "url=az://records azure.account=shop";
 const KEYS: &str = "credentials=static access.key.id=id secret.access.key=hunter2";
 
 /// Expands space-separated pairs to the lines of a file.
@@ -58,11 +60,12 @@ fn every_key_reaches_the_settings() {
         prefix: "a/b".to_owned(),
         endpoint: Some("http://[::1]:9000".to_owned()),
         region: "us-east-1".to_owned(),
-        credentials: StoreCredentials::Static {
+        credentials: S3Credentials::Static {
             access_key_id: "id".to_owned(),
             secret_access_key: Secret::new("hunter2"),
             session_token: Some(Secret::new("token")),
         },
+        options: S3Options::default(),
     };
     let expected = ObjectStoreSettings {
         location: StoreLocation::S3(location),
@@ -74,11 +77,64 @@ fn every_key_reaches_the_settings() {
 }
 
 #[test]
+fn the_options_of_s3_reach_the_settings() {
+    let options =
+        "s3.addressing=virtual-hosted s3.checksum=SHA256 s3.encryption=aws:kms s3.kms.key.id=alias/shop";
+    let expected = S3Options {
+        addressing: Some(S3Addressing::VirtualHosted),
+        checksum: Some(S3Checksum::Sha256),
+        encryption: Some(S3Encryption::Kms),
+        kms_key_id: Some("alias/shop".to_owned()),
+    };
+    assert_eq!(s3(&format!("{AMAZON} {KEYS} {options}")).options, expected);
+}
+
+#[test]
+fn the_keys_of_azure_and_google_reach_the_settings() {
+    let location = |keys: &str| store(keys).unwrap().location;
+    for (keys, credentials) in [
+        (
+            "static azure.account.key=a2V5",
+            AzureCredentials::AccountKey(Secret::new("a2V5")),
+        ),
+        (
+            "static azure.sas.token=sig=a",
+            AzureCredentials::SasToken(Secret::new("sig=a")),
+        ),
+        ("web-identity", AzureCredentials::WebIdentity),
+        ("instance", AzureCredentials::Instance),
+    ] {
+        let expected = AzureLocation {
+            account: "shop".to_owned(),
+            container: "records".to_owned(),
+            prefix: String::new(),
+            endpoint: None,
+            credentials,
+        };
+        assert_eq!(
+            location(&format!("{AZURE} credentials={keys}")),
+            StoreLocation::Azure(expected)
+        );
+    }
+    let google = location(
+        "url=gcs://records/a/ endpoint=http://gcs credentials=static gcs.service.account.key=/key.json",
+    );
+    assert_eq!(google.to_string(), "gs://records/a");
+    let expected = GcsLocation {
+        bucket: "records".to_owned(),
+        prefix: "a".to_owned(),
+        endpoint: Some("http://gcs".to_owned()),
+        credentials: GcsCredentials::ServiceAccountKey(Secret::new("/key.json")),
+    };
+    assert_eq!(google, StoreLocation::Gcs(expected));
+}
+
+#[test]
 fn credentials_without_keys_are_chosen_by_name() {
     for (name, expected) in [
-        ("web-identity", StoreCredentials::WebIdentity),
-        ("container", StoreCredentials::Container),
-        ("Instance", StoreCredentials::Instance),
+        ("web-identity", S3Credentials::WebIdentity),
+        ("container", S3Credentials::Container),
+        ("Instance", S3Credentials::Instance),
     ] {
         let location = s3(&format!("{AMAZON} credentials={name} access.key.id="));
         assert_eq!(
@@ -109,7 +165,9 @@ fn a_directory_can_be_written_in_several_ways() {
 fn an_invalid_url_is_rejected_with_the_next_step() {
     for (url, expected) in [
         ("store", "must be s3://BUCKET"),
-        ("gs://records", "must be s3://BUCKET"),
+        ("hdfs://records", "must be s3://BUCKET"),
+        ("abfss://records@shop.dfs.core.windows.net", "az://CONTAINER"),
+        ("https://shop.blob.core.windows.net/records", "az://CONTAINER"),
         ("file://var/store", "absolute path"),
         ("file:///", "a directory of its own"),
         ("file:///100%", "%25"),
@@ -169,6 +227,68 @@ fn incomplete_or_contradictory_settings_name_the_key() {
 }
 
 #[test]
+fn the_keys_of_one_provider_are_checked_and_rejected_for_the_others() {
+    for (keys, more, expected) in [
+        (
+            AMAZON,
+            "credentials=instance azure.account=shop",
+            "azure.account: conflict",
+        ),
+        (
+            AMAZON,
+            "credentials=instance s3.kms.key.id=key",
+            "s3.kms.key.id: conflict",
+        ),
+        (
+            AMAZON,
+            "credentials=instance s3.encryption=yes",
+            "s3.encryption=yes: not allowed",
+        ),
+        (
+            KEYS,
+            "url=s3://records endpoint=http://[::1] s3.addressing=virtual-hosted",
+            "s3.addressing=virtual-hosted: conflict",
+        ),
+        ("url=/store", "s3.encryption=AES256", "s3.encryption: conflict"),
+        (
+            "url=az://records",
+            "credentials=instance",
+            "azure.account: missing",
+        ),
+        (AZURE, "credentials=container", "credentials: not allowed"),
+        (AZURE, "credentials=static", "azure.account.key: missing"),
+        (
+            AZURE,
+            "credentials=instance azure.sas.token=a",
+            "azure.sas.token: conflict",
+        ),
+        (
+            AZURE,
+            "credentials=static azure.sas.token=a azure.account.key=b",
+            "azure.account.key: conflict",
+        ),
+        (
+            AZURE,
+            "credentials=instance s3.encryption=AES256",
+            "s3.encryption: conflict",
+        ),
+        (
+            "url=gs://records",
+            "credentials=static",
+            "gcs.service.account.key: missing",
+        ),
+        (
+            "url=gs://records",
+            "credentials=web-identity",
+            "credentials: not allowed",
+        ),
+    ] {
+        let error = store(&format!("{keys} {more}")).unwrap_err();
+        assert!(error.starts_with(&format!("object.store.{expected}")), "{error}");
+    }
+}
+
+#[test]
 fn a_misplaced_secret_is_rejected_and_not_repeated() {
     for keys in [
         "url=s3://id:hunter2@records",
@@ -176,6 +296,8 @@ fn a_misplaced_secret_is_rejected_and_not_repeated() {
         "url=s3://records?secret=hunter2",
         "url=s3://records endpoint=http://id:hunter2@minio",
         "url=s3://records credentials=hunter2",
+        "url=az://records azure.account=AccountName=shop;AccountKey=hunter2",
+        "url=az://records?sig=hunter2",
         "url=/store secret.acess.key=hunter2",
     ] {
         let error = store(keys).unwrap_err();

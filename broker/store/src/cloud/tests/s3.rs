@@ -1,18 +1,17 @@
-//! Tests of the S3 store against a transport that records requests and has no socket.
+//! Amazon S3, and what all providers share.
 
-use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
-
-use futures::future::BoxFuture;
-use metadata::config::{S3Location, Secret, StoreCredentials};
-use object_store::client::{HttpClient, HttpError, HttpRequest, HttpRequestBody, HttpResponse, HttpService};
+use metadata::config::{
+    S3Addressing, S3Checksum, S3Credentials, S3Encryption, S3Location, S3Options, Secret,
+};
+use object_store::client::{HttpRequest, HttpRequestBody};
 use proptest::prelude::*;
 
-use super::Bucket;
-use super::errors::{RequestFailure, Service};
-use super::transport::{Network, may_use_proxy};
+use super::{BROKEN_CONNECTION, Recorder, error_body};
 use crate::StoreError;
 use crate::StoreErrorKind::{AlreadyExists, Denied, NotFound, Throttled, Unavailable};
+use crate::cloud::errors::{Provider, RequestFailure, Service};
+use crate::cloud::transport::{Network, may_use_proxy};
+use crate::cloud::{Bucket, s3};
 
 const ROLE_JSON: &str =
     r#"{"AccessKeyId":"ROLE","SecretAccessKey":"s","Token":"t","Expiration":"2200-01-01T00:00:00Z"}"#;
@@ -20,83 +19,36 @@ const ROLE_XML: &str = "<R><AssumeRoleWithWebIdentityResult><Credentials><Access
     <SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>2200-01-01T00:00:00Z</Expiration>\
     </Credentials></AssumeRoleWithWebIdentityResult></R>";
 
-/// Returns the scripted responses in order, and then never responds.
-#[derive(Clone, Debug, Default)]
-struct Recorder {
-    requests: Arc<Mutex<Vec<HttpRequest>>>,
-    responses: Arc<Mutex<VecDeque<(u16, String)>>>,
-}
-
-impl HttpService for Recorder {
-    fn call<'a: 'b, 'b>(&'a self, request: HttpRequest) -> BoxFuture<'b, Result<HttpResponse, HttpError>> {
-        self.requests.lock().unwrap().push(request);
-        let Some((status, body)) = self.responses.lock().unwrap().pop_front() else {
-            return Box::pin(std::future::pending());
-        };
-        let mut response = HttpResponse::new(body.into());
-        *response.status_mut() = status.try_into().unwrap();
-        for (name, value) in [
-            ("etag", "1"),
-            ("content-length", "3"),
-            ("content-range", "bytes 2-4/5"),
-        ] {
-            response.headers_mut().insert(name, value.parse().unwrap());
-        }
-        Box::pin(async { Ok(response) })
+fn location(endpoint: &str, options: S3Options) -> S3Location {
+    S3Location {
+        bucket: "bucket".into(),
+        prefix: "p".into(),
+        endpoint: Some(endpoint.into()),
+        region: "eu-west-1".into(),
+        credentials: S3Credentials::Static {
+            access_key_id: "STATIC".into(),
+            secret_access_key: Secret::new("secret"),
+            session_token: Some(Secret::new("session-token")),
+        },
+        options,
     }
 }
 
 impl Recorder {
-    fn new(responses: &[(u16, &str)]) -> Recorder {
-        let recorder = Recorder::default();
-        recorder
-            .responses
-            .lock()
-            .unwrap()
-            .extend(responses.iter().map(|&(status, body)| (status, body.to_owned())));
-        recorder
-    }
-
-    fn open(&self, credentials: StoreCredentials, variables: &[(&str, &str)]) -> Result<Bucket, StoreError> {
+    fn open(&self, credentials: S3Credentials, variables: &[(&str, &str)]) -> Result<Bucket, StoreError> {
         let location = S3Location {
-            bucket: "bucket".into(),
-            prefix: "p".into(),
-            endpoint: Some("http://store.invalid".into()),
-            region: "eu-west-1".into(),
             credentials,
+            ..location("http://store.invalid", S3Options::default())
         };
-        let environment = |name: &str| {
-            variables
-                .iter()
-                .find(|pair| pair.0 == name)
-                .map(|pair| pair.1.to_owned())
-        };
-        Bucket::with_transport(&location, &environment, HttpClient::new(self.clone()))
+        s3::open(&location, &self.host(variables))
     }
 
     fn bucket(&self) -> Bucket {
-        let credentials = StoreCredentials::Static {
-            access_key_id: "STATIC".into(),
-            secret_access_key: Secret::new("secret"),
-            session_token: Some(Secret::new("session-token")),
-        };
-        self.open(credentials, &[]).unwrap()
+        self.bucket_at("http://store.invalid", S3Options::default())
     }
 
-    fn urls(&self) -> Vec<String> {
-        self.requests
-            .lock()
-            .unwrap()
-            .iter()
-            .map(|request| request.uri().to_string())
-            .collect()
-    }
-
-    fn last_header(&self, name: &str) -> String {
-        self.requests.lock().unwrap().last().unwrap().headers()[name]
-            .to_str()
-            .unwrap()
-            .to_owned()
+    fn bucket_at(&self, endpoint: &str, options: S3Options) -> Bucket {
+        s3::open(&location(endpoint, options), &self.host(&[])).unwrap()
     }
 }
 
@@ -130,7 +82,7 @@ async fn failures_are_classified_and_not_retried() {
     for (status, code, kind) in [
         (404, "NoSuchKey", NotFound),
         (404, "NoSuchBucket", Unavailable),
-        (404, "", Unavailable),
+        (404, "", Denied),
         (412, "PreconditionFailed", AlreadyExists),
         (409, "ConditionalRequestConflict", Unavailable),
         (503, "SlowDown", Throttled),
@@ -139,6 +91,10 @@ async fn failures_are_classified_and_not_retried() {
         (400, "ExpiredToken", Denied),
         (301, "PermanentRedirect", Unavailable),
         (500, "InternalError", Unavailable),
+        (403, "InvalidObjectState", Denied),
+        (400, "KMS.DisabledException", Denied),
+        (400, "RequestTimeout", Unavailable),
+        (413, "", Denied),
     ] {
         let body = format!("<Error><Code>{code}</Code><Token>session-token</Token></Error>");
         let server = Recorder::new(&[(status, body.as_str()); 3]);
@@ -157,6 +113,18 @@ async fn failures_are_classified_and_not_retried() {
 async fn request_without_a_response_times_out() {
     let error = Recorder::new(&[]).bucket().get("a", 0..1).await.unwrap_err();
     assert!(error.message.contains("timed out after 30 s"), "{error}");
+}
+
+#[tokio::test]
+async fn only_a_read_is_repeated_when_its_connection_breaks() {
+    let server = Recorder::new(&[(BROKEN_CONNECTION, ""), (206, "234"), (BROKEN_CONNECTION, "")]);
+
+    assert_eq!(server.bucket().get("a", 2..9).await.unwrap(), "234");
+    assert_eq!(
+        server.bucket().put("a", vec![]).await.unwrap_err().kind,
+        Unavailable
+    );
+    assert_eq!(server.urls().len(), 3);
 }
 
 #[tokio::test]
@@ -197,7 +165,13 @@ async fn list_folders_returns_the_names_from_all_pages() {
 async fn delete_reports_a_denied_key_but_not_a_missing_one() {
     let result =
         |code| format!("<R><Error><Key>p/a</Key><Code>{code}</Code><Message>m</Message></Error></R>");
-    let bucket = Recorder::new(&[(200, &result("NoSuchKey")), (200, &result("AccessDenied"))]).bucket();
+    let bucket = Recorder::new(&[
+        (200, &result("NoSuchKey")),
+        (200, &result("AccessDenied")),
+        (403, ""),
+        (204, ""),
+    ])
+    .bucket();
     let keys = ["a".to_owned(), "b".to_owned()];
 
     assert_eq!(bucket.delete(&keys).await, Ok(()));
@@ -219,25 +193,20 @@ async fn each_credentials_mode_uses_only_its_own_source() {
     ];
     for (mode, variables, bodies, source) in [
         (
-            StoreCredentials::WebIdentity,
+            S3Credentials::WebIdentity,
             &all[..],
             vec![ROLE_XML, ""],
             "https://sts.eu-west-1.",
         ),
+        (S3Credentials::Container, &all[..], vec![ROLE_JSON, ""], "/task"),
         (
-            StoreCredentials::Container,
-            &all[..],
-            vec![ROLE_JSON, ""],
-            "/task",
-        ),
-        (
-            StoreCredentials::Container,
+            S3Credentials::Container,
             &all[1..],
             vec![ROLE_JSON, ""],
             "agent.invalid/pod",
         ),
         (
-            StoreCredentials::Instance,
+            S3Credentials::Instance,
             &all[..],
             vec!["token", "role", ROLE_JSON, ""],
             "/latest/api/token",
@@ -263,7 +232,7 @@ fn incomplete_credentials_fail_instead_of_falling_back() {
         ("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", ""),
         ("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "task"),
     ] {
-        for mode in [StoreCredentials::WebIdentity, StoreCredentials::Container] {
+        for mode in [S3Credentials::WebIdentity, S3Credentials::Container] {
             let error = Recorder::new(&[]).open(mode, &[variable]).err().unwrap();
             assert_eq!(error.kind, Denied, "{variable:?}");
         }
@@ -273,9 +242,131 @@ fn incomplete_credentials_fail_instead_of_falling_back() {
 #[tokio::test]
 async fn missing_role_is_not_reported_as_a_missing_object() {
     let bucket = Recorder::new(&[(200, "token"), (404, "")])
-        .open(StoreCredentials::Instance, &[])
+        .open(S3Credentials::Instance, &[])
         .unwrap();
     assert_eq!(bucket.get("a", 0..1).await.unwrap_err().kind, Denied);
+}
+
+#[tokio::test]
+async fn the_options_change_the_host_and_the_headers() {
+    let options = S3Options {
+        addressing: Some(S3Addressing::VirtualHosted),
+        checksum: Some(S3Checksum::Sha256),
+        encryption: Some(S3Encryption::Kms),
+        kms_key_id: Some("alias/shop".into()),
+    };
+    for endpoint in ["https://store.invalid:9000", "https://bucket.store.invalid:9000"] {
+        let server = Recorder::new(&[(200, "")]);
+        server
+            .bucket_at(endpoint, options.clone())
+            .create("a", "x".into())
+            .await
+            .unwrap();
+
+        assert_eq!(server.urls(), ["https://bucket.store.invalid:9000/p/a"]);
+        assert_eq!(server.last_header("x-amz-server-side-encryption"), "aws:kms");
+        assert_eq!(
+            server.last_header("x-amz-server-side-encryption-aws-kms-key-id"),
+            "alias/shop"
+        );
+        assert_eq!(server.has_header("x-amz-checksum-sha256"), [true]);
+    }
+}
+
+#[tokio::test]
+async fn a_server_with_tls_gets_checksums_once_it_demands_one_unless_they_are_turned_off() {
+    let demand = error_body(
+        "InvalidRequest",
+        "Content-MD5 OR x-amz-checksum- HTTP header is required",
+    );
+    let server = Recorder::new(&[(200, ""), (400, &demand), (200, ""), (200, ""), (400, &demand)]);
+    let bucket = server.bucket_at("https://store.invalid", S3Options::default());
+    for _ in 0..3 {
+        bucket.put("a", vec!["x".into()]).await.unwrap();
+    }
+    let turned_off = S3Options {
+        checksum: Some(S3Checksum::None),
+        ..S3Options::default()
+    };
+    let error = server
+        .bucket_at("http://store.invalid", turned_off)
+        .put("a", vec![])
+        .await
+        .unwrap_err();
+
+    assert_eq!(
+        server.has_header("x-amz-checksum-crc64nvme"),
+        [false, false, true, true, false]
+    );
+    assert!(error.message.contains("object.store.s3.checksum"), "{error}");
+}
+
+#[tokio::test]
+async fn a_server_without_batch_deletion_gets_single_requests_from_then_on() {
+    for status in [400, 403, 405, 501] {
+        let server = Recorder::new(&[(status, ""), (204, ""), (204, "")]);
+        let bucket = server.bucket();
+        for key in ["a", "b"] {
+            bucket.delete(&[key.to_owned()]).await.unwrap();
+        }
+        let paths = ["bucket?delete", "bucket/p/a", "bucket/p/b"];
+        assert_eq!(
+            server.urls(),
+            paths.map(|path| format!("http://store.invalid/{path}"))
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_names_its_cause() {
+    for (status, code, message, advice) in [
+        (
+            400,
+            "KMS.DisabledException",
+            "",
+            "KMS.DisabledException; check that the KMS key",
+        ),
+        (
+            403,
+            "AccessDenied",
+            "not authorized to perform: kms:Decrypt",
+            "KMS key",
+        ),
+        (403, "AccessDenied", "", "s3:PutObject"),
+        (403, "InvalidObjectState", "", "archived"),
+        (413, "", "", "limits the size"),
+    ] {
+        let server = Recorder::new(&[(status, &error_body(code, message))]);
+        let error = server.bucket().put("a", vec![]).await.unwrap_err();
+        assert!(error.message.contains(advice), "{error}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_credentials_are_used_while_their_refresh_fails() {
+    // The library refreshes credentials with this expiry before every request.
+    let expiring = ROLE_JSON.replace("2200", "2000");
+    let expired = error_body("ExpiredToken", "");
+    let server = Recorder::new(&[(200, &expiring), (200, ""), (500, ""), (200, ""), (400, &expired)]);
+    let variables = [("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/task")];
+    let bucket = server.open(S3Credentials::Container, &variables).unwrap();
+
+    for _ in 0..2 {
+        bucket.put("a", vec![]).await.unwrap();
+        assert!(server.last_header("authorization").contains("Credential=ROLE/"));
+    }
+    let error = bucket.put("a", vec![]).await.unwrap_err();
+    assert!(
+        error
+            .message
+            .contains("cannot be refreshed: the credentials service responded with 500"),
+        "{error}"
+    );
+
+    // The next refresh gets no response, and the request goes ahead without it.
+    tokio::time::advance(std::time::Duration::from_secs(5)).await;
+    bucket.put("a", vec![]).await.unwrap_err();
+    assert_eq!(server.has_header("x-amz-content-sha256")[5..], [false, true]);
 }
 
 #[test]
@@ -300,8 +391,8 @@ fn client_is_created_without_ca_certificates() {
 proptest! {
     #[test]
     fn any_error_body_gives_one_short_line(status in 300..600_u16, body in "(<Code>|</Code>|\n|[a-z]{0,80}|.){0,8}") {
-        let message = RequestFailure::rejected(Service::Store, status, &body).to_string();
-        prop_assert!(message.len() < 200);
+        let message = RequestFailure::rejected(Service::Store(Provider::S3), status, &body).to_string();
+        prop_assert!(message.len() < 250);
         prop_assert!(!message.contains('\n'));
     }
 }

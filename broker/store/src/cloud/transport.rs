@@ -1,4 +1,4 @@
-//! The HTTP client below the S3 library: TLS, proxies, and the capture of failed responses.
+//! The HTTP client below the library: TLS, proxies, and the capture of failed responses.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -32,7 +32,30 @@ pub(super) struct Network {
 
 /// Gives the library its transport, and turns each failure into a [`RequestFailure`].
 #[derive(Clone, Debug)]
-pub(super) struct Connector(pub(super) HttpClient);
+pub(super) struct Connector {
+    transport: HttpClient,
+    service: Service,
+}
+
+impl Connector {
+    pub(super) fn new(transport: HttpClient, service: Service) -> Connector {
+        Connector { transport, service }
+    }
+
+    /// Sends a read again if its connection breaks. A server that rejects a write may close the connection without notice,
+    /// and the read that follows each write would otherwise fail every time.
+    async fn send(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        if request.method() != "GET" {
+            return self.transport.execute(request).await;
+        }
+        match self.transport.execute(request.clone()).await {
+            Err(error) if !matches!(error.kind(), HttpErrorKind::Connect | HttpErrorKind::Timeout) => {
+                self.transport.execute(request).await
+            }
+            result => result,
+        }
+    }
+}
 
 impl Network {
     /// Creates the clients. Unlike reqwest's default verifier, this accepts a machine without CA certificates, on which
@@ -85,14 +108,9 @@ impl HttpConnector for Connector {
 impl HttpService for Connector {
     fn call<'a: 'b, 'b>(&'a self, request: HttpRequest) -> BoxFuture<'b, Result<HttpResponse, HttpError>> {
         Box::pin(async move {
-            let is_signed = request.headers().contains_key("x-amz-content-sha256");
-            let service = if is_signed {
-                Service::Store
-            } else {
-                Service::Credentials
-            };
+            let service = self.service;
             let host = request.uri().host().unwrap_or_default().to_owned();
-            let failure = match self.0.execute(request).await {
+            let failure = match self.send(request).await {
                 Ok(response) if response.status().is_success() => return Ok(response),
                 Ok(response) => {
                     let status = response.status().as_u16();

@@ -4,35 +4,66 @@ use std::path::PathBuf;
 
 /// The part of a store's location that its URL gives.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum StoreUrl {
+pub(in crate::config) enum StoreUrl {
     Directory(PathBuf),
-    S3 { bucket: String, prefix: String },
+    Bucket(Provider, BucketPath),
 }
 
-const URL_FORMS: &str = "must be s3://BUCKET, s3://BUCKET/PREFIX or file:///ABSOLUTE/PATH";
-const ENDPOINT_FORMS: &str = "must be https://HOST or http://HOST, with an optional :PORT";
-const NO_USERINFO: &str = "the URL must not contain credentials; set them in object.store.access.key.id and \
-                           object.store.secret.access.key";
+/// The API of a bucket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::config) enum Provider {
+    S3,
+    Azure,
+    Gcs,
+}
 
-pub(super) fn parse_store_url(text: &str) -> Result<StoreUrl, &'static str> {
+impl Provider {
+    pub(super) fn scheme(self) -> &'static str {
+        match self {
+            Self::S3 => "s3",
+            Self::Azure => "az",
+            Self::Gcs => "gs",
+        }
+    }
+}
+
+/// A bucket or container, and a prefix without leading or trailing slashes.
+#[derive(Debug, PartialEq, Eq)]
+pub(in crate::config) struct BucketPath {
+    pub bucket: String,
+    pub prefix: String,
+}
+
+const URL_FORMS: &str = "must be s3://BUCKET, az://CONTAINER or gs://BUCKET, each with an optional /PREFIX, or file:///ABSOLUTE/PATH";
+const AZURE_FORM: &str =
+    "must be az://CONTAINER/PREFIX; set the storage account in object.store.azure.account";
+const ENDPOINT_FORMS: &str = "must be https://HOST or http://HOST, with an optional :PORT";
+const NO_USERINFO: &str =
+    "the URL must not contain credentials; set them in the keys that object.store.credentials=static needs";
+
+pub(in crate::config) fn parse_store_url(text: &str) -> Result<StoreUrl, &'static str> {
     if text.starts_with('/') {
         return directory(text);
     }
     let (scheme, rest) = text.split_once(':').ok_or(URL_FORMS)?;
     match (scheme.to_ascii_lowercase().as_str(), rest.strip_prefix("//")) {
+        ("abfs" | "abfss" | "wasb" | "wasbs", _) => Err(AZURE_FORM),
         (_, Some(rest)) if has_userinfo(rest) => Err(NO_USERINFO),
-        ("s3", Some(rest)) => bucket_and_prefix(rest),
+        ("s3", Some(rest)) => bucket_url(Provider::S3, rest),
+        ("az" | "azure", Some(rest)) => bucket_url(Provider::Azure, rest),
+        ("gs" | "gcs", Some(rest)) => bucket_url(Provider::Gcs, rest),
         ("file", Some(rest)) => directory(&percent_decode(rest.strip_prefix("localhost").unwrap_or(rest))?),
         ("file", None) => directory(&percent_decode(rest)?),
-        ("http" | "https", _) => {
-            Err("must be s3://BUCKET/PREFIX; set the server's address in object.store.endpoint")
-        }
+        ("https", Some(rest)) if rest.contains(".blob.core.") => Err(AZURE_FORM),
+        ("http" | "https", _) => Err(
+            "must be s3://BUCKET/PREFIX, or the same with az:// or gs://; set the server's address in object.store.endpoint",
+        ),
         _ => Err(URL_FORMS),
     }
 }
 
 /// Returns the endpoint with a lower-case scheme and without trailing slashes.
-pub(super) fn parse_endpoint(text: &str) -> Result<String, &'static str> {
+pub(in crate::config) fn parse_endpoint(text: &str) -> Result<String, &'static str> {
     let (scheme, rest) = text.split_once("://").ok_or(ENDPOINT_FORMS)?;
     if has_userinfo(rest) {
         return Err(NO_USERINFO);
@@ -45,6 +76,12 @@ pub(super) fn parse_endpoint(text: &str) -> Result<String, &'static str> {
     is_valid
         .then(|| format!("{scheme}://{}", rest.trim_end_matches('/')))
         .ok_or(ENDPOINT_FORMS)
+}
+
+/// Returns false if the host of a parsed endpoint is an IP address.
+pub(super) fn has_host_name(endpoint: &str) -> bool {
+    let host = endpoint.split(['/', ':']).nth(3).unwrap_or_default();
+    !host.starts_with('[') && host.parse::<core::net::Ipv4Addr>().is_err()
 }
 
 /// Returns true if `text` needs no escaping in a host name, a path or a header.
@@ -82,11 +119,11 @@ fn directory(path: &str) -> Result<StoreUrl, &'static str> {
     Ok(StoreUrl::Directory(path))
 }
 
-fn bucket_and_prefix(text: &str) -> Result<StoreUrl, &'static str> {
+fn bucket_url(provider: Provider, text: &str) -> Result<StoreUrl, &'static str> {
     let (bucket, prefix) = text.split_once('/').unwrap_or((text, ""));
     if bucket.contains(':') || text.contains('?') {
         return Err(
-            "must be s3://BUCKET/PREFIX without a port or options; set those in object.store.endpoint and \
+            "must have a bucket and a prefix, but no port or options; set those in object.store.endpoint and \
              object.store.region",
         );
     }
@@ -101,10 +138,13 @@ fn bucket_and_prefix(text: &str) -> Result<StoreUrl, &'static str> {
             "the prefix must consist of letters, digits, '-', '.', '_', '=' and '/', and no part may be . or ..",
         );
     }
-    Ok(StoreUrl::S3 {
-        bucket: bucket.to_owned(),
-        prefix: parts.join("/"),
-    })
+    Ok(StoreUrl::Bucket(
+        provider,
+        BucketPath {
+            bucket: bucket.to_owned(),
+            prefix: parts.join("/"),
+        },
+    ))
 }
 
 fn percent_decode(text: &str) -> Result<String, &'static str> {

@@ -1,0 +1,69 @@
+//! Notices producers that cannot send more until they get their acknowledgements.
+//!
+//! They fill each WAL object with the same bytes however long the writer waits. An earlier object therefore raises their
+//! throughput, and costs no more requests per byte.
+
+use std::time::Duration;
+
+use ids::Moment;
+
+/// The most requests that an idempotent producer, or a Java producer by default, has in flight on a connection.
+pub const REQUESTS_IN_FLIGHT: u32 = 5;
+/// Half of the default `batch.size`. A producer with smaller batches has no records that wait behind them.
+pub const FULL_BATCH_BYTES_MIN: u32 = 8 << 10;
+/// A producer with a backlog refills its window within this time after the acknowledgements.
+const REFILL_TIME: Duration = Duration::from_millis(20);
+/// It has stalled if little else has arrived by this time, in which a steady load would have sent much more.
+const STALL_TIME: Duration = Duration::from_millis(40);
+
+/// The appends that have followed the last confirmation at once.
+#[derive(Debug, Default)]
+pub(super) struct StallDetector {
+    /// `None` once the next object is written.
+    confirmed_at: Option<Moment>,
+    refill: Appends,
+    /// The appends since the last poll.
+    recent: Appends,
+}
+
+#[derive(Debug, Default)]
+struct Appends {
+    full_batches: u32,
+    bytes: u64,
+}
+
+impl StallDetector {
+    pub(super) fn on_confirmed(&mut self, now: Moment) {
+        self.confirmed_at = Some(now);
+        self.refill = Appends::default();
+    }
+
+    pub(super) fn on_appended(&mut self, size_bytes: u32) {
+        if FULL_BATCH_BYTES_MIN <= size_bytes {
+            self.recent.full_batches += 1;
+            self.recent.bytes += u64::from(size_bytes);
+        }
+    }
+
+    pub(super) fn on_polled(&mut self, now: Moment) {
+        let recent = std::mem::take(&mut self.recent);
+        if self.confirmed_at.is_some_and(|at| now.since(at) <= REFILL_TIME) {
+            self.refill.full_batches += recent.full_batches;
+            self.refill.bytes += recent.bytes;
+        }
+    }
+
+    pub(super) fn on_written(&mut self) {
+        self.confirmed_at = None;
+    }
+
+    /// Returns the time at which the producers count as stalled, if they have sent nearly all of the waiting bytes.
+    pub(super) fn stalls_at(&self, waiting_bytes: u64) -> Option<Moment> {
+        let other_bytes = waiting_bytes.saturating_sub(self.refill.bytes);
+        let is_refilled =
+            REQUESTS_IN_FLIGHT <= self.refill.full_batches && 8 * other_bytes < self.refill.bytes;
+        self.confirmed_at
+            .filter(|_| is_refilled)
+            .map(|at| at.after(STALL_TIME))
+    }
+}

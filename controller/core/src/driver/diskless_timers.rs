@@ -1,0 +1,55 @@
+//! Decides when diskless leaders are balanced, and when their handovers have taken too long.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use ids::{BrokerId, MetadataOffset, Moment, PartitionId, Term};
+use metadata::image::Image;
+
+use crate::diskless::leaders::plan;
+use crate::diskless::placement::ready_brokers;
+
+/// A handover usually takes one or two seconds. A controlled shutdown waits this long at most.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The active controller's timers for diskless partitions.
+#[derive(Debug, Default)]
+pub(super) struct DisklessTimers {
+    /// The image in which the leaders were last placed.
+    pub placed_in: (Term, MetadataOffset),
+    /// The brokers that were ready for diskless partitions in that image.
+    ready: Vec<BrokerId>,
+    pub balance_at: Option<Moment>,
+    /// The time at which each running handover was first seen.
+    handovers: BTreeMap<PartitionId, Moment>,
+}
+
+impl DisklessTimers {
+    /// Brokers that join one after the other get their shares in one step, so that no partition moves twice.
+    pub fn observe(&mut self, image: &Image, balance_delay: Duration, now: Moment) {
+        let ready = ready_brokers(image);
+        let has_joined = ready.iter().any(|id| !self.ready.contains(id));
+        if has_joined && (self.balance_at.is_some() || !plan(image, true).is_empty()) {
+            self.balance_at = Some(now.after(balance_delay));
+        }
+        self.ready = ready;
+        if self.placed_in.0 != image.last_term {
+            self.handovers.clear();
+        }
+        self.handovers
+            .retain(|id, _| image.wal.running_handover(*id).is_some());
+        for id in image.wal.handovers.keys() {
+            if image.wal.running_handover(*id).is_some() {
+                self.handovers.entry(*id).or_insert(now);
+            }
+        }
+    }
+
+    /// Returns the handovers that have taken too long.
+    pub fn take_overdue(&mut self, now: Moment) -> Vec<PartitionId> {
+        let overdue = self
+            .handovers
+            .extract_if(.., |_, started_at| HANDOVER_TIMEOUT <= now.since(*started_at));
+        overdue.map(|(id, _)| id).collect()
+    }
+}

@@ -1,0 +1,50 @@
+//! A planned move needs no seal, and keeps the records and the producer state.
+
+use tests::cluster::broker;
+use tests::fixtures::diskless::{UNFLUSHED, leader, start, write};
+use tests::fixtures::tiered::{TIMEOUT, fetch};
+use tests::scenarios::transactions::brokers;
+use tests::tiered::TieredCluster;
+use tests::wait;
+
+fn seals(tiered: &TieredCluster) -> usize {
+    let keys = tiered.bucket.list("wal/").unwrap();
+    let is_seal = |key: &&String| {
+        tiered
+            .bucket
+            .file(key)
+            .metadata()
+            .is_ok_and(|file| file.len() == 0)
+    };
+    keys.iter().filter(is_seal).count()
+}
+
+#[test]
+fn a_reassignment_a_shutdown_and_a_drain_hand_the_partition_over() {
+    let mut tiered = start(brokers(3), UNFLUSHED);
+    write(&tiered.bootstrap, 0..20);
+    wait::until("every broker has tested its store", TIMEOUT, || {
+        tiered.cli.run("roll check")
+    })
+    .unwrap();
+    let target = if leader(&tiered).0 == broker(1) { 2 } else { 1 };
+
+    tiered
+        .cli
+        .run(&format!("partition move orders-0 --to {target}"))
+        .unwrap();
+    // The last batch is a duplicate, which the new leader must recognise.
+    write(&tiered.bootstrap, 10..30);
+    assert_eq!(leader(&tiered).0, broker(target));
+
+    assert!(tiered.cluster.terminate(broker(target)).unwrap().success());
+    write(&tiered.bootstrap, 20..40);
+
+    let drained = (1..=3).find(|id| broker(*id) == leader(&tiered).0).unwrap();
+    tiered.cli.run(&format!("broker drain {drained}")).unwrap();
+    tiered.cluster.terminate(broker(drained)).unwrap();
+    write(&tiered.bootstrap, 30..50);
+
+    assert_eq!(fetch(&tiered, "orders", 49).unwrap().high_watermark, 50);
+    assert_eq!(seals(&tiered), 0);
+}
