@@ -19,7 +19,7 @@ use super::object_store::OpenStore;
 use crate::node::Node;
 
 /// The memory for segments that are being uploaded.
-const UPLOAD_BYTES_MAX: usize = 64 * 1024 * 1024;
+const UPLOAD_BYTES_MAX: usize = 48 * 1024 * 1024;
 
 /// The state of tiered storage that all partitions share.
 pub struct RemoteStorage {

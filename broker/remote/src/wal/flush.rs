@@ -19,6 +19,9 @@ struct Flush {
     /// The open WAL at its start, and its first unconfirmed object.
     wal: Option<(WalId, u64)>,
     confirmed_bytes: u64,
+    /// The records that it still waits for, and the time at which that number last changed.
+    remaining_records: i64,
+    advanced_at: Moment,
 }
 
 /// A flush of one partition, after which it needs none of the WALs that were closed below `upto`.
@@ -93,7 +96,36 @@ impl Flusher {
                 .as_ref()
                 .map(|uploads| (uploads.wal, uploads.first_unconfirmed())),
             confirmed_bytes: writer.confirmed_bytes,
+            remaining_records: 0,
+            advanced_at: now,
         });
+    }
+
+    /// Returns the partitions whose uploads are stuck while those of the others succeed, before the broker has to reject
+    /// all appends because of them. A new leader epoch leaves their records in a closed WAL, for which no flush waits.
+    pub(super) fn stuck_partitions(
+        &self,
+        poll: &Poll<'_>,
+        writer: &Writer,
+        serving: &[(Leadership, ReadView)],
+    ) -> Vec<Leadership> {
+        let Some(oldest) = self.flushes.first() else {
+            return Vec::new();
+        };
+        let wal_bytes = writer.confirmed_bytes - self.flushed_bytes;
+        if wal_bytes < poll.settings.unflushed_bytes_max / 2
+            || poll.ctx.now.since(oldest.advanced_at) < 2 * poll.settings.failing_after
+        {
+            return Vec::new();
+        }
+        let local_only_bytes: u64 = serving
+            .iter()
+            .map(|((id, _), log)| log.closed_segments_from(poll.flushed_end(*id)).1)
+            .sum();
+        if wal_bytes / 2 <= local_only_bytes {
+            return Vec::new();
+        }
+        oldest.ends.iter().map(|(leadership, _)| *leadership).collect()
     }
 
     fn trim_wal(&mut self, poll: &mut Poll<'_>) {
@@ -101,6 +133,15 @@ impl Flusher {
             flush
                 .ends
                 .retain(|(leadership, end)| poll.leads(*leadership) && poll.flushed_end(leadership.0) < *end);
+            let remaining_records = flush
+                .ends
+                .iter()
+                .map(|((id, _), end)| end.0 - poll.flushed_end(*id).0)
+                .sum();
+            if flush.remaining_records != remaining_records {
+                flush.remaining_records = remaining_records;
+                flush.advanced_at = poll.ctx.now;
+            }
         }
         while self.flushes.first().is_some_and(|flush| flush.ends.is_empty()) {
             let flush = self.flushes.remove(0);

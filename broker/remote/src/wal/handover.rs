@@ -61,7 +61,13 @@ impl Handovers {
                     self.flushing.insert(leadership, flushing);
                     is_preparing = true;
                 }
-                HandoverStage::Flushed(_) => is_preparing = true,
+                HandoverStage::Flushed(_) => {
+                    // The last objects will wait for those that are written now.
+                    if was_flushing.contains_key(&leadership) {
+                        writer.hurry(now);
+                    }
+                    is_preparing = true;
+                }
                 HandoverStage::Prepared => prepared.push(leadership),
                 HandoverStage::Done(_) => {}
             }

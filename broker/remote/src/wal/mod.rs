@@ -306,6 +306,9 @@ impl WalManager {
         let (serving, waiting) = self.find_replicas(poll);
         self.send_resignations(poll);
         self.flusher.poll(poll, &self.writer, &serving);
+        for leadership in self.flusher.stuck_partitions(poll, &self.writer, &serving) {
+            self.resign(leadership, now);
+        }
         self.handovers.report_flushes(poll, &self.writer, &self.flusher);
         if self.can_write(poll) {
             self.preparations.follow_image(poll);

@@ -123,16 +123,19 @@ impl Prober {
 
     pub(super) fn complete(&mut self, outcome: &Outcome, settings: &WalSettings, now: Moment) {
         let sent_at = self.in_flight.take();
-        let written_at = self.written_at.take();
         match outcome {
-            Outcome::Done => self.ignores_conditions = std::mem::replace(&mut self.has_created, true),
+            Outcome::Done => {
+                self.ignores_conditions = self.has_created;
+                self.has_created = true;
+            }
             Outcome::Exists => {
                 self.is_verified = true;
                 self.has_created = false;
                 self.written_at = sent_at;
             }
-            Outcome::ListedSizes(_) if self.distrusted_until <= now => {
-                let mut checked_at = written_at.unwrap_or_default();
+            Outcome::ListedSizes(_) if now < self.distrusted_until => self.written_at = None,
+            Outcome::ListedSizes(_) => {
+                let mut checked_at = self.written_at.take().unwrap_or_default();
                 self.paused_until = now.after(settings.failing_after / 10);
                 if self.result.is_some_and(|report| !report.is_working) {
                     // After an outage, the first broker to notice its end must not attract all partitions.
@@ -145,6 +148,7 @@ impl Prober {
                     checked_at,
                 });
             }
+            // Only the failed request is repeated, so that the store's last error stays the one that matters.
             _ => {}
         }
     }

@@ -13,8 +13,6 @@ pub const REQUESTS_IN_FLIGHT: u32 = 5;
 pub const FULL_BATCH_BYTES_MIN: u32 = 8 << 10;
 /// A producer with a backlog refills its window within this time after the acknowledgements.
 const REFILL_TIME: Duration = Duration::from_millis(20);
-/// It has stalled if little else has arrived by this time, in which a steady load would have sent much more.
-const STALL_TIME: Duration = Duration::from_millis(40);
 
 /// The appends that have followed the last confirmation at once.
 #[derive(Debug, Default)]
@@ -57,13 +55,14 @@ impl StallDetector {
         self.confirmed_at = None;
     }
 
-    /// Returns the time at which the producers count as stalled, if they have sent nearly all of the waiting bytes.
+    /// Returns the time at which the producers count as stalled, if their refill is nearly all of the waiting bytes.
+    /// A steady load has sent more before the confirmation, or sends more before the urgent interval ends.
     pub(super) fn stalls_at(&self, waiting_bytes: u64) -> Option<Moment> {
         let other_bytes = waiting_bytes.saturating_sub(self.refill.bytes);
         let is_refilled =
             REQUESTS_IN_FLIGHT <= self.refill.full_batches && 8 * other_bytes < self.refill.bytes;
         self.confirmed_at
             .filter(|_| is_refilled)
-            .map(|at| at.after(STALL_TIME))
+            .map(|at| at.after(REFILL_TIME))
     }
 }

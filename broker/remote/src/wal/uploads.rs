@@ -18,6 +18,10 @@ pub(super) const UNCONFIRMED_OBJECTS_MAX: u64 = 4;
 const LATENCY_SAMPLES: usize = 31;
 /// An earlier second attempt would cost more than it saves.
 const HEDGE_DELAY_MIN: Duration = Duration::from_millis(100);
+/// The same during a handover, whose writes wait for three uploads in a row. It spares a nearby store the second attempt.
+const HURRIED_HEDGE_DELAY: Duration = Duration::from_millis(10);
+/// Up to this size, the time of an upload depends on the store and not on the link.
+const SMALL_OBJECT_BYTES: usize = 1 << 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
@@ -92,14 +96,16 @@ impl Uploads {
             .min()
     }
 
-    /// In a hurry, half of the uploads get a second attempt.
+    /// In a hurry, a small object gets its second attempt almost at once.
     pub(super) fn add(&mut self, object: WalObject, is_hurried: bool, now: Moment) {
-        let factor = if is_hurried { 1 } else { 2 };
         let mut sorted = Vec::from(self.latencies.clone());
         sorted.sort_unstable();
-        let hedge_at = sorted
-            .get(sorted.len() / 2)
-            .map(|median| now.after(HEDGE_DELAY_MIN.max(factor * *median)));
+        let hedge_at = if is_hurried && object.bytes.len() <= SMALL_OBJECT_BYTES {
+            Some(now.after(HURRIED_HEDGE_DELAY))
+        } else {
+            let median = sorted.get(sorted.len() / 2);
+            median.map(|median| now.after(HEDGE_DELAY_MIN.max(2 * *median)))
+        };
         let upload = Upload {
             object,
             state: State::Unstored,

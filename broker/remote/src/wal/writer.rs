@@ -126,7 +126,7 @@ impl Writer {
         self.hurry(now);
     }
 
-    /// Shortens the interval for a moment, because writes have already waited for a change of their leader.
+    /// Shortens the interval for a moment, because writes also have to wait for a change of their leader.
     pub(super) fn hurry(&mut self, now: Moment) {
         self.hurried_until = now.after(HURRY_TIME);
     }

@@ -385,3 +385,30 @@ fn a_broker_reports_a_failing_store_if_it_cannot_list_or_its_uploads_are_refused
     );
     assert_eq!(last_report(|request| 100 < request.size_bytes()), Some(false));
 }
+
+#[test]
+fn a_partition_whose_upload_is_stuck_resigns_unless_it_has_most_of_the_unflushed_bytes() {
+    let resigns_after = |copied_records, seconds| {
+        let mut broker = Broker::new(diskless(copied_records), open_wal());
+        broker.fixture.run(5);
+        broker.fixture.append(40 - copied_records);
+        let settings = WalSettings {
+            flush_bytes: BATCH_BYTES,
+            unflushed_bytes_max: 60 * BATCH_BYTES,
+            ..WalSettings::default()
+        };
+        broker.manager = WalManager::new(BrokerId(1), settings, WAL.writer);
+        for offset in 0..40 {
+            broker.append(offset, BATCH_BYTES);
+        }
+        for _ in 0..seconds {
+            broker.advance(1_000);
+        }
+        let resignation = WalRequest::Leader(PARTITION, LeaderEpoch(0), LeaderRequest::Resign);
+        broker.commits.contains(&resignation)
+    };
+
+    assert!(!resigns_after(36, 15));
+    assert!(resigns_after(36, 30));
+    assert!(!resigns_after(0, 30));
+}
