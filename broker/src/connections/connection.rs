@@ -131,6 +131,14 @@ enum Wakeup {
     Stopping,
 }
 
+fn new_pipeline(services: &Services) -> Pipeline {
+    let mut limits = PipelineLimits::default();
+    if services.remote.is_some() {
+        limits.requests = DISKLESS_REQUESTS_MAX;
+    }
+    Pipeline::new(Pipelining::Produce(limits))
+}
+
 /// Serves a connection until it closes.
 ///
 /// # Errors
@@ -148,18 +156,14 @@ pub async fn serve(
         authenticator,
     } = transport;
     let limits = &node.settings.limits;
-    let idle = limits.idle_timeout;
     let pool = Arc::clone(&node.memory_pool);
     let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
     set_buffer_sizes(&socket, pool.socket_bytes)?;
     let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
     let listener = Arc::clone(&client.listener);
-    let mut limits = PipelineLimits::default();
-    if services.remote.is_some() {
-        limits.requests = DISKLESS_REQUESTS_MAX;
-    }
+    let pipeline = new_pipeline(&services);
     let mut connection = Connection {
-        idle_timer: IdleTimer::new(idle),
+        idle_timer: IdleTimer::new(limits.idle_timeout),
         read_at: node.clock.now(),
         first_byte: None,
         busy_time: Duration::ZERO,
@@ -174,7 +178,7 @@ pub async fn serve(
             .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
             .with_frame_limit(frame_bytes_max),
         quotas: ClientQuotas::default(),
-        pipeline: Pipeline::new(Pipelining::Produce(limits)),
+        pipeline,
         queued: VecDeque::new(),
         in_flight: SmallFutureSet::default(),
         timings: Vec::new(),

@@ -177,7 +177,13 @@ impl StoreClient {
                     .await;
                 continue;
             }
-            let backoff = self.record_failure(request, &error.message);
+            let message = match request {
+                StoreRequest::Put { key, .. } | StoreRequest::Create { key, .. } if is_denied => {
+                    format!("{key} cannot be written: {}", error.message)
+                }
+                _ => error.message.clone(),
+            };
+            let backoff = self.record_failure(request, &message);
             self.back_off(request.kind(), backoff).await;
             failures += 1;
             if failures == ATTEMPTS_MAX || pool.has_warned.load(Ordering::Relaxed) {

@@ -9,9 +9,10 @@ use broker_storage::event::Event;
 use futures::future::BoxFuture;
 use ids::{LeaderEpoch, PartitionId};
 use metadata::remote::RemoteChange;
+use remote_log::format::FormatError;
 use remote_log::{
-    EncodeJob, LocalReplica, LogCommand, Outcome, RemoteError, RemoteReader, StoreRequest, WalContext,
-    WalManager, WalStatus, WalStep,
+    EncodeJob, LocalReplica, LogCommand, Outcome, RemoteError, RemoteReader, StoreRequest, UnreadableObject,
+    WalContext, WalManager, WalStatus, WalStep,
 };
 use task::sleep_or_pending;
 use tokio::sync::{mpsc, oneshot};
@@ -157,9 +158,17 @@ async fn restart(remote: &Arc<RemoteStorage>, id: PartitionId, epoch: LeaderEpoc
         remote: Some(remote),
         handle,
     }
-    .wait_for(|reader| reader.restart_point(reader.end()));
-    let point = task::timeout(RESTART_TIMEOUT, lookup).await.ok()?.ok()?;
-    Some(send_command(node, id, epoch, LogCommand::Restart(point)).await)
+    .wait_for(|reader| match reader.restart_point(reader.end()) {
+        Err(RemoteError::Unreadable(UnreadableObject {
+            reason: FormatError::Refused(reason),
+            ..
+        })) => Ok(Err(reason)),
+        found => found.map(Ok),
+    });
+    match task::timeout(RESTART_TIMEOUT, lookup).await.ok()?.ok()? {
+        Ok(point) => Some(send_command(node, id, epoch, LogCommand::Restart(point)).await),
+        Err(reason) => Some(Outcome::Refused(reason)),
+    }
 }
 
 async fn prefetch(remote: &Arc<RemoteStorage>, id: PartitionId) -> Outcome {

@@ -74,9 +74,14 @@ broker:
 tieredStorage:
   url: ""
   endpoint: ""
-  region: ""
   credentials: ""
   existingSecret: ""
+  account: ""
+  region: ""
+  addressing: ""
+  checksum: ""
+  encryption: ""
+  kmsKeyId: ""
 diskless: false
 scaleUp:
   rebalance: false

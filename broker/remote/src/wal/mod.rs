@@ -293,6 +293,9 @@ impl WalManager {
             self.writer.hurry(poll.ctx.now);
             self.scan_at = poll.ctx.now;
         }
+        for leadership in std::mem::take(&mut self.takeovers.resignations) {
+            self.resign(leadership, poll.ctx.now);
+        }
     }
 
     fn scan(&mut self, poll: &mut Poll<'_>) {

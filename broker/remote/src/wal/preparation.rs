@@ -121,7 +121,9 @@ impl Preparations {
         let discovery = &mut preparation.discovery;
         match purpose {
             TakeoverPurpose::Prefetch(_) if outcome == Outcome::Done => return,
-            TakeoverPurpose::Prefetch(id) => drop(discovery.found.remove(&id)),
+            TakeoverPurpose::Prefetch(id) => {
+                discovery.found.remove(&id);
+            }
             _ if discovery.complete(purpose, outcome).is_ok() => return,
             _ => discovery.found.clear(),
         }

@@ -41,6 +41,8 @@ pub(super) struct Takeover {
     pub partitions: BTreeMap<PartitionId, LeaderEpoch>,
     /// The partitions that need another takeover, with the reason if an operator should know it.
     pub failed: Vec<(Leadership, Option<String>)>,
+    /// The store has rejected one of its reads.
+    pub is_refused: bool,
     phase: Phase,
     discovery: Discovery,
     log_starts: Vec<(PartitionId, Offset)>,
@@ -66,6 +68,7 @@ impl Takeover {
             discovery,
             partitions: partitions.clone(),
             failed: Vec::new(),
+            is_refused: false,
             phase: Phase::Discovery,
             log_starts: Vec::new(),
             reads: Vec::new(),
@@ -202,6 +205,7 @@ impl Takeover {
 
     pub(super) fn complete(&mut self, purpose: TakeoverPurpose, outcome: Outcome) {
         self.unfinished -= 1;
+        self.is_refused |= matches!(outcome, Outcome::Refused(_));
         if let TakeoverPurpose::Log((id, _)) = purpose
             && let Entry::Occupied(mut count) = self.unfinished_commands.entry(id)
         {

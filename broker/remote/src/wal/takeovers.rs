@@ -1,6 +1,6 @@
 //! Runs takeovers concurrently. Partitions share one only if they need the same WALs, so none waits for another's objects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{LeaderEpoch, Moment, PartitionId};
 use metadata::image::Image;
@@ -41,6 +41,10 @@ pub(super) struct Takeovers {
     started: u64,
     /// The partitions whose takeover has failed, with the time of the next attempt and the reason.
     failed: BTreeMap<Leadership, (Moment, Option<String>)>,
+    /// The partitions that this broker was not allowed to read, until one of their takeovers succeeds.
+    passed_on: BTreeSet<PartitionId>,
+    /// Those of them that it has yet to resign from. Another broker may be allowed, and each one tries only once.
+    pub resignations: Vec<Leadership>,
 }
 
 impl Takeovers {
@@ -86,10 +90,14 @@ impl Takeovers {
             let has_ended = takeover.poll(poll, count);
             for (leadership, reason) in takeover.failed.drain(..) {
                 self.failed.insert(leadership, (retry_at, reason));
+                if takeover.is_refused && self.passed_on.insert(leadership.0) {
+                    self.resignations.push(leadership);
+                }
             }
             if has_ended {
                 self.failed
                     .retain(|(id, _), _| !takeover.partitions.contains_key(id));
+                self.passed_on.retain(|id| !takeover.partitions.contains_key(id));
             }
             !has_ended
         });

@@ -31,7 +31,7 @@ struct Broker {
     injected: Vec<(bool, Outcome)>,
     commands: Vec<LogCommand>,
     commits: Vec<WalRequest>,
-    /// The store refuses these requests.
+    /// The store rejects these requests.
     is_refused: fn(&StoreRequest) -> bool,
     most_concurrent_reads: usize,
 }
@@ -54,7 +54,7 @@ impl Broker {
 
     /// Executes steps until there are none. The controller accepts every commit, but the image stays as it is.
     fn run(&mut self) {
-        // A refused request is repeated for ever.
+        // A rejected request is repeated forever.
         for _ in 0..200 {
             let replica = LocalReplica {
                 leader_epoch: LeaderEpoch(0),
@@ -273,7 +273,7 @@ fn the_image_starts_a_takeover_that_reads_in_parallel_and_waits_for_no_timer() {
 }
 
 #[test]
-fn a_takeover_names_an_object_that_the_store_refuses() {
+fn a_takeover_names_an_object_that_the_store_rejects_and_lets_another_broker_try() {
     let mut broker = Broker::new(written_to_wal(), closed_wal());
     broker.is_refused =
         |request| matches!(request, StoreRequest::Get { key, .. } if *key == wal_object(WAL, 7));
@@ -286,6 +286,9 @@ fn a_takeover_names_an_object_that_the_store_refuses() {
         format!("{} in the object store cannot be read: 403", wal_object(WAL, 7))
     );
     assert!(!broker.is_serving);
+    broker.advance(1_000);
+    let resignation = WalRequest::Leader(PARTITION, LeaderEpoch(0), LeaderRequest::Resign);
+    assert!(broker.commits.contains(&resignation));
 }
 
 #[test]
@@ -364,7 +367,7 @@ fn only_a_producer_that_refills_its_window_at_once_gets_an_earlier_object() {
 }
 
 #[test]
-fn a_broker_reports_a_failing_store_if_it_cannot_list_or_its_uploads_are_refused() {
+fn a_broker_reports_a_failing_store_if_it_cannot_list_or_its_uploads_are_rejected() {
     let last_report = |is_refused| {
         let mut broker = Broker::new(diskless(1), open_wal());
         broker.register();

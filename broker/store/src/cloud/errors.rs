@@ -136,6 +136,10 @@ fn diagnose(
         409 => (Unavailable, "retry after the conflicting request has finished"),
         413 => (Denied, TOO_LARGE),
         429 | 503 => (Throttled, "if this continues, check the store's load and health"),
+        501 if message.contains("kms") || message.contains("encrypt") => (
+            Denied,
+            "the server is not set up for this encryption; check object.store.s3.encryption",
+        ),
         400..500 if code.starts_with("KMS") || message.contains("kms") => (
             Denied,
             "check that the KMS key of the encryption is enabled, and that the broker may use it (kms:GenerateDataKey, kms:Decrypt)",
@@ -165,9 +169,8 @@ fn diagnose(
 fn diagnose_code(code: &str) -> Option<(StoreErrorKind, &'static str)> {
     Some(match code {
         "NoSuchKey" | "BlobNotFound" => (NotFound, "the object does not exist"),
-        "NoSuchBucket" | "ContainerNotFound" => {
-            (Unavailable, "create the bucket or correct object.store.url")
-        }
+        "NoSuchBucket" => (Unavailable, "create the bucket or correct object.store.url"),
+        "ContainerNotFound" => (Unavailable, "create the container or correct object.store.url"),
         "BlobAlreadyExists" => (AlreadyExists, "the object already exists"),
         "SlowDown" | "KMS.ThrottlingException" => {
             (Throttled, "if this continues, check the store's load and health")
@@ -201,7 +204,8 @@ fn permissions(provider: Option<Provider>) -> &'static str {
     match provider {
         Some(Provider::S3) => "allow s3:GetObject, s3:PutObject, s3:DeleteObject and s3:ListBucket",
         Some(Provider::Azure) => {
-            "check the credentials and the account's firewall, and grant the role Storage Blob Data Contributor"
+            "check the credentials and the account's firewall; an identity needs the role Storage Blob Data Contributor, \
+             and a SAS token must be unexpired and allow read, create, write, delete and list"
         }
         Some(Provider::Gcs) => "check the credentials, and grant the role Storage Object User on the bucket",
         None => "allow the broker to delete objects",

@@ -111,6 +111,7 @@ impl HttpService for Connector {
             let service = self.service;
             let host = request.uri().host().unwrap_or_default().to_owned();
             let failure = match self.send(request).await {
+                Ok(response) if starts_after_end(&response) => RequestFailure::rejected(service, 416, ""),
                 Ok(response) if response.status().is_success() => return Ok(response),
                 Ok(response) => {
                     let status = response.status().as_u16();
@@ -121,6 +122,17 @@ impl HttpService for Connector {
             Err(HttpError::new(HttpErrorKind::Unknown, failure))
         })
     }
+}
+
+/// Azurite responds to a range that starts at the end of an object with 206 and an invalid `Content-Range`, not with 416.
+fn starts_after_end(response: &HttpResponse) -> bool {
+    let range = response.headers().get("content-range");
+    let start_and_size = range.and_then(|range| {
+        let (start, rest) = range.to_str().ok()?.strip_prefix("bytes ")?.split_once('-')?;
+        let (_, size) = rest.split_once('/')?;
+        Some((start.parse::<u64>().ok()?, size.parse::<u64>().ok()?))
+    });
+    response.status().is_success() && start_and_size.is_some_and(|(start, size)| size <= start)
 }
 
 /// A proxy could read plain HTTP, which the instance and container credentials use, and it has its own loopback address.

@@ -47,7 +47,9 @@ pub fn place(image: &Image, balances: bool) -> Decision {
         let running = image.wal.running_handover(*id);
         match handovers::request(image, *id, *to) {
             Some(_) if running.is_some_and(|handover| handover.to == *to) => {}
-            Some(handover) => drop(changes.insert(*id, Some(handover))),
+            Some(handover) => {
+                changes.insert(*id, Some(handover));
+            }
             None => elections.push((*id, *to)),
         }
     }
@@ -77,7 +79,9 @@ pub fn plan(image: &Image, balances: bool) -> BTreeMap<PartitionId, BrokerId> {
             handover.is_some_and(|handover| handover.is_reassignment && handover.to == leader)
         };
         match valid_leader(image, id) {
-            Some(leader) if is_reassigned_to(leader) => drop(moves.insert(id, leader)),
+            Some(leader) if is_reassigned_to(leader) => {
+                moves.insert(id, leader);
+            }
             Some(leader) => led.push((id, leader)),
             None if awaits_brokers && image.has_lost_wals(id) => {}
             None => moves.extend(placer.successor(id).map(|leader| (id, leader))),

@@ -136,6 +136,12 @@ impl ReassignmentPlanner<'_> {
         if current.leader == Some(leader) {
             return Ok(cancellation);
         }
+        if image.restarts.maintenance.contains(&leader) {
+            return Err(Refusal::InvalidReplicaAssignment(format!(
+                "broker {} is in maintenance mode, so it cannot lead a diskless partition",
+                leader.0
+            )));
+        }
         let Some(requested) = handovers::request(image, id, leader) else {
             let change = election(id, current, leader, &mut self.directories);
             return Ok(vec![Record::PartitionChanged(change)]);

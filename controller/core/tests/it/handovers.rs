@@ -239,3 +239,16 @@ fn a_downgrade_ends_the_handovers_and_moves_are_then_elections() {
 
     assert_eq!((leader(&cluster), handover(&cluster)), (2, None));
 }
+
+#[test]
+fn a_reassignment_to_a_broker_in_maintenance_mode_is_rejected() {
+    let (mut cluster, _) = serving();
+    let command = Command::SetMaintenance {
+        broker: BrokerId(2),
+        is_on: true,
+    };
+    cluster.call(command).unwrap();
+
+    assert!(!reassign(&mut cluster, Some(2)));
+    assert!(reassign(&mut cluster, Some(3)));
+}

@@ -30,7 +30,7 @@ fn variables_are_enough_and_only_the_test_objects_are_deleted() {
         .iter()
         .map(|check| &check["status"])
         .collect();
-    assert_eq!(statuses, ["passed"; 5]);
+    assert_eq!(statuses, ["passed"; 8]);
     assert_eq!(fs::read_dir(root.path()).unwrap().count(), 1);
     assert!(root.path().join("identity").exists());
 }

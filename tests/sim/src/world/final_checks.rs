@@ -107,7 +107,12 @@ impl World {
                 .find_orphan(&self.latest_image)
                 .is_some()
         };
-        if self.now < self.plan.safety + self.plan.converge_max && (missing.is_some() || has_orphan()) {
+        // With four keys in a request, deleting the WALs of seven busy brokers takes far longer than writing them.
+        let is_waiting = match missing {
+            Some(_) => self.now < self.plan.safety + self.plan.converge_max,
+            None => self.now < self.plan.safety + 2 * self.plan.converge_max && has_orphan(),
+        };
+        if is_waiting {
             return self
                 .queue
                 .schedule(self.now + CHECK_INTERVAL, WorldEvent::CheckConvergence);

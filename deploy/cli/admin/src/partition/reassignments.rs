@@ -32,6 +32,8 @@ struct ReassignmentView<'a> {
     bytes_total: u64,
     bytes_left: u64,
     unresponsive: Vec<i32>,
+    #[serde(skip)]
+    is_diskless: bool,
 }
 
 /// Lists the reassignments in progress and the unfinished drains.
@@ -84,6 +86,7 @@ impl<'a> ReassignmentView<'a> {
             topic: &name.0,
             partition: name.1,
             leader: placement.leader,
+            is_diskless: placement.is_diskless,
             target: &placement.target,
             adding,
             removing: &placement.removing_replicas,
@@ -107,6 +110,7 @@ impl<'a> ReassignmentView<'a> {
             });
         let state = match (self.leader, self.unresponsive.as_slice(), self.bytes_left) {
             (None, _, _) => "no leader".to_owned(),
+            (_, [], _) if self.is_diskless => "handing over".to_owned(),
             (_, [], 0) => "waiting for the ISR".to_owned(),
             (_, [], _) => "copying".to_owned(),
             (_, brokers, _) => format!("not responding: {}", format_ids(brokers)),

@@ -84,11 +84,8 @@ impl FixedPlan {
                  again to finish, or stop them with `millrace partition cancel`"
             ))
         })?;
-        if let Some((topic, index)) = overridden {
-            return Err(CliError::Failed(format!(
-                "another client cancelled or replaced the reassignment of {topic}-{index}, so no more were \
-                 started; run the command again to continue"
-            )));
+        if let Some(name) = overridden {
+            return Err(self.overridden_error(&name));
         }
         match style {
             Style::Text => print(&format!(
@@ -98,6 +95,21 @@ impl FixedPlan {
             Style::Json => print_json(&proposal::json(&self.before, &self.targets, true)),
         }
         Ok(())
+    }
+
+    fn overridden_error(&self, name @ (topic, index): &PartitionKey) -> CliError {
+        let cause = if self.before.partitions[name].is_diskless {
+            format!(
+                "the diskless partition {topic}-{index} did not reach its target, because one of the two brokers has \
+                 stopped or cannot use the object store (see `millrace status`), or because another client cancelled \
+                 or replaced the reassignment"
+            )
+        } else {
+            format!("another client cancelled or replaced the reassignment of {topic}-{index}")
+        };
+        CliError::Failed(format!(
+            "{cause}, so no more were started; run the command again to continue"
+        ))
     }
 
     fn print_text(&self, style: Style) {

@@ -68,6 +68,9 @@ pub(in crate::config) fn parse_endpoint(text: &str) -> Result<String, &'static s
     if has_userinfo(rest) {
         return Err(NO_USERINFO);
     }
+    if rest.contains('?') {
+        return Err("must not have a query; a SAS token belongs in object.store.azure.sas.token");
+    }
     let scheme = scheme.to_ascii_lowercase();
     let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
     let is_valid = matches!(scheme.as_str(), "http" | "https")

@@ -298,6 +298,7 @@ fn a_misplaced_secret_is_rejected_and_not_repeated() {
         "url=s3://records credentials=hunter2",
         "url=az://records azure.account=AccountName=shop;AccountKey=hunter2",
         "url=az://records?sig=hunter2",
+        "url=az://records endpoint=https://shop.example/?sig=hunter2",
         "url=/store secret.acess.key=hunter2",
     ] {
         let error = store(keys).unwrap_err();
