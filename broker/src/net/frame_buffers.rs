@@ -3,7 +3,6 @@
 //!
 //! This module must not limit the memory of requests. [`super::memory_pool`] does that.
 
-use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use bytes::BytesMut;
@@ -27,14 +26,14 @@ pub fn allocate(size: usize) -> BytesMut {
 
 /// The allocations, oldest first. Each is held by its unused end, which can reclaim the whole once the frame is dropped.
 struct FrameBuffers {
-    allocations: VecDeque<(usize, BytesMut)>,
+    allocations: Vec<(usize, BytesMut)>,
     retained_bytes: usize,
 }
 
 impl FrameBuffers {
     const fn new() -> FrameBuffers {
         FrameBuffers {
-            allocations: VecDeque::new(),
+            allocations: Vec::new(),
             retained_bytes: 0,
         }
     }
@@ -46,16 +45,28 @@ impl FrameBuffers {
             }
         }
         let capacity = size.next_power_of_two();
-        self.retained_bytes += capacity;
-        while RETAINED_BYTES_MAX < self.retained_bytes
-            && let Some((freed, _)) = self.allocations.pop_front()
-        {
-            self.retained_bytes -= freed;
+        if !self.make_room(capacity) {
+            // Frames are held for long, as for diskless topics. Rounding their sizes up would only cost memory.
+            return BytesMut::with_capacity(size);
         }
+        self.retained_bytes += capacity;
         let mut rest = BytesMut::with_capacity(capacity);
         let buffer = split_front(&mut rest, size);
-        self.allocations.push_back((capacity, rest));
+        self.allocations.push((capacity, rest));
         buffer
+    }
+
+    /// Frees unused allocations, oldest first, until `needed` more bytes may be retained. Returns false if too many are in use.
+    fn make_room(&mut self, needed: usize) -> bool {
+        let retained_bytes = &mut self.retained_bytes;
+        self.allocations.retain_mut(|(capacity, rest)| {
+            let is_freed = RETAINED_BYTES_MAX < *retained_bytes + needed && rest.try_reclaim(*capacity);
+            if is_freed {
+                *retained_bytes -= *capacity;
+            }
+            !is_freed
+        });
+        self.retained_bytes + needed <= RETAINED_BYTES_MAX
     }
 }
 
@@ -95,6 +106,10 @@ mod tests {
         let in_use: Vec<BytesMut> = (0..40).map(|_| buffers.take(1 << 20)).collect();
         drop(in_use);
         assert_eq!(buffers.allocations.len(), 16);
+        assert_eq!(buffers.retained_bytes, RETAINED_BYTES_MAX);
+
+        let _larger = buffers.take(4 << 20);
+        assert_eq!(buffers.allocations.len(), 13, "unused buffers make room for another size");
         assert_eq!(buffers.retained_bytes, RETAINED_BYTES_MAX);
     }
 }
