@@ -109,7 +109,11 @@ mod tests {
         assert_eq!(buffers.retained_bytes, RETAINED_BYTES_MAX);
 
         let _larger = buffers.take(4 << 20);
-        assert_eq!(buffers.allocations.len(), 13, "unused buffers make room for another size");
+        assert_eq!(
+            buffers.allocations.len(),
+            13,
+            "unused buffers make room for another size"
+        );
         assert_eq!(buffers.retained_bytes, RETAINED_BYTES_MAX);
     }
 }

@@ -24,6 +24,9 @@ const VECTORED_PARTS_MAX: usize = 64;
 /// Up to this size, copying a response is cheaper than sending its parts: each slice would take four system calls and a
 /// separate packet that wakes the peer.
 const SMALL_BYTES: usize = CHUNK_MAX;
+/// After it has sent this much of a file, a task lets its thread poll the other sockets. No idle thread does that meanwhile,
+/// so a producer would wait until a consumer's whole response is sent.
+const YIELD_BYTES: usize = 256 << 10;
 
 /// Sends a whole response. Times out if the peer reads nothing for `idle`, or sooner if others wait for memory from
 /// `pool` that the connection holds.
@@ -206,6 +209,9 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         at += sent as u64;
+        if YIELD_BYTES <= sent {
+            tokio::task::yield_now().await;
+        }
     }
     Ok(())
 }

@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use cli_admin::reassignment::cluster_state::ClusterState;
 use cli_admin::reassignment::executor::ThrottleArgs;
+use cli_admin::reassignment::plan::PlanScope;
 use cli_admin::reassignment::{drain, proposal};
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
@@ -79,8 +80,8 @@ async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
     let (text, fields) = if args.dry_run {
         let plan = drain::validate(&mut client, &state, &ids).await?.plan;
         (
-            proposal::lines(&plan.state, &plan.targets).join("\n"),
-            proposal::json(&plan.state, &plan.targets, false),
+            proposal::lines(&plan.state, &plan.targets, PlanScope::Targets).join("\n"),
+            proposal::json(&plan.state, &plan.targets, PlanScope::Targets, false),
         )
     } else if args.cancel {
         drain::cancel(&conn_config, &ids).await?;

@@ -8,8 +8,8 @@ use cli_io::terminal::{Style, eprint};
 
 use crate::reassignment::cluster_state::ClusterState;
 use crate::reassignment::executor::ThrottleArgs;
-use crate::reassignment::fixed_plan::{FixedPlan, PlanScope};
-use crate::reassignment::plan;
+use crate::reassignment::fixed_plan::FixedPlan;
+use crate::reassignment::plan::{self, PlanScope};
 
 /// Options of `balance`.
 #[derive(Debug, Args)]

@@ -9,8 +9,8 @@ use cli_io::terminal::Style;
 
 use crate::reassignment::cluster_state::{ClusterState, PartitionKey};
 use crate::reassignment::executor::ThrottleArgs;
-use crate::reassignment::fixed_plan::{FixedPlan, PlanScope};
-use crate::reassignment::plan;
+use crate::reassignment::fixed_plan::FixedPlan;
+use crate::reassignment::plan::{self, PlanScope};
 
 /// Options of `move`.
 #[derive(Debug, Args)]

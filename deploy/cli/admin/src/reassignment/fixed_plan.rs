@@ -9,17 +9,8 @@ use cli_io::terminal::{Style, eprint, print, print_json};
 
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::executor::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
-use super::plan::TargetAssignments;
+use super::plan::{PlanScope, TargetAssignments};
 use super::{election, proposal, requests};
-
-/// The partitions that a plan is responsible for: it waits for their reassignments and elects their preferred leaders.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PlanScope {
-    /// All partitions. A planned partition that another client changes first is skipped.
-    Cluster,
-    /// The planned partitions, each of which must reach its target.
-    Targets,
-}
 
 /// A plan and the state that it was computed from.
 #[derive(Debug)]
@@ -45,7 +36,7 @@ impl FixedPlan {
         self.print_text(style);
         match style {
             Style::Text => print(last_line),
-            Style::Json => print_json(&proposal::json(&self.before, &self.targets, false)),
+            Style::Json => print_json(&proposal::json(&self.before, &self.targets, self.scope, false)),
         }
     }
 
@@ -92,7 +83,7 @@ impl FixedPlan {
                 "{} moved.",
                 pluralize(executor.moved.len(), "partition")
             )),
-            Style::Json => print_json(&proposal::json(&self.before, &self.targets, true)),
+            Style::Json => print_json(&proposal::json(&self.before, &self.targets, self.scope, true)),
         }
         Ok(())
     }
@@ -114,7 +105,7 @@ impl FixedPlan {
 
     fn print_text(&self, style: Style) {
         if style == Style::Text {
-            proposal::lines(&self.before, &self.targets)
+            proposal::lines(&self.before, &self.targets, self.scope)
                 .iter()
                 .for_each(|line| print(line));
         }

@@ -11,6 +11,15 @@ use super::cluster_state::{ClusterState, PartitionKey, Placement};
 /// The target replicas of each partition that changes, with the preferred leader first.
 pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
 
+/// The partitions that a plan is responsible for: it waits for their reassignments and elects their preferred leaders.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlanScope {
+    /// All partitions. A planned partition that another client changes first is skipped.
+    Cluster,
+    /// The planned partitions, each of which must reach its target.
+    Targets,
+}
+
 /// Moves every replica off these brokers, except for partitions that are diskless or already being reassigned.
 ///
 /// # Errors

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::cluster_state::ClusterState;
 use super::executor::bytes_to_copy;
-use super::plan::TargetAssignments;
+use super::plan::{PlanScope, TargetAssignments};
 
 /// The maximum number of moves in the text output.
 const LISTED_MAX: usize = 20;
@@ -21,17 +21,23 @@ struct BrokerSummary {
 }
 
 /// Returns each broker's load before and after the plan.
-fn summaries(state: &ClusterState, targets: &TargetAssignments) -> BTreeMap<i32, [BrokerSummary; 2]> {
+fn summaries(
+    state: &ClusterState,
+    targets: &TargetAssignments,
+    scope: PlanScope,
+) -> BTreeMap<i32, [BrokerSummary; 2]> {
     let mut by_broker: BTreeMap<i32, [BrokerSummary; 2]> =
         state.brokers.keys().map(|id| (*id, Default::default())).collect();
     for (name, placement) in &state.partitions {
         let after = targets.get(name).unwrap_or(&placement.target);
-        for (when, (replicas, leader)) in [
-            (&placement.target, placement.leader),
-            (after, after.first().copied()),
-        ]
-        .into_iter()
-        .enumerate()
+        let leader_after = if scope == PlanScope::Cluster || targets.contains_key(name) {
+            after.first().copied()
+        } else {
+            placement.leader
+        };
+        for (when, (replicas, leader)) in [(&placement.target, placement.leader), (after, leader_after)]
+            .into_iter()
+            .enumerate()
         {
             for id in replicas {
                 let summary = &mut by_broker.entry(*id).or_default()[when];
@@ -45,8 +51,8 @@ fn summaries(state: &ClusterState, targets: &TargetAssignments) -> BTreeMap<i32,
 }
 
 /// Formats the plan as text lines.
-pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
-    let rows = summaries(state, targets)
+pub fn lines(state: &ClusterState, targets: &TargetAssignments, scope: PlanScope) -> Vec<String> {
+    let rows = summaries(state, targets, scope)
         .into_iter()
         .map(|(id, [before, after])| {
             vec![
@@ -83,8 +89,8 @@ pub fn lines(state: &ClusterState, targets: &TargetAssignments) -> Vec<String> {
 }
 
 /// Formats the plan as JSON.
-pub fn json(state: &ClusterState, targets: &TargetAssignments, executed: bool) -> Value {
-    let brokers = summaries(state, targets).into_iter();
+pub fn json(state: &ClusterState, targets: &TargetAssignments, scope: PlanScope, executed: bool) -> Value {
+    let brokers = summaries(state, targets, scope).into_iter();
     let brokers = brokers.map(|(id, [before, after])| json!({ "id": id, "before": before, "after": after }));
     let partitions = targets.iter().map(|(name @ (topic, index), target)| {
         json!({ "topic": topic, "partition": index, "from": state.partitions[name].original_replicas(), "replicas": target })

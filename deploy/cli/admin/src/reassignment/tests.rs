@@ -8,7 +8,7 @@ use super::cluster_state::{BrokerState, ClusterState, PartitionKey, Placement};
 use super::drain_plan::DrainPlan;
 use super::executor::bytes_to_copy;
 use super::markers::Marker;
-use super::plan::{TargetAssignments, balance, drain, move_partition, replication_factor};
+use super::plan::{PlanScope, TargetAssignments, balance, drain, move_partition, replication_factor};
 
 /// Builds a cluster with broker ids from 0. The first three brokers hold all replicas, and the first leads them.
 fn cluster(brokers: i32, sizes: impl IntoIterator<Item = u64>) -> ClusterState {
@@ -205,6 +205,18 @@ fn a_move_that_cannot_complete_is_rejected() {
         let reason = move_partition(&state, &first(), &[0, 1, last]).unwrap_err();
         assert!(reason.contains(words), "{reason}");
     }
+}
+
+#[test]
+fn a_move_predicts_no_election_for_the_other_partitions() {
+    let mut state = cluster(4, [1, 1]);
+    state.partitions.get_mut(&("t".to_owned(), 1)).unwrap().leader = Some(2);
+    let targets = TargetAssignments::from([(first(), vec![3, 1, 2])]);
+    let leaders_of_2 = |scope| {
+        super::proposal::json(&state, &targets, scope, false)["brokers"][2]["after"]["leaders"].clone()
+    };
+    assert_eq!(leaders_of_2(PlanScope::Targets), 1);
+    assert_eq!(leaders_of_2(PlanScope::Cluster), 0);
 }
 
 fn with_ephemeral_brokers(mut state: ClusterState, first: i32) -> ClusterState {

@@ -14,8 +14,8 @@ use wire::messages::create_partitions::CreatePartitionsTopic;
 
 use crate::reassignment::cluster_state::ClusterState;
 use crate::reassignment::executor::ThrottleArgs;
-use crate::reassignment::fixed_plan::{FixedPlan, PlanScope};
-use crate::reassignment::plan;
+use crate::reassignment::fixed_plan::FixedPlan;
+use crate::reassignment::plan::{self, PlanScope};
 
 /// Internal topics whose partition count determines the coordinator of a group or transaction.
 const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];

@@ -128,7 +128,7 @@ pub struct LoadShapeArgs {
     /// Maximum number of unacknowledged requests per broker.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
     pub in_flight: u8,
-    /// Acknowledgements required before a record counts as written.
+    /// Acknowledgements required before a record counts as written; 0 cannot be measured.
     #[arg(long, value_enum, default_value_t = Acks::All)]
     pub acks: Acks,
     /// Disable idempotence: produce without a producer id.

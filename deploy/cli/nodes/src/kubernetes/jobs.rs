@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cli_admin::partition::balance::{self, BalanceArgs};
 use cli_admin::reassignment::cluster_state::ClusterState;
-use cli_admin::reassignment::plan::TargetAssignments;
+use cli_admin::reassignment::plan::{PlanScope, TargetAssignments};
 use cli_admin::reassignment::proposal;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
@@ -76,7 +76,12 @@ pub async fn rebalance(args: &BalanceArgs, style: Style) -> Result<(), CliError>
         return balance::run(args, style).await;
     }
     match style {
-        Style::Json => print_json(&proposal::json(&state, &TargetAssignments::new(), false)),
+        Style::Json => print_json(&proposal::json(
+            &state,
+            &TargetAssignments::new(),
+            PlanScope::Targets,
+            false,
+        )),
         Style::Text => {
             print("every broker has at least half the average number of replicas; nothing was moved")
         }
