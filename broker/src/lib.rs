@@ -48,6 +48,8 @@ pub mod share;
 
 mod mirror;
 
+mod schemas;
+
 pub mod lifecycle;
 
 pub mod outages;

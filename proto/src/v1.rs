@@ -1028,6 +1028,14 @@ pub struct BrokerReport {
     /// Only some thousands are listed.
     #[prost(message, repeated, tag = "21")]
     pub slow_producers: ::prost::alloc::vec::Vec<SlowProducer>,
+    /// The reasons why the schema registry or schema validation does not work at this broker, each with its next step.
+    #[prost(string, repeated, tag = "22")]
+    pub schema_registry_problems: ::prost::alloc::vec::Vec<
+        ::prost::alloc::string::String,
+    >,
+    /// With the address that the registry is bound to.
+    #[prost(string, optional, tag = "23")]
+    pub schema_registry_url: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// A connection that keeps reaching its limit of requests in flight, with small batches for a diskless topic.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

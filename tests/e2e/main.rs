@@ -39,6 +39,7 @@ mod recovery;
 mod restarts;
 mod roll;
 mod round_trips;
+mod schemas;
 mod share_groups;
 mod strangers;
 mod streams_groups;

@@ -24,6 +24,7 @@ pub mod queries;
 pub mod quorum;
 pub mod raw;
 pub mod scenarios;
+pub mod schemas;
 pub mod share_member;
 pub mod streams_member;
 pub mod telemetry;

@@ -7,7 +7,9 @@ const PURE: &[&str] = &[
     "proto/ids/src",
     "proto/metadata/src",
     "controller/core/src",
+    "proto/schema/src",
     "broker/records/src",
+    "broker/registry/src",
     "broker/remote/src",
     "broker/mirror/src",
     "broker/core/src",
@@ -22,7 +24,9 @@ const WITHOUT_ASYNC: &[&str] = &[
     "broker/core/src",
     "proto/wire/src",
     "broker/log/src",
+    "proto/schema/src",
     "broker/records/src",
+    "broker/registry/src",
     "broker/remote/src",
     "broker/mirror/src",
 ];
@@ -41,7 +45,9 @@ const OUTSIDE_HOST: &[&str] = &[
     "broker/core/src",
     "proto/wire/src",
     "broker/log/src",
+    "proto/schema/src",
     "broker/records/src",
+    "broker/registry/src",
     "broker/remote/src",
     "broker/mirror/src",
     "broker/store/src/s3",
@@ -70,8 +76,11 @@ const IMPURE: &[&str] = &[
 ];
 
 /// Kafka's quotas are floats. These files only store them and check their bounds, so nothing is computed that could
-/// differ between nodes.
+/// differ between nodes. Schemas and their data have floats too, which are only converted and compared.
 const FLOATS_ALLOWED: &[&str] = &[
+    "proto/schema/src/avro/decode.rs",
+    "proto/schema/src/avro/encode.rs",
+    "proto/schema/src/json.rs",
     "proto/metadata/src/security/quota.rs",
     "proto/metadata/src/codec/messages.rs",
     "controller/core/src/security/alter_client_quotas.rs",

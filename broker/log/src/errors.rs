@@ -156,6 +156,9 @@ pub struct RecordError {
 /// The reason why a record is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRecord {
+    /// The topic has schema validation. `part` is "key" or "value".
+    #[error("the {part} does not have the ID of a schema that is registered for this topic")]
+    UnregisteredSchema { part: &'static str },
     /// A compacted topic needs keys.
     #[error("a compacted topic does not accept a record without a key")]
     MissingKey,

@@ -22,14 +22,17 @@ const FROM_BROKER: &[&str] = &[
     "min.compaction.lag.ms",
     MIN_ISR_CONFIG,
 ];
-/// The prefixes of keys that describe one cluster's brokers and storage.
+/// The prefixes of keys that describe one cluster's brokers, storage and schema registry.
 const LOCAL: &[&str] = &[
+    "confluent.key.",
+    "confluent.value.",
     "diskless.",
     "follower.replication.",
     "internal.",
     "leader.replication.",
     "local.retention.",
     "remote.",
+    "schema.registry.",
     "unclean.leader.election.",
 ];
 

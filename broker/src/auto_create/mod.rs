@@ -50,9 +50,16 @@ pub async fn create_configured_topic(
     name: &str,
     configs: &[(&str, &str)],
 ) -> Result<(), String> {
+    create_topic(node, new_topic(node, name, configs), TIMEOUT).await
+}
+
+/// Like [`create_configured_topic`], for a topic that is completely defined.
+///
+/// # Errors
+/// The reason why the controller will keep rejecting it.
+pub async fn create_topic(node: &Node, topic: v1::NewTopic, timeout: Duration) -> Result<(), String> {
     use v1::RefusalKind as Kind;
-    let command = create_command(None, vec![new_topic(node, name, configs)]);
-    let reply = forwarding::forward(&node.controllers, command, TIMEOUT).await;
+    let reply = forwarding::forward(&node.controllers, create_command(None, vec![topic]), timeout).await;
     let result = reply.ok().and_then(|mut reply| reply.topics.pop()?.result);
     let Some(v1::new_topic_result::Result::Refused(refusal)) = result else {
         return Ok(());

@@ -48,6 +48,14 @@ impl ProduceError {
         }
     }
 
+    /// Creates an error with a code and its cause.
+    pub fn with_message(code: ErrorCode, message: String) -> ProduceError {
+        ProduceError {
+            message: Some(message),
+            ..ProduceError::without_log_start(code)
+        }
+    }
+
     /// Creates an error that also includes the log start offset.
     pub fn with_log_start(code: ErrorCode) -> ProduceError {
         ProduceError {

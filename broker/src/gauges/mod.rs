@@ -5,6 +5,7 @@ mod consumer_lag;
 mod mirrors;
 mod outages;
 mod partitions;
+mod schemas;
 mod share;
 mod tiering;
 
@@ -135,6 +136,7 @@ pub fn register_gauges(metrics: &Metrics, services: &Arc<Services>) {
     share::register(metrics, services);
     tiering::register(metrics, services);
     mirrors::register(metrics, services);
+    schemas::register(metrics, services);
     clients::register(metrics, node);
     metrics.add_alias(
         LAST_APPLIED,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use ids::{BrokerId, MetadataOffset};
 use metadata::image::{Broker, Image};
+use metadata::schema_registry::SchemaRulesIndex;
 use millrace_proto::v1;
 use server::forwarding::{ControllerRequest, ForwardError};
 use server::{AdminContext, LocalNode, NodeRole};
@@ -146,6 +147,11 @@ impl RequestContext {
             acls_offset: self.published.acls_offset,
             peer: Arc::clone(&self.peer),
         }
+    }
+
+    /// Returns the topics that the schema registry protects or validates.
+    pub fn schema_rules(&self) -> &SchemaRulesIndex {
+        &self.published.schema_rules
     }
 
     /// Returns the search for the topic names that mirrors are about to use.

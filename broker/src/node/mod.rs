@@ -38,6 +38,7 @@ use metadata::image::Image;
 use metadata::reassignment_keys;
 use metadata::record::ConfigResource;
 use metadata::record::Endpoint;
+use metadata::schema_registry::SchemaRulesIndex;
 use net::NodeSecurity;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -71,6 +72,7 @@ pub struct PublishedMetadata {
     pub cluster_id: Arc<str>,
     /// The offset after the last batch that changed the ACLs. Authorization results are valid while it is unchanged.
     pub acls_offset: MetadataOffset,
+    pub schema_rules: SchemaRulesIndex,
 }
 
 /// The shared state of this broker.
@@ -170,6 +172,7 @@ impl Node {
             image: Arc::default(),
             cluster_id: Arc::clone(&cluster_id),
             acls_offset: MetadataOffset(0),
+            schema_rules: SchemaRulesIndex::default(),
         };
         let producer_ids = ProducerIdPool::new(Arc::clone(&parts.controllers), Arc::clone(&parts.clock));
         let sessions_max = usize::try_from(parts.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
@@ -301,6 +304,7 @@ impl Node {
             next_offset
         };
         self.published.store(Arc::new(PublishedMetadata {
+            schema_rules: before.schema_rules.updated(&before.image, &image),
             image,
             cluster_id,
             acls_offset,

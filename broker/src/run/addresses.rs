@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use metadata::config::{BrokerListener, BrokerSettings, MetricsListener};
+use metadata::config::{BrokerListener, BrokerSettings, ListenerAddress, MetricsListener};
 use metadata::record::{Endpoint, SecurityProtocol};
 use net::BoundSockets;
 use tracing::warn;
@@ -13,23 +13,42 @@ use tracing::warn;
 /// An unresponsive resolver must not block startup.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Binds the client listeners.
+/// The bound ports for clients.
+pub struct ClientPorts {
+    /// In the order of `listeners`.
+    pub listeners: Vec<BoundSockets>,
+    pub schema_registry: Option<BoundSockets>,
+}
+
+/// Binds the client listeners and the schema registry.
 ///
 /// # Errors
 /// A message for the operator that names the failing listener.
-pub fn bind(settings: &BrokerSettings) -> Result<Vec<BoundSockets>, String> {
-    let bound = settings.listeners.iter().map(|listener| {
-        net::bind(listener.bind.host.as_deref(), listener.bind.port).map_err(|error| {
-            let host = listener.bind.host.as_deref().unwrap_or_default();
-            format!(
-                "listeners={}://{host}:{}: {}",
-                listener.bind.name,
-                listener.bind.port,
-                host::describe_bind_error(&error)
-            )
-        })
-    });
-    bound.collect()
+pub fn bind(settings: &BrokerSettings) -> Result<ClientPorts, String> {
+    let listeners = settings
+        .listeners
+        .iter()
+        .map(|listener| bind_address("listeners", &listener.bind));
+    let schema_registry = settings.schema_registry.as_ref();
+    Ok(ClientPorts {
+        listeners: listeners.collect::<Result<_, _>>()?,
+        schema_registry: schema_registry
+            .map(|address| bind_address("schema.registry.listener", address))
+            .transpose()?,
+    })
+}
+
+fn bind_address(
+    key: &str,
+    ListenerAddress { name, host, port }: &ListenerAddress,
+) -> Result<BoundSockets, String> {
+    net::bind(host.as_deref(), *port).map_err(|error| {
+        let host = host.as_deref().unwrap_or_default();
+        format!(
+            "{key}={name}://{host}:{port}: {}",
+            host::describe_bind_error(&error)
+        )
+    })
 }
 
 /// Binds the metrics listener, if one is configured.

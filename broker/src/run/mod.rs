@@ -18,12 +18,12 @@ use broker_storage::dirs::{self, LogDirs, LogDirsError};
 use broker_storage::settings::TopicConfigs;
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
-use net::{BoundSockets, SecurityHealth};
+use net::SecurityHealth;
 use observe::{HealthSource, Signals};
 use partition_log::{DirOwner, LogHost};
 use tracing::{info, warn};
 
-use self::addresses::{advertised_endpoints, bind, bind_metrics, local_hostname};
+use self::addresses::{ClientPorts, advertised_endpoints, bind, bind_metrics, local_hostname};
 use self::running::RunningBroker;
 use self::security::{Security, warn_if_brokers_anonymous};
 use crate::connections::credentials;
@@ -122,7 +122,7 @@ async fn run_broker(
     config: Arc<NodeConfig>,
     settings: BrokerSettings,
     security: Security,
-    (bound, endpoint): (Vec<BoundSockets>, Option<observe::MetricsEndpoint>),
+    (bound, endpoint): (ClientPorts, Option<observe::MetricsEndpoint>),
 ) -> ExitReason {
     let mut signals = match Signals::install() {
         Ok(signals) => signals,
@@ -159,7 +159,7 @@ async fn run_broker(
     controllers.lineage(&dirs.host().disk, &settings.log_dirs);
     cluster_id::complete_identity(&controllers, &clock, &cluster_id);
     monitor.health.set_recovery(Arc::clone(dirs.recovery()));
-    let endpoints = advertised_endpoints(&settings, &bound, hostname.await.as_deref());
+    let endpoints = advertised_endpoints(&settings, &bound.listeners, hostname.await.as_deref());
     let coordinators = match Coordinators::start(&config, &monitor.metrics) {
         Ok(coordinators) => coordinators,
         Err(error) => return ExitReason::Failed(format!("cannot start threads: {error}")),

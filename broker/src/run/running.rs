@@ -16,6 +16,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tracing::{error, info, warn};
 
+use super::addresses::ClientPorts;
 use super::exit;
 use super::security::Security;
 use super::start;
@@ -28,6 +29,7 @@ use crate::lifecycle::lifecycle_manager::LifecycleStatus;
 use crate::metrics::HealthStatus;
 use crate::node::Node;
 use crate::node::stop::StopReason;
+use crate::schemas::http::HttpListener;
 use crate::services::{self, Services};
 
 /// The interval for checkpointing recovery points and log start offsets (L-23).
@@ -94,7 +96,7 @@ impl RunningBroker {
     }
 
     /// Serves clients once the broker is unfenced, until shutdown is requested or the broker fails.
-    pub async fn run_until_stopped(mut self, bound: Vec<BoundSockets>, mut signals: Signals) -> ExitReason {
+    pub async fn run_until_stopped(mut self, bound: ClientPorts, mut signals: Signals) -> ExitReason {
         let mut bound = Some(bound);
         loop {
             let status = self.status.borrow_and_update().clone();
@@ -130,13 +132,14 @@ impl RunningBroker {
         }
     }
 
-    async fn serve(&self, bound: Vec<BoundSockets>) -> std::io::Result<()> {
+    async fn serve(&mut self, bound: ClientPorts) -> std::io::Result<()> {
         // The first clients must find this broker in the metadata.
         let _ = task::timeout(UNFENCED_IMAGE_TIMEOUT, self.wait_until_unfenced()).await;
         let mut addresses = Vec::new();
         let listeners = self.node.settings.listeners.iter();
         let listener_security = self.security.listeners.iter().zip(&self.authenticators);
-        for ((listener, (tls, authenticator)), bound) in listeners.zip(listener_security).zip(bound) {
+        for ((listener, (tls, authenticator)), bound) in listeners.zip(listener_security).zip(bound.listeners)
+        {
             let name = listener.bind.name.as_str();
             let metrics = Arc::clone(&self.node.metrics);
             let client_listener = ClientListener::new(name, tls.clone(), authenticator.clone(), metrics);
@@ -155,10 +158,46 @@ impl RunningBroker {
                 self.stopping.subscribe(),
             ));
         }
+        if let Some(bound) = bound.schema_registry {
+            self.serve_schema_registry(bound)?;
+        }
         self.node.health.set_listening();
         let epoch = self.node.epoch().map_or(-1, |epoch| epoch.0);
         info!(broker = %self.node.id, epoch, partitions = self.node.partitions.len(), listeners = addresses.join(","),
             "ready");
+        Ok(())
+    }
+
+    fn serve_schema_registry(&mut self, bound: BoundSockets) -> std::io::Result<()> {
+        let settings = &self.node.settings;
+        let (Some(address), Some(registry)) = (&settings.schema_registry, &self.services.schemas) else {
+            return Ok(());
+        };
+        let index = settings
+            .listeners
+            .iter()
+            .position(|listener| listener.bind.name == address.name);
+        let index = index.expect("the settings have checked the name");
+        let tls = self.security.listeners[index].clone();
+        let sasl = self.authenticators[index]
+            .as_ref()
+            .map(|authenticator| Arc::clone(&authenticator.server));
+        let listener = bound.listen()?;
+        let scheme = if tls.is_some() { "https" } else { "http" };
+        let urls: Vec<String> = listener
+            .addresses()
+            .iter()
+            .map(|address| format!("{scheme}://{address}"))
+            .collect();
+        info!(
+            url = registry.url.get_or_init(|| urls.join(",")),
+            "serving the schema registry"
+        );
+        self.housekeeping
+            .push(task::spawn_guarded(Arc::clone(registry).run()));
+        task::spawn(
+            HttpListener::new(Arc::clone(registry), tls, sasl).accept(listener, self.stopping.subscribe()),
+        );
         Ok(())
     }
 

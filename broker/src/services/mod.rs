@@ -22,6 +22,7 @@ use crate::lifecycle::events::LifecycleInput;
 use crate::mirror::state::RunningMirrors;
 use crate::node::Node;
 use crate::replication::{alter_partition, fetcher_pool, witness};
+use crate::schemas::SchemaRegistry;
 use crate::share::registry::ShareRegistry;
 use crate::tiering::RemoteStorage;
 use crate::tiering::reads::TieredLog;
@@ -35,6 +36,8 @@ pub struct Services {
     /// The share sessions, and the share partitions that this broker leads.
     pub share: Arc<ShareRegistry>,
     pub(crate) mirrors: Arc<RunningMirrors>,
+    /// `None` unless `schema.registry.listener` is set.
+    pub(crate) schemas: Option<Arc<SchemaRegistry>>,
 }
 
 impl Services {
@@ -44,9 +47,12 @@ impl Services {
         remote: Option<Arc<RemoteStorage>>,
         share_config: Option<ShareConfig>,
     ) -> Arc<Services> {
+        let mirrors = Arc::default();
+        let has_registry = node.settings.schema_registry.is_some();
         Arc::new(Services {
+            schemas: has_registry.then(|| SchemaRegistry::new(&node, remote.clone(), &mirrors)),
             share: Arc::new(ShareRegistry::new(&node, remote.clone(), share_config)),
-            mirrors: Arc::default(),
+            mirrors,
             node,
             remote,
         })

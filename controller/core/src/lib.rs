@@ -41,6 +41,7 @@ mod remote;
 pub mod restart;
 pub mod rollback;
 pub mod routine_heartbeat;
+mod schema_registry;
 pub mod security;
 pub mod topics;
 pub mod voters;

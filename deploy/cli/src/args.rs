@@ -16,6 +16,7 @@ use cli_admin::metadata::restore::cluster::ClusterCommand;
 use cli_admin::mirror::MirrorCommand;
 use cli_admin::partition::PartitionCommand;
 use cli_admin::quota::QuotaCommand;
+use cli_admin::schema::SchemaCommand;
 use cli_admin::status::args::StatusArgs;
 use cli_admin::store::StoreCommand;
 use cli_admin::topic::TopicCommand;
@@ -88,6 +89,9 @@ pub enum Command {
     Produce(ProduceArgs),
     /// Consume records to standard output, with or without a consumer group.
     Consume(ConsumeArgs),
+    /// List, show, check, register and delete the schemas of the schema registry.
+    #[command(subcommand)]
+    Schema(SchemaCommand),
     /// Show and change topic and broker configuration, and import and check the files of nodes.
     Config {
         /// The subcommand to run.
@@ -112,9 +116,9 @@ pub enum Command {
         #[command(subcommand)]
         command: QuotaCommand,
     },
-    /// Make the topics, users, ACLs and quotas match a YAML file. The difference is shown first.
+    /// Make the topics, subjects, users, ACLs and quotas match a YAML file. The difference is shown first.
     Apply(ApplyArgs),
-    /// Print the topics, users, ACLs and quotas as a file for `millrace apply`.
+    /// Print the topics, subjects, users, ACLs and quotas as a file for `millrace apply`.
     Export(BootstrapArgs),
     /// List, describe and delete consumer groups, and reset their offsets.
     Group {

@@ -7,7 +7,7 @@ use clap::CommandFactory as _;
 use cli_admin::log_dump::LogCommand;
 use cli_admin::{
     acl, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, loss, metadata,
-    mirror, partition, quota, ready, status, store, topic, transaction, user,
+    mirror, partition, quota, ready, schema, status, store, topic, transaction, user,
 };
 use cli_bench::{bench, drill};
 use cli_io::error::CliError;
@@ -69,6 +69,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Topic { command } => topic::run(command, style).await,
         Command::Produce(args) => produce::run(args, style).await,
         Command::Consume(args) => consume::run(args, style).await,
+        Command::Schema(command) => schema::run(command, style).await,
         Command::Config { command } => config::run(command, style).await,
         Command::Acl { command } => acl::run(command, style).await,
         Command::User { command } => user::run(command, style).await,

@@ -103,6 +103,8 @@ backup:
   resources:
     requests: {cpu: 10m, memory: 64Mi}
     limits: {cpu: 1, memory: 512Mi}
+schemaRegistry:
+  enabled: false
 console:
   enabled: false
   readOnly: false

@@ -167,6 +167,10 @@ backup:
     requests: {cpu: 10m, memory: 64Mi}
     limits: {cpu: 1, memory: 512Mi}
 
+schemaRegistry:
+  # Serves Confluent's REST API on port 8081 of the brokers, with the security of clients.protocol. It takes over the topic _schemas.
+  enabled: false
+
 # Adds the web console. Without `tlsSecret`, it can be reached only with `kubectl port-forward`.
 console:
   enabled: false

@@ -49,7 +49,7 @@ pub use process::{
     ProcessUsage, disable_huge_pages, ignores_signal, lower_thread_priority, process_usage, restart_process,
 };
 pub use processes::{LaunchSpec, Process, listening_sockets};
-pub use settings::{MAX_CONFIG_FILE_BYTES, env_var, env_vars, read_config_file};
+pub use settings::{MAX_CONFIG_FILE_BYTES, env_var, env_vars, read_config_file, read_text_file};
 pub use sim_disk::{DiskOp, SimDisk, SyncFault};
 pub use terminal::stderr_supports_color;
 pub use text::{decode_text, detect_encoding};

@@ -15,14 +15,22 @@ pub const MAX_CONFIG_FILE_BYTES: u64 = 16 * 1024 * 1024;
 /// # Errors
 /// I/O errors, or `InvalidData` if the file is larger than [`MAX_CONFIG_FILE_BYTES`] or is not text.
 pub fn read_config_file(path: &Path) -> io::Result<String> {
+    read_text_file(path, MAX_CONFIG_FILE_BYTES)
+}
+
+/// Like [`read_config_file`], with another limit on the size.
+///
+/// # Errors
+/// As for [`read_config_file`].
+pub fn read_text_file(path: &Path, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path)?
-        .take(MAX_CONFIG_FILE_BYTES + 1)
+        .take(max_bytes + 1)
         .read_to_end(&mut bytes)?;
-    if MAX_CONFIG_FILE_BYTES < read as u64 {
+    if max_bytes < read as u64 {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            "the configuration file is larger than 16 MiB",
+            format!("the file is larger than {} MiB", max_bytes >> 20),
         ));
     }
     decode_text(&bytes)

@@ -16,8 +16,9 @@ use crate::mirror::MirrorImage;
 use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use crate::record::{ConfigResource, LevelRange, PartitionChanged, Record};
 use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage, RemoteLog};
+use crate::schema_registry;
 use crate::snapshot::snapshot_records;
-use crate::tiering::pointer_records;
+use crate::tiering::{is_enabled, pointer_records};
 use crate::wal::WalImage;
 use ids::{ControllerId, StorageMode};
 
@@ -190,6 +191,10 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
             lost.entry(requirement).or_default().push(enabled);
         }
     }
+    if is_dropped(&RequiredLevel::FOR_SCHEMAS) {
+        let switches = schema_switches(image);
+        lost.extend((!switches.is_empty()).then_some((RequiredLevel::FOR_SCHEMAS, switches)));
+    }
     let mirror_history = image
         .mirrors
         .history()
@@ -239,7 +244,10 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
     }
     if name == RequiredLevel::FOR_DISKLESS.feature && level < RequiredLevel::FOR_DISKLESS.level {
         records.extend(diskless::removal_records(&image.wal));
-        records.extend(diskless_key_removals(image));
+        records.extend(topic_key_removals(image, &diskless::TOPIC_KEYS));
+    }
+    if name == RequiredLevel::FOR_SCHEMAS.feature && level < RequiredLevel::FOR_SCHEMAS.level {
+        records.extend(topic_key_removals(image, &schema_registry::TOPIC_KEYS));
     }
     if name == RequiredLevel::FOR_TIERING.feature && level < RequiredLevel::FOR_TIERING.level {
         records.extend(pointer_records(image.remote.logs.keys().map(|id| (*id, None))));
@@ -265,15 +273,25 @@ fn last_known_elr_removals(image: &Image) -> impl Iterator<Item = Record> + '_ {
 
 /// An older release would reject every change to a topic that has these keys. No topic is diskless here, so they have no
 /// effect.
-fn diskless_key_removals(image: &Image) -> Vec<Record> {
+fn topic_key_removals(image: &Image, keys: &[&str]) -> Vec<Record> {
     let mut records = Vec::new();
     for (resource, values) in &image.configs {
         if matches!(resource, ConfigResource::Topic(_)) {
-            let stored = diskless::TOPIC_KEYS
-                .iter()
-                .filter(|key| values.contains_key(**key));
+            let stored = keys.iter().filter(|key| values.contains_key(**key));
             records.extend(stored.map(|key| config_record(resource.clone(), key, None)));
         }
+    }
+    records
+}
+
+/// Returns a record for each config that protects or validates a topic.
+fn schema_switches(image: &Image) -> Vec<Record> {
+    let mut records = Vec::new();
+    for (resource, values) in &image.configs {
+        let enabled = schema_registry::SWITCHES
+            .iter()
+            .filter(|key| is_enabled(values, key));
+        records.extend(enabled.map(|key| config_record(resource.clone(), key, Some(true.to_string()))));
     }
     records
 }

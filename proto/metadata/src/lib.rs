@@ -38,6 +38,7 @@ pub mod remote;
 pub mod replay;
 pub mod restart;
 pub mod rollback;
+pub mod schema_registry;
 mod secret;
 pub mod security;
 mod security_protocol;

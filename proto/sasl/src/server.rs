@@ -5,11 +5,15 @@
 use std::fmt;
 use std::sync::Arc;
 
+use host::WallMs;
 use metadata::config::{SaslMechanism, SaslServerSettings};
+use metadata::principal::Principal;
 
 use crate::SaslError;
 use crate::credential_store::{CredentialProvider, CredentialStore};
 use crate::fetch::FetchFn;
+use crate::outcome::AuthenticatedUser;
+use crate::scram_keys::{constant_time_eq, derive_credential};
 use crate::server_exchange::ServerExchange;
 
 /// The SASL server of one listener.
@@ -46,6 +50,45 @@ impl SaslServer {
     /// Returns the reason why the server cannot authenticate clients with all of its mechanisms yet.
     pub fn not_ready_reason(&self) -> Option<String> {
         self.0.missing_keys()
+    }
+
+    /// Checks a password that a client has sent as it is, against every enabled mechanism that has passwords. It takes
+    /// milliseconds, and as long for an unknown user as for a known one.
+    ///
+    /// # Errors
+    /// The reason for the server's log.
+    pub fn check_password(&self, user: &str, password: &str) -> Result<AuthenticatedUser, String> {
+        let accepts = |mechanism: &SaslMechanism| match mechanism {
+            SaslMechanism::Plain => {
+                let stored = self.0.settings.plain_users.get(user);
+                stored.is_some_and(|stored| constant_time_eq(password.as_bytes(), stored.reveal().as_bytes()))
+            }
+            SaslMechanism::Scram(mechanism) => {
+                let (stored, user_exists) = self.0.scram(user, *mechanism);
+                let derived = derive_credential(password, &stored.salt, stored.iterations, *mechanism);
+                constant_time_eq(&derived.stored_key, &stored.stored_key) && user_exists
+            }
+            SaslMechanism::OauthBearer => false,
+        };
+        if !self.0.settings.mechanisms.iter().any(accepts) {
+            return Err(format!("wrong password, or no user {}", user.escape_debug()));
+        }
+        Ok(AuthenticatedUser {
+            principal: Principal::user(user),
+            expires_at: None,
+        })
+    }
+
+    /// Checks a bearer token as OAUTHBEARER does.
+    ///
+    /// # Errors
+    /// The reason for the server's log.
+    pub fn check_token(&self, token: &str, now: WallMs) -> Result<AuthenticatedUser, String> {
+        let bearer = self.0.validate_token(token, now).map_err(|error| error.reason)?;
+        Ok(AuthenticatedUser {
+            principal: Principal::user(bearer.user),
+            expires_at: Some(bearer.expires_at),
+        })
     }
 
     /// Starts an exchange for a mechanism. Returns `None` if the mechanism is not enabled.

@@ -21,6 +21,7 @@
 //! cargo show diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
 //! cargo show mirrors                   mirrors: the move from Apache Kafka under faults, a lost source, and speed
 //! cargo show streams-groups            Kafka Streams with group.protocol=streams under faults, its tools, and client telemetry
+//! cargo show schemas                   the schema registry: serializers in three languages, outside judges, failovers, and speed
 //! cargo show console                   the web console: the time until it names a failure, and its cost with 10,000 partitions
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
 //! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
@@ -55,6 +56,7 @@ mod partitions;
 mod pipelines;
 mod report;
 mod roll;
+mod schemas;
 mod security;
 mod share_groups;
 mod simulator;
@@ -121,6 +123,7 @@ fn main() -> ExitCode {
         ("network", None) => tls_cluster::run_suite(&mut report),
         ("partitions", None) => partitions::run_suite(&mut report),
         ("roll", None) => roll::run_suite(&mut report),
+        ("schemas", None) => schemas::run_suite(&mut report),
         ("tiered", None) => tiered::run_suite(&mut report, size_percent),
         ("versions", None) => versions::run_suite(&mut report),
         ("mutants", None) => mutants::checks(&mut report, mutants::ALL),
@@ -150,7 +153,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|roll|share-groups|streams-groups|versions [--only PREFIX]…"
+        "cargo show access|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|roll|schemas|share-groups|streams-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");

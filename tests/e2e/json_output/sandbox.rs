@@ -24,7 +24,10 @@ const NODE_KEYS: [&str; 7] = [
     "super.users=User:ANONYMOUS",
 ];
 
-const FILES: [(&str, &str); 3] = [
+const FILES: [(&str, &str); 6] = [
+    ("int.avsc", r#"{"type": "int"}"#),
+    ("long.avsc", r#"{"type": "long"}"#),
+    ("schemas.jsonl", r#"{"records": 0}"#),
     ("password", "correct horse battery staple\n"),
     ("cluster.yaml", "topics:\n  - name: applied\n    partitions: 1\n"),
     (

@@ -47,6 +47,32 @@ pub fn go_program(name: &str) -> Result<PathBuf> {
     Ok(program)
 }
 
+/// Installs the packages of the Node programs if needed, and returns the command that runs one.
+pub fn node_program(name: &str) -> Result<Command> {
+    let dir = cache()?.join("node");
+    std::fs::create_dir_all(&dir)?;
+    // Node looks for packages beside the program.
+    for file in ["package.json", name] {
+        std::fs::copy(clients().join("node").join(file), dir.join(file))?;
+    }
+    let mut install = Command::new("npm");
+    run(
+        install
+            .args([
+                "install",
+                "--silent",
+                "--no-audit",
+                "--no-fund",
+                "--ignore-scripts",
+            ])
+            .current_dir(&dir),
+        "npm",
+    )?;
+    let mut node = Command::new("node");
+    node.arg(dir.join(name));
+    Ok(node)
+}
+
 fn run(command: &mut Command, needed: &str) -> Result<()> {
     let output = command
         .output()

@@ -6,12 +6,12 @@ use server::cluster::describe_quorum;
 use server::{AdminContext as _, Authorize as _};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
-use super::client_report;
+use super::{client_report, schema_calls};
 use crate::handlers::context::RequestContext;
 use crate::mirror::report::{self, Detail};
 use crate::mirror::sync::{self, Trigger};
-use crate::outages;
 use crate::tiering::problems::{check_store, partition_problem, store_problem};
+use crate::{outages, schemas};
 
 /// A lost bucket affects every partition, and a few examples show that.
 const TIERING_PROBLEMS_MAX: usize = 100;
@@ -21,6 +21,9 @@ const LISTED_MAX: usize = 5000;
 
 /// Handles DescribeQuorum, with the report in place of the quorum if the client requests it.
 pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
+    if let Some(response) = schema_calls::handle(&ctx, &request).await {
+        return response;
+    }
     if !request.include_broker_report || !ctx.authorize_cluster_quietly(Operation::Describe) {
         return describe_quorum::handle(ctx, request).await;
     }
@@ -46,6 +49,12 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
             .collect(),
         loss_count: ctx.image.losses.len().try_into().unwrap_or(u32::MAX),
         slow_producers: client_report::slow_producers(ctx).take(LISTED_MAX).collect(),
+        schema_registry_problems: schemas::problems::describe(&ctx.node, ctx.services.schemas.as_deref()),
+        schema_registry_url: ctx
+            .services
+            .schemas
+            .as_ref()
+            .and_then(|registry| registry.url.get().cloned()),
         cluster_id: ctx.cluster_id().to_owned(),
         founding: controllers.followed_founding_id(),
         release: millrace_proto::RELEASE.to_owned(),

@@ -5,3 +5,4 @@ pub mod broker_report;
 mod client_report;
 pub mod describe_cluster;
 pub mod describe_log_dirs;
+mod schema_calls;

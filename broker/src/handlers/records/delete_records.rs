@@ -86,6 +86,9 @@ async fn start_deletion(
     if topic_names::is_internal(topic) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
+    if ctx.schema_rules().get(topic).is_protected {
+        return Err(ErrorCode::POLICY_VIOLATION);
+    }
     let id = PartitionId {
         topic: found.id,
         index: PartitionIndex(partition),

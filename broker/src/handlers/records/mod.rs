@@ -13,3 +13,4 @@ mod list_remote_offsets;
 pub mod offset_for_leader_epoch;
 pub mod produce;
 mod produce_verification;
+mod schema_validation;

@@ -15,6 +15,7 @@ use broker_storage::partition_handle::PartitionUnavailable;
 use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
 use metadata::image::Topic;
+use metadata::schema_registry::protection_message;
 use metadata::security::{Operation, ResourceType};
 use partition_log::{AppendOrigin, ProduceVersionLimits, TxnAppend, VerificationGuard, check_payload};
 use server::{Authorize as _, ErrorResponse, topic_names};
@@ -28,6 +29,7 @@ use wire::messages::produce::{
 use wire::{ErrorCode, Records, RequestHeader};
 
 use super::produce_verification;
+use super::schema_validation::{self, Rejections};
 use crate::errors::{self, LogStartVisibility, ProduceError};
 use crate::handlers::context::RequestContext;
 use crate::handlers::partitions;
@@ -63,8 +65,8 @@ struct ValidatedProduce {
     acks: Option<Acks>,
     /// The maximum wait for replication.
     timeout: Duration,
-    /// Errors, by `delayed_produce` index, of batches that failed transaction verification.
-    verification_errors: BTreeMap<usize, ErrorCode>,
+    /// Errors, by `delayed_produce` index, of batches that failed schema validation or transaction verification.
+    rejections: Rejections,
     /// The time at which the batches were sent to their lanes.
     dispatched_at: Moment,
     /// Counts the request while it waits for the write-ahead log.
@@ -87,6 +89,9 @@ pub fn start(ctx: RequestContext, header: RequestHeader, request: ProduceRequest
         return start_deferred(ctx, header, request, deadline);
     }
     let (mut validated, batches) = validate_partitions(&ctx, &request);
+    if !schema_validation::passes_at_once(&ctx, &batches) {
+        return start_deferred(ctx, header, request, None);
+    }
     dispatch(&ctx, &mut validated, batches, std::iter::repeat(Ok(None)));
     if validated.delayed_produce.is_complete() {
         return HandlerState::Completed(build_response(&ctx, &header, validated));
@@ -102,8 +107,8 @@ pub fn start(ctx: RequestContext, header: RequestHeader, request: ProduceRequest
     HandlerState::InFlight(smallvec![appended, ended])
 }
 
-/// Starts a request that must wait before it appends, either for metadata that makes this broker the leader or for
-/// transaction verification. Later requests on the connection do not start meanwhile.
+/// Starts a request that must wait before it appends, for metadata that makes this broker the leader, for schema validation
+/// or for transaction verification. Later requests on the connection do not start meanwhile.
 fn start_deferred(
     mut ctx: RequestContext,
     header: RequestHeader,
@@ -122,6 +127,7 @@ fn start_deferred(
             ctx = wait_for_leadership(ctx, &request, until).await;
         }
         let (mut validated, batches) = validate_partitions(&ctx, &request);
+        validated.rejections = schema_validation::check(&ctx, &batches).await;
         let id = request.transactional_id.as_deref().unwrap_or_default();
         let guards = produce_verification::verify_batches(&ctx, id, &batches).await;
         dispatch(&ctx, &mut validated, batches, guards.into_iter());
@@ -204,21 +210,25 @@ fn dispatch(
     validated.in_window = enter_window(ctx, &batches, validated.dispatched_at);
     for (slot, ((partition, batch), guard)) in batches.into_iter().zip(guards).enumerate() {
         match (ctx.node.partitions.get(partition), validated.acks, guard) {
-            (Some(handle), Some(acks), Ok(guard)) => handle.lane.send_or_run_inline(Event::Append {
-                partition,
-                batch,
-                options: AppendOptions {
-                    acks,
-                    origin: AppendOrigin::Client,
-                    leader_epoch: None,
-                    transaction: guard.map(TxnAppend::Records),
-                },
-                delayed_produce: (Arc::clone(&validated.delayed_produce), slot),
-            }),
+            (Some(handle), Some(acks), Ok(guard)) if !validated.rejections.contains_key(&slot) => {
+                handle.lane.send_or_run_inline(Event::Append {
+                    partition,
+                    batch,
+                    options: AppendOptions {
+                        acks,
+                        origin: AppendOrigin::Client,
+                        leader_epoch: None,
+                        transaction: guard.map(TxnAppend::Records),
+                    },
+                    delayed_produce: (Arc::clone(&validated.delayed_produce), slot),
+                })
+            }
             (.., guard) => {
-                validated
-                    .verification_errors
-                    .extend(guard.err().map(|code| (slot, code)));
+                validated.rejections.extend(
+                    guard
+                        .err()
+                        .map(|code| (slot, ProduceError::without_log_start(code))),
+                );
                 validated.delayed_produce.report(slot, AppendState::Gone);
             }
         }
@@ -347,7 +357,7 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
         delayed_produce: Arc::new(DelayedProduce::new(batches.iter().map(|(id, _)| *id).collect())),
         acks,
         timeout: Duration::from_millis(u64::try_from(request.timeout_ms).unwrap_or(0)),
-        verification_errors: BTreeMap::new(),
+        rejections: Rejections::new(),
         dispatched_at: Moment::default(),
         in_window: None,
     };
@@ -401,6 +411,12 @@ fn validate_partition(
     if topic_names::is_internal(&found.name) {
         return Err(reject(ErrorCode::INVALID_TOPIC_EXCEPTION));
     }
+    if ctx.schema_rules().get(&found.name).is_protected {
+        return Err((
+            ProduceError::with_message(ErrorCode::POLICY_VIOLATION, protection_message()),
+            None,
+        ));
+    }
     if let Err(reason) = ctx.node.partitions.find(id, state, ctx.node.id) {
         let hint = (reason == PartitionUnavailable::NotHosted).then_some((state.leader, state.leader_epoch));
         return Err((
@@ -450,14 +466,8 @@ fn build_response(
                         PartitionStatus::Rejected(error, hint) => {
                             error_result(index, error, None, &mut hints, hint)
                         }
-                        PartitionStatus::InFlight(slot) => match validated.verification_errors.get(&slot) {
-                            Some(code) => error_result(
-                                index,
-                                ProduceError::without_log_start(*code),
-                                None,
-                                &mut hints,
-                                None,
-                            ),
+                        PartitionStatus::InFlight(slot) => match validated.rejections.get(&slot) {
+                            Some(error) => error_result(index, error.clone(), None, &mut hints, None),
                             None => to_result(index, states[slot].take(), &mut hints),
                         },
                     };

@@ -23,6 +23,7 @@ use crate::features::gate;
 use crate::leaders::broker_changes;
 use crate::refusal::Refusal;
 use crate::remote;
+use crate::schema_registry;
 
 /// The maximum length of a value, in bytes (R4.13).
 const VALUE_BYTES_MAX: usize = 32_767;
@@ -88,8 +89,9 @@ fn alter_one(
             .entry(DISKLESS_ENABLE.to_owned())
             .or_insert_with(|| true.to_string());
     }
-    if matches!(resource, ConfigResource::Topic(_)) {
+    if let ConfigResource::Topic(name) = resource {
         remote::drop_unfinalised_keys(context.image, &mut after)?;
+        schema_registry::check_overrides(context.image, name, &mut after)?;
     }
     let changed: BTreeMap<&String, Option<&String>> = before
         .keys()

@@ -15,6 +15,7 @@ use crate::diskless::placement::LeaderPlacer;
 use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;
+use crate::schema_registry;
 use crate::time::check_timeout;
 
 /// Adds partitions to topics.
@@ -29,6 +30,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
     let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
     let authorize = |topic: &NewPartitions| {
         context.authorize_topic(Operation::Alter, &topic.name)?;
+        schema_registry::check_not_protected(image, &topic.name)?;
         check_not_mirrored(context, &topic.name)
     };
     // Unauthorized topics do not count toward the partition limit.

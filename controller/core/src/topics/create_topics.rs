@@ -22,6 +22,7 @@ use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
 use crate::remote;
 use crate::rng::SeededRng;
+use crate::schema_registry;
 use crate::time::check_timeout;
 
 /// The reserved name of Kafka's metadata log.
@@ -133,6 +134,7 @@ fn create_one<'a>(
     remote::apply_diskless_default(image, &context.settings.node, &mut configs);
     remote::check_available(image, &configs)?;
     remote::drop_unfinalised_keys(image, &mut configs)?;
+    schema_registry::check_overrides(image, &topic.name, &mut configs)?;
     let diskless_id = is_enabled(&configs, DISKLESS_ENABLE).then(|| new_topic_id(image, rng));
     let replicas = if topic.assignments.is_empty() {
         let (partitions, factor) = requested_size(context, topic)?;

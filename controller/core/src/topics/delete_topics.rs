@@ -8,6 +8,7 @@ use super::request::split_duplicates;
 use crate::command::{DeleteTopicResult, DeleteTopics, Reply, TopicRef};
 use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
+use crate::schema_registry;
 use crate::time::check_timeout;
 
 /// Deletes topics.
@@ -49,7 +50,8 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
                 topic.name
             )))
         } else {
-            usage.acquire(topic.partitions.len())
+            schema_registry::check_not_protected(context.image, &topic.name)
+                .and_then(|()| usage.acquire(topic.partitions.len()))
         };
         if deleted.is_ok() {
             records.push(Record::TopicDeleted { topic: topic.id });

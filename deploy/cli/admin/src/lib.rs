@@ -21,6 +21,7 @@ pub mod paused_retention;
 pub mod quota;
 pub mod ready;
 pub mod reassignment;
+pub mod schema;
 pub mod status;
 pub mod store;
 pub mod topic;

@@ -64,6 +64,9 @@ pub struct BrokerView {
     /// The records of internal topics that it cannot load, if it was probed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub coordinator_problems: Vec<CoordinatorProblem>,
+    /// What it reports about its schema registry, if it was probed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub schema_registry_problems: Vec<String>,
     /// The topics whose retention is paused, if it was probed and reports a pause.
     #[serde(skip)]
     pub paused_topics: Option<Vec<String>>,

@@ -47,6 +47,7 @@ pub mod recovery;
 pub mod restart_lease;
 pub mod retry;
 pub mod sasl_client;
+pub mod schemas;
 pub mod share_groups;
 pub mod sizes;
 pub mod slow_producers;

@@ -63,6 +63,9 @@ remote.log.storage.system.enable: "true"
 # A broker with a new volume copies only the records that are not in the store yet.
 follower.fetch.last.tiered.offset.enable: "true"
 {{- end }}
+{{- if $values.schemaRegistry.enabled }}
+schema.registry.listener: CLIENTS://:8081
+{{- end }}
 {{- if $values.external.type }}
 listeners: BROKERS://:9091,CLIENTS://:9092,EXTERNAL://:9094
 listener.security.protocol.map: {{ $protocols }},EXTERNAL:{{ $values.external.protocol }}

@@ -2,6 +2,7 @@
 {{- if .enabled }}
 {{- $open := dict "controller" (dict "9404" .metricsFrom) "broker" (dict "9404" .metricsFrom "9406" .metricsFrom "9092" .clientsFrom) }}
 {{- if $.Values.external.type }}{{ $_ := set $open.broker "9094" .externalFrom }}{{ end }}
+{{- if $.Values.schemaRegistry.enabled }}{{ $_ := set $open.broker "8081" .clientsFrom }}{{ end }}
 {{- range $role, $ports := dict "controller" (list 9093) "broker" (list 9091 9092 9406) }}
 ---
 apiVersion: networking.k8s.io/v1

@@ -135,6 +135,9 @@ spec:
             {{- if $isBroker }}
             - {name: brokers, containerPort: 9091}
             - {name: clients, containerPort: 9092}
+            {{- if $.Values.schemaRegistry.enabled }}
+            - {name: schemas, containerPort: 8081}
+            {{- end }}
             {{- if $.Values.external.type }}
             - {name: external, containerPort: 9094}
             {{- end }}

@@ -31,6 +31,9 @@ spec:
     {{- include "millrace.selector" (list $ "broker") | nindent 4 }}
   ports:
     - {name: tcp-clients, port: 9092}
+    {{- if .Values.schemaRegistry.enabled }}
+    - {name: tcp-schemas, port: 8081}
+    {{- end }}
 {{- $external := .Values.external }}
 {{- if $external.type }}
 {{- range $place, $id := prepend (until (include "millrace.reachedBrokers" . | int)) "bootstrap" }}

@@ -6,13 +6,14 @@ use std::time::Duration;
 use super::catalogue::{Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::listeners::{
-    BrokerListener, broker_listeners, controller_sasl_settings, controller_tls_settings,
+    BrokerListener, ListenerAddress, broker_listeners, controller_sasl_settings, controller_tls_settings,
     inter_broker_sasl_settings,
 };
 use super::metrics_listener::{MetricsListener, metrics_listener};
 use super::node::{NodeConfig, Role};
 use super::object_store::{ObjectStoreSettings, enabled_store};
 use super::per_ip_limits::validate_per_ip_limits;
+use super::registry_listener::registry_listener;
 use super::sasl::SaslClientSettings;
 use super::skip_offsets::SkipOffsets;
 use super::tls::TlsSettings;
@@ -73,6 +74,8 @@ pub struct BrokerSettings {
     pub producer_expiration: Duration,
     /// `metrics.listener`.
     pub metrics: Option<MetricsListener>,
+    /// `schema.registry.listener`. Its name is that of one of `listeners`.
+    pub schema_registry: Option<ListenerAddress>,
     /// `None` unless `remote.log.storage.system.enable` is true.
     pub object_store: Option<ObjectStoreSettings>,
 }
@@ -172,6 +175,7 @@ impl BrokerSettings {
             node_id: BrokerId(config.node_id().0),
             cluster_id: cluster_id(config, &mut errors),
             rack: config.text("broker.rack"),
+            schema_registry: registry_listener(config, &listeners, &mut errors),
             listeners,
             inter_broker_listener,
             controllers: controllers(config, &mut errors),

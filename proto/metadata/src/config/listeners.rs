@@ -345,7 +345,7 @@ fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> V
     found
 }
 
-fn parse_endpoint(entry: &str) -> Option<ListenerAddress> {
+pub(super) fn parse_endpoint(entry: &str) -> Option<ListenerAddress> {
     let (name, address) = entry.split_once("://")?;
     let (host, port) = split_valid_host_port(address)?;
     let is_valid = !name.is_empty()

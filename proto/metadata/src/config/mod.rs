@@ -38,6 +38,7 @@ mod per_ip_limits;
 mod properties;
 mod providers;
 mod reference_page;
+mod registry_listener;
 mod sasl;
 mod sasl_parser;
 mod sasl_scope;

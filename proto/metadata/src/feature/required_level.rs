@@ -56,12 +56,17 @@ const LOSSES: RequiredLevel = required_level("unacknowledged losses", MILLRACE_V
 const HANDOVERS: RequiredLevel = required_level("handovers of diskless partitions", MILLRACE_VERSION, 11);
 const JOURNALS: RequiredLevel = required_level("journals for flush.messages", MILLRACE_VERSION, 12);
 const LAZY_LOGS: RequiredLevel = required_level("empty logs without a directory", MILLRACE_VERSION, 12);
+const SCHEMAS: RequiredLevel = required_level(
+    "the schema registry's topic and schema validation",
+    MILLRACE_VERSION,
+    13,
+);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 20] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -79,6 +84,7 @@ impl RequiredLevel {
         HANDOVERS,
         JOURNALS,
         LAZY_LOGS,
+        SCHEMAS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -112,6 +118,8 @@ impl RequiredLevel {
     /// The requirement of logs that get their directory with their first record. An older release would not report them
     /// after a metadata rollback.
     pub const FOR_LAZY_LOGS: Self = LAZY_LOGS;
+    /// The requirement of the schema registry's topic configs. An older release would neither protect nor validate a topic.
+    pub const FOR_SCHEMAS: Self = SCHEMAS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 

@@ -1,6 +1,6 @@
-//! `millrace apply` and `millrace export`: topics, users, ACLs and quotas, declared in one YAML file.
+//! `millrace apply` and `millrace export`: topics, subjects, users, ACLs and quotas, declared in one YAML file.
 //!
-//! From the top layer down: the commands; `requests` and `effects` talk to the cluster; `plan` computes the difference; `read`,
+//! From the top layer down: the commands; `requests`, `subjects` and `effects` talk to the cluster; `plan` computes the difference; `read`,
 //! `read_acls` and `write` convert between text and `model`; `fields` and `yaml` know the syntax.
 
 mod effects;
@@ -10,6 +10,7 @@ mod plan;
 mod read;
 mod read_acls;
 mod requests;
+mod subjects;
 #[cfg(test)]
 mod tests;
 mod write;
@@ -28,12 +29,14 @@ use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{self, Style, eprint, print, print_json};
 use metadata::config::Secret;
-use metadata::tiering::INTERNAL_TOPICS;
+use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC};
+use metadata::tiering::{INTERNAL_TOPICS, is_enabled};
 use serde_json::json;
 
 use self::model::{ClusterSpec, PasswordSource};
 use self::plan::{Change, Plan};
 pub use self::read::read;
+use self::subjects::SubjectPlan;
 pub use self::write::write;
 use self::yaml::Mistake;
 use crate::user::{password_from_file, password_from_variable};
@@ -67,7 +70,10 @@ pub fn export(at: &BootstrapArgs, style: Style) -> CommandFuture<'_> {
 
 async fn export_file(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
     let mut client = Client::connect(&at.conn_config()?).await?;
-    let text = write(&requests::read_state(&mut client, None).await?);
+    let mut state = requests::read_state(&mut client, None).await?;
+    take_registry_topic(&mut state);
+    state.subjects = subjects::read_state(&mut client).await?;
+    let text = write(&state);
     match style {
         Style::Text => text.lines().for_each(print),
         Style::Json => print_json(&json!({ "yaml": text })),
@@ -85,9 +91,20 @@ pub fn apply(args: &ApplyArgs, style: Style) -> CommandFuture<'_> {
 }
 
 async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
-    let wanted = read_file(&args.file)?;
+    let mut wanted = read_file(&args.file)?;
     let mut client = Client::connect(&args.at.conn_config()?).await?;
-    let current = requests::read_state(&mut client, Some(&wanted)).await?;
+    let mut current = requests::read_state(&mut client, Some(&wanted)).await?;
+    if take_registry_topic(&mut current)
+        && wanted
+            .topics
+            .as_mut()
+            .and_then(|topics| topics.remove(SCHEMAS_TOPIC))
+            .is_some()
+    {
+        eprint(&format!(
+            "warning: topic {SCHEMAS_TOPIC} is left out, because the schema registry manages it"
+        ));
+    }
     let mut plan = Plan::new(&current, &wanted, args.reset_passwords);
     if args.prune {
         plan.prune();
@@ -104,7 +121,14 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
     if !conflicts.is_empty() {
         return Err(CliError::Usage(conflicts));
     }
-    let [lines, kept] = [&changes, &kept].map(|list| list.iter().flat_map(Change::lines).collect::<Vec<_>>());
+    let subjects = match &wanted.subjects {
+        Some(subjects) => SubjectPlan::new(&mut client, subjects, &args.file, args.prune).await?,
+        None => SubjectPlan::default(),
+    };
+    let [mut lines, mut kept] =
+        [&changes, &kept].map(|list| list.iter().flat_map(Change::lines).collect::<Vec<_>>());
+    lines.splice(..0, subjects.changes.iter().map(|(_, line)| line.clone()));
+    kept.extend(subjects.kept.iter().cloned());
     let effects = effects::deletion_lines(client.conn_config(), &changes).await;
     if style == Style::Json && !args.dry_run {
         effects
@@ -120,6 +144,8 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
     }
     validate_all(&mut client, &changes).await?;
     if !args.dry_run {
+        // Subjects come first, so that a topic with validation has its schema.
+        subjects.execute(&mut client).await?;
         execute_all(&mut client, &changes, &passwords).await?;
     }
     match style {
@@ -131,6 +157,17 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
         Style::Text => print(&format!("{} made", pluralize(lines.len(), "change"))),
     }
     Ok(())
+}
+
+/// Removes the topic of the schema registry from a cluster's state. Returns true if it had one.
+fn take_registry_topic(state: &mut ClusterSpec) -> bool {
+    let Some(topics) = &mut state.topics else {
+        return false;
+    };
+    let is_protected = topics
+        .get(SCHEMAS_TOPIC)
+        .is_some_and(|topic| is_enabled(&topic.configs, PROTECTED));
+    is_protected && topics.remove(SCHEMAS_TOPIC).is_some()
 }
 
 fn read_file(path: &Path) -> Result<ClusterSpec, CliError> {

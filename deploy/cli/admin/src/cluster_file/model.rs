@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use cli_client::quotas::Limits;
+use cli_client::schemas::Reference;
 use cli_client::users::Credentials;
 use metadata::security::{Acl, QuotaEntity};
+use schema_formats::SchemaType;
 
 /// A section is `None` if the file omits it. Such a section is neither read from the cluster nor pruned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterSpec {
     pub topics: Option<BTreeMap<String, TopicSpec>>,
+    pub subjects: Option<BTreeMap<String, SubjectSpec>>,
     pub users: Option<BTreeMap<String, UserSpec>>,
     pub acls: Option<BTreeSet<Acl>>,
     pub quotas: Option<BTreeMap<QuotaEntity, Limits>>,
@@ -22,6 +25,24 @@ pub struct TopicSpec {
     pub partitions: Option<i32>,
     pub replication_factor: Option<i16>,
     pub configs: BTreeMap<String, String>,
+}
+
+/// A subject of the schema registry, with its latest schema.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SubjectSpec {
+    pub compatibility: Option<String>,
+    /// If it is not given, the schema shows it.
+    pub schema_type: Option<SchemaType>,
+    pub source: SchemaSource,
+    pub references: Vec<Reference>,
+}
+
+/// The place where a schema is kept.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum SchemaSource {
+    Text(String),
+    /// Relative to the cluster file.
+    File(PathBuf),
 }
 
 /// A SCRAM user.

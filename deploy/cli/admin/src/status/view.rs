@@ -206,11 +206,16 @@ impl StatusView {
             let problems = broker.coordinator_problems.iter();
             problems.map(|problem| format!("{}; {}", problem.describe(broker.id), problem.next))
         });
+        let registries = self.brokers.iter().flatten().flat_map(|broker| {
+            let problems = broker.schema_registry_problems.iter();
+            problems.map(|problem| format!("the schema registry of broker {}: {problem}", broker.id))
+        });
         rejected
             .chain(not_following)
             .chain(security)
             .chain(coordinators)
             .chain(tiering)
+            .chain(registries)
             .chain(self.mirror_problems())
             .chain(self.outages())
             .collect()

@@ -11,7 +11,8 @@ use axum::routing::{MethodFilter, MethodRouter, get, on};
 
 use super::{authentication, guard, response};
 use crate::pages::{
-    changes, cluster, config, group, groups, history, mirrors, records, security, topic, topics, transactions,
+    changes, cluster, config, group, groups, history, mirrors, records, schemas, security, topic, topics,
+    transactions,
 };
 use crate::request::{Console, PageRequest};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
@@ -60,6 +61,8 @@ pub fn router(console: Arc<Console>) -> Router {
         .route("/history/diff", page(&console, read, history::diff::show))
         .route("/security/explain", page(&console, read, security::explain))
         .route("/records", page(&console, read, records::show))
+        .route("/schemas", page(&console, read, schemas::list))
+        .route("/subject", page(&console, read, schemas::subject))
         .route("/config", page(&console, read, config::show))
         .route("/change/{kind}", page(&console, read.or(post), changes::preview))
         .route("/confirm", page(&console, post, changes::confirm))

@@ -13,6 +13,7 @@ pub mod history;
 mod lag;
 pub mod mirrors;
 pub mod records;
+pub mod schemas;
 pub mod security;
 pub mod topic;
 pub mod topics;

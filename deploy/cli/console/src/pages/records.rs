@@ -66,7 +66,10 @@ impl RecordList<'_> {
         } else {
             ""
         };
-        format!("{kind}, {}{rest}", format_bytes(payload.size as u64))
+        match payload.schema {
+            Some(id) => format!("decoded with schema {id}{rest}"),
+            None => format!("{kind}, {}{rest}", format_bytes(payload.size as u64)),
+        }
     }
 }
 
@@ -216,6 +219,11 @@ fn notices(scan: &Scan, query: &RecordQuery) -> Vec<Markup> {
             &format!("A transaction is open in partition {partition} from offset {offset}. {effect}"),
         )
     }));
+    all.extend(
+        scan.schema_problem
+            .iter()
+            .map(|reason| notice(Tone::Warning, reason)),
+    );
     if scan.selection.is_at_limit() {
         let limits = format!(
             "{} records or {}",

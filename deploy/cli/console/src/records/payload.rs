@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use cli_io::terminal::escape_control;
+use schema_formats::framing::SchemaId;
 use serde::de::IgnoredAny;
 
 const HEX_BYTES_PER_LINE: usize = 16;
@@ -24,6 +25,8 @@ pub struct Payload {
     pub format: PayloadFormat,
     /// The size of the whole payload.
     pub size: usize,
+    /// The schema by which the payload was converted to JSON.
+    pub schema: Option<SchemaId>,
     bytes: Vec<u8>,
 }
 
@@ -42,6 +45,7 @@ impl Payload {
         Self {
             format,
             size: whole.len(),
+            schema: None,
             bytes: whole[..end].to_vec(),
         }
     }

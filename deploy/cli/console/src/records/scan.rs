@@ -10,11 +10,13 @@ use cli_client::errors::check_error;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
+use cli_client::schemas::{NO_REGISTRY, Registry};
 use cli_client::unavailable::no_leader_message;
 use cli_io::error::CliError;
 use cli_records::consume::aborted::AbortedTransactions;
 use host::{Clock as _, OsClock};
 use ids::Moment;
+use schema_formats::framing::SchemaId;
 use wire::batch::Batches;
 use wire::messages::fetch::PartitionData;
 
@@ -48,6 +50,8 @@ pub struct Scan {
     pub skipped: i64,
     /// True if a search for the newest records leaves out older ones.
     pub is_windowed: bool,
+    /// The reason why records that name a schema are shown and searched as bytes.
+    pub schema_problem: Option<String>,
     query: RecordQuery,
     brokers: BrokerFanOut,
     topic: TopicLeaders,
@@ -73,6 +77,7 @@ impl Scan {
             blocked: BTreeMap::new(),
             skipped: 0,
             is_windowed: false,
+            schema_problem: None,
             query,
             brokers,
             topic,
@@ -243,14 +248,13 @@ impl Scan {
         let leaders: BTreeSet<i32> = by_leader.keys().flatten().copied().collect();
         for (leader, result) in self.brokers.call_each(leaders, send).await {
             match result {
-                Ok(topics) => topics
-                    .iter()
-                    .flat_map(|topic| &topic.partitions)
-                    .for_each(|data| {
-                        if let Err(error) = self.read_partition(data, isolation) {
+                Ok(topics) => {
+                    for data in topics.iter().flat_map(|topic| &topic.partitions) {
+                        if let Err(error) = self.read_partition(data, isolation).await {
                             self.problems.insert(data.partition_index, error.to_string());
                         }
-                    }),
+                    }
+                }
                 Err(reason) => self.problems.extend(
                     by_leader[&Some(leader)]
                         .keys()
@@ -260,7 +264,11 @@ impl Scan {
         }
     }
 
-    fn read_partition(&mut self, data: &PartitionData, isolation: IsolationLevel) -> Result<(), CliError> {
+    async fn read_partition(
+        &mut self,
+        data: &PartitionData,
+        isolation: IsolationLevel,
+    ) -> Result<(), CliError> {
         let partition = data.partition_index;
         let is_stable = isolation == IsolationLevel::ReadCommitted;
         let what = format!("{}-{partition}", self.topic.name);
@@ -296,9 +304,13 @@ impl Scan {
                 (true, false) => TransactionState::Committed,
             };
             let transaction = batch.header.attributes.is_transactional().then_some(state);
-            self.selection
+            while let Some(id) = self
+                .selection
                 .read_batch(partition, &batch, transaction)
-                .map_err(corrupt)?;
+                .map_err(corrupt)?
+            {
+                self.load_schema(id).await;
+            }
             is_empty = false;
             if self.selection.is_at_limit() || !self.selection.cursors[&partition].is_open() {
                 break;
@@ -308,6 +320,17 @@ impl Scan {
             self.skip_backlog(partition, data.last_stable_offset);
         }
         Ok(())
+    }
+
+    async fn load_schema(&mut self, id: SchemaId) {
+        let schemas = &mut self.selection.schemas;
+        if let Err(error) = schemas.load(&mut Registry(self.brokers.cluster.any()), id).await {
+            let reason = error.to_string();
+            if reason != NO_REGISTRY {
+                self.schema_problem = Some(format!("Records with schema {id} are not decoded: {reason}"));
+            }
+            schemas.give_up(id, reason);
+        }
     }
 
     /// A tail shows what is new, so it skips ahead if one fetch has not reached the end.

@@ -6,6 +6,8 @@
 use std::collections::BTreeMap;
 
 use cli_records::consume::record::record_timestamp;
+use cli_records::schema_cache::SchemaCache;
+use schema_formats::framing::{Framed, RecordPart, SchemaId};
 use wire::batch::{Batch, BatchError, Record};
 
 use super::payload::Payload;
@@ -82,6 +84,7 @@ pub struct Selection {
     pub scanned_bytes: u64,
     /// A tail counts its fetches here, so that new records come first whatever their timestamps.
     pub round: u64,
+    pub schemas: SchemaCache,
     records: BTreeMap<SortKey, SelectedRecord>,
     mode: ScanMode,
     filter: RecordFilter,
@@ -96,6 +99,7 @@ impl Selection {
             scanned_records: 0,
             scanned_bytes: 0,
             round: 0,
+            schemas: SchemaCache::default(),
             records: BTreeMap::new(),
             mode: query.mode,
             filter: query.filter.clone(),
@@ -117,7 +121,7 @@ impl Selection {
             && (SCANNED_RECORDS_MAX <= self.scanned_records || SCANNED_BYTES_MAX <= self.scanned_bytes)
     }
 
-    /// Reads the next batch of a partition.
+    /// Reads the next batch of a partition. If it returns an ID, call it again once `schemas` has that one.
     ///
     /// # Errors
     /// The batch is corrupt or too large.
@@ -126,7 +130,7 @@ impl Selection {
         partition: i32,
         batch: &Batch,
         transaction: Option<TransactionState>,
-    ) -> Result<(), BatchError> {
+    ) -> Result<Option<SchemaId>, BatchError> {
         batch.check()?;
         let header = &batch.header;
         let mut stream = batch
@@ -138,13 +142,36 @@ impl Selection {
             let (record, bytes) = next?;
             let offset = header.base_offset.saturating_add(record.offset_delta.into());
             let timestamp = record_timestamp(header, record.timestamp_delta);
+            let framed = [RecordPart::Key, RecordPart::Value].map(|part| frame(&record, part));
+            if let Some(lacking) = framed
+                .iter()
+                .flatten()
+                .find(|framed| self.schemas.lacks(framed.id))
+            {
+                return Ok(Some(lacking.id));
+            }
             let Some(key) = self.advance(partition, offset, timestamp) else {
                 continue;
             };
             self.scanned_records += 1;
             self.scanned_bytes += bytes.len() as u64;
-            if self.filter.matches(&record) {
-                self.insert(key, |limit| selected(&record, key, timestamp, transaction, limit));
+            let decoded = framed.map(|framed| Some((framed?.id, self.schemas.decode(framed?).ok()?)));
+            let [key_json, value_json] = decoded
+                .each_ref()
+                .map(|decoded| decoded.as_ref().map(|(_, json)| json.as_bytes()));
+            let shown = Record {
+                key: key_json.or(record.key),
+                value: value_json.or(record.value),
+                ..record
+            };
+            if self.filter.matches(&shown) {
+                self.insert(key, |limit| {
+                    let mut selected = selected(&shown, key, timestamp, transaction, limit);
+                    [selected.key.schema, selected.value.schema] = decoded
+                        .each_ref()
+                        .map(|decoded| decoded.as_ref().map(|(id, _)| *id));
+                    selected
+                });
             }
         }
         if let Some(cursor) = self
@@ -157,7 +184,7 @@ impl Selection {
                 .max(header.last_offset().saturating_add(1))
                 .min(cursor.end);
         }
-        Ok(())
+        Ok(None)
     }
 
     /// Moves a cursor past a record. Returns `None` if the record is not part of this page's range.
@@ -199,6 +226,11 @@ impl Selection {
         }
         self.records.insert(key, record(PAGE_BYTES / self.count));
     }
+}
+
+fn frame<'a>(record: &Record<'a>, part: RecordPart) -> Option<Framed<'a>> {
+    let headers = record.headers.map(|header| (header.key, header.value));
+    Framed::find(part, part.select(record.key, record.value)?, headers)
 }
 
 fn selected(

@@ -135,9 +135,10 @@ pub struct Layout<'a> {
 
 impl Layout<'_> {
     /// The entries of the main navigation, with their paths.
-    const SECTIONS: [(&'static str, &'static str); 7] = [
+    const SECTIONS: [(&'static str, &'static str); 8] = [
         ("Overview", "/"),
         ("Topics", "/topics"),
+        ("Schemas", "/schemas"),
         ("Groups", "/groups"),
         ("Transactions", "/transactions"),
         ("Mirrors", "/mirrors"),

@@ -45,6 +45,13 @@ pub struct UpArgs {
     /// Do not start the web console.
     #[arg(long, conflicts_with = "console_port")]
     pub no_console: bool,
+    /// Port of the first broker's schema registry; the other brokers take the following ones, and 0 means any free ports. The
+    /// default is 8081 if --port is 9092 and these ports are free, and otherwise 0.
+    #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(..=65_000))]
+    pub schema_registry_port: Option<u16>,
+    /// Do not start the schema registry, for example because another one uses the topic _schemas.
+    #[arg(long, conflicts_with = "schema_registry_port")]
+    pub no_schema_registry: bool,
     /// A configuration setting for every node; may be repeated. `min.insync.replicas` applies only at the first start;
     /// change it later with `millrace config set brokers`.
     #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]

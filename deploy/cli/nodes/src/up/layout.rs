@@ -446,6 +446,8 @@ mod tests {
             diskless: false,
             console_port: 0,
             no_console: true,
+            schema_registry_port: None,
+            no_schema_registry: true,
             sets: vec![],
         }
     }

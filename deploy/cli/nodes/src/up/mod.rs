@@ -12,6 +12,7 @@ pub(crate) mod password;
 pub mod plan;
 pub mod ready;
 mod resize;
+mod schema_registry;
 mod stop;
 mod tiered;
 mod tls_setup;
@@ -50,6 +51,7 @@ pub fn run(args: &UpArgs, style: Style) -> CommandFuture<'_> {
 }
 
 async fn execute(args: &UpArgs, style: Style) -> Result<(), CliError> {
+    let args = &schema_registry::with_default_port(args);
     let mut layout = layout::open(args)?;
     let mut signals = Interrupt::for_supervisor()?;
     if layout.is_resizing {
@@ -151,8 +153,15 @@ async fn announce(
     console_url: Option<String>,
     style: Style,
 ) {
+    let registry_urls = schema_registry::urls(conn_config).await;
     match style {
-        Style::Json => cli_io::terminal::print_json_line(&serving_json(plan, nodes, console_url)),
+        Style::Json => {
+            let mut summary = serving_json(plan, nodes, console_url);
+            if let Some(urls) = registry_urls {
+                summary["schema_registry"] = urls.into();
+            }
+            cli_io::terminal::print_json_line(&summary);
+        }
         Style::Text => {
             // Use the program name as typed, so that the commands can be pasted.
             let program = std::env::args_os().next().unwrap_or_else(|| "millrace".into());
@@ -163,6 +172,14 @@ async fn announce(
                     Ok(()) => acl_example_lines(plan, &program),
                     Err(error) => auth_failure_lines(plan, &error),
                 });
+            }
+            if let Some(urls) = registry_urls {
+                let login = if plan.password.is_some() {
+                    "; it takes a user and password"
+                } else {
+                    ""
+                };
+                lines.extend([String::new(), format!("The schema registry is at {urls}{login}")]);
             }
             lines.extend(
                 console_url
@@ -319,6 +336,8 @@ mod tests {
             diskless: false,
             console_port: 0,
             no_console: true,
+            schema_registry_port: None,
+            no_schema_registry: true,
             sets: vec![],
         };
         let plan = ClusterPlan::new(&args, "/d".into(), "c".to_owned()).unwrap();

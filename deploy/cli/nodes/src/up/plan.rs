@@ -146,6 +146,8 @@ pub struct ClusterPlan {
     pub object_store: Option<PathBuf>,
     /// True if the brokers are ephemeral and all topics are diskless.
     pub is_diskless: bool,
+    /// The port of the first broker's schema registry, or 0 for any. `None` turns it off.
+    schema_registry_port: Option<u16>,
     overrides: Vec<(String, String)>,
 }
 
@@ -200,6 +202,7 @@ impl ClusterPlan {
             password: None,
             is_diskless: args.diskless,
             object_store: (args.tiered || args.diskless).then(|| dir.join(tiered::STORE_DIR)),
+            schema_registry_port: (!args.no_schema_registry).then(|| args.schema_registry_port.unwrap_or(0)),
             overrides: args.sets.clone(),
         })
     }
@@ -308,6 +311,7 @@ impl ClusterPlan {
                 ("transaction.state.log.replication.factor", replication_factor),
                 ("transaction.state.log.min.isr", self.min_isr().to_string()),
             ]);
+            pairs.extend(self.schema_registry_property(node));
             let store = self.object_store.as_deref();
             pairs.extend(store.into_iter().flat_map(tiered::broker_properties));
         }
@@ -333,6 +337,22 @@ impl ClusterPlan {
                 .for_each(|(key, value)| line(&render_property(key, value)));
         }
         text
+    }
+
+    fn schema_registry_property(&self, broker: &Node) -> Option<(&'static str, String)> {
+        let port = match self.schema_registry_port? {
+            0 => 0,
+            first => i32::from(first) + broker.id - 1,
+        };
+        let listener = if broker.sasl_address.is_some() {
+            "SASL_SSL"
+        } else {
+            "PLAINTEXT"
+        };
+        Some((
+            "schema.registry.listener",
+            format!("{listener}://127.0.0.1:{port}"),
+        ))
     }
 
     /// Returns the authorization settings of a secure cluster. Resources without an ACL are open, so that ACLs can be
@@ -503,6 +523,8 @@ pub fn test_plan(dir: &std::path::Path, secure: bool) -> ClusterPlan {
         diskless: false,
         console_port: 0,
         no_console: true,
+        schema_registry_port: None,
+        no_schema_registry: true,
         sets: vec![],
     };
     ClusterPlan::new(&args, dir.to_owned(), "c".to_owned()).expect("the test plan must be valid")
@@ -527,6 +549,8 @@ mod tests {
             diskless: false,
             console_port: 0,
             no_console: true,
+            schema_registry_port: None,
+            no_schema_registry: true,
             sets,
         }
     }

@@ -69,6 +69,9 @@ pub struct ConsumeArgs {
     /// escapes for newline (n) and tab (t). By default, the value and a newline; with --json, one object per line.
     #[arg(long, value_name = "TEMPLATE")]
     pub format: Option<RecordFormat>,
+    /// Print the keys and values that have the ID of a registered schema as JSON. Others are printed unchanged.
+    #[arg(long)]
+    pub decode: bool,
 }
 
 impl ConsumeArgs {

@@ -2,8 +2,10 @@
 
 use std::str::FromStr;
 
+use schema_formats::framing::SchemaId;
 use serde_json::{Value, json};
 
+use super::decoder::Decoded;
 use super::record::ConsumerRecord;
 
 /// An output template with placeholders for the fields of a record.
@@ -108,8 +110,27 @@ fn write_headers(record: &ConsumerRecord, out: &mut Vec<u8>) {
     }
 }
 
+/// Formats a record as a line of JSON. The decoded parts are inserted as they are, which keeps their order and their numbers.
+pub fn json_line(record: &ConsumerRecord, decoded: &[Decoded]) -> String {
+    let mut object = json(record);
+    let mut inserted = String::new();
+    for Decoded { part, id, json } in decoded {
+        object
+            .as_object_mut()
+            .and_then(|members| members.remove(part.name()));
+        object[format!("{}_schema", part.name())] = match id {
+            SchemaId::Id(id) => (*id).into(),
+            SchemaId::Guid(guid) => guid.to_string().into(),
+        };
+        inserted += &format!(",\"{}\":{json}", part.name());
+    }
+    let mut line = object.to_string();
+    line.insert_str(line.len() - 1, &inserted);
+    line + "\n"
+}
+
 /// Formats a record as a JSON object. Invalid UTF-8 becomes replacement characters.
-pub fn json(record: &ConsumerRecord) -> Value {
+fn json(record: &ConsumerRecord) -> Value {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let headers: Vec<Value> = record
         .headers

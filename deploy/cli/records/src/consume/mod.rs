@@ -3,6 +3,7 @@
 pub mod aborted;
 pub mod args;
 mod connect;
+mod decoder;
 mod format;
 mod member;
 mod position;
@@ -27,6 +28,7 @@ use cli_io::terminal::{self, Style, eprint};
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep, timeout};
 
 use args::ConsumeArgs;
+use decoder::Decoder;
 use member::{GroupMember, HeartbeatOutcome};
 use printer::Printer;
 use reader::Fetcher;
@@ -53,6 +55,13 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     let mut interrupt = Interrupt::new()?;
     let read_timeout = Rc::new(ReadTimeout::new(args.timeout));
     let mut printer = Printer::new(args, style, Rc::clone(&read_timeout));
+    if args.decode {
+        let connecting = read_timeout.run(&mut interrupt, Decoder::connect(args.at.conn_config()?));
+        let Some(decoder) = connecting.await? else {
+            return Ok(());
+        };
+        printer.decoder = Some(decoder);
+    }
     if let Some(group) = &args.share_group {
         share::consume(args, group, &mut printer, &read_timeout, &mut interrupt).await?;
     } else if let Some((mut fetcher, member)) = read_timeout
@@ -227,6 +236,7 @@ async fn print_all(
         // Let heartbeats and Ctrl-C run even while a slow output consumes a large response.
         tokio::task::yield_now().await;
         let records = fetcher.poll().await?;
+        printer.prepare(&records).await?;
         let printed = printer.print(&records);
         let mut consumed = consumed.borrow_mut();
         match (records.get(printed), records.last()) {

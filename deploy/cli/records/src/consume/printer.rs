@@ -1,11 +1,15 @@
 //! Prints records to standard output.
 
+use std::borrow::Cow;
 use std::io::Write as _;
 use std::rc::Rc;
 
+use cli_io::error::CliError;
 use cli_io::terminal::{Style, TrackedStdout};
+use schema_formats::framing::RecordPart;
 
 use super::args::ConsumeArgs;
+use super::decoder::{Decoded, Decoder};
 use super::format::{self, RecordFormat};
 use super::record::ConsumerRecord;
 use super::timeout::ReadTimeout;
@@ -17,6 +21,7 @@ pub struct Printer {
     max_messages: Option<u64>,
     read_timeout: Rc<ReadTimeout>,
     stdout_closed: bool,
+    pub decoder: Option<Decoder>,
 }
 
 impl Printer {
@@ -28,6 +33,7 @@ impl Printer {
             max_messages: args.max_messages,
             read_timeout,
             stdout_closed: false,
+            decoder: None,
         }
     }
 
@@ -37,6 +43,17 @@ impl Printer {
             _ if self.stdout_closed => 0,
             Some(max) => max.saturating_sub(self.read_timeout.printed()),
             None => u64::MAX,
+        }
+    }
+
+    /// Fetches what [`Self::print`] needs for these records.
+    ///
+    /// # Errors
+    /// A schema cannot be fetched.
+    pub async fn prepare(&mut self, records: &[ConsumerRecord]) -> Result<(), CliError> {
+        match &mut self.decoder {
+            Some(decoder) => decoder.load_schemas(records).await,
+            None => Ok(()),
         }
     }
 
@@ -51,17 +68,7 @@ impl Printer {
             .unwrap_or(usize::MAX)
             .min(records.len());
         for record in records.iter().take(take) {
-            match (self.style, &self.template) {
-                (Style::Json, _) => {
-                    text.extend_from_slice(format::json(record).to_string().as_bytes());
-                    text.push(b'\n');
-                }
-                (Style::Text, Some(template)) => template.write(record, &mut text),
-                (Style::Text, None) => {
-                    text.extend_from_slice(record.value.as_deref().unwrap_or_default());
-                    text.push(b'\n');
-                }
-            }
+            self.write(record, &mut text);
         }
         if TrackedStdout
             .write_all(&text)
@@ -74,5 +81,34 @@ impl Printer {
         }
         self.read_timeout.record_progress(take as u64);
         take
+    }
+
+    fn write(&mut self, record: &ConsumerRecord, text: &mut Vec<u8>) {
+        let decoded = self
+            .decoder
+            .as_mut()
+            .map(|decoder| decoder.decode(record))
+            .unwrap_or_default();
+        if self.style == Style::Json {
+            text.extend_from_slice(format::json_line(record, &decoded).as_bytes());
+            return;
+        }
+        let mut record = Cow::Borrowed(record);
+        for Decoded { part, json, .. } in decoded {
+            let record = record.to_mut();
+            let payload = if part == RecordPart::Key {
+                &mut record.key
+            } else {
+                &mut record.value
+            };
+            *payload = Some(json.into());
+        }
+        match &self.template {
+            Some(template) => template.write(&record, text),
+            None => {
+                text.extend_from_slice(record.value.as_deref().unwrap_or_default());
+                text.push(b'\n');
+            }
+        }
     }
 }

@@ -10,6 +10,7 @@ use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
 use super::args::ProduceArgs;
+use super::encoder::{EncodedRecord, Encoders};
 use super::murmur::partition_for_key;
 
 /// The maximum uncompressed batch size, far below the brokers' default limit of 1 MiB.
@@ -75,6 +76,7 @@ pub struct Accumulator {
     batch_bytes_max: usize,
     codec: Codec,
     producer: Option<IdempotentProducer>,
+    encoders: Encoders,
     /// Selects the partition for lines without a key, until its batch is full.
     sticky_index: usize,
     line_count: u64,
@@ -117,12 +119,18 @@ impl OpenBatch {
 
 impl Accumulator {
     /// Creates an accumulator for a topic.
-    pub fn new(args: &ProduceArgs, topic: &TopicLeaders, producer: Option<IdempotentProducer>) -> Self {
+    pub fn new(
+        args: &ProduceArgs,
+        topic: &TopicLeaders,
+        producer: Option<IdempotentProducer>,
+        encoders: Encoders,
+    ) -> Self {
         Self {
             partitions: topic.leaders.keys().copied().collect(),
             fixed_partition: args.partition,
             separator: args.key_separator.as_ref().map(|text| text.clone().into_bytes()),
-            skips_empty: args.skip_empty,
+            skips_empty: args.skip_empty || args.encode,
+            encoders,
             batch_bytes_max: BATCH_BYTES_MAX,
             codec: args.compression,
             producer,
@@ -150,13 +158,14 @@ impl Accumulator {
                 continue;
             }
             let routed = self
-                .split_key_value(line)
-                .and_then(|(key, value)| Ok((key, value, self.partition(key)?)));
-            let (key, value, partition) = match routed {
+                .parse_line(line)
+                .and_then(|(key, value)| Ok((self.partition(key.as_deref())?, key, value)));
+            let (partition, key, value) = match routed {
                 // Send the lines before an invalid line first. The next call reports the error.
                 Err(_) if !open.is_empty() => break,
                 routed => routed?,
             };
+            let key = key.as_deref();
             let size = key.map_or(0, <[u8]>::len) + value.len();
             let batch = open
                 .entry(partition)
@@ -169,7 +178,7 @@ impl Accumulator {
                 break;
             }
             self.line_count += 1;
-            batch.append(self.line_count, now_ms, key, value);
+            batch.append(self.line_count, now_ms, key, &value);
             lines.pop();
         }
         self.sticky_index += 1;
@@ -191,6 +200,16 @@ impl Accumulator {
             }
         });
         open.close(partition, producer)
+    }
+
+    fn parse_line<'a>(&self, line: &'a [u8]) -> Result<EncodedRecord<'a>, CliError> {
+        let (key, value) = self.split_key_value(line)?;
+        self.encoders.encode(key, value).map_err(|reason| {
+            CliError::Failed(format!(
+                "line {}: {reason}; all earlier lines were sent, and no later line was",
+                self.line_count + 1
+            ))
+        })
     }
 
     fn split_key_value<'a>(&self, line: &'a [u8]) -> Result<(Option<&'a [u8]>, &'a [u8]), CliError> {
@@ -245,6 +264,7 @@ mod tests {
                 epoch: 1,
                 next_sequences: BTreeMap::new(),
             }),
+            encoders: Encoders::default(),
             sticky_index: 0,
             line_count: 0,
         }

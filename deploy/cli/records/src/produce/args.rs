@@ -61,6 +61,24 @@ pub struct ProduceArgs {
     /// Check the record of --value and show its partition, without writing it.
     #[arg(long, requires = "value")]
     pub dry_run: bool,
+    /// Read each value as JSON, and write it in the format of the latest schema of the subject TOPIC-value.
+    #[arg(long)]
+    pub encode: bool,
+    /// Encode the values with this subject instead.
+    #[arg(long, value_name = "SUBJECT", requires = "encode")]
+    pub subject: Option<String>,
+    /// Encode the values with this version instead of the latest.
+    #[arg(long, value_name = "N", requires = "encode", value_parser = clap::value_parser!(i32).range(1..))]
+    pub schema_version: Option<i32>,
+    /// The Protobuf message of the values. By default, the first one of the schema.
+    #[arg(long, value_name = "NAME", requires = "encode")]
+    pub message: Option<String>,
+    /// Like --encode, for the keys and the subject TOPIC-key.
+    #[arg(long)]
+    pub encode_key: bool,
+    /// Encode the keys with this subject instead.
+    #[arg(long, value_name = "SUBJECT", requires = "encode_key")]
+    pub key_subject: Option<String>,
 }
 
 impl ProduceArgs {

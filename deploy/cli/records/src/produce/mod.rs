@@ -6,6 +6,7 @@
 mod accumulator;
 pub mod args;
 mod connect;
+mod encoder;
 mod input;
 mod murmur;
 mod sender;
@@ -24,6 +25,7 @@ use tokio::sync::mpsc;
 
 use accumulator::Accumulator;
 use args::ProduceArgs;
+use encoder::Encoders;
 use input::InputFormat;
 use sender::{PartitionWritten, Sender};
 
@@ -65,9 +67,10 @@ async fn execute(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
 async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
     let started = clock.now();
-    let (cluster, topic, producer) = connect::connect(&args.at.conn_config()?, args).await?;
+    let (mut cluster, topic, producer) = connect::connect(&args.at.conn_config()?, args).await?;
+    let encoders = Encoders::fetch(cluster.any(), args).await?;
     let (mut lines, reading) = start_stdin_reader(args)?;
-    let mut accumulator = Accumulator::new(args, &topic, producer);
+    let mut accumulator = Accumulator::new(args, &topic, producer, encoders);
     let mut sender = Sender::new(cluster, topic, args);
     let mut pending = Vec::new();
     let mut ended = false;
@@ -146,7 +149,7 @@ fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Vec<u8>>, Re
         InputFormat::Text(args.encoding)
     };
     // Blank and non-UTF-8 lines may be intentional, so send them unchanged and warn once about each kind.
-    let mut blank = (!args.raw && !args.skip_empty && args.key_separator.is_none())
+    let mut blank = (!args.raw && !args.skip_empty && !args.encode && args.key_separator.is_none())
         .then_some("is blank and is sent as a record; use --skip-empty to skip blank lines");
     let mut non_utf8 = (!args.raw).then_some(
         "is not UTF-8 text and is sent unchanged; use --encoding (such as --encoding latin1) to convert the input",

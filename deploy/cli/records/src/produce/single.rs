@@ -17,6 +17,7 @@ use wire::messages::metadata::MetadataRequestTopic;
 use super::accumulator::{IdempotentProducer, ProducerBatch};
 use super::args::ProduceArgs;
 use super::connect::connect;
+use super::encoder::Encoders;
 use super::murmur::partition_for_key;
 use super::sender::Sender;
 
@@ -56,7 +57,13 @@ impl ProducedRecord {
 /// Fails if the record is rejected, or would be.
 pub async fn produce(conn_config: &ConnectionConfig, args: &ProduceArgs) -> Result<ProducedRecord, CliError> {
     let (mut cluster, topic, producer) = connect(conn_config, args).await?;
-    let batch = build_batch(args, choose_partition(args, &topic), producer);
+    let encoders = Encoders::fetch(cluster.any(), args).await?;
+    let value = args.value.as_deref().unwrap_or_default().as_bytes();
+    let (key, value) = encoders
+        .encode(args.key.as_deref().map(str::as_bytes), value)
+        .map_err(CliError::Failed)?;
+    let partition = choose_partition(args, key.as_deref(), &topic);
+    let batch = build_batch(args, key.as_deref(), &value, partition, producer);
     let mut record = ProducedRecord {
         topic: topic.name.clone(),
         partition: batch.partition,
@@ -81,8 +88,8 @@ pub async fn produce(conn_config: &ConnectionConfig, args: &ProduceArgs) -> Resu
 }
 
 /// A record without a key goes to the first partition that has a leader, so that a dry run can predict it.
-fn choose_partition(args: &ProduceArgs, topic: &TopicLeaders) -> i32 {
-    let by_key = |key: &String| partition_for_key(key.as_bytes(), topic.leaders.len().max(1)) as i32;
+fn choose_partition(args: &ProduceArgs, key: Option<&[u8]>, topic: &TopicLeaders) -> i32 {
+    let by_key = |key| partition_for_key(key, topic.leaders.len().max(1)) as i32;
     let first_led = || {
         topic
             .leaders
@@ -90,22 +97,23 @@ fn choose_partition(args: &ProduceArgs, topic: &TopicLeaders) -> i32 {
             .copied()
             .find(|partition| topic.leader(*partition).is_some())
     };
-    args.partition
-        .or(args.key.as_ref().map(by_key))
-        .or_else(first_led)
-        .unwrap_or(0)
+    args.partition.or(key.map(by_key)).or_else(first_led).unwrap_or(0)
 }
 
-fn build_batch(args: &ProduceArgs, partition: i32, producer: Option<IdempotentProducer>) -> ProducerBatch {
-    let key = args.key.as_deref().map(str::as_bytes);
-    let value = args.value.as_deref().map(str::as_bytes);
+fn build_batch(
+    args: &ProduceArgs,
+    key: Option<&[u8]>,
+    value: &[u8],
+    partition: i32,
+    producer: Option<IdempotentProducer>,
+) -> ProducerBatch {
     let headers: Vec<_> = args
         .headers
         .iter()
         .map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())))
         .collect();
     let mut builder = BatchBuilder::new(args.compression);
-    builder.append(OsClock::new().wall().0, key, value, &headers);
+    builder.append(OsClock::new().wall().0, key, Some(value), &headers);
     if let Some(IdempotentProducer { id, epoch, .. }) = producer {
         builder = builder.producer(ProducerState {
             id,
@@ -116,7 +124,7 @@ fn build_batch(args: &ProduceArgs, partition: i32, producer: Option<IdempotentPr
     ProducerBatch {
         partition,
         lines: vec![1],
-        uncompressed_bytes: key.iter().chain(&value).map(|bytes| bytes.len()).sum(),
+        uncompressed_bytes: key.map_or(0, <[u8]>::len) + value.len(),
         batch: builder.build(),
     }
 }

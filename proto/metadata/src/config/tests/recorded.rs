@@ -150,6 +150,7 @@ const UNRECORDED_BROKER_KEYS: &[&str] = &[
     "restart.lease.timeout.ms",
     "restart.lease.wait.ms",
     "log.lazy.creation.threshold",
+    "schema.registry.listener",
     "log.truncated.retention.bytes",
     "log.truncated.retention.ms",
     "telemetry.max.series",

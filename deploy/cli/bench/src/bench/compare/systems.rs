@@ -119,6 +119,8 @@ impl BenchEnv {
             diskless: false,
             console_port: 0,
             no_console: true,
+            schema_registry_port: None,
+            no_schema_registry: true,
             sets: Vec::new(),
         }
     }

@@ -105,7 +105,11 @@ impl ShareFetcher {
                 Some(fetched) = self.fetches.next() => Some(fetched),
                 () = sleep(BACKOFF) => None,
             };
-            match fetched.map_or(Ok(()), |fetched| self.on_fetched(fetched, printer)) {
+            let result = match fetched {
+                Some(fetched) => self.on_fetched(fetched, printer).await,
+                None => Ok(()),
+            };
+            match result {
                 Err(error) if error.is_transient() => read_timeout.set_wait_reason(Some(error.to_string())),
                 other => other?,
             }
@@ -157,7 +161,7 @@ impl ShareFetcher {
     }
 
     /// A session that fails is dropped with its connection, which releases its records.
-    fn on_fetched(&mut self, (broker, result): Fetched, printer: &mut Printer) -> Result<(), CliError> {
+    async fn on_fetched(&mut self, (broker, result): Fetched, printer: &mut Printer) -> Result<(), CliError> {
         self.fetching.remove(&broker);
         let (mut session, response) = result.inspect_err(|_| self.needs_metadata = true)?;
         if session::has_expired(&response) {
@@ -169,6 +173,7 @@ impl ShareFetcher {
         for data in response.responses.iter().flat_map(|topic| &topic.partitions) {
             self.needs_metadata |= session::is_leader_unknown(data, &self.topic.name)?;
             let records = acquired::decode(&self.topic.name, data)?;
+            printer.prepare(&records).await?;
             let printed = printer.print(&records);
             session.acknowledge(
                 data.partition_index,

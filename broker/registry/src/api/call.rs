@@ -1,0 +1,292 @@
+//! What the handlers share: the state, the client, the parameters, and the lookups that fail with the API's errors.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use metadata::security::Operation;
+use percent_encoding::percent_decode_str;
+use schema_formats::framing::Guid;
+use schema_formats::{Budget, Import, ParsedSchema, SchemaType};
+use serde::{Deserialize, Serialize};
+
+use super::request::{Reply, Request};
+use crate::error::{ApiError, ErrorKind};
+use crate::permissions::{self, Permissions};
+use crate::schema::Schema;
+use crate::settings::Mode;
+use crate::state::{Entry, Registry};
+use crate::subject::{Subject, SubjectVersion};
+
+/// The most schemas that one may reference, directly or through others.
+const REFERENCES_MAX: usize = 500;
+
+/// One request.
+pub struct Call<'a> {
+    pub registry: &'a Registry,
+    pub client: &'a dyn Permissions,
+    pub budget: &'a mut Budget,
+    /// The context that the path selects.
+    pub context: Arc<str>,
+    query: Vec<(String, String)>,
+    body: &'a [u8],
+}
+
+/// A version as the API shows it.
+#[derive(Serialize)]
+pub struct VersionView<'a> {
+    #[serde(flatten)]
+    key: &'a SubjectVersion,
+    id: i32,
+    #[serde(serialize_with = "as_text")]
+    guid: Guid,
+    #[serde(flatten)]
+    pub content: Schema,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    deleted: bool,
+}
+
+fn as_text<S: serde::Serializer>(guid: &Guid, out: S) -> Result<S::Ok, S::Error> {
+    out.collect_str(guid)
+}
+
+impl<'a> Call<'a> {
+    /// Returns the call, and the decoded segments of its path after the context.
+    pub fn new(
+        registry: &'a Registry,
+        client: &'a dyn Permissions,
+        request: &'a Request,
+        budget: &'a mut Budget,
+    ) -> Result<(Self, Vec<String>), ApiError> {
+        let (path, query) = request.target.split_once('?').unwrap_or((&request.target, ""));
+        // A segment is decoded after the split, because a subject may have a slash.
+        let decode = |segment| percent_decode_str(segment).decode_utf8().map(String::from);
+        let segments = path
+            .split('/')
+            .filter(|segment| !segment.is_empty())
+            .take(8)
+            .map(decode);
+        let mut path: Vec<String> = segments
+            .collect::<Result<_, _>>()
+            .map_err(|_| ErrorKind::BadRequest.because("the path is not UTF-8"))?;
+        let mut context = Arc::default();
+        if 2 < path.len() && path[0] == "contexts" {
+            let name = path[1].trim_matches(':').trim_start_matches('.');
+            context = Subject::parse(&format!(":.{name}:"), &context).context;
+            path.drain(..2);
+        }
+        let query = form_urlencoded::parse(query.as_bytes())
+            .take(64)
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect();
+        Ok((
+            Self {
+                registry,
+                client,
+                budget,
+                context,
+                query,
+                body: &request.body,
+            },
+            path,
+        ))
+    }
+
+    /// Returns all values of a parameter.
+    pub fn params(&self, name: &'static str) -> impl Iterator<Item = &str> {
+        self.query
+            .iter()
+            .filter(move |(other, _)| other == name)
+            .map(|(_, value)| value.as_str())
+    }
+
+    /// Returns a parameter, unless it is missing or empty.
+    pub fn param(&self, name: &'static str) -> Option<&str> {
+        self.params(name).find(|value| !value.is_empty())
+    }
+
+    /// Returns true if a parameter is `true`, which Python's client writes with a capital.
+    pub fn flag(&self, name: &'static str) -> bool {
+        self.param(name)
+            .is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    /// Returns a count. A negative one means none.
+    pub fn count(&self, name: &'static str) -> Result<Option<usize>, ApiError> {
+        let number = self.param(name).map_or(Ok(-1), str::parse::<i64>);
+        Ok(number
+            .map_err(|_| ErrorKind::BadRequest.because(format!("{name} must be a whole number")))?
+            .try_into()
+            .ok())
+    }
+
+    /// Responds with the items that `offset` and `limit` select.
+    pub fn page<T: Serialize>(&self, items: impl IntoIterator<Item = T>) -> Result<Reply, ApiError> {
+        let page = items
+            .into_iter()
+            .skip(self.count("offset")?.unwrap_or(0))
+            .take(self.count("limit")?.unwrap_or(usize::MAX));
+        Ok(Reply::json(&Vec::from_iter(page)))
+    }
+
+    /// Parses the body.
+    pub fn body<T: Deserialize<'a>>(&self) -> Result<T, ApiError> {
+        serde_json::from_slice(self.body)
+            .map_err(|error| ErrorKind::BadRequest.because(format!("invalid request body: {error}")))
+    }
+
+    /// Returns true if the request includes a version, given whether it asks for soft-deleted ones.
+    pub fn includes(&self, (_, version): &Entry<'_>) -> bool {
+        if self.flag("deletedOnly") {
+            version.is_deleted
+        } else {
+            !version.is_deleted || self.flag("deleted")
+        }
+    }
+
+    /// Returns the subject that a name stands for.
+    pub fn subject(&self, name: &str) -> Subject {
+        let subject = Subject::parse(name, &self.context);
+        match self
+            .registry
+            .configs
+            .get(&subject)
+            .and_then(|config| config.get("alias")?.as_str())
+        {
+            Some(alias) if !alias.is_empty() => Subject::parse(alias, &subject.context),
+            _ => subject,
+        }
+    }
+
+    /// Like [`Self::subject`], if the client may perform the operation on it.
+    pub fn authorized_subject(&self, name: &str, operation: Operation) -> Result<Subject, ApiError> {
+        let subject = self.subject(name);
+        if subject.name.is_empty() {
+            return Err(ErrorKind::InvalidSubject.because("the subject has no name"));
+        }
+        permissions::authorize(self.client, operation, &subject)?;
+        Ok(subject)
+    }
+
+    /// Returns true if the client may read all versions of a subject.
+    pub fn sees(&self, subject: &Subject) -> bool {
+        permissions::allows(self.client, Operation::Describe, subject)
+    }
+
+    /// Fails if a scope is read-only.
+    pub fn check_writable(&self, scope: &Subject) -> Result<(), ApiError> {
+        match self.registry.effective_mode(scope) {
+            Mode::Readwrite | Mode::Import => Ok(()),
+            Mode::Readonly | Mode::ReadonlyOverride => Err(ErrorKind::NotPermitted.because(
+                "the subject or the registry is in read-only mode; change that with `millrace schema mode`",
+            )),
+        }
+    }
+
+    /// Finds a version by its number or as `latest`, among those that `is_included` selects.
+    pub fn version(
+        &self,
+        subject: &Subject,
+        version: &str,
+        is_included: impl Fn(&Entry<'_>) -> bool,
+    ) -> Result<Entry<'a>, ApiError> {
+        let mut included = self.registry.versions_of(subject).filter(&is_included);
+        let latest = included.next_back();
+        let found = match (version, version.parse()) {
+            ("latest" | "-1", _) => latest,
+            (_, Ok(number @ 1..)) => self
+                .registry
+                .versions
+                .get_key_value(&subject.at(number))
+                .filter(&is_included),
+            _ => {
+                return Err(ErrorKind::InvalidVersion
+                    .because("a version is a number from 1 to 2147483647, or 'latest'"));
+            }
+        };
+        found.ok_or_else(|| match latest {
+            Some(_) => ErrorKind::VersionNotFound.because(format!("Version {version} not found.")),
+            None => subject_not_found(subject),
+        })
+    }
+
+    /// Parses a schema of a context, with the schemas that it references.
+    pub fn parse(&mut self, schema: &Schema, context: &Arc<str>) -> Result<ParsedSchema, ApiError> {
+        let mut imports = Vec::new();
+        self.collect_imports(schema, context, &mut BTreeSet::new(), &mut imports)?;
+        Ok(ParsedSchema::parse(
+            schema.schema_type,
+            &schema.text,
+            &imports,
+            self.budget,
+        )?)
+    }
+
+    fn collect_imports<'s>(
+        &self,
+        schema: &'s Schema,
+        context: &Arc<str>,
+        visited: &mut BTreeSet<&'s str>,
+        imports: &mut Vec<Import<'s>>,
+    ) -> Result<(), ApiError>
+    where
+        'a: 's,
+    {
+        for reference in &schema.references {
+            if !visited.insert(&reference.name) {
+                continue;
+            }
+            if REFERENCES_MAX < visited.len() {
+                return Err(ErrorKind::TooLarge
+                    .because(format!("the schema references more than {REFERENCES_MAX} others")));
+            }
+            let target = reference.target(context);
+            let found = self
+                .registry
+                .versions
+                .get(&target)
+                .map(|version| &version.schema.content);
+            let Some(imported) = found.filter(|imported| imported.schema_type == schema.schema_type) else {
+                let message = format!(
+                    "the reference {} needs a schema of the type {} in {target}",
+                    reference.name, schema.schema_type
+                );
+                return Err(ErrorKind::InvalidSchema.because(message));
+            };
+            self.collect_imports(imported, &target.subject.context, visited, imports)?;
+            imports.push(Import {
+                name: &reference.name,
+                text: &imported.text,
+            });
+        }
+        Ok(())
+    }
+
+    /// Returns true if Protobuf schemas are wanted as descriptors.
+    pub fn wants_descriptor(&self) -> bool {
+        self.param("format")
+            .is_some_and(|format| format.eq_ignore_ascii_case("serialized"))
+    }
+
+    /// Returns a version, with its schema in the requested format.
+    pub fn view(&mut self, (key, version): Entry<'a>) -> Result<VersionView<'a>, ApiError> {
+        let mut content = version.schema.content.clone();
+        if content.schema_type == SchemaType::Protobuf && self.wants_descriptor() {
+            let descriptor = self.parse(&content, &key.subject.context)?.descriptor();
+            content.text = descriptor.ok_or_else(|| {
+                ErrorKind::InvalidSchema.because("the schema is nested too deeply for a descriptor")
+            })?;
+        }
+        Ok(VersionView {
+            key,
+            id: version.schema.id,
+            guid: version.schema.guid,
+            content,
+            deleted: version.is_deleted,
+        })
+    }
+}
+
+/// Returns the error for a subject without versions. Some clients look for these words.
+pub fn subject_not_found(subject: &Subject) -> ApiError {
+    ErrorKind::SubjectNotFound.because(format!("Subject '{subject}' not found."))
+}

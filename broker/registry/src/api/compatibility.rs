@@ -1,0 +1,96 @@
+//! Checks a schema against the versions of a subject.
+
+use metadata::security::Operation;
+use schema_formats::CompatibilityPolicy;
+use schema_formats::json::Json;
+use serde_json::json;
+
+use super::call::Call;
+use super::candidate::Candidate;
+use super::request::Reply;
+use crate::error::{ApiError, ErrorKind};
+use crate::settings::{LEVEL_KEY, Level};
+use crate::state::Entry;
+use crate::subject::Subject;
+
+/// Tests a schema against one version, or against those that its registration would check.
+pub fn test(call: &mut Call<'_>, name: &str, version: Option<&str>) -> Result<Reply, ApiError> {
+    let subject = call.authorized_subject(name, Operation::Describe)?;
+    let candidate = Candidate::read(call, &subject)?;
+    candidate.parsed.check_new(call.budget)?;
+    let only =
+        match version.map(|version| call.version(&subject, version, |(_, version)| !version.is_deleted)) {
+            // A first version is compatible.
+            Some(Err(error))
+                if error.kind == ErrorKind::SubjectNotFound && matches!(version, Some("latest" | "-1")) =>
+            {
+                None
+            }
+            found => found.transpose()?,
+        };
+    let messages = problems(call, &subject, &candidate, only)?;
+    let mut body = json!({ "is_compatible": messages.is_empty() });
+    if call.flag("verbose") {
+        body["messages"] = messages.into();
+    }
+    Ok(Reply::json(&body))
+}
+
+/// Returns the reasons why a schema cannot follow the newest version that it is incompatible with. `only` replaces the versions
+/// that the level selects.
+pub fn problems<'a>(
+    call: &mut Call<'a>,
+    subject: &Subject,
+    candidate: &Candidate,
+    only: Option<Entry<'a>>,
+) -> Result<Vec<String>, ApiError> {
+    let config = call.registry.effective_config(subject);
+    let setting = |key: &str| config.get(key).and_then(Json::as_str).unwrap_or_default();
+    let level = Level::parse(setting(LEVEL_KEY)).unwrap_or(Level::DEFAULT);
+    let policy = if setting("compatibilityPolicy") == "LENIENT" {
+        CompatibilityPolicy::Lenient
+    } else {
+        CompatibilityPolicy::Strict
+    };
+    let earlier: Vec<Entry<'a>> = match only {
+        _ if !level.is_backward() && !level.is_forward() => Vec::new(),
+        Some(only) => vec![only],
+        None => call
+            .registry
+            .live_versions(subject)
+            .rev()
+            .take(if level.is_transitive() { usize::MAX } else { 1 })
+            .collect(),
+    };
+    for (key, version) in earlier {
+        let old = call
+            .parse(&version.schema.content, &subject.context)
+            .map_err(|error| {
+                error.kind.because(format!(
+                    "cannot compare with version {}: {}",
+                    key.version, error.message
+                ))
+            })?;
+        let mut messages = Vec::new();
+        if level.is_backward()
+            && let Some(reason) = candidate.parsed.check_reads(&old, policy, call.budget)?
+        {
+            messages.push(format!(
+                "{}: the new schema (reader) cannot read data of version {} (writer): {reason}",
+                level.0, key.version
+            ));
+        }
+        if level.is_forward()
+            && let Some(reason) = old.check_reads(&candidate.parsed, policy, call.budget)?
+        {
+            messages.push(format!(
+                "{}: version {} (reader) cannot read data of the new schema (writer): {reason}",
+                level.0, key.version
+            ));
+        }
+        if !messages.is_empty() {
+            return Ok(messages);
+        }
+    }
+    Ok(Vec::new())
+}

@@ -1,0 +1,149 @@
+//! Reads and changes the config and the mode of a subject, a context or the whole registry.
+
+use metadata::security::Operation;
+use schema_formats::json::Json;
+use serde_json::json;
+
+use super::call::Call;
+use super::request::Reply;
+use crate::error::{ApiError, ErrorKind};
+use crate::permissions;
+use crate::record::{Key, ModeValue, Record};
+use crate::settings::{Config, LEVEL_KEY, LEVELS, Level, Mode};
+use crate::subject::Subject;
+
+/// Handles `/config`.
+pub fn config(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, ApiError> {
+    let scope = authorized_scope(call, method, name)?;
+    let is_global = scope == Subject::default();
+    let own = call.registry.configs.get(&scope);
+    let missing =
+        || ErrorKind::NoSubjectConfig.because(format!("subject '{scope}' has no config of its own"));
+    match method {
+        "GET" if is_global || call.flag("defaultToGlobal") => {
+            Ok(Reply::json(&call.registry.effective_config(&scope)))
+        }
+        "GET" => Ok(Reply::json(own.ok_or_else(missing)?)),
+        "PUT" => {
+            let given: Config = call.body()?;
+            let mut config = own.cloned().unwrap_or_default();
+            for (key, value) in given.iter().filter(|(_, value)| **value != Json::Null) {
+                config.extend([parse_setting(&scope, key, value)?]);
+            }
+            if config.is_empty() {
+                return Err(
+                    ErrorKind::InvalidConfig.because("the request sets nothing; set \"compatibility\"")
+                );
+            }
+            call.check_writable(&scope)?;
+            let record = (own != Some(&config)).then(|| Record::config(&scope, &config));
+            Ok(Reply::json(&given).after(Vec::from_iter(record)))
+        }
+        _ => {
+            call.check_writable(&scope)?;
+            let before = if is_global {
+                call.registry.effective_config(&scope)
+            } else {
+                own.ok_or_else(missing)?.clone()
+            };
+            Ok(Reply::json(&before).after(call.registry.tombstones(&Key::Config(scope))))
+        }
+    }
+}
+
+/// Handles `/mode`.
+pub fn mode(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, ApiError> {
+    let scope = authorized_scope(call, method, name)?;
+    let own = call.registry.modes.get(&scope).copied();
+    let has_fallback = scope == Subject::default() || call.flag("defaultToGlobal");
+    let current = if has_fallback {
+        Some(call.registry.effective_mode(&scope))
+    } else {
+        own
+    };
+    let current = current
+        .ok_or_else(|| ErrorKind::NoSubjectMode.because(format!("subject '{scope}' has no mode of its own")));
+    let (mode, records) = match method {
+        "GET" => (current?, Vec::new()),
+        "PUT" => {
+            let mode = requested_mode(call, &scope)?;
+            (
+                mode,
+                Vec::from_iter((own != Some(mode)).then(|| Record::mode(&scope, mode))),
+            )
+        }
+        _ => (current?, call.registry.tombstones(&Key::Mode(scope))),
+    };
+    Ok(Reply::json(&json!({ "mode": mode })).after(records))
+}
+
+/// Every client may read the defaults. An alias is not followed, because it is one of the settings.
+fn authorized_scope(call: &Call<'_>, method: &str, name: &str) -> Result<Subject, ApiError> {
+    let scope = Subject::parse(name, &call.context);
+    match method {
+        "GET" if scope.name.is_empty() => {}
+        "GET" => permissions::authorize(call.client, Operation::Describe, &scope)?,
+        "PUT" | "DELETE" => {
+            permissions::authorize(call.client, Operation::AlterConfigs, &scope)?;
+            scope.check()?;
+        }
+        _ => return Err(ErrorKind::MethodNotAllowed.because("use GET, PUT or DELETE")),
+    }
+    Ok(scope)
+}
+
+fn parse_setting(scope: &Subject, key: &str, value: &Json) -> Result<(String, Json), ApiError> {
+    let text = value.as_str().unwrap_or_default().to_ascii_uppercase();
+    let invalid = |message: String| ErrorKind::InvalidConfig.because(message);
+    match (key, value) {
+        ("compatibility" | LEVEL_KEY, _) => {
+            let level = Level::parse(&text).ok_or_else(|| {
+                invalid(format!(
+                    "the compatibility level must be one of {}",
+                    LEVELS.join(", ")
+                ))
+            })?;
+            Ok((LEVEL_KEY.to_owned(), level.0.into()))
+        }
+        ("compatibilityPolicy", _) if text == "STRICT" || text == "LENIENT" => {
+            Ok((key.to_owned(), Json::String(text)))
+        }
+        ("normalize", Json::Bool(_)) | ("validateFields" | "validateRules", Json::Bool(false)) => {
+            Ok((key.to_owned(), value.clone()))
+        }
+        ("alias", Json::String(alias)) if !scope.name.is_empty() => {
+            Subject::parse(alias, &scope.context).check()?;
+            Ok((key.to_owned(), value.clone()))
+        }
+        _ => Err(invalid(format!(
+            "cannot set {key}; the settings are compatibility, compatibilityPolicy (STRICT or LENIENT), normalize (true or \
+             false), and a subject's alias"
+        ))),
+    }
+}
+
+fn requested_mode(call: &Call<'_>, scope: &Subject) -> Result<Mode, ApiError> {
+    let body: Json = call.body()?;
+    let name = body
+        .get("mode")
+        .and_then(Json::as_str)
+        .unwrap_or_default()
+        .to_ascii_uppercase();
+    let Ok(ModeValue { mode }) = serde_json::from_value(json!({ "mode": name })) else {
+        return Err(ErrorKind::InvalidMode
+            .because("the mode must be READWRITE, READONLY, READONLY_OVERRIDE or IMPORT"));
+    };
+    let starts_import = mode == Mode::Import && call.registry.effective_mode(scope) != Mode::Import;
+    if starts_import
+        && !call.flag("force")
+        && call
+            .registry
+            .versions_in(scope)
+            .any(|(_, version)| !version.is_deleted)
+    {
+        return Err(
+            ErrorKind::NotPermitted.because("the mode IMPORT needs a scope without schemas, or force=true")
+        );
+    }
+    Ok(mode)
+}

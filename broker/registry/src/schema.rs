@@ -1,0 +1,93 @@
+//! A schema as the registry stores it. It is parsed only when a request needs that, so that loading is fast and never fails.
+
+use std::sync::{Arc, OnceLock};
+
+use md5::{Digest as _, Md5};
+use schema_formats::SchemaType;
+use schema_formats::framing::Guid;
+use schema_formats::json::Json;
+use serde::{Deserialize, Deserializer, Serialize};
+
+use crate::subject::{Subject, SubjectVersion};
+
+/// Everything that makes up the identity of a schema, with the field names of the API and of the topic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Schema {
+    #[serde(
+        default,
+        deserialize_with = "null_as_default",
+        skip_serializing_if = "is_avro"
+    )]
+    pub schema_type: SchemaType,
+    #[serde(
+        default,
+        deserialize_with = "null_as_default",
+        skip_serializing_if = "Vec::is_empty"
+    )]
+    pub references: Vec<Reference>,
+    /// Only clients interpret the metadata and the rules.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metadata: Option<Json>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule_set: Option<Json>,
+    #[serde(rename = "schema")]
+    pub text: String,
+}
+
+/// A schema that another one imports under a name.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Reference {
+    pub name: String,
+    /// Without a context, it is in that of the importing schema.
+    pub subject: String,
+    pub version: i32,
+}
+
+/// A schema with its ID.
+#[derive(Debug)]
+pub struct StoredSchema {
+    pub id: i32,
+    pub guid: Guid,
+    pub content: Schema,
+    /// The digests of the text as this registry prints it, without and with normalization. Other registries print differently.
+    pub printed: OnceLock<[Guid; 2]>,
+}
+
+impl Schema {
+    /// Returns the digest from which Confluent's registry derives the GUID. It only finds candidates: a collision proves nothing.
+    pub fn digest(&self) -> Guid {
+        let mut md5 = Md5::new_with_prefix(&self.text);
+        for reference in &self.references {
+            md5.update(&reference.name);
+            md5.update(&reference.subject);
+            md5.update(reference.version.to_be_bytes());
+        }
+        for json in self.metadata.iter().chain(&self.rule_set) {
+            md5.update(json.sorted().to_string());
+        }
+        Guid(u128::from_be_bytes(md5.finalize().into()))
+    }
+}
+
+impl Reference {
+    /// Returns the version that a schema of this context refers to.
+    pub fn target(&self, context: &Arc<str>) -> SubjectVersion {
+        Subject::parse(&self.subject, context).at(self.version)
+    }
+}
+
+/// Returns the digest of a text.
+pub fn text_digest(text: &str) -> Guid {
+    Guid(u128::from_be_bytes(Md5::digest(text).into()))
+}
+
+fn is_avro(schema_type: &SchemaType) -> bool {
+    *schema_type == SchemaType::Avro
+}
+
+fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    input: D,
+) -> Result<T, D::Error> {
+    Ok(Option::deserialize(input)?.unwrap_or_default())
+}

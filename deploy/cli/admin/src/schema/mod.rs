@@ -1,0 +1,58 @@
+//! `millrace schema`: the subjects of the schema registry.
+
+mod change;
+pub mod diff;
+pub(crate) mod settings;
+mod show;
+pub(crate) mod source;
+mod transfer;
+
+use clap::Subcommand;
+use cli_client::options::BootstrapArgs;
+use cli_io::command::CommandFuture;
+use cli_io::terminal::Style;
+
+/// The subcommands of `schema`.
+#[derive(Debug, Subcommand)]
+pub enum SchemaCommand {
+    /// List the subjects with their latest versions.
+    List(show::ListArgs),
+    /// Print a version of a subject, or the schema with an ID.
+    #[command(alias = "describe")]
+    Show(show::ShowArgs),
+    /// Show the differences between two versions of a subject.
+    Diff(diff::DiffArgs),
+    /// Check whether a schema is compatible with a subject. Exits with 3 if it is not.
+    Check(change::CheckArgs),
+    /// Register a schema as the next version of a subject.
+    Register(change::RegisterArgs),
+    /// Delete a subject or one of its versions.
+    Delete(change::DeleteArgs),
+    /// Show or set the compatibility level of a subject, or the default one.
+    Compatibility(settings::CompatibilityArgs),
+    /// Show or set the mode of a subject, or the default one.
+    Mode(settings::ModeArgs),
+    /// Print all versions and settings with their IDs, for `millrace schema import`.
+    Export(BootstrapArgs),
+    /// Add the versions and settings of an export. Nothing is overwritten.
+    Import(transfer::ImportArgs),
+}
+
+/// Runs a subcommand.
+///
+/// # Errors
+/// Fails if the cluster has no schema registry, or that rejects the request.
+pub fn run(command: &SchemaCommand, style: Style) -> CommandFuture<'_> {
+    match command {
+        SchemaCommand::List(args) => Box::pin(show::list(args, style)),
+        SchemaCommand::Show(args) => Box::pin(show::show(args, style)),
+        SchemaCommand::Diff(args) => Box::pin(diff::run(args, style)),
+        SchemaCommand::Check(args) => Box::pin(change::check(args, style)),
+        SchemaCommand::Register(args) => Box::pin(change::register(args, style)),
+        SchemaCommand::Delete(args) => Box::pin(change::delete(args, style)),
+        SchemaCommand::Compatibility(args) => Box::pin(settings::compatibility(args, style)),
+        SchemaCommand::Mode(args) => Box::pin(settings::mode(args, style)),
+        SchemaCommand::Export(at) => Box::pin(transfer::export(at)),
+        SchemaCommand::Import(args) => Box::pin(transfer::import(args, style)),
+    }
+}

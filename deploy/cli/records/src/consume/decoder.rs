@@ -1,0 +1,105 @@
+//! `millrace consume --decode`: converts keys and values to JSON by their schemas.
+
+use std::collections::BTreeSet;
+
+use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::schemas::{NO_REGISTRY, Registry};
+use cli_io::error::CliError;
+use cli_io::terminal::eprint;
+use schema_formats::framing::{Framed, RecordPart, SchemaId};
+
+use super::record::ConsumerRecord;
+use crate::schema_cache::SchemaCache;
+
+const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
+const WARNINGS_MAX: usize = 10;
+
+/// A key or a value as JSON.
+pub struct Decoded {
+    pub part: RecordPart,
+    pub id: SchemaId,
+    pub json: String,
+}
+
+/// Decodes the records of one command.
+pub struct Decoder {
+    conn_config: ConnectionConfig,
+    schemas: SchemaCache,
+    warned: BTreeSet<SchemaId>,
+}
+
+impl Decoder {
+    /// Checks that the cluster has a registry.
+    ///
+    /// # Errors
+    /// It has none, or does not respond.
+    pub async fn connect(conn_config: ConnectionConfig) -> Result<Self, CliError> {
+        if !Registry(&mut Client::connect(&conn_config).await?)
+            .is_enabled()
+            .await?
+        {
+            return Err(CliError::Failed(NO_REGISTRY.to_owned()));
+        }
+        Ok(Self {
+            conn_config,
+            schemas: SchemaCache::default(),
+            warned: BTreeSet::new(),
+        })
+    }
+
+    /// Fetches the schemas of these records.
+    ///
+    /// # Errors
+    /// The registry is unavailable, or denies access.
+    pub async fn load_schemas(&mut self, records: &[ConsumerRecord]) -> Result<(), CliError> {
+        for framed in records
+            .iter()
+            .flat_map(|record| PARTS.map(|part| frame(record, part)))
+            .flatten()
+        {
+            if self.schemas.lacks(framed.id) {
+                // New schemas are rare, and the broker of an older connection may have restarted since.
+                let mut client = Client::connect(&self.conn_config).await?;
+                self.schemas.load(&mut Registry(&mut client), framed.id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the parts that can be decoded. It warns once for each ID that fails.
+    pub fn decode(&mut self, record: &ConsumerRecord) -> Vec<Decoded> {
+        let mut decoded = Vec::new();
+        for part in PARTS {
+            let Some(framed) = frame(record, part) else {
+                continue;
+            };
+            match self.schemas.decode(framed) {
+                Ok(json) => decoded.push(Decoded {
+                    part,
+                    id: framed.id,
+                    json,
+                }),
+                Err(reason) if self.warned.len() < WARNINGS_MAX && self.warned.insert(framed.id) => {
+                    eprint(&format!(
+                        "warning: the {} at offset {} of partition {} is printed unchanged, because schema {} does not decode it: {reason}",
+                        part.name(),
+                        record.offset,
+                        record.partition,
+                        framed.id
+                    ))
+                }
+                Err(_) => {}
+            }
+        }
+        decoded
+    }
+}
+
+fn frame(record: &ConsumerRecord, part: RecordPart) -> Option<Framed<'_>> {
+    let headers = record
+        .headers
+        .iter()
+        .map(|(name, value)| (&name[..], value.as_deref()));
+    Framed::find(part, part.select(&record.key, &record.value).as_deref()?, headers)
+}

@@ -1,0 +1,148 @@
+//! Converts Avro data to JSON. A union appears as its value, and bytes as the characters U+0000 to U+00FF.
+
+use serde_json::Number;
+
+use super::decimal;
+use super::types::{AvroSchema, Kind, Primitive, Type, TypeId};
+use crate::framing::read_zigzag;
+use crate::json::Json;
+use crate::limits::Budget;
+
+/// The bytes of a field's name or a symbol that count as one more value.
+const NAME_BYTES_PER_STEP: usize = 16;
+
+/// Decodes one datum, which must use all of `data`.
+pub fn decode(schema: &AvroSchema, data: &[u8]) -> Result<Json, String> {
+    let mut decoder = Decoder {
+        schema,
+        input: data,
+        budget: Budget::default(),
+    };
+    let value = decoder.value(schema.root, 0)?;
+    match decoder.input.len() {
+        0 => Ok(value),
+        left => Err(format!("{left} bytes follow the data")),
+    }
+}
+
+struct Decoder<'a> {
+    schema: &'a AvroSchema,
+    input: &'a [u8],
+    /// A null takes no byte, so the size of the data does not limit the size of the result.
+    budget: Budget,
+}
+
+impl<'a> Decoder<'a> {
+    fn value(&mut self, id: TypeId, depth: usize) -> Result<Json, String> {
+        self.budget
+            .descend(depth)
+            .map_err(|_| "the data has too many values or levels")?;
+        let of = &self.schema.types[id];
+        Ok(match &of.kind {
+            Kind::Primitive(primitive) => self.primitive(*primitive, of)?,
+            Kind::Fixed { size, .. } => bytes_value(self.take(*size)?, of),
+            Kind::Enum { symbols, .. } => {
+                let symbol = self.choose(symbols)?;
+                Json::String(self.copy_name(symbol))
+            }
+            Kind::Union(branches) => {
+                let branch = self.choose(branches)?;
+                self.value(*branch, depth + 1)?
+            }
+            Kind::Array(items) => Json::Array(self.blocks(|decoder| decoder.value(*items, depth + 1))?),
+            Kind::Map(values) => Json::Object(
+                self.blocks(|decoder| Ok((decoder.text()?, decoder.value(*values, depth + 1)?)))?,
+            ),
+            Kind::Record { fields, .. } => {
+                let members = fields
+                    .iter()
+                    .map(|field| Ok((self.copy_name(&field.name), self.value(field.type_id, depth + 1)?)));
+                Json::Object(members.collect::<Result<_, String>>()?)
+            }
+        })
+    }
+
+    fn primitive(&mut self, primitive: Primitive, of: &Type) -> Result<Json, String> {
+        Ok(match primitive {
+            Primitive::Null => Json::Null,
+            Primitive::Boolean => Json::Bool(self.take_array()? != [0]),
+            Primitive::Int | Primitive::Long => Json::Number(read_zigzag(&mut self.input)?.into()),
+            Primitive::Float => {
+                // Widening the bits would turn 0.1 into 0.10000000149011612.
+                let shortest = f32::from_le_bytes(self.take_array()?).to_string();
+                float_value(shortest.parse().unwrap_or(f64::NAN))
+            }
+            Primitive::Double => float_value(f64::from_le_bytes(self.take_array()?)),
+            Primitive::Bytes => bytes_value(self.sized()?, of),
+            Primitive::String => Json::String(self.text()?),
+        })
+    }
+
+    fn copy_name(&mut self, name: &str) -> String {
+        // The next value reports a budget that is used up.
+        let _ = self.budget.spend(name.len() / NAME_BYTES_PER_STEP);
+        name.to_owned()
+    }
+
+    fn blocks<T>(&mut self, read: impl Fn(&mut Self) -> Result<T, String>) -> Result<Vec<T>, String> {
+        let mut items = Vec::new();
+        loop {
+            let count = read_zigzag(&mut self.input)?;
+            if count == 0 {
+                return Ok(items);
+            }
+            if count < 0 {
+                // The block's size in bytes follows.
+                read_zigzag(&mut self.input)?;
+            }
+            for _ in 0..count.unsigned_abs() {
+                items.push(read(self)?);
+            }
+        }
+    }
+
+    fn choose<'b, T>(&mut self, choices: &'b [T]) -> Result<&'b T, String> {
+        let index = read_zigzag(&mut self.input)?;
+        let chosen = usize::try_from(index).ok().and_then(|index| choices.get(index));
+        chosen.ok_or_else(|| {
+            format!(
+                "the data has the index {index}, but the schema has {} choices",
+                choices.len()
+            )
+        })
+    }
+
+    fn text(&mut self) -> Result<String, String> {
+        Ok(String::from_utf8_lossy(self.sized()?).into_owned())
+    }
+
+    fn sized(&mut self) -> Result<&'a [u8], String> {
+        let size = read_zigzag(&mut self.input)?;
+        self.take(usize::try_from(size).unwrap_or(usize::MAX))
+    }
+
+    fn take_array<const N: usize>(&mut self) -> Result<[u8; N], String> {
+        Ok(self
+            .take(N)?
+            .try_into()
+            .expect("the slice has the requested size"))
+    }
+
+    fn take(&mut self, size: usize) -> Result<&'a [u8], String> {
+        self.input
+            .split_off(..size)
+            .ok_or_else(|| "the data ends too early".to_owned())
+    }
+}
+
+fn float_value(value: f64) -> Json {
+    Number::from_f64(value).map_or_else(
+        || Json::String(value.to_string().replace("inf", "Infinity")),
+        Json::Number,
+    )
+}
+
+fn bytes_value(bytes: &[u8], of: &Type) -> Json {
+    let digits = decimal::scale_of(of).and_then(|scale| decimal::format(bytes, scale));
+    Json::String(digits.unwrap_or_else(|| bytes.iter().copied().map(char::from).collect()))
+}

@@ -1,0 +1,227 @@
+//! Converts JSON to Avro data. A union's value may be plain, or in an object that names its branch.
+
+use std::collections::BTreeMap;
+
+use super::decimal;
+use super::types::{AvroSchema, Field, Kind, Primitive, Type, TypeId};
+use crate::framing::write_zigzag;
+use crate::incompatibility::{Comparison, incompatible, within};
+use crate::json::Json;
+use crate::limits::Budget;
+
+/// Where a value comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    User,
+    /// A default has no logical types and no named branches, and may have unknown fields.
+    Default,
+}
+
+/// Appends the data for a value.
+pub fn encode(schema: &AvroSchema, value: &Json, out: &mut Vec<u8>) -> Result<(), String> {
+    let mut budget = Budget::default();
+    let mut encoder = Encoder {
+        schema,
+        out,
+        budget: &mut budget,
+        origin: Origin::User,
+    };
+    let encoded = encoder.value(schema.root, value, 0);
+    budget
+        .spend(0)
+        .map_err(|_| "the record has too many values or levels")?;
+    encoded.map_err(|mismatch| mismatch.to_string())
+}
+
+/// Checks that a default is a value of its type.
+pub fn check_default(
+    schema: &AvroSchema,
+    id: TypeId,
+    default: &Json,
+    budget: &mut Budget,
+) -> Result<(), String> {
+    let mut encoder = Encoder {
+        schema,
+        out: &mut Vec::new(),
+        budget,
+        origin: Origin::Default,
+    };
+    encoder.value(id, default, 0).map_err(|mismatch| mismatch.reason)
+}
+
+struct Encoder<'a> {
+    schema: &'a AvroSchema,
+    out: &'a mut Vec<u8>,
+    budget: &'a mut Budget,
+    origin: Origin,
+}
+
+impl Encoder<'_> {
+    fn value(&mut self, id: TypeId, value: &Json, depth: usize) -> Comparison {
+        self.budget.descend(depth)?;
+        let of = &self.schema.types[id];
+        match (&of.kind, value) {
+            (Kind::Union(branches), _) => self.union(branches, value, depth + 1),
+            (Kind::Record { fields, .. }, Json::Object(members)) => self.record(fields, members, depth + 1),
+            (Kind::Array(item_type), Json::Array(items)) => self.block(items, |encoder, index, item| {
+                within(&index.to_string(), encoder.value(*item_type, item, depth + 1))
+            }),
+            (Kind::Map(value_type), Json::Object(members)) => {
+                self.block(members, |encoder, _, (name, value)| {
+                    encoder.sized(name.as_bytes());
+                    within(name, encoder.value(*value_type, value, depth + 1))
+                })
+            }
+            _ => {
+                let size_before = self.out.len();
+                if self.scalar(of, value).is_none() {
+                    return incompatible(format!(
+                        "{} is not a value of the type {}",
+                        describe(value),
+                        of.kind.label()
+                    ));
+                }
+                Ok(self.budget.spend((self.out.len() - size_before) / 64)?)
+            }
+        }
+    }
+
+    fn scalar(&mut self, of: &Type, value: &Json) -> Option<()> {
+        let integer = || value.as_number()?.as_i64();
+        match (&of.kind, value) {
+            (Kind::Primitive(Primitive::Null), Json::Null) => {}
+            (Kind::Primitive(Primitive::Boolean), Json::Bool(value)) => self.out.push((*value).into()),
+            (Kind::Primitive(Primitive::Int), _) => {
+                write_zigzag(i32::try_from(integer()?).ok()?.into(), self.out)
+            }
+            (Kind::Primitive(Primitive::Long), _) => write_zigzag(integer()?, self.out),
+            (Kind::Primitive(Primitive::Float), _) => {
+                self.out.extend((self.float(value)? as f32).to_le_bytes())
+            }
+            (Kind::Primitive(Primitive::Double), _) => self.out.extend(self.float(value)?.to_le_bytes()),
+            (Kind::Primitive(Primitive::String), Json::String(text)) => self.sized(text.as_bytes()),
+            (Kind::Primitive(Primitive::Bytes), _) => self.sized(&self.bytes(of, value, None)?),
+            (Kind::Fixed { size, .. }, _) => {
+                let bytes = self.bytes(of, value, Some(*size))?;
+                // Java does not check the size of a default, so schemas with a wrong one are common.
+                if bytes.len() != *size && self.origin == Origin::User {
+                    return None;
+                }
+                self.out.extend(bytes);
+            }
+            (Kind::Enum { symbols, .. }, Json::String(text)) => {
+                self.budget.spend(symbols.len() / 16).ok()?;
+                write_zigzag(symbols.iter().position(|symbol| symbol == text)? as i64, self.out);
+            }
+            _ => return None,
+        }
+        Some(())
+    }
+
+    fn float(&self, value: &Json) -> Option<f64> {
+        match value {
+            Json::String(text) => text
+                .parse()
+                .ok()
+                .filter(|number: &f64| self.origin == Origin::Default || !number.is_finite()),
+            _ => value.as_number()?.as_f64(),
+        }
+    }
+
+    fn bytes(&self, of: &Type, value: &Json, size: Option<usize>) -> Option<Vec<u8>> {
+        match (
+            decimal::scale_of(of).filter(|_| self.origin == Origin::User),
+            value,
+        ) {
+            (Some(scale), Json::Number(number)) => decimal::parse(&number.to_string(), scale, size),
+            (Some(scale), _) => decimal::parse(value.as_str()?, scale, size),
+            (None, _) => value.as_str()?.chars().map(|ch| u8::try_from(ch).ok()).collect(),
+        }
+    }
+
+    fn sized(&mut self, bytes: &[u8]) {
+        write_zigzag(bytes.len() as i64, self.out);
+        self.out.extend_from_slice(bytes);
+    }
+
+    fn block<T>(&mut self, items: &[T], write: impl Fn(&mut Self, usize, &T) -> Comparison) -> Comparison {
+        if !items.is_empty() {
+            write_zigzag(items.len() as i64, self.out);
+        }
+        for (index, item) in items.iter().enumerate() {
+            write(self, index, item)?;
+        }
+        self.out.push(0);
+        Ok(())
+    }
+
+    fn record(&mut self, fields: &[Field], members: &[(String, Json)], depth: usize) -> Comparison {
+        self.budget.spend(members.len())?;
+        let mut given: BTreeMap<&String, &Json> = members.iter().map(|(name, value)| (name, value)).collect();
+        for field in fields {
+            let result = match (given.remove(&field.name), &field.default) {
+                (Some(value), _) => self.value(field.type_id, value, depth),
+                (None, Some(default)) => {
+                    let origin = std::mem::replace(&mut self.origin, Origin::Default);
+                    let result = self.value(field.type_id, default, depth);
+                    self.origin = origin;
+                    result
+                }
+                (None, None) => {
+                    incompatible(format!("the field {} is missing, and has no default", field.name))
+                }
+            };
+            within(&field.name, result)?;
+        }
+        match given.pop_first() {
+            Some((name, _)) if self.origin == Origin::User => {
+                within(name, incompatible("the schema has no such field"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Writes the branch that the value names, or else the first that takes it. Of two floating-point types, that is the wider.
+    fn union(&mut self, branches: &[TypeId], value: &Json, depth: usize) -> Comparison {
+        self.budget.spend(branches.len())?;
+        let kind = |index: &usize| &self.schema.types[branches[*index]].kind;
+        let named = match value.members() {
+            [(name, inner)] if self.origin == Origin::User => (0..branches.len())
+                .find(|index| kind(index).label() == name)
+                .zip(Some(inner)),
+            _ => None,
+        };
+        let mut plain: Vec<usize> = (0..branches.len()).collect();
+        plain.sort_by_key(|index| match kind(index) {
+            Kind::Primitive(Primitive::Double) => 1,
+            Kind::Primitive(Primitive::Float) => 2,
+            _ => 0,
+        });
+        let start = self.out.len();
+        let mut result = incompatible(format!("{} fits no branch of the union", describe(value)));
+        for (index, value) in named
+            .into_iter()
+            .chain(plain.into_iter().map(|index| (index, value)))
+        {
+            write_zigzag(index as i64, self.out);
+            match self.value(branches[index], value, depth) {
+                Ok(()) => return Ok(()),
+                // A mismatch inside a record says more than the one of the union.
+                Err(mismatch) if !mismatch.path.is_empty() => result = Err(mismatch),
+                Err(_) => {}
+            }
+            self.out.truncate(start);
+        }
+        result
+    }
+}
+
+/// Names a value without printing a large one, because each branch of a union that it does not fit asks for this.
+fn describe(value: &Json) -> String {
+    match value {
+        Json::Array(_) => "an array".to_owned(),
+        Json::Object(_) => "an object".to_owned(),
+        Json::String(text) if 60 < text.len() => "a string".to_owned(),
+        scalar => scalar.to_string(),
+    }
+}

@@ -1,0 +1,291 @@
+//! Parses an Avro schema. It accepts the invalid names and defaults that `validate` rejects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::types::{AvroSchema, Field, Kind, Name, Primitive, Type, TypeId, split_name};
+use crate::comments::blank_comments;
+use crate::json::{Json, Members};
+use crate::limits::{SchemaError, invalid};
+use crate::source::Import;
+
+const TYPE_MEMBERS: [&str; 10] = [
+    "aliases",
+    "doc",
+    "fields",
+    "items",
+    "name",
+    "namespace",
+    "size",
+    "symbols",
+    "type",
+    "values",
+];
+const FIELD_MEMBERS: [&str; 6] = ["aliases", "default", "doc", "name", "order", "type"];
+/// Every name repeats its namespace, so a long one would multiply the size of the schema.
+const NAME_BYTES_MAX: usize = 1024;
+
+/// Parses a schema after the schemas that define the names which it uses.
+pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<AvroSchema, SchemaError> {
+    let mut parser = Parser::default();
+    for import in imports {
+        parser
+            .document(import.text)
+            .or_else(|error| invalid(format!("in the reference {}: {error}", import.name)))?;
+    }
+    let root = parser.document(text)?;
+    Ok(AvroSchema {
+        types: parser.types,
+        root,
+        first_own: parser.document_start,
+    })
+}
+
+#[derive(Default)]
+struct Parser {
+    types: Vec<Type>,
+    by_name: BTreeMap<String, TypeId>,
+    /// The first type of the current document. It may define again what an earlier one has defined.
+    document_start: TypeId,
+}
+
+impl Parser {
+    fn document(&mut self, text: &str) -> Result<TypeId, SchemaError> {
+        self.document_start = self.types.len();
+        let json = Json::parse(&blank_comments(text)).or_else(invalid)?;
+        self.any_type(&json, "")
+    }
+
+    fn any_type(&mut self, json: &Json, namespace: &str) -> Result<TypeId, SchemaError> {
+        let type_name = match json {
+            Json::Array(branches) => return self.union(branches, namespace),
+            Json::String(name) => return self.primitive_or_defined(name, json, namespace),
+            _ => text_member(json, "type")?,
+        };
+        let kind = match type_name {
+            "array" => Kind::Array(self.any_type(member(json, "items")?, namespace)?),
+            "map" => Kind::Map(self.any_type(member(json, "values")?, namespace)?),
+            "record" | "error" => return self.record(json, namespace),
+            "enum" => enum_type(json, namespace)?,
+            "fixed" => fixed_type(json, namespace)?,
+            name => return self.primitive_or_defined(name, json, namespace),
+        };
+        self.add(kind, json)
+    }
+
+    fn primitive_or_defined(
+        &mut self,
+        name: &str,
+        json: &Json,
+        namespace: &str,
+    ) -> Result<TypeId, SchemaError> {
+        if let Some(primitive) = Primitive::from_name(name) {
+            return self.add(Kind::Primitive(primitive), json);
+        }
+        match self
+            .by_name
+            .get(&full_name(name, namespace)?)
+            .or_else(|| self.by_name.get(name))
+        {
+            Some(id) => Ok(*id),
+            None => invalid(format!(
+                "the type {name:?} is not defined; define it before its first use, or add a reference"
+            )),
+        }
+    }
+
+    fn add(&mut self, kind: Kind, json: &Json) -> Result<TypeId, SchemaError> {
+        let id = self.types.len();
+        if let Some(name) = kind.name()
+            && let Some(earlier) = self.by_name.insert(name.full.clone(), id)
+            && self.document_start <= earlier
+        {
+            return invalid(format!("the type {} is defined twice", name.full));
+        }
+        let mut properties = other_members(json, &TYPE_MEMBERS);
+        if matches!(kind, Kind::Enum { .. }) {
+            properties.retain(|(name, _)| name != "default");
+        }
+        self.types.push(Type { kind, properties });
+        Ok(id)
+    }
+
+    fn union(&mut self, branches: &[Json], namespace: &str) -> Result<TypeId, SchemaError> {
+        let mut ids = Vec::new();
+        for branch in branches {
+            if branch.as_array().is_some() {
+                return invalid("a union cannot contain a union");
+            }
+            ids.push(self.any_type(branch, namespace)?);
+        }
+        check_distinct(
+            "a union has the type",
+            ids.iter().map(|id| self.types[*id].kind.label()),
+        )?;
+        self.add(Kind::Union(ids), &Json::Null)
+    }
+
+    fn record(&mut self, json: &Json, outer_namespace: &str) -> Result<TypeId, SchemaError> {
+        let name = name_of(json, outer_namespace)?;
+        let full = name.full.clone();
+        let Some(listed) = json.get("fields").and_then(Json::as_array) else {
+            return invalid(format!("the record {full} needs a list of \"fields\""));
+        };
+        let is_error = text_member(json, "type")? == "error";
+        // The record is added first, because its fields may refer to it.
+        let id = self.add(
+            Kind::Record {
+                name,
+                is_error,
+                fields: Vec::new(),
+            },
+            json,
+        )?;
+        let mut parsed = Vec::new();
+        for field in listed {
+            parsed.push(self.field(field, split_name(&full).0)?);
+        }
+        check_distinct(
+            &format!("the record {full} has the field"),
+            parsed.iter().map(|field| field.name.as_str()),
+        )?;
+        if let Kind::Record { fields, .. } = &mut self.types[id].kind {
+            *fields = parsed;
+        }
+        Ok(id)
+    }
+
+    fn field(&mut self, json: &Json, namespace: &str) -> Result<Field, SchemaError> {
+        let name = text_member(json, "name")?;
+        let order = optional_text(json, "order")
+            .map(|order| order.to_lowercase())
+            .filter(|order| order != "ascending");
+        if order
+            .as_ref()
+            .is_some_and(|order| order != "descending" && order != "ignore")
+        {
+            return invalid(format!(
+                "the order of the field {name} must be ascending, descending or ignore"
+            ));
+        }
+        let type_id = self.any_type(member(json, "type")?, namespace);
+        Ok(Field {
+            name: name.to_owned(),
+            type_id: type_id.or_else(|error| invalid(format!("field {name}: {error}")))?,
+            doc: optional_text(json, "doc"),
+            default: json.get("default").cloned(),
+            order,
+            aliases: texts(json, "aliases")?,
+            properties: other_members(json, &FIELD_MEMBERS),
+        })
+    }
+}
+
+fn enum_type(json: &Json, namespace: &str) -> Result<Kind, SchemaError> {
+    let name = name_of(json, namespace)?;
+    member(json, "symbols")?;
+    let symbols = texts(json, "symbols")?;
+    check_distinct(
+        &format!("the enum {} has the symbol", name.full),
+        symbols.iter().map(String::as_str),
+    )?;
+    Ok(Kind::Enum {
+        name,
+        symbols,
+        default: optional_text(json, "default"),
+    })
+}
+
+fn fixed_type(json: &Json, namespace: &str) -> Result<Kind, SchemaError> {
+    let name = name_of(json, namespace)?;
+    let size = member(json, "size")?
+        .as_number()
+        .and_then(|size| usize::try_from(size.as_u64()?).ok());
+    match size {
+        Some(size) => Ok(Kind::Fixed { name, size }),
+        None => invalid(format!("the size of {} must be a whole number", name.full)),
+    }
+}
+
+fn name_of(json: &Json, outer_namespace: &str) -> Result<Name, SchemaError> {
+    let namespace = json
+        .get("namespace")
+        .and_then(Json::as_str)
+        .unwrap_or(outer_namespace);
+    let full = full_name(text_member(json, "name")?, namespace)?;
+    if Primitive::from_name(&full).is_some() {
+        return invalid(format!("a type cannot be named {full}"));
+    }
+    let aliases = texts(json, "aliases")?
+        .into_iter()
+        .map(|alias| full_name(&alias, split_name(&full).0));
+    Ok(Name {
+        aliases: aliases.collect::<Result<_, _>>()?,
+        doc: optional_text(json, "doc"),
+        full,
+    })
+}
+
+fn full_name(name: &str, namespace: &str) -> Result<String, SchemaError> {
+    let (namespace, name) = name.rsplit_once('.').unwrap_or((namespace, name));
+    if NAME_BYTES_MAX < namespace.len() + name.len() {
+        return invalid(format!("a full name has more than {NAME_BYTES_MAX} bytes"));
+    }
+    Ok(if namespace.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{namespace}.{name}")
+    })
+}
+
+fn check_distinct<'a>(what: &str, mut names: impl Iterator<Item = &'a str>) -> Result<(), SchemaError> {
+    let mut seen = BTreeSet::new();
+    names
+        .find(|name| !seen.insert(*name))
+        .map_or(Ok(()), |name| invalid(format!("{what} {name} twice")))
+}
+
+fn member<'a>(json: &'a Json, name: &str) -> Result<&'a Json, SchemaError> {
+    json.get(name).map_or_else(
+        || invalid(format!("{name:?} is missing in {}", json.excerpt())),
+        Ok,
+    )
+}
+
+fn text_member<'a>(json: &'a Json, name: &str) -> Result<&'a str, SchemaError> {
+    let text = member(json, name)?.as_str();
+    text.map_or_else(
+        || invalid(format!("{name:?} must be a string in {}", json.excerpt())),
+        Ok,
+    )
+}
+
+fn optional_text(json: &Json, name: &str) -> Option<String> {
+    json.get(name)?.as_str().map(str::to_owned)
+}
+
+fn texts(json: &Json, name: &str) -> Result<Vec<String>, SchemaError> {
+    let items = json.get(name).map_or(Some(&[][..]), Json::as_array);
+    let texts = items.and_then(|items| {
+        items
+            .iter()
+            .map(|item| item.as_str().map(str::to_owned))
+            .collect()
+    });
+    texts.map_or_else(
+        || {
+            invalid(format!(
+                "{name:?} must be a list of strings in {}",
+                json.excerpt()
+            ))
+        },
+        Ok,
+    )
+}
+
+fn other_members(json: &Json, defined: &[&str]) -> Members {
+    let members = json.members().iter();
+    members
+        .filter(|(name, _)| !defined.contains(&name.as_str()))
+        .cloned()
+        .collect()
+}

@@ -1,0 +1,182 @@
+//! Resolves `$ref` within a schema and the schemas that it references. It never fetches anything.
+
+use std::collections::BTreeMap;
+
+use percent_encoding::percent_decode_str;
+
+use super::keywords::Draft;
+use crate::json::Json;
+use crate::limits::{Budget, SchemaError, invalid};
+
+/// Every nested `$id` repeats the URI of its parent.
+const URI_BYTES_MAX: usize = 2048;
+
+/// A value in a document.
+#[derive(Clone, Copy, Debug)]
+pub struct Location<'a> {
+    pub json: &'a Json,
+    /// The index of the closest enclosing subschema that has a URI.
+    resource: usize,
+}
+
+/// A document, or a subschema with an `$id`.
+struct Resource<'a> {
+    json: &'a Json,
+    uri: String,
+    draft: Draft,
+    anchors: BTreeMap<&'a str, &'a Json>,
+}
+
+/// All that a `$ref` can name.
+#[derive(Default)]
+pub struct Resources<'a> {
+    all: Vec<Resource<'a>>,
+    by_uri: BTreeMap<String, usize>,
+    /// By the address of the value, which is only looked up.
+    by_value: BTreeMap<*const Json, usize>,
+}
+
+impl<'a> Resources<'a> {
+    /// Adds a document under the name of its reference, and returns its root.
+    pub fn add_document(&mut self, name: &str, json: &'a Json) -> Result<Location<'a>, SchemaError> {
+        let resource =
+            self.add_resource(json, join(name, id_of(json).unwrap_or_default()), Draft::of(json))?;
+        self.by_uri.insert(name.to_owned(), resource);
+        self.index(json, resource)?;
+        Ok(Location { json, resource })
+    }
+
+    fn add_resource(&mut self, json: &'a Json, uri: String, draft: Draft) -> Result<usize, SchemaError> {
+        if URI_BYTES_MAX < uri.len() {
+            return invalid(format!("an $id has more than {URI_BYTES_MAX} bytes"));
+        }
+        let resource = self.all.len();
+        self.by_uri.entry(uri.clone()).or_insert(resource);
+        self.by_value.insert(json, resource);
+        self.all.push(Resource {
+            json,
+            uri,
+            draft,
+            anchors: BTreeMap::new(),
+        });
+        Ok(resource)
+    }
+
+    fn index(&mut self, json: &'a Json, mut resource: usize) -> Result<(), SchemaError> {
+        let id = id_of(json).unwrap_or_default();
+        if !id.is_empty() && !id.starts_with('#') && !self.by_value.contains_key(&std::ptr::from_ref(json)) {
+            let outer = &self.all[resource];
+            resource = self.add_resource(json, join(&outer.uri, id), outer.draft)?;
+        }
+        let anchors = ["$anchor", "$dynamicAnchor"].map(|keyword| json.get(keyword).and_then(Json::as_str));
+        for anchor in anchors.into_iter().chain([id.strip_prefix('#')]).flatten() {
+            self.all[resource].anchors.insert(anchor, json);
+        }
+        for (name, value) in json.members() {
+            // Example data often has an "id".
+            let is_data = ["const", "default", "enum", "examples"].contains(&name.as_str());
+            if !is_data {
+                value
+                    .as_array()
+                    .unwrap_or(std::slice::from_ref(value))
+                    .iter()
+                    .try_for_each(|item| self.index(item, resource))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the location of a value inside `outer`.
+    pub fn inside(&self, outer: Location<'a>, json: &'a Json) -> Location<'a> {
+        let resource = self.by_value.get(&std::ptr::from_ref(json)).copied();
+        Location {
+            json,
+            resource: resource.unwrap_or(outer.resource),
+        }
+    }
+
+    /// Returns the draft that applies at a location.
+    pub fn draft(&self, at: Location<'a>) -> Draft {
+        self.all[at.resource].draft
+    }
+
+    /// Returns the target of a `$ref`.
+    pub fn resolve(
+        &self,
+        from: Location<'a>,
+        reference: &str,
+        budget: &mut Budget,
+    ) -> Result<Location<'a>, SchemaError> {
+        let (uri, fragment) = reference.split_once('#').unwrap_or((reference, ""));
+        let named = || {
+            self.by_uri
+                .get(&join(&self.all[from.resource].uri, uri))
+                .or_else(|| self.by_uri.get(uri))
+                .copied()
+        };
+        let Some(resource) = (if uri.is_empty() {
+            Some(from.resource)
+        } else {
+            named()
+        }) else {
+            return invalid(format!(
+                "$ref {reference:?} is not in the schema, and nothing is fetched; add a reference named {uri:?}"
+            ));
+        };
+        let missing = || SchemaError::Invalid(format!("$ref {reference:?} points to nothing"));
+        let fragment = percent_decode_str(fragment).decode_utf8_lossy();
+        let mut at = Location {
+            json: self.all[resource].json,
+            resource,
+        };
+        if !fragment.is_empty() && !fragment.starts_with('/') {
+            at.json = self.all[resource].anchors.get(&*fragment).ok_or_else(missing)?;
+            return Ok(at);
+        }
+        for token in fragment.split('/').skip(1) {
+            budget.spend(1 + at.json.members().len() / 64)?;
+            let next = match at.json {
+                Json::Array(items) => token.parse().ok().and_then(|index: usize| items.get(index)),
+                object => object.get(&token.replace("~1", "/").replace("~0", "~")),
+            };
+            at = self.inside(at, next.ok_or_else(missing)?);
+        }
+        Ok(at)
+    }
+}
+
+fn id_of(json: &Json) -> Option<&str> {
+    json.get("$id").or_else(|| json.get("id"))?.as_str()
+}
+
+/// Resolves a URI against a base, which need not have a scheme. The fragment is dropped.
+fn join(base: &str, relative: &str) -> String {
+    let relative = relative.split('#').next().unwrap_or_default();
+    if relative.is_empty() {
+        return base.to_owned();
+    }
+    if relative
+        .split('/')
+        .next()
+        .is_some_and(|first| first.contains(':'))
+    {
+        return relative.to_owned();
+    }
+    // The scheme, the empty segment and the host.
+    let origin_segments = if base.contains("://") { 3 } else { 0 };
+    let mut segments: Vec<&str> = base.split('/').collect();
+    let kept = if relative.starts_with('/') {
+        0
+    } else {
+        segments.len() - 1
+    };
+    segments.truncate(kept.max(origin_segments));
+    for segment in relative.split('/') {
+        match segment {
+            "" | "." => {}
+            ".." if origin_segments < segments.len() => drop(segments.pop()),
+            _ => segments.push(segment),
+        }
+    }
+    segments.join("/")
+}

@@ -1,0 +1,20 @@
+//! Avro, Protobuf and JSON Schema: parsing, printing, compatibility, and the conversion of records to and from JSON.
+//!
+//! This crate is pure. It knows no subject, and gets every referenced schema from its caller.
+#![deny(clippy::unwrap_used)]
+
+mod avro;
+mod comments;
+pub mod framing;
+mod incompatibility;
+pub mod json;
+mod json_schema;
+mod limits;
+mod parsed;
+mod protobuf;
+mod source;
+
+pub use incompatibility::{CompatibilityPolicy, Incompatibility};
+pub use limits::{Budget, SCHEMA_BYTES_MAX, SchemaError};
+pub use parsed::ParsedSchema;
+pub use source::{Import, Normalization, SchemaType};

@@ -1,0 +1,130 @@
+//! A parsed schema of any type.
+
+use crate::avro::{self, AvroSchema};
+use crate::framing::Framed;
+use crate::incompatibility::{CompatibilityPolicy, Incompatibility, incompatible};
+use crate::json::Json;
+use crate::json_schema::{self, JsonSchema};
+use crate::limits::{Budget, SchemaError};
+use crate::protobuf::{self, ProtobufSchema};
+use crate::source::{Import, Normalization, SchemaType};
+
+/// A schema together with those that it references.
+#[derive(Debug)]
+pub struct ParsedSchema(Parsed);
+
+#[derive(Debug)]
+enum Parsed {
+    Avro(AvroSchema),
+    Json(JsonSchema),
+    Protobuf(ProtobufSchema),
+}
+
+impl ParsedSchema {
+    /// Parses a schema. Each of `imports` comes after those that it references.
+    ///
+    /// # Errors
+    /// The schema is invalid, or exceeds a limit.
+    pub fn parse(
+        schema_type: SchemaType,
+        text: &str,
+        imports: &[Import<'_>],
+        budget: &mut Budget,
+    ) -> Result<Self, SchemaError> {
+        budget.spend_on_parsing(text)?;
+        for import in imports {
+            budget.spend_on_parsing(import.text)?;
+        }
+        Ok(Self(match schema_type {
+            SchemaType::Avro => Parsed::Avro(avro::parse(text, imports)?),
+            SchemaType::Json => Parsed::Json(json_schema::parse(text, imports, budget)?),
+            SchemaType::Protobuf => Parsed::Protobuf(protobuf::parse(text, imports)?),
+        }))
+    }
+
+    /// Makes the checks that a new schema must pass. Other registries have stored schemas that fail them.
+    ///
+    /// # Errors
+    /// An Avro name or default is invalid.
+    pub fn check_new(&self, budget: &mut Budget) -> Result<(), SchemaError> {
+        match &self.0 {
+            Parsed::Avro(schema) => avro::check_names_and_defaults(schema, budget),
+            Parsed::Json(_) | Parsed::Protobuf(_) => Ok(()),
+        }
+    }
+
+    /// Returns the text that the registry stores. Schemas that differ only in layout have the same.
+    pub fn print(&self, normalization: Normalization) -> String {
+        match (&self.0, normalization) {
+            (Parsed::Avro(schema), _) => avro::print(schema, normalization),
+            (Parsed::Json(schema), Normalization::Off) => schema.source.to_string(),
+            (Parsed::Json(schema), Normalization::On) => schema.source.sorted().to_string(),
+            (Parsed::Protobuf(schema), _) => protobuf::print(schema, normalization),
+        }
+    }
+
+    /// Returns a Protobuf schema as a descriptor in base64.
+    pub fn descriptor(&self) -> Option<String> {
+        match &self.0 {
+            Parsed::Protobuf(schema) => schema.descriptor(),
+            Parsed::Avro(_) | Parsed::Json(_) => None,
+        }
+    }
+
+    /// Returns the reason why a reader with this schema cannot read all data of `writer`, if there is one.
+    ///
+    /// # Errors
+    /// The comparison exceeds the budget.
+    pub fn check_reads(
+        &self,
+        writer: &Self,
+        policy: CompatibilityPolicy,
+        budget: &mut Budget,
+    ) -> Result<Option<Incompatibility>, SchemaError> {
+        let comparison = match (&self.0, &writer.0) {
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => avro::compare(reader, writer, budget),
+            (Parsed::Json(reader), Parsed::Json(writer)) => {
+                json_schema::compare(reader, writer, policy, budget)
+            }
+            (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => protobuf::compare(reader, writer, budget),
+            _ => incompatible("the schemas have different types"),
+        };
+        budget.spend(0)?;
+        Ok(comparison.err())
+    }
+
+    /// Converts a key or a value to one line of JSON.
+    ///
+    /// # Errors
+    /// The data does not match the schema.
+    pub fn decode(&self, framed: Framed<'_>) -> Result<String, String> {
+        match &self.0 {
+            Parsed::Avro(schema) => avro::decode(schema, framed.data).map(|value| value.to_string()),
+            Parsed::Protobuf(schema) => protobuf::decode(schema, framed),
+            Parsed::Json(_) => {
+                let text = str::from_utf8(framed.data).map_err(|error| error.to_string())?;
+                serde_json::from_str::<serde::de::IgnoredAny>(text).map_err(|error| error.to_string())?;
+                // Valid JSON has line breaks only between tokens. Printing it anew would round large numbers.
+                Ok(text.replace(['\n', '\r'], " "))
+            }
+        }
+    }
+
+    /// Appends the data for a JSON text. `message` names a Protobuf message other than the first. A JSON Schema's constraints
+    /// are not checked.
+    ///
+    /// # Errors
+    /// The text does not match the schema.
+    pub fn encode(&self, text: &str, message: Option<&str>, out: &mut Vec<u8>) -> Result<(), String> {
+        let value = Json::parse(text)?;
+        match (&self.0, message) {
+            (Parsed::Protobuf(schema), _) => protobuf::encode(schema, message, text, out),
+            (_, Some(_)) => Err("only a Protobuf schema has messages to choose from".to_owned()),
+            (Parsed::Avro(schema), None) => avro::encode(schema, &value, out),
+            (Parsed::Json(_), None) => {
+                out.extend_from_slice(text.trim().as_bytes());
+                Ok(())
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Avro.
+
+use schema_formats::{Budget, Normalization, ParsedSchema, SchemaType};
+
+use super::{check_verdicts, decode, encode, parse_with, verdict};
+
+fn parse(text: &str) -> ParsedSchema {
+    parse_with(SchemaType::Avro, text, &[]).unwrap()
+}
+
+fn record(fields: &str) -> ParsedSchema {
+    parse(&format!(r#"{{"type":"record","name":"R","fields":[{fields}]}}"#))
+}
+
+#[test]
+fn a_schema_is_printed_as_java_prints_it() {
+    let written = r#"/* A licence. */ {"fields": [
+        {"z": 1, "default": null, "type": ["null", "shop.Order"], "name": "next", "order": "ascending", "doc": "d", "a": 2},
+        {"name": "id", "type": {"type": "string"}},
+        {"name": "size", "type": {"symbols": ["S"], "name": "Size", "namespace": "", "type": "enum"}}
+      ], "aliases": ["shop.Old"], "name": "shop.Order", "type": "record"}"#;
+    assert_eq!(
+        parse(written).print(Normalization::Off),
+        r#"{"type":"record","name":"Order","namespace":"shop","fields":[{"name":"next","type":["null","Order"],"doc":"d","default":null,"z":1,"a":2},{"name":"id","type":"string"},{"name":"size","type":{"type":"enum","name":"Size","namespace":"","symbols":["S"]}}],"aliases":["Old"]}"#
+    );
+    assert!(parse(written).print(Normalization::On).contains(r#""a":2,"z":1"#));
+}
+
+#[test]
+fn a_referenced_type_is_printed_by_name_and_compared_by_content() {
+    let union = r#"["null","shop.Money"]"#;
+    let with = |kind: &str| {
+        let money = format!(
+            r#"{{"type":"record","name":"shop.Money","fields":[{{"name":"units","type":"{kind}"}}]}}"#
+        );
+        parse_with(SchemaType::Avro, union, &[("shop.Money", &money)]).unwrap()
+    };
+    assert_eq!(with("int").print(Normalization::Off), union);
+    assert_eq!(verdict(&with("long"), &with("int")), "");
+    assert_eq!(
+        verdict(&with("int"), &with("long")),
+        "at /units, the reader's int cannot read the writer's long"
+    );
+}
+
+#[test]
+fn fields_resolve_by_name_alias_and_default() {
+    let enumeration = |rest| format!(r#"{{"name":"e","type":{{"type":"enum","name":"E",{rest}}}}}"#);
+    check_verdicts(
+        record,
+        &[
+            ("", r#"{"name":"a","type":"int"}"#, ""),
+            (
+                r#"{"name":"a","type":"int"}"#,
+                "",
+                "at /a, the writer lacks this field",
+            ),
+            (r#"{"name":"a","type":"int","default":1}"#, "", ""),
+            (
+                r#"{"name":"b","aliases":["a"],"type":"double"}"#,
+                r#"{"name":"a","type":"int"}"#,
+                "",
+            ),
+            (
+                r#"{"name":"a","type":["null","R"]}"#,
+                r#"{"name":"a","type":"R"}"#,
+                "",
+            ),
+            (
+                r#"{"name":"a","type":"bytes"}"#,
+                r#"{"name":"a","type":["null","string"]}"#,
+                "at /a, the reader's bytes",
+            ),
+            (
+                &enumeration(r#""symbols":["A"]"#),
+                &enumeration(r#""symbols":["A","B"]"#),
+                "at /e, the reader's enum lacks the symbol B",
+            ),
+            (
+                &enumeration(r#""symbols":["A"],"default":"A""#),
+                &enumeration(r#""symbols":["A","B"]"#),
+                "",
+            ),
+        ],
+    );
+}
+
+#[test]
+fn an_invalid_default_parses_but_is_not_allowed_in_a_new_schema() {
+    let check = |field| {
+        record(field)
+            .check_new(&mut Budget::default())
+            .map_err(|error| error.to_string())
+    };
+    assert_eq!(check(r#"{"name":"a","type":["null","int"],"default":1}"#), Ok(()));
+    assert_eq!(
+        check(r#"{"name":"a","type":"string","default":null}"#).unwrap_err(),
+        "the default of the field R.a is invalid: null is not a value of the type string"
+    );
+    assert!(check(r#"{"name":"a-b","type":"int"}"#).is_err());
+}
+
+#[test]
+fn data_has_the_bytes_of_the_specification() {
+    let schema = record(
+        r#"{"name":"a","type":"long"},{"name":"b","type":["null","string"]},{"name":"c","type":{"type":"array","items":"long"},"default":[3,27]}"#,
+    );
+    let data = b"\x36\x02\x06foo\x04\x06\x36\x00";
+    assert_eq!(encode(&schema, r#"{"b":"foo","a":27}"#, None).unwrap(), data);
+    assert_eq!(
+        encode(&schema, r#"{"b":{"string":"foo"},"a":27}"#, None).unwrap(),
+        data
+    );
+    assert_eq!(decode(&schema, data).unwrap(), r#"{"a":27,"b":"foo","c":[3,27]}"#);
+    assert_eq!(
+        encode(&schema, r#"{"a":1,"b":null,"d":1}"#, None).unwrap_err(),
+        "at /d, the schema has no such field"
+    );
+    assert_eq!(
+        encode(&schema, r#"{"a":1,"b":null,"c":[1.5]}"#, None).unwrap_err(),
+        "at /c/0, 1.5 is not a value of the type long"
+    );
+}
+
+#[test]
+fn every_type_survives_a_round_trip() {
+    let schema = record(
+        r#"{"name":"f","type":"float"},{"name":"d","type":["float","double"]},{"name":"b","type":"bytes"},{"name":"t","type":"boolean"},
+           {"name":"m","type":{"type":"map","values":{"type":"fixed","name":"F","size":2}}},
+           {"name":"n","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}"#,
+    );
+    let json = r#"{"f":0.1,"d":0.1234567890123,"b":"\u0000ÿ","t":true,"m":{"k":"ab"},"n":"-12.30"}"#;
+    assert_eq!(
+        decode(&schema, &encode(&schema, json, None).unwrap()).unwrap(),
+        json
+    );
+}
+
+#[test]
+fn a_few_bytes_cannot_decode_to_endless_nulls() {
+    let error = decode(
+        &parse(r#"{"type":"array","items":"null"}"#),
+        b"\xfe\xff\xff\xff\xff\xff\xff\x7f",
+    )
+    .unwrap_err();
+    assert_eq!(error, "the data has too many values or levels");
+}

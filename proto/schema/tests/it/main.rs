@@ -1,0 +1,46 @@
+//! The three schema languages. `cargo show schemas` compares their verdicts with outside libraries.
+
+mod avro;
+mod json_schema;
+mod protobuf;
+mod robustness;
+
+use schema_formats::framing::{Framed, prefix};
+use schema_formats::{Budget, CompatibilityPolicy, Import, ParsedSchema, SchemaError, SchemaType};
+
+fn parse_with(
+    schema_type: SchemaType,
+    text: &str,
+    imports: &[(&str, &str)],
+) -> Result<ParsedSchema, SchemaError> {
+    let imports: Vec<Import<'_>> = imports.iter().map(|(name, text)| Import { name, text }).collect();
+    ParsedSchema::parse(schema_type, text, &imports, &mut Budget::default())
+}
+
+/// Returns the incompatibility as text, or an empty one.
+fn verdict(reader: &ParsedSchema, writer: &ParsedSchema) -> String {
+    let found = reader
+        .check_reads(writer, CompatibilityPolicy::Strict, &mut Budget::default())
+        .unwrap();
+    found.map(|reason| reason.to_string()).unwrap_or_default()
+}
+
+/// Checks rows of a reader, a writer, and the start of the verdict.
+fn check_verdicts(parse: impl Fn(&str) -> ParsedSchema, rows: &[(&str, &str, &str)]) {
+    for (reader, writer, expected) in rows {
+        let verdict = verdict(&parse(reader), &parse(writer));
+        assert!(
+            verdict.starts_with(expected) && verdict.is_empty() == expected.is_empty(),
+            "{reader}\nreading {writer}\n{verdict}"
+        );
+    }
+}
+
+fn encode(schema: &ParsedSchema, json: &str, message: Option<&str>) -> Result<Vec<u8>, String> {
+    let mut data = Vec::new();
+    schema.encode(json, message, &mut data).map(|()| data)
+}
+
+fn decode(schema: &ParsedSchema, data: &[u8]) -> Result<String, String> {
+    schema.decode(Framed::parse(&[&prefix(1), data].concat(), None).unwrap())
+}

@@ -1,0 +1,6 @@
+//! The schema registry in running brokers. Its rules are tested in `broker/registry`.
+
+mod commands;
+mod security;
+mod storage;
+mod validation;
