@@ -40,6 +40,9 @@ pub const EXCEPTIONS: &[(&str, &str)] = &[
         "broker/src/handlers/groups/consumer_group_heartbeat.rs",
         "spawn_isolated",
     ),
+    // A client's schema must not be able to abort the broker. No simulated broker has a schema registry.
+    ("broker/src/schemas/http.rs", "spawn_isolated"),
+    ("broker/src/schemas/service.rs", "spawn_isolated"),
     // The simulator sets `close_parallelism` to 1, which starts no thread.
     ("broker/storage/src/closing.rs", "spawn"),
 ];

@@ -111,7 +111,9 @@ fn find_names(tree: &Tree, dirs: &[&str], names: &[&str], reason: &str) -> Vec<S
 pub fn impure_names(tree: &Tree) -> Vec<String> {
     let mut violations = find_names(tree, PURE, IMPURE, "has no place in a pure crate");
     let carries = |violation: &String| FLOATS_ALLOWED.iter().any(|file| violation.starts_with(file));
-    violations.retain(|violation| !(carries(violation) && violation.contains(": f64 ")));
+    violations.retain(|violation| {
+        !(carries(violation) && (violation.contains(": f64 ") || violation.contains(": f32 ")))
+    });
     let location = |violation: &str| violation.split(": ").next().unwrap_or_default().to_owned();
     violations.sort();
     violations.dedup_by_key(|violation| location(violation));

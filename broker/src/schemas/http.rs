@@ -80,8 +80,9 @@ impl HttpListener {
         let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         loop {
             let (stream, address, headroom) = tokio::select! {
-                accepted = acceptor.accept() => accepted,
+                biased;
                 _ = stopping.changed() => return,
+                accepted = acceptor.accept() => accepted,
             };
             let host = address.ip().to_canonical();
             match Arc::clone(&places).try_acquire_owned() {

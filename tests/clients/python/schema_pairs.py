@@ -2,6 +2,7 @@
 
 import copy
 from random import Random
+from collections.abc import Callable
 from typing import Any
 
 PRIMITIVES = ["null", "boolean", "int", "long", "float", "double", "bytes", "string"]
@@ -154,7 +155,7 @@ def json_keyword(rng: Random, depth: int) -> dict[str, Any]:
     def child() -> Any:
         return {"$ref": "#"} if rng.random() < 0.1 else inner()
 
-    return rng.choice([
+    builders: list[Callable[[], dict[str, Any]]] = [
         lambda: {"properties": {key: child() for key in rng.sample(KEYS, 2)}},
         lambda: {"properties": {rng.choice(KEYS): child()}, "additionalProperties": rng.choice([False, child()])},
         lambda: {"patternProperties": {rng.choice(["^c", "1$"]): child()}},
@@ -162,7 +163,8 @@ def json_keyword(rng: Random, depth: int) -> dict[str, Any]:
         lambda: {"prefixItems": [child()]},
         lambda: {rng.choice(["anyOf", "oneOf", "oneOf", "allOf"]): [inner() for _ in range(2)]},
         lambda: rng.choice([{"not": inner()}, {"if": inner(), "then": inner()}, {"dependentRequired": {"a": ["b"]}}]),
-    ])()  # fmt: skip
+    ]
+    return rng.choice(builders)()  # fmt: skip
 
 
 def json_schema(rng: Random, depth: int) -> dict[str, Any]:

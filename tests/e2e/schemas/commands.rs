@@ -65,7 +65,11 @@ fn a_subject_is_registered_checked_compared_exported_and_deleted() {
         Vec::from_iter(list.lines().last().unwrap().split_whitespace()),
         ["a/b", "AVRO", "2", "2", "FULL_TRANSITIVE"]
     );
+    check_export_and_deletion(&registry);
+}
 
+/// Exports the two versions of `a/b`, deletes them and imports them again.
+fn check_export_and_deletion(registry: &RegistryCluster) {
     let export = registry.millrace("schema export").unwrap();
     assert_eq!(
         registry.millrace("schema mode --set readonly").unwrap(),
@@ -87,13 +91,13 @@ fn a_subject_is_registered_checked_compared_exported_and_deleted() {
     );
     let cut = &export[..export.trim_end().rfind('\n').unwrap()];
     assert!(
-        with_input(&registry, "schema import -", cut)
+        with_input(registry, "schema import -", cut)
             .unwrap_err()
             .to_string()
             .contains("incomplete")
     );
     assert_eq!(
-        with_input(&registry, "schema import -", &export).unwrap(),
+        with_input(registry, "schema import -", &export).unwrap(),
         "2 versions added\n"
     );
     assert_eq!(registry.millrace("schema export").unwrap(), export);
@@ -163,7 +167,11 @@ fn records_of_all_three_formats_are_encoded_decoded_and_searched() {
         line["key"] == "k" && line["value"]["id"] == 31415 && line["value_schema"] == 6,
         "{line}"
     );
+    check_console(&registry);
+}
 
+/// Searches the decoded records of `orders`, and compares the versions of its subject.
+fn check_console(registry: &RegistryCluster) {
     let console = Console::start(&registry.cluster.bootstrap(), &[]).unwrap();
     let session = console.session().unwrap();
     let found = session

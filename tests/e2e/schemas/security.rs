@@ -18,9 +18,8 @@ fn status(connection: &mut RegistryConnection, target: &str) -> u16 {
     connection.send(&format!("GET {target}"), &Value::Null).unwrap().0
 }
 
-#[test]
-fn passwords_and_tokens_authenticate_and_forwarded_requests_keep_their_principal() {
-    let oauth = OAuthServer::start().unwrap();
+/// Starts two brokers with SASL, where the user `ann` may write to `orders`.
+fn start_with_sasl(oauth: &OAuthServer) -> RegistryCluster {
     let builder = Cluster::builder()
         .brokers(2)
         .tls()
@@ -45,8 +44,15 @@ fn passwords_and_tokens_authenticate_and_forwarded_requests_keep_their_principal
     )
     .unwrap();
     registry
-        .millrace("acl add --allow User:ann --operation write --topic orders")
+        .millrace("acl add --allow User:ann --to write --topic orders")
         .unwrap();
+    registry
+}
+
+#[test]
+fn passwords_and_tokens_authenticate_and_forwarded_requests_keep_their_principal() {
+    let oauth = OAuthServer::start().unwrap();
+    let registry = start_with_sasl(&oauth);
     let login = |id, credentials: &str| {
         let mut connection = registry.connect(id).unwrap();
         connection.headers += &format!("Authorization: {credentials}\r\n");

@@ -77,6 +77,7 @@ fn the_topic_cannot_lose_its_records_even_while_the_registry_is_off() {
         .configure(broker(1), &[("schema.registry.listener", "")])
         .unwrap();
     registry.cluster.restart(broker(1)).unwrap();
+    registry.cluster.wait_until_serving().unwrap();
 
     for line in [
         "topic delete _schemas",

@@ -8,7 +8,7 @@ use schema_formats::json::Json;
 use schema_formats::{Normalization, ParsedSchema};
 use serde::Deserialize;
 
-use super::call::Call;
+use super::context::Call;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions;
 use crate::schema::{Reference, Schema, text_digest};

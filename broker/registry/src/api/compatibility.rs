@@ -5,8 +5,8 @@ use schema_formats::CompatibilityPolicy;
 use schema_formats::json::Json;
 use serde_json::json;
 
-use super::call::Call;
 use super::candidate::Candidate;
+use super::context::Call;
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
 use crate::settings::{LEVEL_KEY, Level};

@@ -2,7 +2,7 @@
 
 use metadata::security::Operation;
 
-use super::call::{Call, subject_not_found};
+use super::context::{Call, subject_not_found};
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
 use crate::record::{Key, Record};

@@ -6,7 +6,7 @@ use metadata::security::Operation;
 use schema_formats::framing::SchemaId;
 use serde::Serialize;
 
-use super::call::Call;
+use super::context::Call;
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions;

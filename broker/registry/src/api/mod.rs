@@ -1,8 +1,8 @@
 //! The REST API. The paths under `/millrace` are not Confluent's; the CLI and the console use them.
 
-mod call;
 mod candidate;
 mod compatibility;
+mod context;
 mod deletion;
 mod ids;
 mod register;
@@ -15,7 +15,7 @@ use schema_formats::{Budget, SchemaType};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use self::call::Call;
+use self::context::Call;
 pub use self::request::{Reply, Request};
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions::Permissions;

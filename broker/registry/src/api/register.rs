@@ -8,9 +8,9 @@ use schema_formats::framing::{Guid, SchemaId};
 use schema_formats::json::Json;
 use serde_json::json;
 
-use super::call::{Call, subject_not_found};
 use super::candidate::Candidate;
 use super::compatibility;
+use super::context::{Call, subject_not_found};
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions;

@@ -4,7 +4,7 @@ use metadata::security::Operation;
 use schema_formats::json::Json;
 use serde_json::json;
 
-use super::call::Call;
+use super::context::Call;
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions;

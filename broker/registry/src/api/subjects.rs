@@ -6,7 +6,7 @@ use metadata::security::Operation;
 use schema_formats::json::Json;
 use serde_json::json;
 
-use super::call::{Call, subject_not_found};
+use super::context::{Call, subject_not_found};
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions;

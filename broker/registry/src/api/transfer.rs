@@ -5,7 +5,7 @@ use schema_formats::json::Json;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::call::Call;
+use super::context::Call;
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions;

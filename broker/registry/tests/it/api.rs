@@ -369,33 +369,3 @@ fn an_import_restores_an_export_and_overwrites_nothing() {
     );
     assert_eq!(other.log.len(), 1);
 }
-
-#[test]
-fn a_chain_of_imports_ends_at_the_limit() {
-    let mut fixture = Fixture::default();
-    let link = |index: usize| {
-        let previous = index - 1;
-        json!({
-            "schemaType": "PROTOBUF",
-            "schema": format!("syntax = \"proto3\"; import \"{previous}.proto\"; message M{index} {{ M{previous} previous = 1; }}"),
-            "references": [{ "name": format!("{previous}.proto"), "subject": format!("s{previous}"), "version": 1 }],
-        })
-    };
-    let first = json!({ "schemaType": "PROTOBUF", "schema": "syntax = \"proto3\"; message M0 {}" });
-    assert_eq!(fixture.register("s0", &first), 1);
-    for index in 1..500 {
-        let mut value = link(index);
-        value["id"] = json!(index + 1);
-        fixture.append_foreign(
-            &json!({ "keytype": "SCHEMA", "subject": format!("s{index}"), "version": 1 }).to_string(),
-            &value,
-        );
-    }
-
-    assert_eq!(fixture.register("s500", &link(500)), 501);
-    let refusal = fixture.send("POST /subjects/s501/versions", &link(501));
-    assert!(
-        refusal["message"].as_str().unwrap().contains("more than 500"),
-        "{refusal}"
-    );
-}

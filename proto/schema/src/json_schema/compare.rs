@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cases::{self, Case};
+use super::alternatives::{self, Case};
 use super::equality::Equality;
 use super::model::{ANY, JsonSchema, NodeId, Subschema, ValueKind};
 use super::objects::Patterns;
@@ -80,7 +80,7 @@ impl Prover<'_> {
         if let Some(known) = self.results.get(&goal) {
             return known.clone();
         }
-        let cases = cases::split(self.writer, &goal.1, self.budget)?;
+        let cases = alternatives::split(self.writer, &goal.1, self.budget)?;
         let earlier = self.assumed.len();
         self.results.insert(goal.clone(), Ok(()));
         self.assumed.push(goal.clone());
@@ -240,7 +240,7 @@ impl Prover<'_> {
                     .property(reader, name, self.budget)
                     .unwrap_or_default();
                 let writers = self.patterns.written_property(case, name, self.budget);
-                cases::split(self.writer, &writers, self.budget).is_ok_and(|values| {
+                alternatives::split(self.writer, &writers, self.budget).is_ok_and(|values| {
                     values
                         .iter()
                         .all(|value| readers.iter().any(|node| self.rejects(*node, value, levels)))

@@ -3,7 +3,7 @@
 //! Whether one schema accepts all values of another cannot be decided in general. The comparison says "compatible" only where it
 //! has a proof, so a harmless change inside `if` or `not` is rejected.
 
-mod cases;
+mod alternatives;
 mod compare;
 mod equality;
 mod keywords;

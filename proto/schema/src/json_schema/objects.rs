@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use regex::{Regex, RegexBuilder};
 
-use super::cases::Case;
+use super::alternatives::Case;
 use super::model::{NodeId, Subschema};
 use crate::limits::Budget;
 

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use serde_json::Number;
 
-use super::cases::Case;
+use super::alternatives::Case;
 use super::model::{Subschema, ValueKind};
 use crate::incompatibility::{Comparison, incompatible};
 use crate::json::Json;

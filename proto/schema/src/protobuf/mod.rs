@@ -2,12 +2,12 @@
 
 mod builtin;
 mod compare;
-mod data;
+mod convert;
 mod options;
 mod parse;
 mod print;
 
 pub use self::compare::compare;
-pub use self::data::{decode, encode};
+pub use self::convert::{decode, encode};
 pub use self::parse::{ProtobufSchema, parse};
 pub use self::print::print;

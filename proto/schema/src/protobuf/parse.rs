@@ -1,6 +1,7 @@
 //! Parses a Protobuf schema from its text, or from a descriptor in base64. It opens no file.
 
-use std::collections::BTreeMap;
+use std::cell::RefCell;
+use std::rc::Rc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -34,16 +35,20 @@ impl ProtobufSchema {
     }
 }
 
-/// Parses a schema and the files that it imports.
+/// Parses a schema and the files that it imports, each of which comes after its own imports.
 pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<ProtobufSchema, SchemaError> {
-    let mut files: BTreeMap<String, String> = imports
-        .iter()
-        .map(|import| (import.name.to_owned(), import.text.to_owned()))
-        .collect();
-    files.insert(ROOT_NAME.to_owned(), text.to_owned());
-    let mut compiler = protox::Compiler::with_file_resolver(Files(files));
-    if let Err(error) = compiler.open_file(ROOT_NAME) {
-        return invalid(describe(&error));
+    let current = Rc::default();
+    let mut compiler = protox::Compiler::with_file_resolver(Resolver(Rc::clone(&current)));
+    // The compiler opens an import by recursion, so a long chain would overflow the stack if it could see all files at once.
+    let imports = imports.iter().filter(|import| import.name != ROOT_NAME);
+    for file in imports.chain([&Import {
+        name: ROOT_NAME,
+        text,
+    }]) {
+        *current.borrow_mut() = (file.name.to_owned(), file.text.to_owned());
+        if let Err(error) = compiler.open_file(file.name) {
+            return invalid(describe(&error));
+        }
     }
     let file = compiler.descriptor_pool().get_file_by_name(ROOT_NAME);
     Ok(ProtobufSchema {
@@ -72,17 +77,18 @@ fn describe(error: &protox::Error) -> String {
     }
 }
 
-/// The texts by file name.
-struct Files(BTreeMap<String, String>);
+/// Knows the built-in files, and the name and the text of the file that is being opened.
+struct Resolver(Rc<RefCell<(String, String)>>);
 
-impl FileResolver for Files {
+impl FileResolver for Resolver {
     fn open_file(&self, name: &str) -> Result<File, protox::Error> {
-        let Some(text) = self.0.get(name) else {
+        let (current, text) = &*self.0.borrow();
+        if current != name {
             return match builtin::source(name) {
                 Some(text) => File::from_source(name, &text),
                 None => GoogleFileResolver::new().open_file(name),
             };
-        };
+        }
         match STANDARD.decode(text.trim()) {
             Ok(descriptor) => from_descriptor(name, &descriptor).map_err(protox::Error::new),
             Err(_) => {

@@ -137,7 +137,7 @@ fn references_are_followed_through_documents_and_cycles() {
         parse_with(SchemaType::Json, root, &[("node", &node)]).unwrap()
     };
     assert_eq!(verdict(&tree("number"), &tree("integer")), "");
-    assert!(verdict(&tree("integer"), &tree("number")).starts_with("at /items/value, "));
+    assert!(verdict(&tree("integer"), &tree("number")).starts_with("at /items/next/value, "));
 }
 
 #[test]

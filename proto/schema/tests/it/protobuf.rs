@@ -156,6 +156,10 @@ fn fields_match_by_number() {
             ),
         ],
     );
+}
+
+#[test]
+fn required_fields_and_the_package_must_stay() {
     check_verdicts(
         parse,
         &[
