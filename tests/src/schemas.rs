@@ -277,7 +277,8 @@ pub fn promote_standby(brokers: u32, schemas: i64) -> Result<()> {
         .to_string();
     ensure!(refusal.contains("mirror promote"), "{refusal}");
 
-    standby.millrace("mirror promote dr")?;
+    let promoted = standby.millrace("mirror promote dr")?;
+    ensure!(!promoted.contains("schema.registry.protected"), "{promoted}");
 
     is_copied()?;
     let id = wait::until("the promoted registry takes a schema", TIMEOUT, || {

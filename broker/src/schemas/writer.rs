@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::produce::{Acks, WaitOutcome};
+use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use broker_storage::delayed_produce::{AppendState, DelayedProduce};
 use broker_storage::event::{AppendOptions, Event};
 use broker_storage::partition_handle::PartitionHandle;
@@ -78,6 +78,13 @@ pub async fn write(
             outcome: WaitOutcome::Replicated,
             ..
         }) => Ok(reply.body),
+        // Unlike a failover, this does not end within seconds.
+        Some(AppendState::Rejected {
+            refusal: refusal @ ProduceRefusal::NotEnoughReplicas { .. },
+            ..
+        }) => Err(ErrorKind::Store.because(format!(
+            "cannot write to {SCHEMAS_TOPIC}: {refusal}; run `millrace status`"
+        ))),
         Some(AppendState::Rejected { refusal, .. }) => Err(not_ready(&refusal.to_string())),
         Some(AppendState::Failed {
             error: AppendError::Rejected(refusal @ AppendRefusal::BatchTooLarge { .. }),

@@ -106,7 +106,8 @@ fn check_export_and_deletion(registry: &RegistryCluster) {
 #[test]
 fn records_of_all_three_formats_are_encoded_decoded_and_searched() {
     let registry = RegistryCluster::with_brokers(1).unwrap();
-    let json_schema = r#"{"type":"object","properties":{"id":{"$ref":"id.json"}}}"#;
+    let json_schema =
+        r#"{"type":"object","properties":{"id":{"$ref":"id.json"},"unchecked":{"pattern":"^(?!a)"}}}"#;
     with_input(
         &registry,
         "schema register id - --type json",
@@ -229,12 +230,22 @@ fn a_cluster_file_declares_subjects_and_leaves_the_registrys_topic_alone() {
         "+ subject price: version 2\n+ subject orders-value: version 2\n2 changes made\n"
     );
 
+    set_price("int32 cents = 1;");
+    assert!(
+        apply(&subjects)
+            .unwrap_err()
+            .to_string()
+            .contains("version 1, but the latest is 2")
+    );
+
+    registry.millrace("schema mode --set readonly").unwrap();
     let exported = registry.millrace("export").unwrap();
     assert!(
         exported.contains("int64 cents = 1;") && !exported.contains("_schemas"),
         "{exported}"
     );
     assert_eq!(apply(&exported).unwrap(), "no changes\n");
+    registry.millrace("schema mode --reset").unwrap();
     assert_eq!(
         apply("subjects: []").unwrap(),
         "- subject orders-value\n- subject price\n2 changes made\n"

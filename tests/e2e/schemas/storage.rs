@@ -58,6 +58,29 @@ fn without_the_leader_a_broker_serves_what_it_has_loaded_and_denies_nothing() {
 }
 
 #[test]
+fn a_change_without_enough_replicas_is_rejected_and_not_retried() {
+    let mut registry = RegistryCluster::with_brokers(2).unwrap();
+    registry
+        .millrace(
+            "topic create _schemas --partitions 1 --replication-factor 2 --config min.insync.replicas=2",
+        )
+        .unwrap();
+    let mut connection = registry.connect(broker(1)).unwrap();
+    wait::until("the registry takes a schema", TIMEOUT, || {
+        connection.register("a", "A")
+    })
+    .unwrap();
+    registry.cluster.terminate(broker(2)).unwrap();
+
+    let error = connection.register("b", "B").unwrap_err().to_string();
+
+    assert!(
+        error.contains("50001") && error.contains("cannot write to _schemas"),
+        "{error}"
+    );
+}
+
+#[test]
 fn the_topic_cannot_lose_its_records_even_while_the_registry_is_off() {
     let mut registry = RegistryCluster::with_brokers(1).unwrap();
     registry.connect(broker(1)).unwrap().register("a", "A").unwrap();

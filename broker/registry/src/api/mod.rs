@@ -97,7 +97,7 @@ fn route(call: &mut Call<'_>, method: &str, path: &[&str]) -> Result<Reply, ApiE
         ("POST", ["millrace", "records"]) => transfer::import(call),
         // Serializers ask for associations, and go on only after this status.
         _ => Err(ErrorKind::UnknownPath.because(format!(
-            "the schema registry has no such path for {method}; write a slash in a subject as %2F"
+            "the schema registry has no such path for {method}; if a subject has a slash, write that as %2F"
         ))),
     }
 }

@@ -35,9 +35,11 @@ pub fn config(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, Ap
                     ErrorKind::InvalidConfig.because("the request sets nothing; set \"compatibility\"")
                 );
             }
+            if own == Some(&config) {
+                return Ok(Reply::json(&given));
+            }
             call.check_writable(&scope)?;
-            let record = (own != Some(&config)).then(|| Record::config(&scope, &config));
-            Ok(Reply::json(&given).after(Vec::from_iter(record)))
+            Ok(Reply::json(&given).after(vec![Record::config(&scope, &config)]))
         }
         _ => {
             call.check_writable(&scope)?;
@@ -141,9 +143,8 @@ fn requested_mode(call: &Call<'_>, scope: &Subject) -> Result<Mode, ApiError> {
             .versions_in(scope)
             .any(|(_, version)| !version.is_deleted)
     {
-        return Err(
-            ErrorKind::NotPermitted.because("the mode IMPORT needs a scope without schemas, or force=true")
-        );
+        return Err(ErrorKind::NotPermitted
+            .because("the mode IMPORT needs a scope without schemas, or force=true (--force)"));
     }
     Ok(mode)
 }

@@ -260,9 +260,19 @@ impl Client {
         max_version: i16,
         request: &R,
     ) -> Result<(ApiVersion, R::Response), ClientError> {
-        let version = self.negotiate_version::<R>(max_version)?;
         let address = self.address.clone();
         let cause = || format!("{address} has not answered {} yet{}", R::KEY, wait_hint(R::KEY));
+        self.call_with_cause(max_version, request, cause).await
+    }
+
+    /// Like [`Self::call`], with the text that explains a long wait.
+    pub(crate) async fn call_with_cause<R: Request>(
+        &mut self,
+        max_version: i16,
+        request: &R,
+        cause: impl Fn() -> String,
+    ) -> Result<(ApiVersion, R::Response), ClientError> {
+        let version = self.negotiate_version::<R>(max_version)?;
         let task = async {
             self.ensure_ready().await?;
             self.round_trip(version, request).await

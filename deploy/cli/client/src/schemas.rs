@@ -144,16 +144,14 @@ impl Registry<'_> {
             body,
             ..Default::default()
         };
-        let (_, response) = self
-            .0
-            .call(
-                2,
-                &DescribeQuorumRequest {
-                    schema_request,
-                    ..Default::default()
-                },
-            )
-            .await?;
+        let request = DescribeQuorumRequest {
+            schema_request,
+            ..Default::default()
+        };
+        let cause = || {
+            "the schema registry has not answered yet; it needs a leader and enough in-sync replicas for _schemas".to_owned()
+        };
+        let (_, response) = self.0.call_with_cause(2, &request, cause).await?;
         Ok(response.schema_response)
     }
 

@@ -1,22 +1,37 @@
 //! Converts between the bytes of Avro's decimals and their digits, for up to 38 digits.
 
 use super::types::Type;
+use crate::json::Json;
 
 /// The number of digits that always fit into 128 bits.
 const DIGITS_MAX: u64 = 38;
 
 /// Returns the scale of a decimal type that is shown as digits.
 pub fn scale_of(of: &Type) -> Option<usize> {
-    let property = |name: &str| {
-        of.properties
-            .iter()
-            .find(|(other, _)| other == name)
-            .map(|(_, value)| value)
-    };
-    let number = |name: &str| property(name)?.as_number()?.as_u64();
-    let scale = number("scale").unwrap_or(0);
-    let is_decimal = property("logicalType")?.as_str()? == "decimal";
+    let scale = number(of, "scale").unwrap_or(0);
+    let is_decimal = property(of, "logicalType")?.as_str()? == "decimal";
     (is_decimal && scale <= DIGITS_MAX).then_some(scale as usize)
+}
+
+/// Returns true unless a number has more digits than its type allows.
+pub fn fits_precision(text: &str, scale: usize, of: &Type) -> bool {
+    let whole = text
+        .split('.')
+        .next()
+        .unwrap_or_default()
+        .trim_start_matches(['+', '-', '0']);
+    number(of, "precision").is_none_or(|precision| (whole.len() + scale) as u64 <= precision)
+}
+
+fn property<'a>(of: &'a Type, name: &str) -> Option<&'a Json> {
+    of.properties
+        .iter()
+        .find(|(other, _)| other == name)
+        .map(|(_, value)| value)
+}
+
+fn number(of: &Type, name: &str) -> Option<u64> {
+    property(of, name)?.as_number()?.as_u64()
 }
 
 /// Formats a number in two's complement.

@@ -1,4 +1,4 @@
-//! Converts Avro data to JSON. A union appears as its value, and bytes as the characters U+0000 to U+00FF.
+//! Converts Avro data to JSON. Bytes appear as the characters U+0000 to U+00FF.
 
 use serde_json::Number;
 
@@ -45,10 +45,7 @@ impl<'a> Decoder<'a> {
                 let symbol = self.choose(symbols)?;
                 Json::String(self.copy_name(symbol))
             }
-            Kind::Union(branches) => {
-                let branch = self.choose(branches)?;
-                self.value(*branch, depth + 1)?
-            }
+            Kind::Union(branches) => self.union(branches, depth + 1)?,
             Kind::Array(items) => Json::Array(self.blocks(|decoder| decoder.value(*items, depth + 1))?),
             Kind::Map(values) => Json::Object(
                 self.blocks(|decoder| Ok((decoder.text()?, decoder.value(*values, depth + 1)?)))?,
@@ -60,6 +57,27 @@ impl<'a> Decoder<'a> {
                 Json::Object(members.collect::<Result<_, String>>()?)
             }
         })
+    }
+
+    /// Returns the plain value, or an object that names the branch if the plain value could be taken for another one.
+    fn union(&mut self, branches: &[TypeId], depth: usize) -> Result<Json, String> {
+        let chosen = *self.choose(branches)?;
+        let value = self.value(chosen, depth)?;
+        // The next value reports a budget that is used up.
+        let _ = self.budget.spend(branches.len() / 4);
+        let types = &self.schema.types;
+        let is_ambiguous = branches.iter().any(|branch| {
+            let kind = &types[*branch].kind;
+            (*branch != chosen && may_take(kind, &value))
+                || matches!(value.members(), [(name, _)] if name == kind.label())
+        });
+        if is_ambiguous {
+            return Ok(Json::Object(vec![(
+                self.copy_name(types[chosen].kind.label()),
+                value,
+            )]));
+        }
+        Ok(value)
     }
 
     fn primitive(&mut self, primitive: Primitive, of: &Type) -> Result<Json, String> {
@@ -132,6 +150,25 @@ impl<'a> Decoder<'a> {
         self.input
             .split_off(..size)
             .ok_or_else(|| "the data ends too early".to_owned())
+    }
+}
+
+/// Returns true if a type may take a value of this JSON type.
+fn may_take(kind: &Kind, value: &Json) -> bool {
+    match (kind, value) {
+        (Kind::Record { .. } | Kind::Map(_), Json::Object(_))
+        | (
+            Kind::Primitive(Primitive::Int | Primitive::Long | Primitive::Float | Primitive::Double),
+            Json::Number(_),
+        )
+        | (
+            Kind::Primitive(Primitive::String | Primitive::Bytes) | Kind::Enum { .. } | Kind::Fixed { .. },
+            Json::String(_),
+        ) => true,
+        (Kind::Primitive(Primitive::Float | Primitive::Double), Json::String(text)) => {
+            text.parse::<f64>().is_ok()
+        }
+        _ => false,
     }
 }
 

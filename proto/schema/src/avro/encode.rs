@@ -9,6 +9,9 @@ use crate::incompatibility::{Comparison, incompatible, within};
 use crate::json::Json;
 use crate::limits::Budget;
 
+/// The types of a union that an error lists.
+const LABELS_MAX: usize = 8;
+
 /// Where a value comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
@@ -96,7 +99,12 @@ impl Encoder<'_> {
             }
             (Kind::Primitive(Primitive::Long), _) => write_zigzag(integer()?, self.out),
             (Kind::Primitive(Primitive::Float), _) => {
-                self.out.extend((self.float(value)? as f32).to_le_bytes())
+                let wide = self.float(value)?;
+                let narrow = wide as f32;
+                if narrow.is_infinite() && wide.is_finite() && self.origin == Origin::User {
+                    return None;
+                }
+                self.out.extend(narrow.to_le_bytes());
             }
             (Kind::Primitive(Primitive::Double), _) => self.out.extend(self.float(value)?.to_le_bytes()),
             (Kind::Primitive(Primitive::String), Json::String(text)) => self.sized(text.as_bytes()),
@@ -129,14 +137,14 @@ impl Encoder<'_> {
     }
 
     fn bytes(&self, of: &Type, value: &Json, size: Option<usize>) -> Option<Vec<u8>> {
-        match (
-            decimal::scale_of(of).filter(|_| self.origin == Origin::User),
-            value,
-        ) {
-            (Some(scale), Json::Number(number)) => decimal::parse(&number.to_string(), scale, size),
-            (Some(scale), _) => decimal::parse(value.as_str()?, scale, size),
-            (None, _) => value.as_str()?.chars().map(|ch| u8::try_from(ch).ok()).collect(),
-        }
+        let Some(scale) = decimal::scale_of(of).filter(|_| self.origin == Origin::User) else {
+            return value.as_str()?.chars().map(|ch| u8::try_from(ch).ok()).collect();
+        };
+        let digits = match value {
+            Json::Number(number) => &number.to_string(),
+            _ => value.as_str()?,
+        };
+        decimal::parse(digits, scale, size).filter(|_| decimal::fits_precision(digits, scale, of))
     }
 
     fn sized(&mut self, bytes: &[u8]) {
@@ -182,6 +190,7 @@ impl Encoder<'_> {
     }
 
     /// Writes the branch that the value names, or else the first that takes it. Of two floating-point types, that is the wider.
+    /// An object must fit only one, because records with the same fields may mean different things.
     fn union(&mut self, branches: &[TypeId], value: &Json, depth: usize) -> Comparison {
         self.budget.spend(branches.len())?;
         let kind = |index: &usize| &self.schema.types[branches[*index]].kind;
@@ -197,22 +206,46 @@ impl Encoder<'_> {
             Kind::Primitive(Primitive::Float) => 2,
             _ => 0,
         });
+        let labels = Vec::from_iter(
+            branches
+                .iter()
+                .map(|branch| self.schema.types[*branch].kind.label()),
+        );
+        let must_be_unique = self.origin == Origin::User && matches!(value, Json::Object(_));
+        let mut result = incompatible(format!(
+            "{} fits none of the types {}",
+            describe(value),
+            labels[..labels.len().min(LABELS_MAX)].join(", ")
+        ));
+        let mut found: Option<(usize, Vec<u8>)> = None;
         let start = self.out.len();
-        let mut result = incompatible(format!("{} fits no branch of the union", describe(value)));
-        for (index, value) in named
+        let named = named.map(|(index, inner)| (index, inner, false));
+        for (index, value, must_be_unique) in named
             .into_iter()
-            .chain(plain.into_iter().map(|index| (index, value)))
+            .chain(plain.into_iter().map(|index| (index, value, must_be_unique)))
         {
             write_zigzag(index as i64, self.out);
-            match self.value(branches[index], value, depth) {
-                Ok(()) => return Ok(()),
+            match (self.value(branches[index], value, depth), &found) {
+                (Ok(()), _) if !must_be_unique => return Ok(()),
+                (Ok(()), Some((first, _))) => {
+                    let first = labels[*first];
+                    return incompatible(format!(
+                        "the object fits both {first} and {}; name one, as in {{\"{first}\": {{…}}}}",
+                        labels[index]
+                    ));
+                }
+                (Ok(()), None) => found = Some((index, self.out.split_off(start))),
                 // A mismatch inside a record says more than the one of the union.
-                Err(mismatch) if !mismatch.path.is_empty() => result = Err(mismatch),
-                Err(_) => {}
+                (Err(mismatch), _) if !mismatch.path.is_empty() => result = Err(mismatch),
+                (Err(_), _) => {}
             }
             self.out.truncate(start);
         }
-        result
+        let Some((_, data)) = found else {
+            return result;
+        };
+        self.out.extend(data);
+        Ok(())
     }
 }
 

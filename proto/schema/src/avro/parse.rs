@@ -46,6 +46,8 @@ struct Parser {
     by_name: BTreeMap<String, TypeId>,
     /// The first type of the current document. It may define again what an earlier one has defined.
     document_start: TypeId,
+    /// The records whose fields are being parsed.
+    open_records: Vec<TypeId>,
 }
 
 impl Parser {
@@ -64,12 +66,65 @@ impl Parser {
         let kind = match type_name {
             "array" => Kind::Array(self.any_type(member(json, "items")?, namespace)?),
             "map" => Kind::Map(self.any_type(member(json, "values")?, namespace)?),
-            "record" | "error" => return self.record(json, namespace),
+            "record" | "error" => {
+                let id = self.record(json, namespace)?;
+                return self.first_definition(id);
+            }
             "enum" => enum_type(json, namespace)?,
             "fixed" => fixed_type(json, namespace)?,
             name => return self.primitive_or_defined(name, json, namespace),
         };
-        self.add(kind, json)
+        let id = self.add(kind, json);
+        self.first_definition(id)
+    }
+
+    /// Like Java, accepts a repeated definition if it says the same. Tools that inline references write those.
+    fn first_definition(&self, id: TypeId) -> Result<TypeId, SchemaError> {
+        let Some(name) = self.types[id].kind.name() else {
+            return Ok(id);
+        };
+        let first = self.by_name[&name.full];
+        if first != id && (self.open_records.contains(&first) || !self.is_same_definition(first, id)) {
+            return invalid(format!(
+                "the type {} is defined twice, in different ways",
+                name.full
+            ));
+        }
+        Ok(first)
+    }
+
+    /// Docs and aliases do not count.
+    fn is_same_definition(&self, first: TypeId, second: TypeId) -> bool {
+        let is_same_type = |first: &TypeId, second: &TypeId| {
+            let is_named = |id: &TypeId| self.types[*id].kind.name().is_some();
+            first == second
+                || (!is_named(first) && !is_named(second) && self.is_same_definition(*first, *second))
+        };
+        let is_same_field = |(first, second): (&Field, &Field)| {
+            (&first.name, &first.default, &first.order, &first.properties)
+                == (&second.name, &second.default, &second.order, &second.properties)
+                && is_same_type(&first.type_id, &second.type_id)
+        };
+        let is_same_kind = match (&self.types[first].kind, &self.types[second].kind) {
+            (Kind::Primitive(first), Kind::Primitive(second)) => first == second,
+            (Kind::Array(first), Kind::Array(second)) | (Kind::Map(first), Kind::Map(second)) => {
+                is_same_type(first, second)
+            }
+            (Kind::Union(first), Kind::Union(second)) => {
+                first.len() == second.len()
+                    && first
+                        .iter()
+                        .zip(second)
+                        .all(|(first, second)| is_same_type(first, second))
+            }
+            (Kind::Record { fields: first, .. }, Kind::Record { fields: second, .. }) => {
+                first.len() == second.len() && first.iter().zip(second).all(is_same_field)
+            }
+            (Kind::Enum { symbols: first, .. }, Kind::Enum { symbols: second, .. }) => first == second,
+            (Kind::Fixed { size: first, .. }, Kind::Fixed { size: second, .. }) => first == second,
+            _ => false,
+        };
+        is_same_kind && self.types[first].properties == self.types[second].properties
     }
 
     fn primitive_or_defined(
@@ -79,7 +134,7 @@ impl Parser {
         namespace: &str,
     ) -> Result<TypeId, SchemaError> {
         if let Some(primitive) = Primitive::from_name(name) {
-            return self.add(Kind::Primitive(primitive), json);
+            return Ok(self.add(Kind::Primitive(primitive), json));
         }
         match self
             .by_name
@@ -93,20 +148,22 @@ impl Parser {
         }
     }
 
-    fn add(&mut self, kind: Kind, json: &Json) -> Result<TypeId, SchemaError> {
+    fn add(&mut self, kind: Kind, json: &Json) -> TypeId {
         let id = self.types.len();
         if let Some(name) = kind.name()
-            && let Some(earlier) = self.by_name.insert(name.full.clone(), id)
-            && self.document_start <= earlier
+            && self
+                .by_name
+                .get(&name.full)
+                .is_none_or(|earlier| *earlier < self.document_start)
         {
-            return invalid(format!("the type {} is defined twice", name.full));
+            self.by_name.insert(name.full.clone(), id);
         }
         let mut properties = other_members(json, &TYPE_MEMBERS);
         if matches!(kind, Kind::Enum { .. }) {
             properties.retain(|(name, _)| name != "default");
         }
         self.types.push(Type { kind, properties });
-        Ok(id)
+        id
     }
 
     fn union(&mut self, branches: &[Json], namespace: &str) -> Result<TypeId, SchemaError> {
@@ -121,7 +178,7 @@ impl Parser {
             "a union has the type",
             ids.iter().map(|id| self.types[*id].kind.label()),
         )?;
-        self.add(Kind::Union(ids), &Json::Null)
+        Ok(self.add(Kind::Union(ids), &Json::Null))
     }
 
     fn record(&mut self, json: &Json, outer_namespace: &str) -> Result<TypeId, SchemaError> {
@@ -139,11 +196,13 @@ impl Parser {
                 fields: Vec::new(),
             },
             json,
-        )?;
+        );
+        self.open_records.push(id);
         let mut parsed = Vec::new();
         for field in listed {
             parsed.push(self.field(field, split_name(&full).0)?);
         }
+        self.open_records.pop();
         check_distinct(
             &format!("the record {full} has the field"),
             parsed.iter().map(|field| field.name.as_str()),

@@ -129,7 +129,8 @@ fn every_type_survives_a_round_trip() {
            {"name":"m","type":{"type":"map","values":{"type":"fixed","name":"F","size":2}}},
            {"name":"n","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2}}"#,
     );
-    let json = r#"{"f":0.1,"d":0.1234567890123,"b":"\u0000ÿ","t":true,"m":{"k":"ab"},"n":"-12.30"}"#;
+    let json =
+        r#"{"f":0.1,"d":{"double":0.1234567890123},"b":"\u0000ÿ","t":true,"m":{"k":"ab"},"n":"-12.30"}"#;
     assert_eq!(
         decode(&schema, &encode(&schema, json, None).unwrap()).unwrap(),
         json
@@ -144,4 +145,69 @@ fn a_few_bytes_cannot_decode_to_endless_nulls() {
     )
     .unwrap_err();
     assert_eq!(error, "the data has too many values or levels");
+}
+
+#[test]
+fn a_union_keeps_its_branch_through_json() {
+    let event = |name: &str| {
+        format!(r#"{{"type":"record","name":"{name}","fields":[{{"name":"id","type":"int"}}]}}"#)
+    };
+    let events = parse(&format!(
+        r#"["null","string",{},{}]"#,
+        event("Created"),
+        event("Deleted")
+    ));
+    let map = parse(r#"["string",{"type":"map","values":"string"}]"#);
+    for (schema, json) in [
+        (&events, r#"{"Deleted":{"id":1}}"#),
+        (&events, r#""text""#),
+        (&map, r#"{"map":{"string":"a"}}"#),
+        (&map, r#"{"other":"a"}"#),
+        (&parse(r#"["int","long"]"#), r#"{"long":1}"#),
+        (&parse(r#"["string","double"]"#), r#"{"double":"NaN"}"#),
+    ] {
+        assert_eq!(
+            decode(schema, &encode(schema, json, None).unwrap()).unwrap(),
+            json
+        );
+    }
+    assert!(
+        encode(&events, r#"{"id":1}"#, None)
+            .unwrap_err()
+            .contains("fits both Created and Deleted")
+    );
+}
+
+#[test]
+fn a_number_beyond_its_type_is_rejected() {
+    let decimal = parse(r#"{"type":"bytes","logicalType":"decimal","precision":6,"scale":2}"#);
+    assert!(encode(&decimal, r#""-9999.99""#, None).is_ok());
+    assert!(encode(&decimal, r#""10000""#, None).is_err());
+    assert!(encode(&parse(r#""float""#), "1e300", None).is_err());
+}
+
+#[test]
+fn a_definition_may_be_repeated_but_not_changed() {
+    let twice = |second: &str| {
+        let inner = |field: &str| {
+            format!(r#"{{"type":"record","name":"A","fields":[{{"name":"x","type":["null","{field}"]}}]}}"#)
+        };
+        let fields = format!(
+            r#"{{"name":"a","type":{}}},{{"name":"b","type":{}}}"#,
+            inner("int"),
+            inner(second)
+        );
+        crate::parse_with(
+            schema_formats::SchemaType::Avro,
+            &format!(r#"{{"type":"record","name":"R","fields":[{fields}]}}"#),
+            &[],
+        )
+    };
+    assert!(
+        twice("int")
+            .unwrap()
+            .print(schema_formats::Normalization::Off)
+            .ends_with(r#"{"name":"b","type":"A"}]}"#)
+    );
+    assert!(twice("long").unwrap_err().to_string().contains("defined twice"));
 }

@@ -90,6 +90,7 @@ impl SubjectPlan {
         }
         let current = summaries(&mut registry).await?;
         let mut changes = Vec::new();
+        let mut latest_by_target = BTreeMap::new();
         let targets = |name: &str| {
             wanted[name]
                 .references
@@ -105,6 +106,7 @@ impl SubjectPlan {
                     .map(|level| set_level(&name, level, current.get(&name))),
             );
             let target = format!("{}/versions", subject_path(&name));
+            latest_by_target.extend(current.get(&name).map(|summary| (target.clone(), summary)));
             let body = json!(load_schema(&name, spec, file)?).to_string();
             changes.push((
                 SchemaChange {
@@ -133,10 +135,9 @@ impl SubjectPlan {
         })?;
         for ((change, mut line), result) in std::mem::take(&mut plan.changes).into_iter().zip(results) {
             if change.method == "POST" {
-                line = format!(
-                    "+ {line}: version {}",
-                    parse_body::<Value>(result.body.as_bytes())?["version"]
-                );
+                let version = &parse_body::<Value>(result.body.as_bytes())?["version"];
+                check_not_older(version, latest_by_target.get(&change.target).copied())?;
+                line = format!("+ {line}: version {version}");
             }
             plan.changes.extend(result.changes.then_some((change, line)));
         }
@@ -156,6 +157,24 @@ impl SubjectPlan {
             Registry(client).change(&self.requests(), false).await?;
         }
         Ok(())
+    }
+}
+
+/// The registry adds no schema that a subject has already, so a file cannot make an older one the latest.
+fn check_not_older(version: &Value, latest: Option<&SubjectSummary>) -> Result<(), CliError> {
+    match (version.as_i64(), latest) {
+        (
+            Some(version),
+            Some(SubjectSummary {
+                subject,
+                version: latest,
+                ..
+            }),
+        ) if version < i64::from(*latest) => Err(CliError::Failed(format!(
+            "subject {subject}: the file has the schema of version {version}, but the latest is {latest}, so no change was made; update \
+             the file, or delete the later versions with `millrace schema delete`"
+        ))),
+        _ => Ok(()),
     }
 }
 

@@ -10,7 +10,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use schema_formats::framing::{RecordPart, prefix};
 use schema_formats::{ParsedSchema, SchemaType};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::args::ProduceArgs;
 
@@ -110,7 +110,7 @@ impl Encoder {
             .map_err(|reason| CliError::Failed(format!("cannot use the schema of {subject}: {reason}")))?;
         let mut constraints = None;
         if resolved.schema.schema_type == SchemaType::Json {
-            match compile(resolved) {
+            match compile_constraints(resolved) {
                 Ok(compiled) => constraints = Some(compiled),
                 Err(error) => eprint(&format!(
                     "warning: the records are not checked against the schema of {subject}: {}",
@@ -156,12 +156,48 @@ fn one_line(error: &impl fmt::Display) -> String {
     Vec::from_iter(format!("{error:#}").split_whitespace()).join(" ")
 }
 
-fn compile(resolved: ResolvedSchema) -> Result<(boon::Schemas, boon::SchemaIndex), Box<dyn Error>> {
-    let root: Value = serde_json::from_str(&resolved.schema.text)?;
+fn compile_constraints(
+    resolved: ResolvedSchema,
+) -> Result<(boon::Schemas, boon::SchemaIndex), Box<dyn Error>> {
+    let read = |text: &str| {
+        let mut document = serde_json::from_str(text)?;
+        remove_unsupported_patterns(&mut document);
+        Ok::<_, serde_json::Error>(document)
+    };
+    let mut imports = Vec::new();
+    for (name, text) in resolved.imports {
+        imports.push((name, read(&text)?));
+    }
+    compile(read(&resolved.schema.text)?, imports)
+}
+
+/// One pattern with a look-ahead, say, must not turn off all other checks.
+fn remove_unsupported_patterns(document: &mut Value) {
+    match document {
+        Value::Array(items) => items.iter_mut().for_each(remove_unsupported_patterns),
+        Value::Object(members) => {
+            if let Some(pattern @ Value::String(_)) = members.get("pattern")
+                && compile(json!({ "pattern": pattern }), Vec::new()).is_err()
+            {
+                eprint(&format!(
+                    "warning: the records are not checked against the pattern {pattern}, whose syntax is not supported"
+                ));
+                members.remove("pattern");
+            }
+            members.values_mut().for_each(remove_unsupported_patterns);
+        }
+        _ => {}
+    }
+}
+
+fn compile(
+    root: Value,
+    imports: Vec<(String, Value)>,
+) -> Result<(boon::Schemas, boon::SchemaIndex), Box<dyn Error>> {
     let mut compiler = boon::Compiler::new();
     // Drafts before 2020-12 allow more spellings, and the registry of Confluent assumes this one.
     compiler.set_default_draft(boon::Draft::V7);
-    compiler.use_loader(Box::new(Imports(resolved.imports)));
+    compiler.use_loader(Box::new(Imports(imports)));
     compiler.add_resource(ROOT_URL, root)?;
     let mut schemas = boon::Schemas::new();
     let index = compiler.compile(ROOT_URL, &mut schemas)?;
@@ -169,21 +205,20 @@ fn compile(resolved: ResolvedSchema) -> Result<(boon::Schemas, boon::SchemaIndex
 }
 
 /// Takes the place of the library's loader, which would open files.
-struct Imports(Vec<(String, String)>);
+struct Imports(Vec<(String, Value)>);
 
 impl boon::UrlLoader for Imports {
     fn load(&self, url: &str) -> Result<Value, Box<dyn Error>> {
-        let mut by_name: Option<(usize, Value)> = None;
-        for (name, text) in &self.0 {
-            let document: Value = serde_json::from_str(text)?;
+        let mut by_name: Option<(usize, &Value)> = None;
+        for (name, document) in &self.0 {
             if name == url || document["$id"] == url {
-                return Ok(document);
+                return Ok(document.clone());
             }
             let is_closer = by_name.as_ref().is_none_or(|(length, _)| *length < name.len());
             if is_closer && url.ends_with(&format!("/{}", name.trim_start_matches(['.', '/']))) {
                 by_name = Some((name.len(), document));
             }
         }
-        Ok(by_name.ok_or("the schema has no such reference")?.1)
+        Ok(by_name.ok_or("the schema has no such reference")?.1.clone())
     }
 }

@@ -94,7 +94,12 @@ fn unreadable(resource: &str, place: &str, code: ErrorCode) -> String {
 /// A key that only the source has is left out unless someone has set it.
 fn differing(source: &Configs, local: &Configs) -> Vec<String> {
     let mut descriptions = Vec::new();
-    for SourceConfig { key, value, level } in source {
+    // Each cluster's registry protects its own topic.
+    for config in source
+        .iter()
+        .filter(|config| config.key != metadata::schema_registry::PROTECTED)
+    {
+        let SourceConfig { key, value, level } = config;
         match local.iter().find(|config| config.key == *key) {
             Some(ours) if is_same_value(&ours.value, value) => {}
             Some(ours) => descriptions.push(format!(
@@ -102,6 +107,9 @@ fn differing(source: &Configs, local: &Configs) -> Vec<String> {
                 ours.value
             )),
             None if *level == ConfigLevel::Default => {}
+            None if config.is_supported() => {
+                descriptions.push(format!("{key} is {value:?} at the source and not set here"))
+            }
             None => descriptions.push(format!("Millrace does not support {key}={value}")),
         }
     }
