@@ -65,12 +65,19 @@ fn a_change_without_enough_replicas_is_rejected_and_not_retried() {
             "topic create _schemas --partitions 1 --replication-factor 2 --config min.insync.replicas=2",
         )
         .unwrap();
-    let mut connection = registry.connect(broker(1)).unwrap();
+    let leader = registry.leader().unwrap();
+    let follower = registry
+        .cluster
+        .brokers()
+        .into_iter()
+        .find(|id| *id != leader)
+        .unwrap();
+    let mut connection = registry.connect(leader).unwrap();
     wait::until("the registry takes a schema", TIMEOUT, || {
         connection.register("a", "A")
     })
     .unwrap();
-    registry.cluster.terminate(broker(2)).unwrap();
+    registry.cluster.terminate(follower).unwrap();
 
     let error = connection.register("b", "B").unwrap_err().to_string();
 

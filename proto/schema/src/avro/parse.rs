@@ -23,16 +23,26 @@ const TYPE_MEMBERS: [&str; 10] = [
 const FIELD_MEMBERS: [&str; 6] = ["aliases", "default", "doc", "name", "order", "type"];
 /// Every name repeats its namespace, so a long one would multiply the size of the schema.
 const NAME_BYTES_MAX: usize = 1024;
+/// Uses before their definitions can nest types deeper than the JSON text does.
+const DEPTH_MAX: usize = 200;
 
 /// Parses a schema after the schemas that define the names which it uses.
 pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<AvroSchema, SchemaError> {
-    let mut parser = Parser::default();
+    let read = |text: &str| Json::parse(&blank_comments(text)).or_else(invalid);
+    let in_reference =
+        |import: &Import<'_>, error: SchemaError| format!("in the reference {}: {error}", import.name);
+    let mut documents = Vec::new();
     for import in imports {
-        parser
-            .document(import.text)
-            .or_else(|error| invalid(format!("in the reference {}: {error}", import.name)))?;
+        documents.push(read(import.text).or_else(|error| invalid(in_reference(import, error)))?);
     }
-    let root = parser.document(text)?;
+    let own = read(text)?;
+    let mut parser = Parser::default();
+    for (import, document) in imports.iter().zip(&documents) {
+        parser
+            .document(document)
+            .or_else(|error| invalid(in_reference(import, error)))?;
+    }
+    let root = parser.document(&own)?;
     Ok(AvroSchema {
         types: parser.types,
         root,
@@ -41,23 +51,70 @@ pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<AvroSchema, SchemaErr
 }
 
 #[derive(Default)]
-struct Parser {
+struct Parser<'a> {
     types: Vec<Type>,
     by_name: BTreeMap<String, TypeId>,
     /// The first type of the current document. It may define again what an earlier one has defined.
     document_start: TypeId,
     /// The records whose fields are being parsed.
     open_records: Vec<TypeId>,
+    /// The first definition of each name in the current document, with the namespace around it. Java allows a use before it.
+    definitions: BTreeMap<String, (&'a Json, String)>,
+    depth: usize,
 }
 
-impl Parser {
-    fn document(&mut self, text: &str) -> Result<TypeId, SchemaError> {
+impl<'a> Parser<'a> {
+    fn document(&mut self, json: &'a Json) -> Result<TypeId, SchemaError> {
         self.document_start = self.types.len();
-        let json = Json::parse(&blank_comments(text)).or_else(invalid)?;
-        self.any_type(&json, "")
+        self.definitions.clear();
+        self.find_definitions(json, "");
+        self.any_type(json, "")
+    }
+
+    /// Skips what is invalid, since parsing reports it.
+    fn find_definitions(&mut self, json: &'a Json, namespace: &str) {
+        let full = defined_name(json, namespace);
+        if let Some(full) = &full {
+            self.definitions
+                .entry(full.clone())
+                .or_insert_with(|| (json, namespace.to_owned()));
+        }
+        let fields = json.get("fields").and_then(Json::as_array).unwrap_or_default();
+        let parts = json
+            .as_array()
+            .unwrap_or_default()
+            .iter()
+            .chain(fields.iter().filter_map(|field| field.get("type")))
+            .chain(json.get("items"))
+            .chain(json.get("values"));
+        for part in parts {
+            self.find_definitions(part, full.as_ref().map_or(namespace, |full| split_name(full).0));
+        }
     }
 
     fn any_type(&mut self, json: &Json, namespace: &str) -> Result<TypeId, SchemaError> {
+        if let Some(id) = self.parsed_at_earlier_use(json, namespace) {
+            return Ok(id);
+        }
+        if DEPTH_MAX <= self.depth {
+            return invalid(format!("more than {DEPTH_MAX} levels are nested"));
+        }
+        self.depth += 1;
+        let id = self.new_type(json, namespace);
+        self.depth -= 1;
+        id
+    }
+
+    fn parsed_at_earlier_use(&self, json: &Json, namespace: &str) -> Option<TypeId> {
+        let full = defined_name(json, namespace)?;
+        let is_first_definition = std::ptr::eq(self.definitions.get(&full)?.0, json);
+        self.by_name
+            .get(&full)
+            .copied()
+            .filter(|id| is_first_definition && self.document_start <= *id)
+    }
+
+    fn new_type(&mut self, json: &Json, namespace: &str) -> Result<TypeId, SchemaError> {
         let type_name = match json {
             Json::Array(branches) => return self.union(branches, namespace),
             Json::String(name) => return self.primitive_or_defined(name, json, namespace),
@@ -136,16 +193,18 @@ impl Parser {
         if let Some(primitive) = Primitive::from_name(name) {
             return Ok(self.add(Kind::Primitive(primitive), json));
         }
-        match self
-            .by_name
-            .get(&full_name(name, namespace)?)
-            .or_else(|| self.by_name.get(name))
-        {
-            Some(id) => Ok(*id),
-            None => invalid(format!(
-                "the type {name:?} is not defined; define it before its first use, or add a reference"
-            )),
+        let full = full_name(name, namespace)?;
+        for name in [full.as_str(), name] {
+            if let Some(id) = self.by_name.get(name) {
+                return Ok(*id);
+            }
+            if let Some((definition, namespace)) = self.definitions.get(name).cloned() {
+                return self.any_type(definition, &namespace);
+            }
         }
+        invalid(format!(
+            "the type {name:?} is not defined; define it, or add a reference"
+        ))
     }
 
     fn add(&mut self, kind: Kind, json: &Json) -> TypeId {
@@ -237,6 +296,13 @@ impl Parser {
             properties: other_members(json, &FIELD_MEMBERS),
         })
     }
+}
+
+fn defined_name(json: &Json, outer_namespace: &str) -> Option<String> {
+    if !matches!(json.get("type")?.as_str()?, "record" | "error" | "enum" | "fixed") {
+        return None;
+    }
+    name_of(json, outer_namespace).ok().map(|name| name.full)
 }
 
 fn enum_type(json: &Json, namespace: &str) -> Result<Kind, SchemaError> {

@@ -211,3 +211,30 @@ fn a_definition_may_be_repeated_but_not_changed() {
     );
     assert!(twice("long").unwrap_err().to_string().contains("defined twice"));
 }
+
+#[test]
+fn a_type_may_be_used_before_its_definition() {
+    let inner = r#"{"type":"record","name":"B","fields":[{"name":"outer","type":["null","A"]}]}"#;
+    let outer = |field_type: &str| {
+        format!(r#"{{"type":"record","name":"A","fields":[{{"name":"inner","type":{field_type}}}]}}"#)
+    };
+    let early = record(&format!(
+        r#"{{"name":"b","type":"B"}},{{"name":"a","type":{}}}"#,
+        outer(inner)
+    ));
+    let printed = early.print(schema_formats::Normalization::Off);
+    assert!(
+        printed.contains(&outer(r#""B""#)) && printed.ends_with(r#"{"name":"a","type":"A"}]}"#),
+        "{printed}"
+    );
+
+    let link = |index: usize| {
+        format!(
+            r#"{{"type":"record","name":"R{index}","fields":[{{"name":"a","type":"R{}"}}]}}"#,
+            index + 1
+        )
+    };
+    let chain = format!("[{}]", Vec::from_iter((0..5000).map(link)).join(","));
+    let error = crate::parse_with(schema_formats::SchemaType::Avro, &chain, &[]).unwrap_err();
+    assert!(error.to_string().contains("more than 200 levels"));
+}
