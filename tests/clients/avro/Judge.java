@@ -1,6 +1,8 @@
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
+import java.util.HashSet;
+import java.util.Set;
 import org.apache.avro.Schema;
 import org.apache.avro.SchemaCompatibility;
 
@@ -14,12 +16,29 @@ public class Judge {
         }
     }
 
+    /** The parser skips the default of a field that refers to an enclosing record. Copying the field checks it. */
+    private static void checkDefaults(Schema schema, Set<String> visited) {
+        switch (schema.getType()) {
+            case ARRAY -> checkDefaults(schema.getElementType(), visited);
+            case MAP -> checkDefaults(schema.getValueType(), visited);
+            case UNION -> schema.getTypes().forEach(branch -> checkDefaults(branch, visited));
+            case RECORD -> {
+                if (visited.add(schema.getFullName())) {
+                    schema.getFields().forEach(field -> checkDefaults(new Schema.Field(field, field.schema()).schema(), visited));
+                }
+            }
+            default -> { }
+        }
+    }
+
     private static String judge(String writerText, String readerText) {
         Schema writer;
         Schema reader;
         try {
             writer = new Schema.Parser().parse(writerText);
             reader = new Schema.Parser().parse(readerText);
+            checkDefaults(writer, new HashSet<>());
+            checkDefaults(reader, new HashSet<>());
         } catch (RuntimeException invalid) {
             return "INVALID\t";
         }
