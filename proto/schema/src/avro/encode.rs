@@ -28,6 +28,7 @@ pub fn encode(schema: &AvroSchema, value: &Json, out: &mut Vec<u8>) -> Result<()
         out,
         budget: &mut budget,
         origin: Origin::User,
+        writes_data: true,
     };
     let encoded = encoder.value(schema.root, value, 0);
     budget
@@ -48,6 +49,7 @@ pub fn check_default(
         out: &mut Vec::new(),
         budget,
         origin: Origin::Default,
+        writes_data: false,
     };
     encoder.value(id, default, 0).map_err(|mismatch| mismatch.reason)
 }
@@ -57,6 +59,9 @@ struct Encoder<'a> {
     out: &'a mut Vec<u8>,
     budget: &'a mut Budget,
     origin: Origin,
+    /// Java checks neither the size of a fixed default nor the symbol of an enum's, so schemas with wrong ones are common. They
+    /// are accepted as long as no data is written.
+    writes_data: bool,
 }
 
 impl Encoder<'_> {
@@ -111,12 +116,12 @@ impl Encoder<'_> {
             (Kind::Primitive(Primitive::Bytes), _) => self.sized(&self.bytes(of, value, None)?),
             (Kind::Fixed { size, .. }, _) => {
                 let bytes = self.bytes(of, value, Some(*size))?;
-                // Java does not check the size of a default, so schemas with a wrong one are common.
-                if bytes.len() != *size && self.origin == Origin::User {
+                if bytes.len() != *size && self.writes_data {
                     return None;
                 }
                 self.out.extend(bytes);
             }
+            (Kind::Enum { .. }, Json::String(_)) if !self.writes_data => {}
             (Kind::Enum { symbols, .. }, Json::String(text)) => {
                 self.budget.spend(symbols.len() / 16).ok()?;
                 write_zigzag(symbols.iter().position(|symbol| symbol == text)? as i64, self.out);

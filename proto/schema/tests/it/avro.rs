@@ -238,3 +238,15 @@ fn a_type_may_be_used_before_its_definition() {
     let error = crate::parse_with(schema_formats::SchemaType::Avro, &chain, &[]).unwrap_err();
     assert!(error.to_string().contains("more than 200 levels"));
 }
+
+#[test]
+fn a_wrong_default_that_java_accepts_is_never_written() {
+    for field_type in [
+        r#"{"type":"enum","name":"E","symbols":["A"]}"#,
+        r#"{"type":"fixed","name":"F","size":2}"#,
+    ] {
+        let schema = record(&format!(r#"{{"name":"a","type":{field_type},"default":"x"}}"#));
+        assert!(schema.check_new(&mut Budget::default()).is_ok());
+        assert!(encode(&schema, "{}", None).is_err());
+    }
+}
