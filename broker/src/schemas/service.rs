@@ -171,10 +171,10 @@ impl SchemaRegistry {
 
     /// While the topic cannot be read, what the old state has is still served. That it lacks something proves nothing.
     async fn serve_old(&self, client: &SchemaClient, request: &Request) -> Option<Result<String, ApiError>> {
-        let copy = self
-            .follower
-            .loaded()
-            .filter(|_| request.method == "GET" || request.method == "POST")?;
+        if request.method != "GET" && request.method != "POST" {
+            return None;
+        }
+        let copy = self.follower.loaded()?;
         match checker::decide(&self.node, &copy.registry, client, request).await {
             Ok(reply) => reply.records.is_empty().then_some(Ok(reply.body)),
             Err(error) => matches!(

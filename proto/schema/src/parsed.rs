@@ -104,7 +104,7 @@ impl ParsedSchema {
             Parsed::Json(_) => {
                 let text = str::from_utf8(framed.data).map_err(|error| error.to_string())?;
                 serde_json::from_str::<serde::de::IgnoredAny>(text).map_err(|error| error.to_string())?;
-                // Valid JSON has line breaks only between tokens. Printing it anew would round large numbers.
+                // Valid JSON has line breaks only between tokens. Serializing it again would round large numbers.
                 Ok(text.replace(['\n', '\r'], " "))
             }
         }

@@ -94,8 +94,10 @@ fn the_name_strategies_choose_the_subjects_of_keys_and_values() {
         let class = format!("io.confluent.kafka.serializers.subject.{strategy}NameStrategy");
         registry.millrace(&format!("config set topic:t confluent.{part}.schema.validation=true confluent.{part}.subject.name.strategy={class}")).unwrap();
         let mut batch = Batch::new(&ids.each_ref().map(Vec::as_slice));
-        for record in batch.records.iter_mut().filter(|_| part == "key") {
-            record.key = record.value.take();
+        if part == "key" {
+            for record in &mut batch.records {
+                record.key = record.value.take();
+            }
         }
         let rejected = (0..4).filter(|index| *index != accepted).collect();
         assert_eq!(

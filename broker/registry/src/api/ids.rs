@@ -26,12 +26,11 @@ struct SchemaView {
 /// Returns a schema. `kind` is the path's word for the type of the ID.
 pub fn schema(call: &mut Call<'_>, kind: &str, id: &str) -> Result<Reply, ApiError> {
     let (key, version) = find(call, kind, id)?;
-    let max_id = call
-        .registry
-        .highest_ids
-        .get(&key.subject.context)
-        .copied()
-        .filter(|_| call.flag("fetchMaxId"));
+    let max_id = if call.flag("fetchMaxId") {
+        call.registry.highest_ids.get(&key.subject.context).copied()
+    } else {
+        None
+    };
     Ok(Reply::json(&SchemaView {
         content: call.view((key, version))?.content,
         guid: version.schema.guid.to_string(),

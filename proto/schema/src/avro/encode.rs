@@ -142,14 +142,19 @@ impl Encoder<'_> {
     }
 
     fn bytes(&self, of: &Type, value: &Json, size: Option<usize>) -> Option<Vec<u8>> {
-        let Some(scale) = decimal::scale_of(of).filter(|_| self.origin == Origin::User) else {
-            return value.as_str()?.chars().map(|ch| u8::try_from(ch).ok()).collect();
-        };
-        let digits = match value {
-            Json::Number(number) => &number.to_string(),
-            _ => value.as_str()?,
-        };
-        decimal::parse(digits, scale, size).filter(|_| decimal::fits_precision(digits, scale, of))
+        if self.origin == Origin::User
+            && let Some(scale) = decimal::scale_of(of)
+        {
+            let digits = match value {
+                Json::Number(number) => &number.to_string(),
+                _ => value.as_str()?,
+            };
+            if !decimal::fits_precision(digits, scale, of) {
+                return None;
+            }
+            return decimal::parse(digits, scale, size);
+        }
+        value.as_str()?.chars().map(|ch| u8::try_from(ch).ok()).collect()
     }
 
     fn sized(&mut self, bytes: &[u8]) {

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax};
 
-use super::parse::ProtobufSchema;
+use super::parse::{ProtobufSchema, declared_oneof};
 use super::print::type_name;
 use crate::incompatibility::{Comparison, incompatible, within};
 use crate::limits::Budget;
@@ -187,11 +187,4 @@ fn compare_types(
 
 fn is_required(field: &FieldDescriptor) -> bool {
     field.cardinality() == Cardinality::Required
-}
-
-/// `optional` in proto3 makes a oneof that the schema does not declare.
-fn declared_oneof(field: &FieldDescriptor) -> Option<OneofDescriptor> {
-    field
-        .containing_oneof()
-        .filter(|_| !field.field_descriptor_proto().proto3_optional())
 }

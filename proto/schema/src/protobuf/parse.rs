@@ -7,7 +7,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use prost_reflect::prost::Message as _;
 use prost_reflect::prost_types::FileDescriptorProto;
-use prost_reflect::{DynamicMessage, FileDescriptor, ReflectMessage as _, Value};
+use prost_reflect::{
+    DynamicMessage, FieldDescriptor, FileDescriptor, OneofDescriptor, ReflectMessage as _, Value,
+};
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
 use super::builtin;
@@ -148,4 +150,12 @@ fn check_depth(text: &str) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Returns the oneof of a field, unless it is the one that `optional` makes in proto3, which the schema does not declare.
+pub fn declared_oneof(field: &FieldDescriptor) -> Option<OneofDescriptor> {
+    if field.field_descriptor_proto().proto3_optional() {
+        return None;
+    }
+    field.containing_oneof()
 }

@@ -12,7 +12,7 @@ use prost_reflect::{
 };
 
 use super::options::{assignments, quoted};
-use super::parse::ProtobufSchema;
+use super::parse::{ProtobufSchema, declared_oneof};
 use crate::source::Normalization;
 
 const FIELD_NUMBER_MAX: i32 = (1 << 29) - 1;
@@ -152,10 +152,7 @@ impl Printer {
             for earlier in nested.drain(..position.unwrap_or(0)).filter(is_declared) {
                 self.message(&earlier);
             }
-            match field
-                .containing_oneof()
-                .filter(|_| !field.field_descriptor_proto().proto3_optional())
-            {
+            match declared_oneof(&field) {
                 None => self.field(field.field_descriptor_proto(), &field.kind(), &field.options()),
                 Some(oneof) if oneofs.insert(oneof.name().to_owned()) => {
                     self.block(&format!("oneof {}", oneof.name()), |printer| {

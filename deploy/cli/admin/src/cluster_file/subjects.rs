@@ -248,7 +248,9 @@ fn referenced_first(references: BTreeMap<String, Vec<String>>) -> Vec<String> {
     while let Some((name, is_ready)) = pending.pop() {
         if is_ready {
             ordered.push(name.clone());
-        } else if let Some(targets) = references.get(name).filter(|_| visited.insert(name)) {
+        } else if let Some(targets) = references.get(name)
+            && visited.insert(name)
+        {
             pending.push((name, true));
             pending.extend(targets.iter().map(|target| (target, false)));
         }
