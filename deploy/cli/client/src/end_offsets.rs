@@ -1,4 +1,4 @@
-//! Queries the end offsets of partitions of many topics, with one request for each leader.
+//! Queries the start and end offsets of partitions of many topics, with one request for each leader.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,7 +12,7 @@ use super::client::Client;
 use super::describe::TopicView;
 use super::errors::check_error;
 use super::fan_out::BrokerFanOut;
-use super::offsets::{IsolationLevel, LATEST_TIMESTAMP};
+use super::offsets::{EARLIEST_TIMESTAMP, IsolationLevel, LATEST_TIMESTAMP};
 
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -40,6 +40,19 @@ pub async fn high_watermarks(
     brokers: &mut BrokerFanOut,
     topics: &[&TopicView],
 ) -> BTreeMap<TopicPartition, i64> {
+    query_leaders(brokers, topics, LATEST_TIMESTAMP).await
+}
+
+/// Returns the log start offsets of the partitions whose leaders respond.
+pub async fn log_starts(brokers: &mut BrokerFanOut, topics: &[&TopicView]) -> BTreeMap<TopicPartition, i64> {
+    query_leaders(brokers, topics, EARLIEST_TIMESTAMP).await
+}
+
+async fn query_leaders(
+    brokers: &mut BrokerFanOut,
+    topics: &[&TopicView],
+    timestamp: i64,
+) -> BTreeMap<TopicPartition, i64> {
     let mut by_leader: BTreeMap<i32, Vec<TopicPartition>> = BTreeMap::new();
     for topic in topics {
         for (leader, partition) in topic
@@ -54,7 +67,13 @@ pub async fn high_watermarks(
         }
     }
     let query = async |leader, client: &mut Client| {
-        query_leader(client, &by_leader[&leader], IsolationLevel::ReadUncommitted).await
+        list_offsets(
+            client,
+            &by_leader[&leader],
+            timestamp,
+            IsolationLevel::ReadUncommitted,
+        )
+        .await
     };
     let responses = brokers
         .call_each(by_leader.keys().copied(), query)
@@ -76,9 +95,18 @@ pub async fn query_leader(
     partitions: &[TopicPartition],
     isolation: IsolationLevel,
 ) -> Result<Vec<(TopicPartition, Result<i64, String>)>, CliError> {
+    list_offsets(client, partitions, LATEST_TIMESTAMP, isolation).await
+}
+
+async fn list_offsets(
+    client: &mut Client,
+    partitions: &[TopicPartition],
+    timestamp: i64,
+    isolation: IsolationLevel,
+) -> Result<Vec<(TopicPartition, Result<i64, String>)>, CliError> {
     let partition = |partition_index| ListOffsetsPartition {
         partition_index,
-        timestamp: LATEST_TIMESTAMP,
+        timestamp,
         ..Default::default()
     };
     let topics = group_by_topic(partitions.iter()).map(|(name, indexes)| ListOffsetsTopic {

@@ -64,7 +64,7 @@ impl std::str::FromStr for OffsetSpec {
 }
 
 /// The ListOffsets timestamp for the start of a log.
-const EARLIEST_TIMESTAMP: i64 = -2;
+pub const EARLIEST_TIMESTAMP: i64 = -2;
 /// The ListOffsets timestamp for the end of a log.
 pub const LATEST_TIMESTAMP: i64 = -1;
 

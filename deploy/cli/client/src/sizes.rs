@@ -22,6 +22,8 @@ const MEASURE_TIMEOUT: Duration = Duration::from_secs(10);
 pub struct TopicSizes {
     /// Covers only the replicas that brokers reported.
     pub by_topic: BTreeMap<String, u64>,
+    /// The largest replica of each partition.
+    by_partition: BTreeMap<String, BTreeMap<i32, u64>>,
     /// Brokers with replicas that are not counted.
     pub unreported_brokers: Vec<i32>,
     /// The partitions of tiered topics, as their leaders report them, or else another replica.
@@ -54,6 +56,22 @@ impl TierSizes {
 }
 
 impl TopicSizes {
+    /// Returns the local size of a partition's largest replica.
+    pub fn partition_bytes(&self, topic: &str, partition: i32) -> Option<u64> {
+        self.by_partition.get(topic)?.get(&partition).copied()
+    }
+
+    fn add_replica(&mut self, topic: String, partition: i32, bytes: u64) {
+        let largest = self
+            .by_partition
+            .entry(topic.clone())
+            .or_default()
+            .entry(partition)
+            .or_default();
+        *largest = bytes.max(*largest);
+        *self.by_topic.entry(topic).or_default() += bytes;
+    }
+
     /// Returns the size of a topic's records in the object store.
     pub fn remote_bytes(&self, topic: &str) -> u64 {
         self.tiers
@@ -139,7 +157,7 @@ pub async fn query(
             } else {
                 log.partition_size
             }) {
-                Ok(bytes) => *sizes.by_topic.entry(topic).or_default() += bytes,
+                Ok(bytes) => sizes.add_replica(topic, log.partition_index, bytes),
                 Err(_) => is_complete = false,
             }
         }
