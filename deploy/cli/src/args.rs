@@ -36,6 +36,7 @@ use cli_nodes::roll::RollCommand;
 use cli_nodes::up::args::UpArgs;
 use cli_records::consume::args::ConsumeArgs;
 use cli_records::produce::args::ProduceArgs;
+use cli_records::replay::ReplayArgs;
 
 /// Manage Millrace, a Kafka-compatible event-streaming platform.
 #[derive(Debug, Parser)]
@@ -89,6 +90,8 @@ pub enum Command {
     Produce(ProduceArgs),
     /// Consume records to standard output, with or without a consumer group.
     Consume(ConsumeArgs),
+    /// Write the records of a dead-letter topic back to the topics that they came from.
+    Replay(ReplayArgs),
     /// List, show, check, register and delete the schemas of the schema registry.
     #[command(subcommand)]
     Schema(SchemaCommand),

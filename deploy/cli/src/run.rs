@@ -13,7 +13,7 @@ use cli_bench::{bench, drill};
 use cli_io::error::CliError;
 use cli_io::terminal::{self, Style, TrackedStdout, eprint};
 use cli_nodes::{broker, certificates, container, kubernetes, roll, up};
-use cli_records::{consume, produce};
+use cli_records::{consume, produce, replay};
 
 use crate::args::{Cli, Command};
 
@@ -69,6 +69,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Topic { command } => topic::run(command, style).await,
         Command::Produce(args) => produce::run(args, style).await,
         Command::Consume(args) => consume::run(args, style).await,
+        Command::Replay(args) => replay::run(args, style).await,
         Command::Schema(command) => schema::run(command, style).await,
         Command::Config { command } => config::run(command, style).await,
         Command::Acl { command } => acl::run(command, style).await,

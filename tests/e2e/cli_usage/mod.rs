@@ -5,6 +5,7 @@ mod files;
 mod managing;
 mod reading;
 mod reassignments;
+mod records;
 mod transactions;
 mod unresponsive;
 mod writing;

@@ -168,7 +168,22 @@ fn records_of_all_three_formats_are_encoded_decoded_and_searched() {
         line["key"] == "k" && line["value"]["id"] == 31415 && line["value_schema"] == 6,
         "{line}"
     );
+    check_import(&registry, &line.to_string());
     check_console(&registry);
+}
+
+/// Writes a decoded record back, first with its original bytes and then edited.
+fn check_import(registry: &RegistryCluster, line: &str) {
+    registry.millrace("topic create copy --partitions 1").unwrap();
+    with_input(registry, "produce copy --from-json", line).unwrap();
+    let encode = "produce copy --from-json --encode --subject orders-value";
+    with_input(registry, encode, &line.replace("31415", "7")).unwrap();
+    assert_eq!(
+        registry
+            .millrace("consume copy --until end --decode -f %k%v;")
+            .unwrap(),
+        r#""k"{"id":31415,"note":"<b>"};"k"{"id":7,"note":"<b>"};"#
+    );
 }
 
 /// Searches the decoded records of `orders`, and compares the versions of its subject.

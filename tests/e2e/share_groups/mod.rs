@@ -4,3 +4,4 @@ mod commands;
 mod dead_letters;
 mod delivery;
 mod faults;
+mod replay;

@@ -6,7 +6,9 @@ use std::time::Duration;
 use clap::ValueEnum;
 use cli_io::error::CliError;
 use cli_io::parse::parse_timestamp;
+use cli_io::quantity::{Unit, parse_integer};
 use futures::future::join_all;
+use host::{Clock as _, OsClock};
 use wire::messages::ListOffsetsRequest;
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 
@@ -34,23 +36,44 @@ pub enum OffsetSpec {
     Timestamp(i64),
 }
 
-impl std::str::FromStr for OffsetSpec {
-    type Err = String;
+impl OffsetSpec {
+    /// Checks that a range does not end before it starts, as far as the positions alone show that.
+    ///
+    /// # Errors
+    /// A usage error that names `--offset` and `--until`.
+    pub fn check_range(self, until: Self) -> Result<(), CliError> {
+        match (self, until) {
+            (Self::Offset(low), Self::Offset(high))
+            | (Self::Timestamp(low), Self::Timestamp(high))
+            | (Self::BeforeLatest(high), Self::BeforeLatest(low))
+                if high < low =>
+            {
+                Err(CliError::Usage(vec![
+                    "--until is before --offset; swap them".to_owned(),
+                ]))
+            }
+            _ => Ok(()),
+        }
+    }
 
-    fn from_str(text: &str) -> Result<Self, String> {
+    fn parse(text: &str, now_ms: i64) -> Result<Self, String> {
+        let text = text.trim();
         let bad = || {
             format!(
-                "invalid offset {text:?}: expected beginning, end, OFFSET, -COUNT, @MILLISECONDS or @TIME"
+                "invalid offset {text:?}: expected beginning, end, OFFSET, -COUNT, -DURATION (such as -1h), @MILLISECONDS or @TIME"
             )
         };
-        let number = |text: &str| {
-            text.parse::<i64>()
-                .ok()
-                .filter(|number| 0 <= *number)
-                .ok_or_else(bad)
-        };
-        match text {
-            "beginning" | "earliest" => Ok(Self::Earliest),
+        let non_negative = |number: Option<i64>| number.filter(|number| 0 <= *number).ok_or_else(bad);
+        let number = |text: &str| non_negative(text.parse().ok());
+        if let Some(duration) = text.strip_prefix('-').or(text.strip_prefix("@-"))
+            && duration.ends_with(char::is_alphabetic)
+        {
+            let millis = non_negative(parse_integer(duration, Unit::Millis).ok())?;
+            // ListOffsets gives negative timestamps other meanings.
+            return Ok(Self::Timestamp(now_ms.saturating_sub(millis).max(0)));
+        }
+        match text.to_ascii_lowercase().as_str() {
+            "beginning" | "earliest" | "start" => Ok(Self::Earliest),
             "end" | "latest" => Ok(Self::Latest),
             _ => match (text.strip_prefix('-'), text.strip_prefix('@')) {
                 (Some(count), _) => number(count).map(Self::BeforeLatest),
@@ -60,6 +83,15 @@ impl std::str::FromStr for OffsetSpec {
                 _ => number(text).map(Self::Offset),
             },
         }
+    }
+}
+
+/// A duration such as `-1h` counts back from the time of this call.
+impl std::str::FromStr for OffsetSpec {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        Self::parse(text, OsClock::new().wall().0)
     }
 }
 
@@ -147,6 +179,21 @@ pub async fn resolve_with_isolation(
         // A leader may have just been elected.
         topic = cluster.topic(&topic.name).await?;
     }
+}
+
+/// Returns the offset range of one partition, as a `read_committed` consumer sees it.
+///
+/// # Errors
+/// The partition does not exist, or as for [`resolve`].
+pub async fn bounds(
+    cluster: &mut Cluster,
+    topic: &TopicLeaders,
+    partition: i32,
+) -> Result<PartitionOffsets, CliError> {
+    topic.check_partition(partition)?;
+    let isolation = IsolationLevel::ReadCommitted;
+    let found = resolve_with_isolation(cluster, topic, &[partition], OffsetSpec::Earliest, isolation).await?;
+    Ok(found[&partition])
 }
 
 /// Queries all leaders concurrently, without retries.
@@ -303,21 +350,31 @@ fn list_offsets_request(
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
 
     #[test]
     fn offset_specs_are_parsed() {
         let spec = |text: &str| text.parse::<OffsetSpec>();
         assert_eq!(spec("earliest"), Ok(OffsetSpec::Earliest));
-        assert_eq!(spec("end"), Ok(OffsetSpec::Latest));
+        assert_eq!(spec(" END\r"), Ok(OffsetSpec::Latest));
         assert_eq!(spec("17"), Ok(OffsetSpec::Offset(17)));
         assert_eq!(spec("-5"), Ok(OffsetSpec::BeforeLatest(5)));
         assert_eq!(
             spec("@1700000000000"),
             Ok(OffsetSpec::Timestamp(1_700_000_000_000))
         );
-        for bad in ["", "middle", "--5", "@", "1.5"] {
+        for bad in ["", "middle", "--5", "@", "1.5", "--1h", "-h", "-1M", "-1y", "@-5"] {
             assert!(spec(bad).is_err(), "{bad:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_duration_counts_back_from_now_but_not_before_1970(hours in 0..200_i64, sign in " ?@?-", unit in "h|H| hours") {
+            let parsed = OffsetSpec::parse(&format!("{sign}{hours}{unit}"), 100 * 3_600_000);
+            prop_assert_eq!(parsed, Ok(OffsetSpec::Timestamp((100 - hours).max(0) * 3_600_000)));
         }
     }
 }

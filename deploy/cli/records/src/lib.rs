@@ -1,6 +1,9 @@
-//! `millrace produce` and `millrace consume`: a producer, and a consumer for every kind of group.
+//! `millrace produce`, `consume` and `replay`: a producer, and a consumer for every kind of group.
 #![deny(clippy::unwrap_used)]
 
 pub mod consume;
 pub mod produce;
+pub mod producer;
+pub mod range;
+pub mod replay;
 pub mod schema_cache;

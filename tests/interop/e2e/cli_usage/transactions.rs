@@ -311,3 +311,23 @@ fn transaction_hidden_by_an_acl_is_not_reported_as_hanging() {
     })
     .unwrap();
 }
+
+#[test]
+fn only_a_committed_record_is_copied_or_replayed() {
+    let cluster = start_cluster(brokers(1));
+    let producer = producer(&cluster.bootstrap(), "billing");
+    write(&producer, &[(0, "aborted")]);
+    producer.abort_transaction(TIMEOUT).unwrap();
+    write(&producer, &[(0, "open")]);
+
+    for (offset, reason) in [
+        (0, "was aborted"),
+        (1, "transaction marker"),
+        (2, "open transaction"),
+    ] {
+        run(&cluster, &format!("produce t --copy-of t:0:{offset}")).expect_exit(1, reason);
+    }
+    let source = "-H __dlq.errors.topic=t -H __dlq.errors.partition=0 -H __dlq.errors.offset=0";
+    run(&cluster, &format!("produce t -p 1 --value aborted {source}")).success();
+    run(&cluster, "replay t -p 1").expect_exit(1, "was aborted");
+}

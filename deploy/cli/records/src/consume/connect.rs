@@ -1,27 +1,32 @@
 //! The connections with which `consume` starts.
 
+use std::collections::BTreeSet;
+
 use cli_client::{Cluster, TopicLeaders};
 use cli_io::error::CliError;
+use cli_io::parse::flatten_lists;
 
 use super::args::ConsumeArgs;
 use super::timeout::ReadTimeout;
 
-/// Connects, and waits until the topic exists.
-pub async fn to_topic(
+/// Connects, and waits until the topics exist.
+pub async fn to_topics(
     args: &ConsumeArgs,
     read_timeout: &ReadTimeout,
-) -> Result<(Cluster, TopicLeaders), CliError> {
+) -> Result<(Cluster, Vec<TopicLeaders>), CliError> {
     let conn_config = args.at.conn_config()?;
     read_timeout.set_wait_reason(Some("no broker has responded yet".to_owned()));
     let mut cluster = Cluster::connect(&conn_config).await?;
-    let on_unknown =
-        || read_timeout.set_wait_reason(Some(format!("the topic {} does not exist", args.topic)));
-    let topic = cluster.wait_for_topic(&args.topic, on_unknown).await?;
-    Ok((cluster, topic))
+    let mut topics = Vec::new();
+    for name in BTreeSet::from_iter(flatten_lists(&args.topics)) {
+        let on_unknown = || read_timeout.set_wait_reason(Some(format!("the topic {name} does not exist")));
+        topics.push(cluster.wait_for_topic(&name, on_unknown).await?);
+    }
+    Ok((cluster, topics))
 }
 
-/// Opens a second connection, so that the requests to a group coordinator do not wait for fetches.
-pub async fn for_coordinator(args: &ConsumeArgs) -> Result<Cluster, CliError> {
+/// Opens another connection, so that the requests for a group or a further topic do not wait for fetches.
+pub async fn again(args: &ConsumeArgs) -> Result<Cluster, CliError> {
     let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
     // Learn the other brokers, in case this one goes down.
     cluster.metadata(&[]).await?;

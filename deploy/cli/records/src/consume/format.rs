@@ -1,9 +1,13 @@
 //! Formats a record with a template or as JSON.
 
+use std::fmt;
+use std::io::{self, Write as _};
 use std::str::FromStr;
 
-use schema_formats::framing::SchemaId;
-use serde_json::{Value, json};
+use base64::display::Base64Display;
+use base64::engine::general_purpose::STANDARD;
+use schema_formats::framing::{RecordPart, SchemaId};
+use wire::batch::{Header, Record};
 
 use super::decoder::Decoded;
 use super::record::ConsumerRecord;
@@ -110,42 +114,130 @@ fn write_headers(record: &ConsumerRecord, out: &mut Vec<u8>) {
     }
 }
 
-/// Formats a record as a line of JSON. The decoded parts are inserted as they are, which keeps their order and their numbers.
-pub fn json_line(record: &ConsumerRecord, decoded: &[Decoded]) -> String {
-    let mut object = json(record);
-    let mut inserted = String::new();
-    for Decoded { part, id, json } in decoded {
-        object
-            .as_object_mut()
-            .and_then(|members| members.remove(part.name()));
-        object[format!("{}_schema", part.name())] = match id {
-            SchemaId::Id(id) => (*id).into(),
-            SchemaId::Guid(guid) => guid.to_string().into(),
-        };
-        inserted += &format!(",\"{}\":{json}", part.name());
-    }
-    let mut line = object.to_string();
-    line.insert_str(line.len() - 1, &inserted);
-    line + "\n"
+/// Appends a record as a line of `consume --json`, from which `produce --from-json` restores its bytes. It allocates
+/// only to grow `out`.
+pub fn write_json(
+    out: &mut Vec<u8>,
+    topic: &str,
+    partition: i32,
+    offset: i64,
+    timestamp: i64,
+    record: &Record<'_>,
+) {
+    let line = JsonLine {
+        topic,
+        partition,
+        offset,
+        timestamp,
+        key: record.key,
+        value: record.value,
+    };
+    line.write(out, record.headers, &[])
+        .expect("writing to a vector cannot fail");
 }
 
-/// Formats a record as a JSON object. Invalid UTF-8 becomes replacement characters.
-fn json(record: &ConsumerRecord) -> Value {
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    let headers: Vec<Value> = record
-        .headers
-        .iter()
-        .map(|(key, value)| json!({ "key": text(key), "value": value.as_deref().map(text) }))
-        .collect();
-    json!({
-        "topic": record.topic,
-        "partition": record.partition,
-        "offset": record.offset,
-        "timestamp": record.timestamp,
-        "key": record.key.as_deref().map(text),
-        "value": record.value.as_deref().map(text),
-        "headers": headers,
-    })
+/// Like [`write_json`], for a record of which schemas may have decoded parts.
+pub(super) fn write_decoded_json(out: &mut Vec<u8>, record: &ConsumerRecord, decoded: &[Decoded]) {
+    let line = JsonLine {
+        topic: &record.topic,
+        partition: record.partition,
+        offset: record.offset,
+        timestamp: record.timestamp,
+        key: record.key.as_deref(),
+        value: record.value.as_deref(),
+    };
+    let headers = record.headers.iter().map(|(key, value)| Header {
+        key,
+        value: value.as_deref(),
+    });
+    line.write(out, headers, decoded)
+        .expect("writing to a vector cannot fail");
+}
+
+struct JsonLine<'a> {
+    topic: &'a str,
+    partition: i32,
+    offset: i64,
+    timestamp: i64,
+    key: Option<&'a [u8]>,
+    value: Option<&'a [u8]>,
+}
+
+impl JsonLine<'_> {
+    fn write<'a>(
+        &self,
+        out: &mut Vec<u8>,
+        headers: impl Iterator<Item = Header<'a>>,
+        decoded: &[Decoded],
+    ) -> io::Result<()> {
+        out.extend(br#"{"headers":["#);
+        for (index, header) in headers.enumerate() {
+            if 0 < index {
+                out.push(b',');
+            }
+            out.push(b'{');
+            write_part(out, RecordPart::Key, Some(header.key), &[])?;
+            out.push(b',');
+            write_part(out, RecordPart::Value, header.value, &[])?;
+            out.push(b'}');
+        }
+        out.extend(b"],");
+        write_part(out, RecordPart::Key, self.key, decoded)?;
+        write!(
+            out,
+            r#","offset":{},"partition":{},"timestamp":{},"topic":"#,
+            self.offset, self.partition, self.timestamp
+        )?;
+        serde_json::to_writer(&mut *out, self.topic)?;
+        out.push(b',');
+        write_part(out, RecordPart::Value, self.value, decoded)?;
+        out.write_all(b"}\n")
+    }
+}
+
+/// Writes a key or a value, and adds its bytes in Base64 unless the text has exactly those.
+fn write_part(
+    out: &mut Vec<u8>,
+    part: RecordPart,
+    bytes: Option<&[u8]>,
+    decoded: &[Decoded],
+) -> io::Result<()> {
+    let name = part.name();
+    write!(out, r#""{name}":"#)?;
+    let Some(bytes) = bytes else {
+        return out.write_all(b"null");
+    };
+    if let Some(Decoded { id, json, .. }) = decoded.iter().find(|decoded| decoded.part == part) {
+        // The JSON is inserted as it is, which keeps its order and its numbers.
+        match id {
+            SchemaId::Id(id) => write!(out, r#"{json},"{name}_schema":{id}"#)?,
+            SchemaId::Guid(guid) => write!(out, r#"{json},"{name}_schema":"{guid}""#)?,
+        }
+    } else if let Ok(text) = str::from_utf8(bytes) {
+        return Ok(serde_json::to_writer(out, text)?);
+    } else {
+        serde_json::to_writer(&mut *out, &format_args!("{}", LossyText(bytes)))?;
+    }
+    write!(
+        out,
+        r#","{name}_base64":"{}""#,
+        Base64Display::new(bytes, &STANDARD)
+    )
+}
+
+/// Displays what `String::from_utf8_lossy` returns, without allocating.
+struct LossyText<'a>(&'a [u8]);
+
+impl fmt::Display for LossyText<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for chunk in self.0.utf8_chunks() {
+            out.write_str(chunk.valid())?;
+            if !chunk.invalid().is_empty() {
+                out.write_str("\u{fffd}")?;
+            }
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -158,6 +250,7 @@ mod tests {
             topic: "orders".to_owned(),
             partition: 3,
             offset: 17,
+            codec: wire::codec::Codec::None,
             timestamp: 1000,
             key: Some(Bytes::from_static(b"k")),
             value: None,
@@ -187,11 +280,20 @@ mod tests {
     }
 
     #[test]
-    fn json_distinguishes_null_from_empty() {
-        let displayed = json(&record());
-        assert_eq!(
-            (displayed["value"].is_null(), &displayed["headers"][1]["value"]),
-            (true, &json!("1"))
+    fn json_has_base64_only_beside_a_part_whose_text_is_not_its_bytes() {
+        let decoded = Decoded {
+            part: RecordPart::Key,
+            id: SchemaId::Id(4),
+            json: "[1.0]".to_owned(),
+        };
+        let mut out = Vec::new();
+        write_decoded_json(&mut out, &record(), &[decoded]);
+        let expected = concat!(
+            r#"{"headers":[{"key":"a","value":null},{"key":"b","value":"1"}],"#,
+            r#""key":[1.0],"key_schema":4,"key_base64":"aw==","#,
+            r#""offset":17,"partition":3,"timestamp":1000,"topic":"orders","value":null}"#,
+            "\n"
         );
+        assert_eq!(String::from_utf8(out).unwrap(), expected);
     }
 }

@@ -1,10 +1,10 @@
-//! `millrace consume`: prints the records of a topic to standard output, standalone or as a group member.
+//! `millrace consume`: prints the records of topics to standard output, standalone or as a group member.
 
 pub mod aborted;
 pub mod args;
 mod connect;
 mod decoder;
-mod format;
+pub mod format;
 mod member;
 mod position;
 mod printer;
@@ -20,16 +20,21 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use cli_client::errors::collect_errors;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
+use cli_io::parse::flatten_lists;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{self, Style, eprint};
+use futures::TryStreamExt as _;
+use futures::stream::FuturesUnordered;
+use tokio::sync::Mutex;
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep, timeout};
 
 use args::ConsumeArgs;
 use decoder::Decoder;
-use member::{GroupMember, HeartbeatOutcome};
+use member::{GroupMember, HeartbeatOutcome, TopicOffsets};
 use printer::Printer;
 use reader::Fetcher;
 use timeout::ReadTimeout;
@@ -52,6 +57,9 @@ pub fn run(args: &ConsumeArgs, style: Style) -> CommandFuture<'_> {
 }
 
 async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
+    if let Some(until) = args.until {
+        args.start().check_range(until)?;
+    }
     let mut interrupt = Interrupt::new()?;
     let read_timeout = Rc::new(ReadTimeout::new(args.timeout));
     let mut printer = Printer::new(args, style, Rc::clone(&read_timeout));
@@ -64,7 +72,7 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     }
     if let Some(group) = &args.share_group {
         share::consume(args, group, &mut printer, &read_timeout, &mut interrupt).await?;
-    } else if let Some((mut fetcher, member)) = read_timeout
+    } else if let Some((mut fetchers, member)) = read_timeout
         .run(&mut interrupt, connect(args, &read_timeout))
         .await?
     {
@@ -72,14 +80,14 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
             None => {
                 let consumed = RefCell::default();
                 read_timeout
-                    .run(&mut interrupt, print_all(&mut fetcher, &mut printer, &consumed))
+                    .run(&mut interrupt, print_all(&mut fetchers, &mut printer, &consumed))
                     .await?;
             }
             Some(member) => {
-                consume_in_group(member, &mut fetcher, &mut printer, &read_timeout, &mut interrupt).await?
+                consume_in_group(member, &mut fetchers, &mut printer, &read_timeout, &mut interrupt).await?
             }
         }
-        fetcher.check_no_corruption()?;
+        collect_errors(fetchers.iter().map(Fetcher::check_no_corruption))?;
     }
     eprint(&format!("{} read", pluralize(read_timeout.printed(), "record")));
     match terminal::check_stdout() {
@@ -90,41 +98,49 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
 }
 
 /// The offset after the last printed record of each partition. It is up to date wherever reading is cancelled.
-type ConsumedOffsets = RefCell<BTreeMap<i32, i64>>;
+type ConsumedOffsets = RefCell<TopicOffsets>;
 
 async fn connect(
     args: &ConsumeArgs,
     read_timeout: &Rc<ReadTimeout>,
-) -> Result<(Fetcher, Option<GroupMember>), CliError> {
-    let (cluster, topic) = connect::to_topic(args, read_timeout).await?;
-    for partition in &args.partitions {
-        topic.check_partition(*partition)?;
-    }
-    let requested: Vec<i32> = if args.partitions.is_empty() {
-        topic.leaders.keys().copied().collect()
-    } else {
-        args.partitions.clone()
-    };
-    let mut fetcher = Fetcher::new(cluster, topic, args, Rc::clone(read_timeout));
-    let Some(group) = &args.group else {
+) -> Result<(Vec<Fetcher>, Option<GroupMember>), CliError> {
+    let (cluster, topics) = connect::to_topics(args, read_timeout).await?;
+    let mut unused = Some(cluster);
+    let mut fetchers = Vec::new();
+    for topic in &topics {
+        let mut requested = flatten_lists(&args.partitions);
+        for partition in &requested {
+            topic.check_partition(*partition)?;
+        }
+        if requested.is_empty() && args.group.is_none() {
+            requested.extend(topic.leaders.keys());
+        }
+        let cluster = match unused.take() {
+            Some(cluster) => cluster,
+            None => connect::again(args).await?,
+        };
+        let mut fetcher = Fetcher::new(cluster, topic.clone(), args, Rc::clone(read_timeout));
         fetcher.assign(&requested, &BTreeMap::new());
-        return Ok((fetcher, None));
+        fetchers.push(fetcher);
+    }
+    let Some(group) = &args.group else {
+        return Ok((fetchers, None));
     };
-    let group_cluster = connect::for_coordinator(args).await?;
-    let member = GroupMember::new(group_cluster, group, args, Rc::clone(read_timeout)).await?;
-    Ok((fetcher, Some(member)))
+    let group_cluster = connect::again(args).await?;
+    let member = GroupMember::new(group_cluster, group, &topics, args, Rc::clone(read_timeout)).await?;
+    Ok((fetchers, Some(member)))
 }
 
 async fn consume_in_group(
     mut member: GroupMember,
-    fetcher: &mut Fetcher,
+    fetchers: &mut [Fetcher],
     printer: &mut Printer,
     read_timeout: &ReadTimeout,
     interrupt: &mut Interrupt,
 ) -> Result<(), CliError> {
     loop {
         let consumed = ConsumedOffsets::default();
-        let task = run_generation(&mut member, fetcher, printer, &consumed);
+        let task = run_generation(&mut member, fetchers, printer, &consumed);
         match read_timeout.run(interrupt, task).await {
             Ok(Some(GenerationEnd::Rebalanced)) => {}
             Ok(Some(GenerationEnd::Lost)) => member.reset(),
@@ -175,23 +191,25 @@ enum GenerationEnd {
 /// Joins the group and reads until the next rebalance.
 async fn run_generation(
     member: &mut GroupMember,
-    fetcher: &mut Fetcher,
+    fetchers: &mut [Fetcher],
     printer: &mut Printer,
     consumed: &ConsumedOffsets,
 ) -> Result<GenerationEnd, CliError> {
-    let partitions = member.join().await?;
-    eprint(&format!(
-        "member {} of {}: partitions {partitions:?}",
-        member.id(),
-        member.group()
-    ));
-    let Some(committed) = member.fetch_committed(&partitions).await? else {
+    let mut assignment = member.join().await?;
+    member.report_assignment(&assignment);
+    let Some(mut committed) = member.fetch_committed(&assignment).await? else {
         return Ok(GenerationEnd::Lost);
     };
-    fetcher.assign(&partitions, &committed);
+    for fetcher in &mut *fetchers {
+        let partitions = assignment.remove(fetcher.topic()).unwrap_or_default();
+        fetcher.assign(
+            &partitions,
+            &committed.remove(fetcher.topic()).unwrap_or_default(),
+        );
+    }
     // Run concurrently, so that an unresponsive coordinator does not delay records.
     let outcome = tokio::select! {
-        printed = print_all(fetcher, printer, consumed) => printed.map(|()| GenerationEnd::Done)?,
+        printed = print_all(fetchers, printer, consumed) => printed.map(|()| GenerationEnd::Done)?,
         outcome = heartbeat_loop(member, consumed) => outcome?,
     };
     if matches!(outcome, GenerationEnd::Rebalanced) {
@@ -228,17 +246,43 @@ async fn heartbeat_loop(
 
 /// Reads and prints records until the printer is done.
 async fn print_all(
-    fetcher: &mut Fetcher,
+    fetchers: &mut [Fetcher],
     printer: &mut Printer,
     consumed: &ConsumedOffsets,
 ) -> Result<(), CliError> {
-    while 0 < printer.records_left() && !fetcher.is_at_end() {
+    let printer = Mutex::new(printer);
+    let mut topics: FuturesUnordered<_> = fetchers
+        .iter_mut()
+        .map(|fetcher| print_topic(fetcher, &printer, consumed))
+        .collect();
+    while topics.try_next().await? == Some(TopicEnd::AllRead) {}
+    Ok(())
+}
+
+/// The reason why a topic is no longer read.
+#[derive(PartialEq)]
+enum TopicEnd {
+    AllRead,
+    PrinterDone,
+}
+
+async fn print_topic(
+    fetcher: &mut Fetcher,
+    printer: &Mutex<&mut Printer>,
+    consumed: &ConsumedOffsets,
+) -> Result<TopicEnd, CliError> {
+    while 0 < printer.lock().await.records_left() {
+        if fetcher.is_at_end() {
+            return Ok(TopicEnd::AllRead);
+        }
         // Let heartbeats and Ctrl-C run even while a slow output consumes a large response.
         tokio::task::yield_now().await;
         let records = fetcher.poll().await?;
+        let mut printer = printer.lock().await;
         printer.prepare(&records).await?;
         let printed = printer.print(&records);
         let mut consumed = consumed.borrow_mut();
+        let consumed = consumed.entry(fetcher.topic().to_owned()).or_default();
         match (records.get(printed), records.last()) {
             // The remaining records are left for the next consumer.
             (Some(next), _) => drop(consumed.insert(next.partition, next.offset)),
@@ -249,7 +293,7 @@ async fn print_all(
             (None, _) => consumed.extend(fetcher.positions()),
         }
     }
-    Ok(())
+    Ok(TopicEnd::PrinterDone)
 }
 
 fn ticker(period: Duration) -> Interval {

@@ -18,7 +18,7 @@ pub struct PartitionPosition {
     pub is_validated: bool,
     /// True if the offset range must be fetched before reading.
     pub needs_offsets: bool,
-    /// The readable end offset when reading started.
+    /// The readable end offset when reading started, or the offset of `--until` if that is lower.
     pub end: Option<i64>,
     /// True if the offset from the command line is past the end.
     pub is_past_end: bool,

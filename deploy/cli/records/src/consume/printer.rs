@@ -90,7 +90,7 @@ impl Printer {
             .map(|decoder| decoder.decode(record))
             .unwrap_or_default();
         if self.style == Style::Json {
-            text.extend_from_slice(format::json_line(record, &decoded).as_bytes());
+            format::write_decoded_json(text, record, &decoded);
             return;
         }
         let mut record = Cow::Borrowed(record);

@@ -50,13 +50,20 @@ struct InFlightFetch {
     fetch_offsets: BTreeMap<i32, i64>,
 }
 
-type FetchResult = Result<(Client, OffsetResults<PartitionOffsets>, FetchResponse), CliError>;
+/// The offsets of partitions, resolved for the start position and for `--until`.
+struct ResolvedOffsets {
+    start: OffsetResults<PartitionOffsets>,
+    until: OffsetResults<PartitionOffsets>,
+}
+
+type FetchResult = Result<(Client, ResolvedOffsets, FetchResponse), CliError>;
 
 /// Reads partitions of one topic.
 pub struct Fetcher {
     cluster: Cluster,
     topic: TopicLeaders,
     start: OffsetSpec,
+    until: Option<OffsetSpec>,
     stops_at_end: bool,
     isolation: IsolationLevel,
     partitions: BTreeMap<i32, PartitionPosition>,
@@ -85,7 +92,8 @@ impl Fetcher {
             cluster,
             topic,
             start: args.start(),
-            stops_at_end: args.exit_at_end,
+            until: args.until.filter(|until| *until != OffsetSpec::Latest),
+            stops_at_end: args.stops_at_end(),
             isolation: args.isolation,
             partitions: BTreeMap::new(),
             in_flight: BTreeMap::new(),
@@ -97,6 +105,11 @@ impl Fetcher {
             retry: Retry::every(RETRY_BACKOFF),
             read_timeout,
         }
+    }
+
+    /// Returns the name of the topic.
+    pub fn topic(&self) -> &str {
+        &self.topic.name
     }
 
     /// Replaces the assignment. Partitions without a committed offset use the start position.
@@ -183,7 +196,8 @@ impl Fetcher {
         let blocked = |(partition, state): (&i32, &PartitionPosition)| {
             Some(blocked_message(&self.topic.name, *partition, state.blocked_from?))
         };
-        self.read_timeout.set_wait_reason(
+        self.read_timeout.set_fetch_problem(
+            &self.topic.name,
             reason
                 .clone()
                 .or_else(|| self.partitions.iter().find_map(blocked)),
@@ -233,6 +247,9 @@ impl Fetcher {
             .iter_mut()
             .filter(|(_, state)| !state.awaits_metadata && !state.is_corrupt)
         {
+            if self.stops_at_end && state.is_at_end() {
+                continue;
+            }
             let position = if state.needs_offsets { None } else { state.position };
             match (self.topic.leader(*partition), position) {
                 (None, _) => state.back_off(no_leader_message(&self.topic.name, *partition)),
@@ -255,13 +272,22 @@ impl Fetcher {
             let client = self.cluster.checkout(leader);
             let name = self.topic.name.clone();
             let start = self.start;
+            let until = self.until;
             let lookups = in_flight.offset_lookups.clone();
             let isolation = self.isolation;
             let request = (!in_flight.fetch_offsets.is_empty())
                 .then(|| fetch_request(&self.topic, &in_flight.fetch_offsets, isolation, FETCH_LIMITS));
             let task = async move {
                 let mut client = client.await?;
-                let ranges = offsets::query_leader(&mut client, &name, &lookups, start, isolation).await?;
+                let mut resolve =
+                    async |spec| offsets::query_leader(&mut client, &name, &lookups, spec, isolation).await;
+                let ranges = ResolvedOffsets {
+                    start: resolve(start).await?,
+                    until: match until {
+                        Some(until) => resolve(until).await?,
+                        None => OffsetResults::new(),
+                    },
+                };
                 let fetched = match request {
                     Some(request) => client.call(FETCH_VERSION, &request).await?.1,
                     None => FetchResponse::default(),
@@ -285,7 +311,7 @@ impl Fetcher {
         let reason = match result {
             Ok((client, mut ranges, fetched)) if !fetched.error_code.is_error() => {
                 self.cluster.checkin(leader, client);
-                ranges.retain(|item, _| self.partitions[item].needs_offsets);
+                ranges.start.retain(|item, _| self.partitions[item].needs_offsets);
                 self.reset_positions(ranges)?;
                 return self.buffer_response(&fetched, &in_flight.fetch_offsets);
             }
@@ -312,26 +338,25 @@ impl Fetcher {
             .expect("a fetched partition must be assigned to this reader")
     }
 
-    fn reset_positions(&mut self, ranges: OffsetResults<PartitionOffsets>) -> Result<(), CliError> {
+    fn reset_positions(&mut self, mut ranges: ResolvedOffsets) -> Result<(), CliError> {
         let start = self.start;
         let name = self.topic.name.clone();
         let mut warnings = Vec::new();
-        for (partition, range) in ranges {
-            if let Ok(range) = &range
-                && self.stops_at_end
-                && range.readable_end < range.end
-            {
+        for (partition, range) in ranges.start {
+            let (mut range, until) = match (range, ranges.until.remove(&partition).transpose()) {
+                (Ok(range), Ok(until)) => (range, until),
+                (Err(reason), _) | (_, Err(reason)) => {
+                    self.partition_mut(partition).back_off(reason);
+                    continue;
+                }
+            };
+            let end = until.map_or(range.end, |until| until.resolved.min(range.end));
+            if self.stops_at_end && range.readable_end < end {
                 warnings.push(blocked_message(&name, partition, range.readable_end));
             }
-            let state = self.partition_mut(partition);
-            match range {
-                Ok(range) => warnings.extend(
-                    state
-                        .reset_position(range, start)
-                        .map(|what| format!("{name}-{partition}: {what}")),
-                ),
-                Err(reason) => state.back_off(reason),
-            }
+            range.readable_end = range.readable_end.min(end);
+            let moved = self.partition_mut(partition).reset_position(range, start);
+            warnings.extend(moved.map(|what| format!("{name}-{partition}: {what}")));
         }
         if let OffsetSpec::Offset(offset) = start
             && self.partitions.values().all(|state| state.is_past_end)
@@ -408,7 +433,13 @@ impl Fetcher {
                 let reached = decode_records(&self.topic.name, partition, &batch, position, &mut records);
                 Ok((reached.map_err(|error| error.to_string())?, batch))
             });
+            let end = self.partitions[&partition].end.unwrap_or(i64::MAX);
             match read {
+                Ok((reached, _)) if self.stops_at_end && end <= reached => {
+                    records.retain(|record| record.offset < end);
+                    self.partition_mut(partition).position = Some(end.max(position));
+                    self.buffered.retain(|(owner, _)| *owner != partition);
+                }
                 Ok((reached, fetched)) => {
                     self.partition_mut(partition).position = Some(reached);
                     if reached <= fetched.batch.header.last_offset() {

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use wire::batch::Batch;
+use wire::codec::Codec;
 
 /// The maximum bytes of records returned at once, except for a single larger record. A compressed batch can expand
 /// greatly.
@@ -13,6 +14,8 @@ pub struct ConsumerRecord {
     pub topic: String,
     pub partition: i32,
     pub offset: i64,
+    /// The codec of its batch.
+    pub codec: Codec,
     /// In ms since 1970.
     pub timestamp: i64,
     pub key: Option<Bytes>,
@@ -59,8 +62,24 @@ pub fn decode_records(
         size += record.key.map_or(0, <[u8]>::len)
             + record.value.map_or(0, <[u8]>::len)
             + size_of::<ConsumerRecord>();
-        let time = record_timestamp(&batch.header, record.timestamp_delta);
-        records.push(to_consumer_record(topic, partition, offset, time, &record));
+        let mut headers = Vec::new();
+        for header in record.headers {
+            size += header.key.len() + header.value.map_or(0, <[u8]>::len) + 2 * size_of::<Bytes>();
+            headers.push((
+                Bytes::copy_from_slice(header.key),
+                header.value.map(Bytes::copy_from_slice),
+            ));
+        }
+        records.push(ConsumerRecord {
+            topic: topic.to_owned(),
+            partition,
+            offset,
+            codec: batch.header.attributes.codec().unwrap_or(Codec::None),
+            timestamp: record_timestamp(&batch.header, record.timestamp_delta),
+            key: record.key.map(Bytes::copy_from_slice),
+            value: record.value.map(Bytes::copy_from_slice),
+            headers,
+        });
     }
     Ok(next)
 }
@@ -70,27 +89,5 @@ pub fn record_timestamp(header: &wire::batch::BatchHeader, delta: i64) -> i64 {
     match header.attributes.timestamp_type() {
         wire::batch::TimestampType::CreateTime => header.base_timestamp.wrapping_add(delta),
         wire::batch::TimestampType::LogAppendTime => header.max_timestamp,
-    }
-}
-
-fn to_consumer_record(
-    topic: &str,
-    partition: i32,
-    offset: i64,
-    timestamp: i64,
-    record: &wire::batch::Record<'_>,
-) -> ConsumerRecord {
-    let bytes = |part: Option<&[u8]>| part.map(Bytes::copy_from_slice);
-    let headers = record
-        .headers
-        .map(|header| (Bytes::copy_from_slice(header.key), bytes(header.value)));
-    ConsumerRecord {
-        topic: topic.to_owned(),
-        partition,
-        offset,
-        timestamp,
-        key: bytes(record.key),
-        value: bytes(record.value),
-        headers: headers.collect(),
     }
 }

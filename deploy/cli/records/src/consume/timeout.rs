@@ -1,6 +1,7 @@
 //! Enforces `--timeout` for any wait between records, and stops immediately on Ctrl-C.
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cli_io::error::CliError;
@@ -21,6 +22,8 @@ pub struct ReadTimeout {
     last_record_at: Cell<Moment>,
     printed: Cell<u64>,
     wait_reason: RefCell<Option<String>>,
+    /// By topic, so that a healthy topic does not hide the problem of another.
+    fetch_problems: RefCell<BTreeMap<String, String>>,
 }
 
 impl ReadTimeout {
@@ -32,6 +35,7 @@ impl ReadTimeout {
             last_record_at: Cell::new(clock.now()),
             printed: Cell::new(0),
             wait_reason: RefCell::default(),
+            fetch_problems: RefCell::default(),
             clock,
         }
     }
@@ -45,6 +49,16 @@ impl ReadTimeout {
     /// Sets the reason to include in a timeout error. `None` means that there are simply no new records.
     pub fn set_wait_reason(&self, what: Option<String>) {
         self.wait_reason.replace(what);
+    }
+
+    /// Like [`Self::set_wait_reason`], for the fetches of one topic.
+    pub fn set_fetch_problem(&self, topic: &str, problem: Option<String>) {
+        self.set_wait_reason(None);
+        let mut problems = self.fetch_problems.borrow_mut();
+        match problem {
+            Some(problem) => problems.insert(topic.to_owned(), problem),
+            None => problems.remove(topic),
+        };
     }
 
     /// Returns the number of printed records.
@@ -80,6 +94,7 @@ impl ReadTimeout {
                 let wait_reason = self.wait_reason.borrow();
                 let reason = wait_reason
                     .as_ref()
+                    .or(self.fetch_problems.borrow().values().next())
                     .map_or_else(String::new, |what| format!("; last status: {what}"));
                 let limit = limit.as_secs_f64();
                 let read = pluralize(self.printed(), "record");

@@ -2,32 +2,51 @@
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use cli_client::options::{Acks, BootstrapArgs, parse_key_value};
 use cli_io::parse::parse_duration;
 use encoding_rs::Encoding;
 use wire::codec::Codec;
 
+use crate::producer::ProducerRecord;
+use crate::range::lookup::RecordAddress;
+
+/// The options that apply only to standard input.
+const INPUT_OPTIONS: [&str; 8] = [
+    "key_separator",
+    "throughput",
+    "encoding",
+    "raw",
+    "skip_empty",
+    "from_json",
+    "keep_partition",
+    "keep_timestamp",
+];
+
 /// Options of `produce`.
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("keys").args(["key", "key_separator"])))]
 pub struct ProduceArgs {
     /// Connection options.
     #[command(flatten)]
     pub at: BootstrapArgs,
     /// The topic, which must exist.
     pub topic: String,
+    /// Has no effect, so that `-t TOPIC` works as in kcat.
+    #[arg(short = 't', hide = true)]
+    pub topic_follows: bool,
     /// Separator between the key and the value in each line; by default, records have no key.
-    #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    #[arg(short = 'K', long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub key_separator: Option<String>,
     /// Write all records to this partition. By default, records are partitioned by key, and records without a key go to
     /// one partition per batch.
-    #[arg(long, value_name = "N")]
+    #[arg(short, long, value_name = "N")]
     pub partition: Option<i32>,
     /// Acknowledgements required before a record counts as written.
     #[arg(long, value_enum, default_value_t = Acks::All)]
     pub acks: Acks,
     /// Compression codec: none, gzip, snappy, lz4 or zstd.
-    #[arg(long, value_name = "CODEC", default_value = "none", value_parser = parse_codec)]
+    #[arg(short = 'z', long, value_name = "CODEC", default_value = "none", value_parser = parse_codec)]
     pub compression: Codec,
     /// Disable idempotence: a retry after a lost response may write duplicates.
     #[arg(long)]
@@ -48,18 +67,34 @@ pub struct ProduceArgs {
     /// Skip empty or blank lines. With --key-separator, they are always skipped.
     #[arg(long)]
     pub skip_empty: bool,
+    /// Read each line as a record in the form that `consume --json` prints, with its key, value and headers.
+    #[arg(long, conflicts_with_all = ["keys", "raw", "tombstone"])]
+    pub from_json: bool,
+    /// Write each record of --from-json to the partition that it names.
+    #[arg(long, requires = "from_json", conflicts_with_all = ["partition", "keys", "raw"])]
+    pub keep_partition: bool,
+    /// Give each record of --from-json the timestamp that it names, instead of the current time.
+    #[arg(long, requires = "from_json", conflicts_with_all = ["keys", "raw"])]
+    pub keep_timestamp: bool,
     /// Write one record with this value, which may have several lines, instead of reading standard input.
-    #[arg(long, value_name = "TEXT", allow_hyphen_values = true,
-        conflicts_with_all = ["key_separator", "throughput", "encoding", "raw", "skip_empty"])]
+    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with_all = INPUT_OPTIONS)]
     pub value: Option<String>,
-    /// The key of the record of --value.
-    #[arg(long, value_name = "TEXT", allow_hyphen_values = true, requires = "value")]
+    /// Write a null value, which deletes its key from a compacted topic: once for --key, or with --key-separator for each
+    /// line whose value is empty.
+    #[arg(short = 'Z', long, requires = "keys", conflicts_with = "value")]
+    pub tombstone: bool,
+    /// Write one record with the key, value and headers of this record, instead of reading standard input.
+    #[arg(long, value_name = "TOPIC:PARTITION:OFFSET", conflicts_with_all = INPUT_OPTIONS,
+        conflicts_with_all = ["value", "tombstone", "key", "encode", "encode_key"])]
+    pub copy_of: Option<RecordAddress>,
+    /// The key of every record.
+    #[arg(short, long, value_name = "TEXT", allow_hyphen_values = true)]
     pub key: Option<String>,
-    /// A header of the record of --value; may be repeated.
-    #[arg(long = "header", value_name = "NAME=VALUE", allow_hyphen_values = true, requires = "value", value_parser = parse_key_value)]
+    /// A header to add to every record; may be repeated.
+    #[arg(short = 'H', long = "header", value_name = "NAME=VALUE", allow_hyphen_values = true, value_parser = parse_key_value)]
     pub headers: Vec<(String, String)>,
-    /// Check the record of --value and show its partition, without writing it.
-    #[arg(long, requires = "value")]
+    /// Check the records and show where they would go, without writing them.
+    #[arg(long)]
     pub dry_run: bool,
     /// Read each value as JSON, and write it in the format of the latest schema of the subject TOPIC-value.
     #[arg(long)]
@@ -82,6 +117,27 @@ pub struct ProduceArgs {
 }
 
 impl ProduceArgs {
+    /// Returns true if the options describe one record, so that standard input is not read.
+    pub(super) const fn has_single_record(&self) -> bool {
+        self.value.is_some() || self.copy_of.is_some() || self.tombstone && self.key.is_some()
+    }
+
+    /// Applies the options that are the same for every record.
+    pub(super) fn apply_to(&self, record: &mut ProducerRecord) {
+        record.partition = self.partition.or(record.partition);
+        if self.compression != Codec::None {
+            record.codec = self.compression;
+        }
+        if let Some(key) = &self.key {
+            record.key = Some(key.clone().into());
+        }
+        for (name, value) in &self.headers {
+            record
+                .headers
+                .push((name.clone().into(), Some(value.clone().into())));
+        }
+    }
+
     /// Returns the time to wait for a response. `--timeout 0` means a single attempt, which still needs some time.
     pub const fn request_timeout(&self) -> Duration {
         if self.timeout.is_zero() {

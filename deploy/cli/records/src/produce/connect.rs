@@ -1,17 +1,12 @@
 //! Prepares a producer: its connection, its topic and its producer ID.
 
-use std::collections::BTreeMap;
-
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::options::Acks;
-use cli_client::{Cluster, TopicLeaders, producer_id};
+use cli_client::{Cluster, producer_id};
 use cli_io::error::CliError;
 
-use super::accumulator::IdempotentProducer;
 use super::args::ProduceArgs;
-use super::sender::timeout_error;
-
-type ProducerSession = (Cluster, TopicLeaders, Option<IdempotentProducer>);
+use crate::producer::{Producer, ProducerConfig, timeout_error};
 
 /// Connects within the timeout of `args`.
 ///
@@ -20,7 +15,7 @@ type ProducerSession = (Cluster, TopicLeaders, Option<IdempotentProducer>);
 pub async fn connect(
     conn_config: &ConnectionConfig,
     args: &ProduceArgs,
-) -> Result<ProducerSession, CliError> {
+) -> Result<(Cluster, Producer), CliError> {
     let mut reason = "no broker responds";
     let begun = tokio::time::timeout(
         args.request_timeout(),
@@ -35,26 +30,26 @@ async fn connect_and_init(
     conn_config: &ConnectionConfig,
     args: &ProduceArgs,
     reason: &mut &str,
-) -> Result<ProducerSession, CliError> {
+) -> Result<(Cluster, Producer), CliError> {
     let mut cluster = Cluster::connect(conn_config).await?;
     let on_unknown = || *reason = "the topic does not exist; create it with `millrace topic create`";
     let topic = cluster.wait_for_topic(&args.topic, on_unknown).await?;
     if let Some(only) = args.partition {
         topic.check_partition(only)?;
     }
-    if args.dry_run || args.acks != Acks::All || args.no_idempotence {
-        return Ok((cluster, topic, None));
-    }
-    *reason = "cannot get a producer id; run `millrace status` to check that the controllers have a quorum";
-    let (id, epoch) = producer_id::init(&mut cluster).await?;
-    let next = BTreeMap::new();
-    Ok((
-        cluster,
-        topic,
-        Some(IdempotentProducer {
-            id,
-            epoch,
-            next_sequences: next,
-        }),
-    ))
+    let config = ProducerConfig {
+        acks: args.acks,
+        delivery_timeout: args.timeout,
+        request_timeout: args.request_timeout(),
+    };
+    let producer = if args.dry_run {
+        Producer::dry_run(&mut cluster, topic, config).await?
+    } else if args.acks != Acks::All || args.no_idempotence {
+        Producer::new(topic, config, None)
+    } else {
+        *reason =
+            "cannot get a producer id; run `millrace status` to check that the controllers have a quorum";
+        Producer::new(topic, config, Some(producer_id::init(&mut cluster).await?))
+    };
+    Ok((cluster, producer))
 }

@@ -1,6 +1,5 @@
 //! `millrace produce --encode`: converts keys and values from JSON by their schemas.
 
-use std::borrow::Cow;
 use std::error::Error;
 use std::fmt;
 
@@ -13,6 +12,7 @@ use schema_formats::{ParsedSchema, SchemaType};
 use serde_json::{Value, json};
 
 use super::args::ProduceArgs;
+use crate::producer::ProducerRecord;
 
 /// The base against which a JSON Schema's references are resolved. Nothing is fetched from it.
 const ROOT_URL: &str = "http://registry.invalid/schema";
@@ -23,9 +23,6 @@ pub struct Encoders {
     key: Option<Encoder>,
     value: Option<Encoder>,
 }
-
-/// The key and the value as they are written.
-pub type EncodedRecord<'a> = (Option<Cow<'a, [u8]>>, Cow<'a, [u8]>);
 
 struct Encoder {
     part: RecordPart,
@@ -84,15 +81,13 @@ impl Encoders {
     ///
     /// # Errors
     /// The reason why a part does not match its schema.
-    pub fn encode<'a>(&self, key: Option<&'a [u8]>, value: &'a [u8]) -> Result<EncodedRecord<'a>, String> {
-        let encode = |encoder: &Option<Encoder>, text: &'a [u8]| match encoder {
-            Some(encoder) => encoder.encode(text).map(Cow::Owned),
-            None => Ok(Cow::Borrowed(text)),
-        };
-        Ok((
-            key.map(|key| encode(&self.key, key)).transpose()?,
-            encode(&self.value, value)?,
-        ))
+    pub fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
+        for (encoder, part) in [(&self.key, &mut record.key), (&self.value, &mut record.value)] {
+            if let (Some(encoder), Some(text)) = (encoder, part) {
+                *text = encoder.encode(text)?.into();
+            }
+        }
+        Ok(())
     }
 }
 

@@ -1,15 +1,11 @@
 //! `millrace produce`: writes the lines of standard input to a topic as records.
-//!
-//! The producer is idempotent by default, so a batch that is retried after a lost response is written once. Keyed
-//! records go to the same partitions as with Kafka's producer.
 
-mod accumulator;
 pub mod args;
 mod connect;
 mod encoder;
 mod input;
-mod murmur;
-mod sender;
+mod json;
+mod lines;
 pub mod single;
 
 use std::thread::JoinHandle;
@@ -23,11 +19,11 @@ use host::{Clock, OsClock};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
-use accumulator::Accumulator;
+use crate::producer::PartitionWritten;
 use args::ProduceArgs;
 use encoder::Encoders;
 use input::InputFormat;
-use sender::{PartitionWritten, Sender};
+use lines::LineParser;
 
 /// The number of lines buffered between the reader and the sender.
 const LINE_BUFFER: usize = 8192;
@@ -42,18 +38,19 @@ struct ProduceSummary {
     bytes: u64,
     seconds: f64,
     partitions: Vec<PartitionWritten>,
+    written: bool,
 }
 
-/// Sends the record of `--value`, or else standard input until it ends.
+/// Sends the record that the options describe, or else standard input until it ends.
 ///
 /// # Errors
-/// Fails if a record cannot be written or a line lacks a required key. Records that were already written remain.
+/// Fails if a record cannot be written or a line is invalid. Records that were already written remain.
 pub fn run(args: &ProduceArgs, style: Style) -> CommandFuture<'_> {
     Box::pin(execute(args, style))
 }
 
 async fn execute(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
-    if args.value.is_none() {
+    if !args.has_single_record() {
         return send_stdin(args, style).await;
     }
     let record = single::produce(&args.at.conn_config()?, args).await?;
@@ -67,68 +64,75 @@ async fn execute(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
 async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let clock = OsClock::new();
     let started = clock.now();
-    let (mut cluster, topic, producer) = connect::connect(&args.at.conn_config()?, args).await?;
-    let encoders = Encoders::fetch(cluster.any(), args).await?;
+    let (mut cluster, mut producer) = connect::connect(&args.at.conn_config()?, args).await?;
+    let mut parser = LineParser {
+        args,
+        encoders: Encoders::fetch(cluster.any(), args).await?,
+        line_count: 0,
+    };
     let (mut lines, reading) = start_stdin_reader(args)?;
-    let mut accumulator = Accumulator::new(args, &topic, producer, encoders);
-    let mut sender = Sender::new(cluster, topic, args);
     let mut pending = Vec::new();
-    let mut ended = false;
-    let mut records = 0_u64;
-    let mut bytes = 0_u64;
-    while !(ended && pending.is_empty()) {
-        if pending.is_empty() {
-            match args.throughput {
-                None => ended = lines.recv_many(&mut pending, LINE_BUFFER).await == 0,
-                Some(rate) => {
-                    let due = records_due(rate, clock.now().since(started)).saturating_sub(records);
-                    if due == 0 {
-                        tokio::time::sleep(THROTTLE_INTERVAL).await;
-                        continue;
-                    }
-                    let max_lines = usize::try_from(due).unwrap_or(LINE_BUFFER).min(LINE_BUFFER);
-                    ended = lines.recv_many(&mut pending, max_lines).await == 0;
+    loop {
+        let due = args
+            .throughput
+            .map_or(u64::MAX, |rate| records_due(rate, clock.now().since(started)));
+        let lines_max = due
+            .saturating_sub(producer.written.records)
+            .min(LINE_BUFFER as u64);
+        if lines_max == 0 {
+            tokio::time::sleep(THROTTLE_INTERVAL).await;
+            continue;
+        }
+        if lines.recv_many(&mut pending, lines_max as usize).await == 0 {
+            break;
+        }
+        let now_ms = clock.wall().0;
+        for line in pending.drain(..) {
+            match parser.parse(line.into(), &producer.topic, now_ms) {
+                Ok(Some(record)) => producer.send(&mut cluster, record).await?,
+                Ok(None) => {}
+                Err(reason) if args.dry_run => return Err(CliError::Failed(reason)),
+                Err(reason) => {
+                    producer.flush(&mut cluster).await?;
+                    return Err(CliError::Failed(format!(
+                        "{reason}; all earlier lines were sent, and no later line was"
+                    )));
                 }
             }
-            // Reverse the lines, so that they can be popped cheaply from the end.
-            pending.reverse();
         }
-        let batches = accumulator.drain(&mut pending, clock.wall().0)?;
-        for batch in &batches {
-            records += batch.lines.len() as u64;
-            bytes += batch.uncompressed_bytes as u64;
-        }
-        sender.send(batches).await?;
-        accumulator.limit_batch_size(sender.min_rejected_bytes);
+        producer.flush(&mut cluster).await?;
     }
     reading.join().expect("the reader thread does not panic")?;
-    let seconds = clock.now().since(started).as_secs_f64();
-    let topic = args.topic.clone();
-    let partitions = sender.written.into_values().collect();
-    print_summary(
-        &ProduceSummary {
-            topic,
-            records,
-            bytes,
-            seconds,
-            partitions,
-        },
-        style,
-    );
+    let summary = ProduceSummary {
+        topic: producer.topic.name,
+        records: producer.written.records,
+        bytes: producer.written.bytes,
+        seconds: clock.now().since(started).as_secs_f64(),
+        partitions: producer.written.partitions.into_values().collect(),
+        written: !args.dry_run,
+    };
+    print_summary(&summary, style);
     Ok(())
 }
 
-fn print_summary(written: &ProduceSummary, style: Style) {
+fn print_summary(summary: &ProduceSummary, style: Style) {
+    let amount = format!(
+        "{}, {}",
+        pluralize(summary.records, "record"),
+        pluralize(summary.bytes, "byte")
+    );
+    let place = format!(
+        "{} of {}",
+        pluralize(summary.partitions.len(), "partition"),
+        summary.topic
+    );
     match style {
-        Style::Json => print_json(written),
-        Style::Text => print(&format!(
-            "{}, {} written to {} of {} in {:.3} s",
-            pluralize(written.records, "record"),
-            pluralize(written.bytes, "byte"),
-            pluralize(written.partitions.len(), "partition"),
-            written.topic,
-            written.seconds
+        Style::Json => print_json(summary),
+        Style::Text if summary.written => print(&format!(
+            "{amount} written to {place} in {:.3} s",
+            summary.seconds
         )),
+        Style::Text => print(&format!("would write {amount} to {place}")),
     }
 }
 
@@ -148,23 +152,11 @@ fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Vec<u8>>, Re
     } else {
         InputFormat::Text(args.encoding)
     };
-    // Blank and non-UTF-8 lines may be intentional, so send them unchanged and warn once about each kind.
-    let mut blank = (!args.raw && !args.skip_empty && !args.encode && args.key_separator.is_none())
-        .then_some("is blank and is sent as a record; use --skip-empty to skip blank lines");
-    let mut non_utf8 = (!args.raw).then_some(
-        "is not UTF-8 text and is sent unchanged; use --encoding (such as --encoding latin1) to convert the input",
-    );
+    let mut warnings = lines::warnings(args);
     let reading = task::spawn_thread("stdin", move || {
         let mut number = 1_u64;
         let ended = input::for_each_line(std::io::stdin().lock(), format, |line| {
-            let warning = if blank.is_some() && line.trim_ascii().is_empty() {
-                blank.take()
-            } else if non_utf8.is_some() && (line.contains(&0) || str::from_utf8(&line).is_err()) {
-                non_utf8.take()
-            } else {
-                None
-            };
-            if let Some(warning) = warning {
+            for (_, warning) in warnings.extract_if(.., |(applies, _)| applies(&line)) {
                 eprint(&format!("warning: line {number} {warning}"));
             }
             number += 1;

@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cli_client::Cluster;
 use cli_client::mirrors::MirroredPartition;
-use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
-use cli_client::{Cluster, TopicLeaders};
+use cli_client::offsets::bounds;
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
+use cli_records::range::records::RecordReader;
 use serde::Serialize;
 
-use super::records::RecordReader;
+use super::records::{marked_copy, origin_in};
 use super::writer::Writer;
-use crate::mirror::reader::BatchReader;
 use crate::mirror::source::at_source;
 
 /// Progress is offered to the reporter once in this many records.
@@ -72,16 +72,9 @@ impl PartitionCopy {
             ..Self::default()
         };
         let start = promoted_at.max(theirs.start);
-        let batches = BatchReader::new(
-            source,
-            &mut topic,
-            index,
-            start..theirs.end,
-            IsolationLevel::ReadCommitted,
-        );
-        let mut records = RecordReader::new(batches, start);
+        let mut records = RecordReader::new(source, &mut topic, index, start..theirs.end);
         while let Some(record) = records.next().await.map_err(at_source)? {
-            if let Some(offset) = record.origin_in(origin) {
+            if let Some(offset) = origin_in(&record, origin) {
                 copy.already_copied += 1;
                 copy.resume_at = offset.saturating_add(1);
                 copy.convert(offset, record.offset);
@@ -106,40 +99,37 @@ impl PartitionCopy {
         let index = self.partition;
         let mut topic = local.topic(&self.topic).await?;
         let ours = bounds(local, &topic, index).await?;
-        let mut writer = Writer {
-            topic: source.topic(&self.topic).await.map_err(at_source)?,
-            source,
-            index,
-            origin: topic.id,
-            executes,
-            next_offset: self.source_end,
-            batch: None,
-        };
+        let origin = topic.id;
         let start = self.resume_at.max(ours.start);
         self.deleted_offsets = start.abs_diff(self.resume_at);
-        let batches = BatchReader::new(
-            local,
-            &mut topic,
-            index,
-            start..ours.readable_end,
-            IsolationLevel::ReadCommitted,
-        );
-        let mut records = RecordReader::new(batches, start);
+        let mut writer = None;
+        if executes && start < ours.readable_end {
+            writer = Some(
+                Writer::new(source, (&self.topic, index), self.source_end)
+                    .await
+                    .map_err(at_source)?,
+            );
+        }
+        let mut records = RecordReader::new(local, &mut topic, index, start..ours.readable_end);
         while let Some(record) = records.next().await? {
-            let source_offset = writer.push(&record).await?;
-            self.convert(record.offset, source_offset);
+            let offset = record.offset;
+            if let Some(writer) = &mut writer {
+                writer
+                    .push(marked_copy(record, origin))
+                    .await
+                    .map_err(at_source)?;
+            }
+            self.convert(offset, self.source_end);
+            self.source_end += 1;
             self.records += 1;
             if self.records.is_multiple_of(RECORDS_PER_REPORT) {
-                progress.maybe_report(&format!(
-                    "{} is at offset {} of {}",
-                    self.name(),
-                    record.offset,
-                    ours.end
-                ));
+                progress.maybe_report(&format!("{} is at offset {offset} of {}", self.name(), ours.end));
             }
         }
-        writer.flush().await?;
-        self.convert(i64::MAX, writer.next_offset);
+        if let Some(writer) = &mut writer {
+            writer.flush().await.map_err(at_source)?;
+        }
+        self.convert(i64::MAX, self.source_end);
         Ok(())
     }
 
@@ -165,17 +155,4 @@ impl PartitionCopy {
             self.converted.insert(position, source_offset);
         }
     }
-}
-
-async fn bounds(
-    cluster: &mut Cluster,
-    topic: &TopicLeaders,
-    index: i32,
-) -> Result<PartitionOffsets, CliError> {
-    let isolation = IsolationLevel::ReadCommitted;
-    let mut found =
-        offsets::resolve_with_isolation(cluster, topic, &[index], OffsetSpec::Earliest, isolation).await?;
-    found
-        .remove(&index)
-        .ok_or_else(|| CliError::Failed("its leader lists no offsets".to_owned()))
 }

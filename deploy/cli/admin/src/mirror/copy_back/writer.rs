@@ -1,96 +1,63 @@
 //! Writes copies of records to the source.
 
-use bytes::Bytes;
-use cli_client::errors::check_error;
-use cli_client::{Cluster, TopicLeaders};
+use std::time::Duration;
+
+use cli_client::{Cluster, producer_id};
 use cli_io::error::CliError;
-use ids::Uuid;
-use wire::Records;
-use wire::batch::BatchBuilder;
-use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
+use cli_records::producer::{Producer, ProducerConfig, ProducerRecord};
 
-use super::records::CommittedRecord;
-use crate::mirror::source::at_source;
-
-/// A batch is sent at this size before compression.
-const BATCH_BYTES: usize = 128 << 10;
-const PRODUCE_TIMEOUT_MS: i32 = 30_000;
-/// The last version that names topics.
-const PRODUCE_VERSION: i16 = 12;
-
-/// Appends to one partition of the source. It never retries, because the next run finds what was written.
+/// Appends to one partition of the source, and checks that no other producer does.
 pub(super) struct Writer<'a> {
-    pub source: &'a mut Cluster,
-    pub topic: TopicLeaders,
-    pub index: i32,
-    /// The ID of the local topic.
-    pub origin: Uuid,
-    pub executes: bool,
-    pub next_offset: i64,
-    pub batch: Option<BatchBuilder>,
+    source: &'a mut Cluster,
+    producer: Producer,
+    index: i32,
+    first_offset: i64,
 }
 
-impl Writer<'_> {
-    /// Returns the offset that the record gets.
-    pub async fn push(&mut self, record: &CommittedRecord) -> Result<i64, CliError> {
-        if self
-            .batch
-            .as_ref()
-            .is_some_and(|batch| BATCH_BYTES < batch.body_size() + record.size_bytes())
-        {
-            self.flush().await?;
+impl<'a> Writer<'a> {
+    /// Creates a writer for a partition that ends at `first_offset`.
+    pub async fn new(
+        source: &'a mut Cluster,
+        (topic, index): (&str, i32),
+        first_offset: i64,
+    ) -> Result<Self, CliError> {
+        let mut config = ProducerConfig::default();
+        let id = producer_id::init(source).await.ok();
+        if id.is_none() {
+            // Before Kafka 2.8, an ID needs an ACL of its own. Without one, a retry could write duplicates.
+            config.delivery_timeout = Duration::ZERO;
         }
-        if self.executes {
-            record.append_copy(
-                self.origin,
-                self.batch.get_or_insert_with(|| BatchBuilder::new(record.codec)),
-            );
-        }
-        self.next_offset += 1;
-        Ok(self.next_offset - 1)
+        Ok(Self {
+            producer: Producer::new(source.topic(topic).await?, config, id),
+            source,
+            index,
+            first_offset,
+        })
     }
 
-    /// Sends the open batch.
+    /// Adds a record, which may send the earlier ones.
+    pub async fn push(&mut self, record: ProducerRecord) -> Result<(), CliError> {
+        self.producer.send(self.source, record).await?;
+        self.check_offsets()
+    }
+
+    /// Sends the remaining records.
     pub async fn flush(&mut self) -> Result<(), CliError> {
-        let Some(batch) = self.batch.take() else {
-            return Ok(());
-        };
-        let expected = self.next_offset.saturating_sub_unsigned(batch.count() as u64);
-        let base_offset = self.produce(batch.build()).await.map_err(at_source)?;
-        if base_offset != expected {
-            return Err(at_source("another producer writes to the partition; stop it"));
+        self.producer.flush(self.source).await?;
+        self.check_offsets()
+    }
+
+    fn check_offsets(&self) -> Result<(), CliError> {
+        let written = &self.producer.written;
+        let expected = self.first_offset.saturating_add_unsigned(written.records) - 1;
+        if written
+            .last_offset(self.index)
+            .is_some_and(|last| last != expected)
+        {
+            return Err(CliError::Failed(
+                "another producer writes to the partition; stop it".to_owned(),
+            ));
         }
         Ok(())
-    }
-
-    async fn produce(&mut self, batch: Bytes) -> Result<i64, CliError> {
-        let failed = |reason: &str| CliError::Failed(reason.to_owned());
-        let leader = self
-            .topic
-            .leader(self.index)
-            .ok_or_else(|| failed("the partition has no leader"))?;
-        let request = ProduceRequest {
-            transactional_id: None,
-            acks: -1,
-            timeout_ms: PRODUCE_TIMEOUT_MS,
-            topic_data: vec![TopicProduceData {
-                name: self.topic.name.clone(),
-                topic_id: self.topic.id,
-                partition_data: vec![PartitionProduceData {
-                    index: self.index,
-                    records: Records::Bytes(batch),
-                }],
-            }],
-        };
-        let mut client = self.source.checkout(leader).await?;
-        let (_, response) = client.call(PRODUCE_VERSION, &request).await?;
-        self.source.checkin(leader, client);
-        let result = response
-            .responses
-            .first()
-            .and_then(|topic| topic.partition_responses.first());
-        let result = result.ok_or_else(|| failed("the response has no result"))?;
-        check_error(result.error_code, result.error_message.as_deref(), "the write")?;
-        Ok(result.base_offset)
     }
 }

@@ -13,7 +13,9 @@ use wire::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
 };
 
-use super::link::{CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, LEAVING, REBALANCE_TIMEOUT_MS};
+use super::link::{
+    CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, LEAVING, REBALANCE_TIMEOUT_MS, TopicAssignment,
+};
 use crate::consume::protocol;
 
 /// The default of Kafka's consumer.
@@ -46,10 +48,11 @@ impl ClassicMember {
     ///
     /// # Errors
     /// Fails if the group rejects the member or the coordinator cannot be found.
-    pub async fn join(&mut self, link: &mut CoordinatorLink) -> Result<Vec<i32>, CliError> {
+    pub async fn join(&mut self, link: &mut CoordinatorLink) -> Result<TopicAssignment, CliError> {
         link.start_joining(JOIN_WAIT_HINT);
         loop {
-            let metadata = protocol::encode_subscription(&[&link.topic]);
+            let metadata =
+                protocol::encode_subscription(&Vec::from_iter(link.topics.iter().map(String::as_str)));
             let request = JoinGroupRequest {
                 group_id: link.group.clone(),
                 session_timeout_ms: SESSION_TIMEOUT_MS,
@@ -95,7 +98,7 @@ impl ClassicMember {
         &mut self,
         link: &mut CoordinatorLink,
         joined: &JoinGroupResponse,
-    ) -> Result<Option<Vec<i32>>, CliError> {
+    ) -> Result<Option<TopicAssignment>, CliError> {
         let assignments = if joined.leader == joined.member_id && !joined.skip_assignment {
             Self::assign(link, &joined.members).await
         } else {
@@ -122,10 +125,7 @@ impl ClassicMember {
             return Ok(None);
         };
         match response.error_code {
-            ErrorCode::NONE => {
-                let own = protocol::decode_assignment(&response.assignment).remove(&link.topic);
-                Ok(Some(own.unwrap_or_default()))
-            }
+            ErrorCode::NONE => Ok(Some(protocol::decode_assignment(&response.assignment))),
             ErrorCode::REBALANCE_IN_PROGRESS | ErrorCode::ILLEGAL_GENERATION => Ok(None),
             ErrorCode::UNKNOWN_MEMBER_ID => {
                 *self = Self::new();

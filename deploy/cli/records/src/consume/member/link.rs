@@ -1,14 +1,16 @@
 //! A member's connection to its coordinator. It follows the coordinator when that moves, and reports long waits.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use cli_client::client::Client;
 use cli_client::coordinator::CoordinatorKey;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
-use cli_client::{Cluster, coordinator};
+use cli_client::{Cluster, TopicLeaders, coordinator};
 use cli_io::error::CliError;
+use cli_io::terminal::eprint;
+use ids::Uuid;
 use wire::{ApiKey, ApiVersion, ErrorCode, Request};
 
 use crate::consume::timeout::ReadTimeout;
@@ -36,11 +38,15 @@ pub enum HeartbeatOutcome {
     UnknownMember,
 }
 
-/// The connection of a member that subscribes to one topic.
+/// The partitions of a member, by topic.
+pub type TopicAssignment = BTreeMap<String, Vec<i32>>;
+
+/// The connection and the subscription of a member.
 pub struct CoordinatorLink {
     pub cluster: Cluster,
     pub group: String,
-    pub topic: String,
+    pub topics: Vec<String>,
+    topic_names: BTreeMap<Uuid, String>,
     coordinator: Option<Client>,
     /// Timeout for finding the coordinator. Unlimited once a coordinator has been found.
     discovery_timeout: Duration,
@@ -65,17 +71,64 @@ const fn activity(key: ApiKey) -> &'static str {
 
 impl CoordinatorLink {
     /// Creates a link that connects on first use.
-    pub fn new(cluster: Cluster, group: &str, topic: &str, read_timeout: Rc<ReadTimeout>) -> Self {
+    pub fn new(
+        cluster: Cluster,
+        group: &str,
+        topics: &[TopicLeaders],
+        read_timeout: Rc<ReadTimeout>,
+    ) -> Self {
         Self {
             cluster,
             coordinator: None,
             group: group.to_owned(),
-            topic: topic.to_owned(),
+            topics: topics.iter().map(|topic| topic.name.clone()).collect(),
+            topic_names: topics
+                .iter()
+                .map(|topic| (topic.id, topic.name.clone()))
+                .collect(),
             discovery_timeout: coordinator::COORDINATOR_TIMEOUT,
             retries: BTreeMap::new(),
             last_error: None,
             read_timeout,
         }
+    }
+
+    /// Replaces topic IDs by names. Returns `None` if the new ID of a recreated topic is not known yet.
+    pub async fn name_topics(&mut self, partitions: &BTreeSet<(Uuid, i32)>) -> Option<TopicAssignment> {
+        if partitions
+            .iter()
+            .any(|(id, _)| !self.topic_names.contains_key(id))
+        {
+            let names = Vec::from_iter(self.topics.iter().map(String::as_str));
+            let topics = self.cluster.metadata(&names).await.ok()?.topics.into_iter();
+            self.topic_names
+                .extend(topics.filter_map(|topic| Some((topic.topic_id, topic.name?))));
+        }
+        let mut assignment = TopicAssignment::new();
+        for (id, partition) in partitions {
+            assignment
+                .entry(self.topic_names.get(id)?.clone())
+                .or_default()
+                .push(*partition);
+        }
+        Some(assignment)
+    }
+
+    /// Prints the partitions of a member.
+    pub fn report_assignment(&self, member_id: &str, assignment: &TopicAssignment) {
+        let describe = |topic: &String| {
+            let partitions = assignment.get(topic).map_or(&[][..], Vec::as_slice);
+            if self.topics.len() == 1 {
+                format!("{partitions:?}")
+            } else {
+                format!("{partitions:?} of {topic}")
+            }
+        };
+        let partitions = Vec::from_iter(self.topics.iter().map(describe)).join(", ");
+        eprint(&format!(
+            "member {member_id} of {}: partitions {partitions}",
+            self.group
+        ));
     }
 
     /// Returns true if a request may have reached a coordinator.

@@ -16,20 +16,23 @@ pub use link::HeartbeatOutcome;
 
 use cli_client::errors::check_error;
 use cli_client::group_offsets::{self, MAX_TOPIC_NAME_VERSION};
-use cli_client::{Cluster, coordinator};
+use cli_client::{Cluster, TopicLeaders, coordinator};
 use cli_io::error::CliError;
 
 use super::args::{ConsumeArgs, GroupProtocol};
 use super::timeout::ReadTimeout;
 use classic::ClassicMember;
 use consumer::{ConsumerMember, JoinOutcome, StartWith};
-use link::{COMMITTING, CoordinatorLink, JOINING};
+use link::{COMMITTING, CoordinatorLink, JOINING, TopicAssignment};
 
 /// The heartbeat interval of the classic protocol, well below the session timeout of 45 s.
 const CLASSIC_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
 
 const UNSUPPORTED_HINT: &str = "the consumer protocol needs group.version 1 (see `millrace features describe`), and a \
  group.consumer.migration.policy that lets a classic group upgrade; otherwise use --group-protocol classic";
+
+/// Offsets by topic and partition.
+pub type TopicOffsets = BTreeMap<String, BTreeMap<i32, i64>>;
 
 /// A consumer group member.
 #[doc(alias = "ConsumerCoordinator")]
@@ -45,17 +48,18 @@ enum Membership {
 }
 
 impl GroupMember {
-    /// Creates a member that subscribes to one topic and has not joined yet.
+    /// Creates a member that subscribes to these topics and has not joined yet.
     ///
     /// # Errors
     /// Fails if no broker responds.
     pub async fn new(
         mut cluster: Cluster,
         group: &str,
+        topics: &[TopicLeaders],
         args: &ConsumeArgs,
         read_timeout: Rc<ReadTimeout>,
     ) -> Result<Self, CliError> {
-        let start_with = if args.exit_at_end {
+        let start_with = if args.stops_at_end() {
             StartWith::WholeTarget
         } else {
             StartWith::AnyPartition
@@ -66,7 +70,7 @@ impl GroupMember {
             GroupProtocol::Consumer => true,
         };
         Ok(Self {
-            link: CoordinatorLink::new(cluster, group, &args.topic, read_timeout),
+            link: CoordinatorLink::new(cluster, group, topics, read_timeout),
             requested: args.group_protocol,
             membership: if uses_consumer_protocol {
                 Membership::Consumer(ConsumerMember::new(start_with))
@@ -76,17 +80,16 @@ impl GroupMember {
         })
     }
 
-    /// Returns the member id.
-    pub fn id(&self) -> &str {
+    fn id(&self) -> &str {
         match &self.membership {
             Membership::Classic(member) => &member.id,
             Membership::Consumer(member) => &member.id,
         }
     }
 
-    /// Returns the group name.
-    pub fn group(&self) -> &str {
-        &self.link.group
+    /// Prints the partitions of this member.
+    pub fn report_assignment(&self, assignment: &TopicAssignment) {
+        self.link.report_assignment(self.id(), assignment);
     }
 
     /// Returns the time from the last heartbeat to the next.
@@ -110,7 +113,7 @@ impl GroupMember {
     ///
     /// # Errors
     /// Fails if the group rejects the member or the coordinator cannot be found.
-    pub async fn join(&mut self) -> Result<Vec<i32>, CliError> {
+    pub async fn join(&mut self) -> Result<TopicAssignment, CliError> {
         loop {
             let joined = match &mut self.membership {
                 Membership::Classic(member) => return member.join(&mut self.link).await,
@@ -153,13 +156,12 @@ impl GroupMember {
     /// Fails if the offsets cannot be fetched.
     pub async fn fetch_committed(
         &mut self,
-        partitions: &[i32],
-    ) -> Result<Option<BTreeMap<i32, i64>>, CliError> {
+        partitions: &TopicAssignment,
+    ) -> Result<Option<TopicOffsets>, CliError> {
         if partitions.is_empty() {
             return Ok(Some(BTreeMap::new()));
         }
-        let requested = BTreeMap::from([(self.link.topic.clone(), partitions.to_vec())]);
-        let mut request = group_offsets::offset_fetch_request(&self.link.group, Some(&requested));
+        let mut request = group_offsets::offset_fetch_request(&self.link.group, Some(partitions));
         let known = loop {
             if let Membership::Consumer(member) = &self.membership {
                 for group in &mut request.groups {
@@ -183,8 +185,14 @@ impl GroupMember {
                 _ => break group_offsets::parse_offsets(version, response, &self.link.group)?,
             }
         };
-        let own = known.iter().filter(|item| item.topic == self.link.topic);
-        Ok(Some(own.map(|item| (item.partition, item.offset)).collect()))
+        let mut offsets = TopicOffsets::new();
+        for committed in known {
+            offsets
+                .entry(committed.topic)
+                .or_default()
+                .insert(committed.partition, committed.offset);
+        }
+        Ok(Some(offsets))
     }
 
     /// Commits the offsets, following the coordinator if it moves, and returns what that has shown about the
@@ -192,7 +200,8 @@ impl GroupMember {
     ///
     /// # Errors
     /// Fails if the group rejects the commit for another reason.
-    pub async fn commit(&mut self, positions: BTreeMap<i32, i64>) -> Result<HeartbeatOutcome, CliError> {
+    pub async fn commit(&mut self, mut positions: TopicOffsets) -> Result<HeartbeatOutcome, CliError> {
+        positions.retain(|_, offsets| !offsets.is_empty());
         if !positions.is_empty() {
             // An older commit that arrived later would move the offsets back.
             self.link.await_pending_response().await;
@@ -216,7 +225,7 @@ impl GroupMember {
     }
 
     /// Returns true if the commit is finished, or false if it must be retried.
-    async fn try_commit(&mut self, positions: &BTreeMap<i32, i64>) -> Result<bool, CliError> {
+    async fn try_commit(&mut self, positions: &TopicOffsets) -> Result<bool, CliError> {
         let Some(epoch) = self.commit_epoch() else {
             return Ok(true);
         };
@@ -224,13 +233,18 @@ impl GroupMember {
             group_id: self.link.group.clone(),
             generation_id_or_member_epoch: epoch,
             member_id: self.id().to_owned(),
-            topics: vec![group_offsets::commit_topic(&self.link.topic, positions.clone())],
+            topics: positions
+                .iter()
+                .map(|(topic, offsets)| group_offsets::commit_topic(topic, offsets.clone()))
+                .collect(),
             ..Default::default()
         };
         let Some((_, response)) = self.link.call(MAX_TOPIC_NAME_VERSION, &request).await? else {
             return Ok(false);
         };
-        for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
+        let topics = response.topics.iter();
+        for (topic, result) in topics.flat_map(|topic| std::iter::repeat(&topic.name).zip(&topic.partitions))
+        {
             match result.error_code {
                 // The next heartbeat finds out the same, and the member joins again.
                 ErrorCode::REBALANCE_IN_PROGRESS
@@ -247,7 +261,7 @@ impl GroupMember {
                 code => check_error(
                     code,
                     None,
-                    &format!("committing {}-{}", self.link.topic, result.partition_index),
+                    &format!("committing {topic}-{}", result.partition_index),
                 )?,
             }
         }

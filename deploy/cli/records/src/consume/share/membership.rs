@@ -6,9 +6,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use cli_client::errors::check_error;
-use cli_client::{Cluster, coordinator};
+use cli_client::{Cluster, TopicLeaders, coordinator};
 use cli_io::error::CliError;
-use cli_io::terminal::eprint;
 use host::{Entropy as _, OsEntropy};
 use ids::Uuid;
 use wire::ErrorCode;
@@ -20,7 +19,7 @@ use crate::consume::timeout::ReadTimeout;
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
 
-/// A member that subscribes to one topic.
+/// A member's identity and connection.
 pub struct Membership {
     link: CoordinatorLink,
     id: String,
@@ -29,9 +28,14 @@ pub struct Membership {
 
 impl Membership {
     /// Creates a member that joins with its first heartbeat.
-    pub fn new(cluster: Cluster, group: &str, topic: &str, read_timeout: Rc<ReadTimeout>) -> Self {
+    pub fn new(
+        cluster: Cluster,
+        group: &str,
+        topics: &[TopicLeaders],
+        read_timeout: Rc<ReadTimeout>,
+    ) -> Self {
         let random_bits = u128::from(OsEntropy.next_u64()) << 64 | u128::from(OsEntropy.next_u64());
-        let mut link = CoordinatorLink::new(cluster, group, topic, read_timeout);
+        let mut link = CoordinatorLink::new(cluster, group, topics, read_timeout);
         link.start_joining("the coordinator has not assigned a partition yet");
         Self {
             link,
@@ -46,7 +50,7 @@ impl Membership {
     }
 
     /// Sends heartbeats and keeps `assigned` up to date. Returns only with an error.
-    pub async fn run(&mut self, assigned: &RefCell<BTreeSet<i32>>) -> Result<(), CliError> {
+    pub async fn run(&mut self, assigned: &RefCell<BTreeSet<(Uuid, i32)>>) -> Result<(), CliError> {
         loop {
             let Some((_, response)) = self.link.call(1, &self.heartbeat(self.epoch)).await? else {
                 continue;
@@ -67,14 +71,10 @@ impl Membership {
                     self.link.finish(HEARTBEATING);
                     self.epoch = response.member_epoch;
                     if let Some(assignment) = response.assignment {
-                        self.assign(
-                            assigned,
-                            assignment
-                                .topic_partitions
-                                .into_iter()
-                                .flat_map(|topic| topic.partitions)
-                                .collect(),
-                        );
+                        let topics = assignment.topic_partitions.into_iter();
+                        let partitions =
+                            topics.flat_map(|topic| std::iter::repeat(topic.topic_id).zip(topic.partitions));
+                        self.assign(assigned, partitions.collect()).await;
                     }
                     tokio::time::sleep(Duration::from_millis(
                         response.heartbeat_interval_ms.unsigned_abs().into(),
@@ -93,27 +93,24 @@ impl Membership {
         }
     }
 
-    fn assign(&mut self, assigned: &RefCell<BTreeSet<i32>>, partitions: BTreeSet<i32>) {
+    async fn assign(&mut self, assigned: &RefCell<BTreeSet<(Uuid, i32)>>, partitions: BTreeSet<(Uuid, i32)>) {
         if *assigned.borrow() != partitions {
             self.link.finish_joining();
-            eprint(&format!(
-                "member {} of {}: partitions {:?}",
-                self.id,
-                self.link.group,
-                Vec::from_iter(&partitions)
-            ));
+            if let Some(assignment) = self.link.name_topics(&partitions).await {
+                self.link.report_assignment(&self.id, &assignment);
+            }
             assigned.replace(partitions);
         }
     }
 
-    /// Every heartbeat names the topic, so that its response repeats an assignment that was missed.
+    /// Every heartbeat names the topics, so that its response repeats an assignment that was missed.
     fn heartbeat(&self, epoch: i32) -> ShareGroupHeartbeatRequest {
         ShareGroupHeartbeatRequest {
             group_id: self.link.group.clone(),
             member_id: self.id.clone(),
             member_epoch: epoch,
             rack_id: None,
-            subscribed_topic_names: Some(vec![self.link.topic.clone()]),
+            subscribed_topic_names: Some(self.link.topics.clone()),
         }
     }
 }

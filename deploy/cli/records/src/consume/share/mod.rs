@@ -16,6 +16,7 @@ use cli_io::terminal::interrupt::Interrupt;
 use futures::StreamExt as _;
 use futures::future::{FutureExt as _, LocalBoxFuture, join_all};
 use futures::stream::FuturesUnordered;
+use ids::Uuid;
 use tokio::time::{sleep, timeout};
 use wire::messages::ShareFetchResponse;
 
@@ -44,17 +45,17 @@ pub async fn consume(
 ) -> Result<(), CliError> {
     let connect = async {
         Ok((
-            connect::to_topic(args, read_timeout).await?,
-            connect::for_coordinator(args).await?,
+            connect::to_topics(args, read_timeout).await?,
+            connect::again(args).await?,
         ))
     };
-    let Some(((cluster, topic), coordinator)) = read_timeout.run(interrupt, connect).await? else {
+    let Some(((cluster, topics), coordinator)) = read_timeout.run(interrupt, connect).await? else {
         return Ok(());
     };
-    let mut membership = Membership::new(coordinator, group, &args.topic, Rc::clone(read_timeout));
+    let mut membership = Membership::new(coordinator, group, &topics, Rc::clone(read_timeout));
     let mut fetcher = ShareFetcher {
         cluster,
-        topic,
+        topics: topics.into_iter().map(|topic| (topic.id, topic)).collect(),
         identity: (group.to_owned(), membership.id().to_owned()),
         idle: BTreeMap::new(),
         fetching: BTreeSet::new(),
@@ -83,7 +84,8 @@ pub async fn consume(
 /// Keeps one fetch in flight to each leader of an assigned partition.
 struct ShareFetcher {
     cluster: Cluster,
-    topic: TopicLeaders,
+    /// A recreated topic also keeps its old ID, which a response may still name.
+    topics: BTreeMap<Uuid, TopicLeaders>,
     /// The group ID and the member ID.
     identity: (String, String),
     idle: BTreeMap<i32, Session>,
@@ -95,7 +97,7 @@ struct ShareFetcher {
 impl ShareFetcher {
     async fn run(
         &mut self,
-        assigned: &RefCell<BTreeSet<i32>>,
+        assigned: &RefCell<BTreeSet<(Uuid, i32)>>,
         printer: &mut Printer,
         read_timeout: &ReadTimeout,
     ) -> Result<(), CliError> {
@@ -115,27 +117,33 @@ impl ShareFetcher {
             }
             if std::mem::take(&mut self.needs_metadata) {
                 sleep(BACKOFF).await;
-                match self.cluster.topic(&self.topic.name).await {
-                    Ok(topic) => self.topic = topic,
-                    Err(error) if error.is_transient() => self.needs_metadata = true,
-                    Err(error) => return Err(error),
+                for name in BTreeSet::from_iter(self.topics.values().map(|topic| topic.name.clone())) {
+                    match self.cluster.topic(&name).await {
+                        Ok(topic) => drop(self.topics.insert(topic.id, topic)),
+                        Err(error) if error.is_transient() => self.needs_metadata = true,
+                        Err(error) => return Err(error),
+                    }
                 }
             }
         }
         Ok(())
     }
 
-    fn start_fetches(&mut self, assigned: &BTreeSet<i32>, records_left: u64) {
+    fn start_fetches(&mut self, assigned: &BTreeSet<(Uuid, i32)>, records_left: u64) {
         let with_acknowledgements = self
             .idle
             .iter()
             .filter(|(_, session)| session.has_acknowledgements());
-        let mut by_leader: BTreeMap<i32, BTreeSet<i32>> = with_acknowledgements
+        let mut by_leader: BTreeMap<i32, BTreeSet<(Uuid, i32)>> = with_acknowledgements
             .map(|(id, _)| (*id, BTreeSet::new()))
             .collect();
-        for partition in assigned {
-            match self.topic.leader(*partition) {
-                Some(leader) => drop(by_leader.entry(leader).or_default().insert(*partition)),
+        for &(topic_id, partition) in assigned {
+            match self
+                .topics
+                .get(&topic_id)
+                .and_then(|topic| topic.leader(partition))
+            {
+                Some(leader) => drop(by_leader.entry(leader).or_default().insert((topic_id, partition))),
                 None => self.needs_metadata = true,
             }
         }
@@ -146,11 +154,10 @@ impl ShareFetcher {
             let idle = self.idle.remove(&broker);
             let connect = self.cluster.checkout(broker);
             let identity = self.identity.clone();
-            let topic = self.topic.id;
             let fetch = async move {
                 let mut session = match idle {
                     Some(session) => session,
-                    None => Session::new(connect.await?, identity, topic),
+                    None => Session::new(connect.await?, identity),
                 };
                 let response = session.fetch(partitions, records_left).await?;
                 Ok((session, response))
@@ -167,16 +174,16 @@ impl ShareFetcher {
         if session::has_expired(&response) {
             return Ok(());
         }
-        if let Err(error) = session::check_acknowledgements(&response, &self.topic.name) {
+        if let Err(error) = session::check_acknowledgements(&response, &self.topics) {
             eprint(&format!("warning: {error}"));
         }
-        for data in response.responses.iter().flat_map(|topic| &topic.partitions) {
-            self.needs_metadata |= session::is_leader_unknown(data, &self.topic.name)?;
-            let records = acquired::decode(&self.topic.name, data)?;
+        for (topic, data) in session::partitions_of(&response, &self.topics) {
+            self.needs_metadata |= session::is_leader_unknown(data, &topic.name)?;
+            let records = acquired::decode(&topic.name, data)?;
             printer.prepare(&records).await?;
             let printed = printer.print(&records);
             session.acknowledge(
-                data.partition_index,
+                (topic.id, data.partition_index),
                 acquired::acknowledgements(data, &records, printed),
             );
         }
@@ -189,14 +196,13 @@ impl ShareFetcher {
         let mut results = Vec::new();
         while let Some((broker, result)) = self.fetches.next().await {
             if let Ok((session, response)) = result {
-                results.push(session::check_acknowledgements(&response, &self.topic.name));
+                results.push(session::check_acknowledgements(&response, &self.topics));
                 self.idle.insert(broker, session);
             }
         }
         for response in join_all(self.idle.values_mut().map(Session::close)).await {
-            results.push(
-                response.and_then(|response| session::check_acknowledgements(&response, &self.topic.name)),
-            );
+            results
+                .push(response.and_then(|response| session::check_acknowledgements(&response, &self.topics)));
         }
         results.into_iter().collect()
     }

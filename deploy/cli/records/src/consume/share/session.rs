@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use cli_client::TopicLeaders;
 use cli_client::client::Client;
 use cli_client::errors::{check_error, collect_errors};
 use cli_io::error::CliError;
@@ -20,24 +21,22 @@ const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
 const CLOSING_EPOCH: i32 = -1;
 
-/// A session for the partitions of one topic.
+/// A session for the partitions that one broker leads.
 pub struct Session {
     client: Client,
     /// The group ID and the member ID.
     identity: (String, String),
-    topic: Uuid,
     epoch: i32,
-    partitions: BTreeSet<i32>,
-    acknowledgements: BTreeMap<i32, Vec<AcknowledgementBatch>>,
+    partitions: BTreeSet<(Uuid, i32)>,
+    acknowledgements: BTreeMap<(Uuid, i32), Vec<AcknowledgementBatch>>,
 }
 
 impl Session {
     /// Creates a session that its first fetch opens.
-    pub const fn new(client: Client, identity: (String, String), topic: Uuid) -> Self {
+    pub const fn new(client: Client, identity: (String, String)) -> Self {
         Self {
             client,
             identity,
-            topic,
             epoch: 0,
             partitions: BTreeSet::new(),
             acknowledgements: BTreeMap::new(),
@@ -45,7 +44,7 @@ impl Session {
     }
 
     /// Adds acknowledgements to the next request.
-    pub fn acknowledge(&mut self, partition: i32, batches: Vec<AcknowledgementBatch>) {
+    pub fn acknowledge(&mut self, partition: (Uuid, i32), batches: Vec<AcknowledgementBatch>) {
         if !batches.is_empty() {
             self.acknowledgements.insert(partition, batches);
         }
@@ -59,10 +58,10 @@ impl Session {
     /// Sends the acknowledgements, and fetches from these partitions.
     pub async fn fetch(
         &mut self,
-        partitions: BTreeSet<i32>,
+        partitions: BTreeSet<(Uuid, i32)>,
         records_left: u64,
     ) -> Result<ShareFetchResponse, CliError> {
-        let forgotten: Vec<i32> = self.partitions.difference(&partitions).copied().collect();
+        let forgotten = by_topic(self.partitions.difference(&partitions).copied());
         let limit = i32::try_from(records_left)
             .ok()
             .filter(|left| *left < MAX_RECORDS);
@@ -73,10 +72,10 @@ impl Session {
             max_records: limit.unwrap_or(MAX_RECORDS),
             batch_size: MAX_RECORDS,
             share_acquire_mode: limit.map_or(BATCH_OPTIMIZED, |_| RECORD_LIMIT),
-            forgotten_topics_data: vec![ForgottenTopic {
-                topic_id: self.topic,
-                partitions: forgotten,
-            }],
+            forgotten_topics_data: forgotten
+                .into_iter()
+                .map(|(topic_id, partitions)| ForgottenTopic { topic_id, partitions })
+                .collect(),
             ..self.request(self.epoch, &partitions)
         };
         self.partitions = partitions;
@@ -96,7 +95,7 @@ impl Session {
     pub async fn close(&mut self) -> Result<ShareFetchResponse, CliError> {
         let request = self.request(CLOSING_EPOCH, &BTreeSet::new());
         let (_, response) = self.client.call(2, &request).await?;
-        if !request.topics[0].partitions.is_empty() {
+        if !request.topics.is_empty() {
             check_error(
                 response.error_code,
                 response.error_message.as_deref(),
@@ -106,25 +105,28 @@ impl Session {
         Ok(response)
     }
 
-    fn request(&mut self, epoch: i32, partitions: &BTreeSet<i32>) -> ShareFetchRequest {
+    fn request(&mut self, epoch: i32, partitions: &BTreeSet<(Uuid, i32)>) -> ShareFetchRequest {
         let mut listed = std::mem::take(&mut self.acknowledgements);
         for partition in partitions.difference(&self.partitions) {
             listed.entry(*partition).or_default();
         }
-        let partitions = listed
-            .into_iter()
-            .map(|(partition_index, acknowledgement_batches)| FetchPartition {
-                partition_index,
-                acknowledgement_batches,
-            });
+        let topics = by_topic(listed.into_iter().map(
+            |((topic_id, partition_index), acknowledgement_batches)| {
+                let partition = FetchPartition {
+                    partition_index,
+                    acknowledgement_batches,
+                };
+                (topic_id, partition)
+            },
+        ));
         ShareFetchRequest {
             group_id: Some(self.identity.0.clone()),
             member_id: Some(self.identity.1.clone()),
             share_session_epoch: epoch,
-            topics: vec![FetchTopic {
-                topic_id: self.topic,
-                partitions: partitions.collect(),
-            }],
+            topics: topics
+                .into_iter()
+                .map(|(topic_id, partitions)| FetchTopic { topic_id, partitions })
+                .collect(),
             ..Default::default()
         }
     }
@@ -139,24 +141,33 @@ pub const fn has_expired(response: &ShareFetchResponse) -> bool {
 }
 
 /// Returns an error for each partition whose acknowledgements have failed.
-pub fn check_acknowledgements(response: &ShareFetchResponse, topic: &str) -> Result<(), CliError> {
-    collect_errors(
-        response
-            .responses
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .map(|data| {
-                let what = format!(
-                    "printed records of {topic}-{} may be delivered again",
-                    data.partition_index
-                );
-                check_error(
-                    data.acknowledge_error_code,
-                    data.acknowledge_error_message.as_deref(),
-                    &what,
-                )
-            }),
-    )
+pub fn check_acknowledgements(
+    response: &ShareFetchResponse,
+    topics: &BTreeMap<Uuid, TopicLeaders>,
+) -> Result<(), CliError> {
+    collect_errors(partitions_of(response, topics).map(|(topic, data)| {
+        let what = format!(
+            "printed records of {}-{} may be delivered again",
+            topic.name, data.partition_index
+        );
+        check_error(
+            data.acknowledge_error_code,
+            data.acknowledge_error_message.as_deref(),
+            &what,
+        )
+    }))
+}
+
+/// Returns the partitions of a response with their topics.
+pub fn partitions_of<'a>(
+    response: &'a ShareFetchResponse,
+    topics: &'a BTreeMap<Uuid, TopicLeaders>,
+) -> impl Iterator<Item = (&'a TopicLeaders, &'a PartitionData)> {
+    response
+        .responses
+        .iter()
+        .filter_map(|topic| Some(std::iter::repeat(topics.get(&topic.topic_id)?).zip(&topic.partitions)))
+        .flatten()
 }
 
 /// Returns true if the partition has an error that newer metadata may resolve, and any other error as such.
@@ -174,4 +185,12 @@ pub fn is_leader_unknown(data: &PartitionData, topic: &str) -> Result<bool, CliE
         )
         .map(|()| false),
     }
+}
+
+fn by_topic<T>(partitions: impl Iterator<Item = (Uuid, T)>) -> BTreeMap<Uuid, Vec<T>> {
+    let mut topics: BTreeMap<Uuid, Vec<T>> = BTreeMap::new();
+    for (topic_id, partition) in partitions {
+        topics.entry(topic_id).or_default().push(partition);
+    }
+    topics
 }

@@ -1,6 +1,6 @@
 //! A member that uses the consumer protocol (KIP-848): it joins, learns its assignment and leaves through heartbeats.
 //!
-//! Every heartbeat is a full request. The protocol demands one after any error or timeout, and with a single topic it
+//! Every heartbeat is a full request. The protocol demands one after any error or timeout, and with a few topics it
 //! is hardly larger than a partial one. A heartbeat can therefore be cancelled at any time.
 
 #[cfg(test)]
@@ -23,7 +23,9 @@ use wire::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse,
 };
 
-use super::link::{CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, LEAVING, REBALANCE_TIMEOUT_MS};
+use super::link::{
+    CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, LEAVING, REBALANCE_TIMEOUT_MS, TopicAssignment,
+};
 
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;
@@ -47,7 +49,7 @@ pub enum StartWith {
 
 /// The result of joining.
 pub enum JoinOutcome {
-    Assigned(Vec<i32>),
+    Assigned(TopicAssignment),
     /// The cluster or the group does not allow the consumer protocol.
     Unsupported(CliError),
 }
@@ -122,10 +124,11 @@ impl ConsumerMember {
                 Exchange::Unsupported(reason) => return Ok(JoinOutcome::Unsupported(reason)),
             }
             let can_start = self.start_with == StartWith::AnyPartition && !self.owned.is_empty();
-            if can_start || self.has_whole_target(link).await? {
+            if (can_start || self.has_whole_target(link).await?)
+                && let Some(assignment) = link.name_topics(&self.owned).await
+            {
                 link.finish_joining();
-                let partitions: BTreeSet<i32> = self.owned.iter().map(|(_, partition)| *partition).collect();
-                return Ok(JoinOutcome::Assigned(Vec::from_iter(partitions)));
+                return Ok(JoinOutcome::Assigned(assignment));
             }
             let reason = async || format!("{JOINING} {}: {JOIN_WAIT_HINT}", link.group);
             retry.backoff_with_reason(reason).await;
@@ -175,7 +178,7 @@ impl ConsumerMember {
         activity: &'static str,
     ) -> Result<Exchange, CliError> {
         self.heartbeat_delay = Duration::ZERO;
-        let response = match link.call(1, &self.request(&link.group, &link.topic)).await {
+        let response = match link.call(1, &self.request(&link.group, &link.topics)).await {
             Ok(Some((_, response))) => response,
             Ok(None) => return Ok(Exchange::Retry),
             Err(error @ CliError::Client(ClientError::UnsupportedApi { .. })) => {
@@ -209,7 +212,7 @@ impl ConsumerMember {
         Ok(Exchange::Retry)
     }
 
-    fn request(&self, group: &str, topic: &str) -> ConsumerGroupHeartbeatRequest {
+    fn request(&self, group: &str, topics: &[String]) -> ConsumerGroupHeartbeatRequest {
         let mut by_topic: BTreeMap<Uuid, Vec<i32>> = BTreeMap::new();
         for (topic_id, partition) in &self.owned {
             by_topic.entry(*topic_id).or_default().push(*partition);
@@ -222,7 +225,7 @@ impl ConsumerMember {
             member_id: self.id.clone(),
             member_epoch: self.epoch,
             rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
-            subscribed_topic_names: Some(vec![topic.to_owned()]),
+            subscribed_topic_names: Some(topics.to_vec()),
             topic_partitions: Some(owned.collect()),
             ..Default::default()
         }

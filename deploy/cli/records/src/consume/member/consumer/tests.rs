@@ -34,7 +34,7 @@ fn heartbeats_report_a_revoked_partition_until_the_member_has_stopped_reading() 
         ..Default::default()
     });
     assert_eq!(member.outcome(), HeartbeatOutcome::Rebalancing);
-    assert_eq!(member.request("g", "t").topic_partitions, Some(topic(&[0, 1])));
+    assert_eq!(member.request("g", &[]).topic_partitions, Some(topic(&[0, 1])));
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn fenced_member_joins_with_its_id_and_no_partitions() {
     let mut member = reading_member();
     let id = member.id.clone();
     member.reset();
-    let request = member.request("g", "t");
+    let request = member.request("g", &[]);
     assert_eq!((request.member_id, request.member_epoch), (id, 0));
     assert_eq!(request.topic_partitions, Some(Vec::new()));
 }

@@ -12,14 +12,13 @@ use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use serde::Serialize;
 use tokio::time::{sleep, timeout};
 use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 use wire::messages::{ProduceRequest, ProduceResponse};
 use wire::{ErrorCode, Records};
 
-use super::accumulator::ProducerBatch;
-use super::args::ProduceArgs;
+use super::batch::{Origin, ProducerBatch};
+use super::written::Written;
 
 /// How long a leader may wait for its replicas.
 const PRODUCE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -34,30 +33,40 @@ const METADATA_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Kafka's default `socket.request.max.bytes`. A broker closes the connection on a larger request, without a response.
 const DEFAULT_REQUEST_BYTES_MAX: usize = 100 << 20;
 
-/// The records written to one partition. The offsets are `None` if no broker reported them, as with acks=0.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-pub struct PartitionWritten {
-    partition: i32,
-    records: u64,
-    pub first_offset: Option<i64>,
-    last_offset: Option<i64>,
+/// The acknowledgements that a producer waits for, and for how long.
+#[derive(Debug, Clone, Copy)]
+pub struct ProducerConfig {
+    pub acks: Acks,
+    /// The time after which a batch is not retried any more.
+    pub delivery_timeout: Duration,
+    /// The time after which an attempt in flight is abandoned too.
+    pub request_timeout: Duration,
 }
 
-/// Sends the batches of one topic.
+/// The defaults of Kafka's producer for `acks` and `delivery.timeout.ms`.
+impl Default for ProducerConfig {
+    fn default() -> Self {
+        Self {
+            acks: Acks::All,
+            delivery_timeout: Duration::from_mins(2),
+            request_timeout: Duration::from_mins(2),
+        }
+    }
+}
+
+/// Sends the batches of one flush.
 #[derive(Debug)]
-pub struct Sender {
-    cluster: Cluster,
-    topic: TopicLeaders,
-    acks: Acks,
-    delivery_timeout: Duration,
-    request_timeout: Duration,
+pub struct Sender<'a> {
+    cluster: &'a mut Cluster,
+    topic: &'a mut TopicLeaders,
+    config: ProducerConfig,
     /// Unwritten batches by partition, in order.
     pending: BTreeMap<i32, VecDeque<ProducerBatch>>,
     /// The most recent reason for a retry.
     last_error: Option<String>,
     /// The size of the smallest batch that was rejected as too large.
     pub min_rejected_bytes: usize,
-    pub written: BTreeMap<i32, PartitionWritten>,
+    written: &'a mut Written,
 }
 
 /// Returns the error for an expired delivery timeout.
@@ -68,19 +77,22 @@ pub fn timeout_error(limit: Duration, reason: &str) -> CliError {
     ))
 }
 
-impl Sender {
-    /// Creates a sender with the acks and timeouts from `args`.
-    pub fn new(cluster: Cluster, topic: TopicLeaders, args: &ProduceArgs) -> Self {
+impl<'a> Sender<'a> {
+    /// Creates a sender that keeps the leaders of `topic` up to date, and adds to `written`.
+    pub fn new(
+        cluster: &'a mut Cluster,
+        topic: &'a mut TopicLeaders,
+        config: ProducerConfig,
+        written: &'a mut Written,
+    ) -> Self {
         Self {
             cluster,
             topic,
-            acks: args.acks,
-            delivery_timeout: args.timeout,
-            request_timeout: args.request_timeout(),
+            config,
             pending: BTreeMap::new(),
             last_error: None,
             min_rejected_bytes: usize::MAX,
-            written: BTreeMap::new(),
+            written,
         }
     }
 
@@ -88,26 +100,28 @@ impl Sender {
     ///
     /// # Errors
     /// Fails on a non-retriable error or a timeout.
-    pub async fn send(&mut self, batches: Vec<ProducerBatch>) -> Result<(), CliError> {
+    pub async fn send(&mut self, batches: BTreeMap<i32, ProducerBatch>) -> Result<(), CliError> {
         self.pending = batches
             .into_iter()
-            .map(|batch| (batch.partition, [batch].into()))
+            .map(|(partition, batch)| (partition, [batch].into()))
             .collect();
-        self.last_error = None;
-        timeout(self.request_timeout, self.send_with_retries())
+        timeout(self.config.request_timeout, self.send_with_retries())
             .await
             .unwrap_or(Ok(()))?;
         if self.pending.is_empty() {
             Ok(())
         } else {
-            Err(timeout_error(self.delivery_timeout, &self.diagnose().await))
+            Err(timeout_error(
+                self.config.delivery_timeout,
+                &self.diagnose().await,
+            ))
         }
     }
 
     async fn send_with_retries(&mut self) -> Result<(), CliError> {
         let mut retry = Retry::every(BACKOFF.0)
             .with_max_backoff(BACKOFF.1)
-            .with_timeout(self.delivery_timeout);
+            .with_timeout(self.config.delivery_timeout);
         while !self.pending.is_empty() {
             let Some(reason) = self.send_once().await? else {
                 continue;
@@ -118,7 +132,7 @@ impl Sender {
             }
             retry.backoff_with_reason(async || self.diagnose().await).await;
             if let Ok(topic) = self.cluster.topic(&self.topic.name).await {
-                self.topic = topic;
+                *self.topic = topic;
             }
         }
         Ok(())
@@ -136,7 +150,7 @@ impl Sender {
         };
         match timeout(
             2 * METADATA_POLL_INTERVAL,
-            unavailable::diagnose(&mut self.cluster, name, partition),
+            unavailable::diagnose(self.cluster, name, partition),
         )
         .await
         {
@@ -206,11 +220,11 @@ impl Sender {
     fn request(&self, partitions: &[i32]) -> ProduceRequest {
         let partition = |index: &i32| PartitionProduceData {
             index: *index,
-            records: Records::Bytes(self.pending[index][0].batch.clone()),
+            records: Records::Bytes(self.pending[index][0].bytes.clone()),
         };
         ProduceRequest {
             transactional_id: None,
-            acks: self.acks.wire_value(),
+            acks: self.config.acks.wire_value(),
             timeout_ms: i32::try_from(PRODUCE_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
             topic_data: vec![TopicProduceData {
                 name: self.topic.name.clone(),
@@ -270,7 +284,7 @@ impl Sender {
     async fn handle_no_response(&mut self, partitions: &[i32], error: &CliError) -> Result<String, CliError> {
         let sizes = partitions
             .iter()
-            .map(|item| (self.pending[item][0].batch.len(), *item));
+            .map(|item| (self.pending[item][0].bytes.len(), *item));
         let Some((size, partition)) = sizes.max().filter(|(size, _)| DEFAULT_REQUEST_BYTES_MAX < *size)
         else {
             return Ok(error.to_string());
@@ -293,7 +307,7 @@ impl Sender {
         };
         self.min_rejected_bytes = self
             .min_rejected_bytes
-            .min(queue[0].batch.len().max(queue[0].uncompressed_bytes));
+            .min(queue[0].bytes.len().max(queue[0].payload_bytes()));
         queue[0] = second;
         queue.push_front(first);
         true
@@ -313,13 +327,17 @@ impl Sender {
         let name = &self.topic.name;
         let key = size_limit_key(code);
         let batch = &self.pending[&partition][0];
-        let line = batch.lines[0];
-        let size = pluralize(batch.uncompressed_bytes, "byte");
-        let sent = batch.batch.len();
+        let origin = batch.records[0].origin;
+        let alternative = match origin {
+            Origin::CommandLine | Origin::Line(_) => "compress it with --compression, or ",
+            Origin::Offset(_) => "",
+        };
+        let size = pluralize(batch.payload_bytes(), "byte");
+        let sent = batch.bytes.len();
         let limit = limit.map_or_else(|| "less".to_owned(), |limit| limit.to_string());
         CliError::Failed(format!(
-            "{name}-{partition}: {code}: line {line} has {size} ({sent} bytes as a batch), but {key} is \
-             {limit}; compress it with --compression, or raise the limit with `millrace config set \
+            "{name}-{partition}: {code}: {origin} has {size} ({sent} bytes as a batch), but {key} is \
+             {limit}; {alternative}raise the limit with `millrace config set \
              topic:{name} {key}={sent}`"
         ))
     }
@@ -327,21 +345,11 @@ impl Sender {
     /// Marks the first batch of a partition as written.
     fn complete_batch(&mut self, partition: i32, base_offset: Option<i64>) {
         let queue = self.pending.entry(partition).or_default();
-        let records = queue.pop_front().map_or(0, |batch| batch.lines.len());
+        if let Some(batch) = queue.pop_front() {
+            self.written.add(partition, &batch, base_offset);
+        }
         if queue.is_empty() {
             self.pending.remove(&partition);
-        }
-        let none = PartitionWritten {
-            partition,
-            records: 0,
-            first_offset: None,
-            last_offset: None,
-        };
-        let written = self.written.entry(partition).or_insert(none);
-        written.records += records as u64;
-        if let Some(base) = base_offset.filter(|base| 0 <= *base) {
-            written.first_offset = written.first_offset.or(Some(base));
-            written.last_offset = Some(base + records as i64 - 1);
         }
     }
 }
