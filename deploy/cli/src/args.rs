@@ -1,5 +1,6 @@
 //! The command line.
 
+use clap::error::ErrorKind;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use cli_admin::acl::AclCommand;
 use cli_admin::clients::ClientsArgs;
@@ -15,6 +16,7 @@ use cli_admin::metadata::MetadataCommand;
 use cli_admin::metadata::restore::cluster::ClusterCommand;
 use cli_admin::mirror::MirrorCommand;
 use cli_admin::partition::PartitionCommand;
+use cli_admin::profile::ProfileCommand;
 use cli_admin::quota::QuotaCommand;
 use cli_admin::schema::SchemaCommand;
 use cli_admin::status::args::StatusArgs;
@@ -27,7 +29,7 @@ use cli_bench::drill::args::DrillArgs;
 use cli_client::options::{BootstrapArgs, with_lenient_options};
 use cli_console::args::ConsoleArgs;
 use cli_io::address::Address;
-use cli_io::terminal::eprint_json;
+use cli_io::terminal::{eprint_json, escape_control};
 use cli_nodes::broker::BrokerCommand;
 use cli_nodes::certificates::args::CertificatesCommand;
 use cli_nodes::container::ContainerCommand;
@@ -38,9 +40,14 @@ use cli_records::consume::args::ConsumeArgs;
 use cli_records::produce::args::ProduceArgs;
 use cli_records::replay::ReplayArgs;
 
+use crate::{leading_options, profile_selection};
+
 /// Manage Millrace, a Kafka-compatible event-streaming platform.
 #[derive(Debug, Parser)]
 #[command(name = "millrace", version, about, propagate_version = true)]
+#[command(
+    after_help = "--bootstrap, --command-config, --controllers and --profile may also precede the command."
+)]
 pub struct Cli {
     /// The command to run.
     #[command(subcommand)]
@@ -51,12 +58,28 @@ pub struct Cli {
 }
 
 impl Cli {
+    /// Returns the parser of the command line.
+    pub fn parser() -> clap::Command {
+        with_lenient_options(profile_selection::with_profile_option(Self::command()))
+    }
+
     /// Parses this process's arguments, and exits on a usage error.
     pub fn parse_from_env() -> Self {
-        with_lenient_options(Self::command())
-            .try_get_matches()
-            .and_then(|matches| Self::from_arg_matches(&matches))
-            .unwrap_or_else(|error| exit_with(&error))
+        Self::try_parse_from_env().unwrap_or_else(|error| exit_with(&error))
+    }
+
+    fn try_parse_from_env() -> Result<Self, clap::Error> {
+        let parser = Self::parser();
+        let words = leading_options::move_behind_subcommand(&parser, std::env::args_os());
+        let matches = parser.clone().try_get_matches_from(&words)?;
+        match profile_selection::apply(parser, &matches) {
+            Ok(None) => Self::from_arg_matches(&matches),
+            Ok(Some(parser)) => Self::from_arg_matches(&parser.try_get_matches_from(&words)?),
+            Err(error) => Err(clap::Error::raw(
+                ErrorKind::InvalidValue,
+                escape_control(&error.to_string()) + "\n",
+            )),
+        }
     }
 }
 
@@ -80,7 +103,10 @@ pub enum Command {
     Container(ContainerCommand),
     /// Serve a web console that shows the cluster live and explains its problems, until Ctrl-C.
     Console(ConsoleArgs),
-    /// Create, list, describe, alter and delete topics.
+    /// Store the addresses and credentials of clusters under names, and choose the current one.
+    #[command(subcommand)]
+    Profile(ProfileCommand),
+    /// Create, list, describe, alter and delete topics, and delete records.
     Topic {
         /// The subcommand to run.
         #[command(subcommand)]
@@ -92,7 +118,7 @@ pub enum Command {
     Consume(ConsumeArgs),
     /// Write the records of a dead-letter topic back to the topics that they came from.
     Replay(ReplayArgs),
-    /// List, show, check, register and delete the schemas of the schema registry.
+    /// List, describe, check, register and delete the schemas of the schema registry.
     #[command(subcommand)]
     Schema(SchemaCommand),
     /// Show and change topic and broker configuration, and import and check the files of nodes.
@@ -101,7 +127,7 @@ pub enum Command {
         #[command(subcommand)]
         command: ConfigCommand,
     },
-    /// List, add and remove ACLs, and explain why access is allowed or denied.
+    /// List, create and delete ACLs, and explain why access is allowed or denied.
     Acl {
         /// The subcommand to run.
         #[command(subcommand)]
@@ -149,7 +175,7 @@ pub enum Command {
         #[command(subcommand)]
         command: CertificatesCommand,
     },
-    /// Drain a broker so that it can be removed.
+    /// List the brokers, drain one so that it can be removed, or put one into maintenance mode.
     Broker {
         /// The subcommand to run.
         #[command(subcommand)]
@@ -236,7 +262,7 @@ mod tests {
 
     #[test]
     fn the_command_line_is_well_formed() {
-        with_lenient_options(Cli::command()).debug_assert();
+        Cli::parser().debug_assert();
     }
 
     #[test]
@@ -270,7 +296,7 @@ mod tests {
         ];
         let cli = Cli::parse_from(line);
         let Command::Topic {
-            command: TopicCommand::List { at },
+            command: TopicCommand::List { at, .. },
         } = cli.command
         else {
             panic!("list is list")

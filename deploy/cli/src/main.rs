@@ -7,6 +7,10 @@
 //! [`args`] parses the command line, and [`run`] passes it to one of the `cli-*` crates, which have the commands.
 
 mod args;
+#[cfg(test)]
+mod conventions;
+mod leading_options;
+mod profile_selection;
 mod run;
 
 use std::process::ExitCode;

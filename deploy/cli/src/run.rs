@@ -3,11 +3,10 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use clap::CommandFactory as _;
 use cli_admin::log_dump::LogCommand;
 use cli_admin::{
     acl, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, loss, metadata,
-    mirror, partition, quota, ready, schema, status, store, topic, transaction, user,
+    mirror, partition, profile, quota, ready, schema, status, store, topic, transaction, user,
 };
 use cli_bench::{bench, drill};
 use cli_io::error::CliError;
@@ -66,6 +65,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Up(args) => up::run(args, style).await,
         Command::Container(command) => container::run(command, style).await,
         Command::Console(args) => cli_console::run(args, style).await,
+        Command::Profile(command) => profile::run(command, style),
         Command::Topic { command } => topic::run(command, style).await,
         Command::Produce(args) => produce::run(args, style).await,
         Command::Consume(args) => consume::run(args, style).await,
@@ -105,7 +105,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Drill(args) => drill::run(args, style).await,
         Command::Completion { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(*shell, &mut Cli::command(), "millrace", &mut script);
+            clap_complete::generate(*shell, &mut Cli::parser(), "millrace", &mut script);
             match style {
                 Style::Json => {
                     terminal::print_json(&serde_json::json!({ "script": String::from_utf8_lossy(&script) }))

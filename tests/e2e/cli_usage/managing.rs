@@ -38,6 +38,52 @@ fn a_topic_gets_more_partitions_and_never_fewer() {
 }
 
 #[test]
+fn listings_show_offsets_and_lag_as_records_are_deleted() {
+    let cluster = cluster_with_records(&[10, 20]);
+    let text = |line: &str| run(&cluster, line).success();
+    let json =
+        |line: &str| serde_json::from_str::<serde_json::Value>(&text(&format!("{line} --json"))).unwrap();
+    let column = |field: &str| {
+        [0, 1].map(|index| {
+            json("topic describe t")[0]["partitions"][index][field]
+                .as_i64()
+                .unwrap()
+        })
+    };
+    let delete = |options: &str| run(&cluster, &format!("topic delete-records t --before {options}"));
+    text("group reset-offsets g -t t --to-offset 4 --execute");
+    assert_eq!(json("group list")[0]["lag"], 22);
+    assert_eq!(column("log_end"), [10, 20]);
+    assert!(0 < column("bytes")[0] && Some(0) < json("broker list")[0]["bytes"].as_i64());
+
+    delete("15").expect_exit(1, "nothing was deleted: t-0 ends at offset 10");
+    delete("end -p 0,2").expect_exit(1, "no partition 2");
+    delete("2999-01-01").expect_exit(2, "in the future");
+    delete("-1h").success();
+    assert_eq!(
+        delete("15 -p 1").success(),
+        "deleted 15 records of t-1: offsets 0 to 14\n"
+    );
+    assert!(
+        delete("end --dry-run")
+            .success()
+            .contains("would delete 5 records of t-1")
+    );
+    assert_eq!(column("log_start"), [0, 15]);
+    assert!(text("topic delete t --dry-run").contains("2 partitions, 15 records"));
+    delete("-0s -p 0").success();
+    assert_eq!(column("log_start"), [10, 15]);
+    delete("END").success();
+    assert_eq!(column("log_start"), [10, 20]);
+
+    text("topic create keyed -p 1 -r 1 -c cleanup.policy=compact -c retention.ms=7d");
+    assert!(text("topic describe keyed").contains("retention.ms=604800000"));
+    run(&cluster, "topic delete-records keyed --before end --dry-run").expect_exit(1, "cleanup.policy");
+    assert_eq!(json("topic list EYE")[0]["topic"], "keyed");
+    assert_eq!(text("topic list eye*"), "no topic matches\n");
+}
+
+#[test]
 fn offsets_are_reset_only_with_execute() {
     let cluster = cluster_with_records(&[10, 20]);
     run(&cluster, "group reset-offsets g --to-earliest").expect_exit(1, "g has no committed offsets");

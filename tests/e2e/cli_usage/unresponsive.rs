@@ -1,7 +1,9 @@
 //! Commands that query several brokers, while the broker with the lowest ID is unresponsive but not fenced.
 
+use serde_json::Value;
 use tests::cluster::broker;
-use tests::fixtures::session::{brokers, run, run_with_input};
+use tests::fixtures::diagnosis;
+use tests::fixtures::session::{RunningCommand, brokers, run, run_with_input};
 use tests::queries;
 use tests::raw::requests::NewTopic;
 
@@ -26,11 +28,31 @@ fn commands_use_the_brokers_that_respond() {
             queries::coordinator(&cluster.bootstrap(), group).unwrap().0,
         )
     });
+    diagnosis::create_topic(&cluster, "stuck", &[1]);
+    diagnosis::create_topic(&cluster, "well", &[2]);
+    for (group, _) in groups {
+        run(
+            &cluster,
+            &format!("group reset-offsets {group} -t stuck --to-earliest --execute"),
+        )
+        .success();
+    }
     cluster.pause(broker(1)).unwrap();
 
+    let mut others = ["topic describe stuck well --json", "broker list --json"]
+        .map(|line| RunningCommand::spawn(&cluster.bootstrap(), line));
     let listed = run(&cluster, "group list").expect_exit(1, "incomplete: broker 1");
     let dry_run = run(&cluster, "config set topic:t retention.ms=1000 --dry-run").success();
 
+    let [topics, nodes] = others
+        .each_mut()
+        .map(|command| serde_json::from_str::<Value>(&command.finish().success()).unwrap());
+    for field in ["log_end", "bytes"] {
+        assert_eq!(topics[0]["partitions"][0][field], Value::Null);
+        assert_eq!(topics[1]["partitions"][0][field], 0);
+    }
+    assert_eq!([&nodes[0]["state"], &nodes[1]["state"]], ["unresponsive", "up"]);
+    assert!(listed.contains("unknown"), "{listed}");
     let listed: Vec<&str> = listed.lines().skip(1).map(|line| &line[..1]).collect();
     let reachable = groups.iter().find(|(_, coordinator)| *coordinator == 2).unwrap();
     assert_eq!(listed, [reachable.0]);

@@ -95,6 +95,7 @@ impl Sandbox {
             .args(line.split_whitespace())
             .current_dir(self.dir())
             .env("MILLRACE_BOOTSTRAP", self.up.bootstrap()?)
+            .env("XDG_CONFIG_HOME", self.dir())
             .env_remove("KUBERNETES_SERVICE_HOST");
         Ok(command)
     }

@@ -8,13 +8,14 @@ use cli_client::client::Client;
 use cli_client::controller_set::{ControllerQuery, ForeignController};
 use cli_client::options::{BootstrapArgs, load_client_config};
 use cli_client::retry::{RETRY_BACKOFF, Retry};
-use cli_client::{controllers, voters};
+use cli_client::{controllers, permissions, voters};
 use cli_io::address::Address;
 use cli_io::command::CommandFuture;
 use cli_io::error::{CliError, MAY_STILL_APPLY};
 use cli_io::parse::{CommaList, flatten_lists, parse_duration};
 use cli_io::terminal::table::format_ids;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use metadata::security::Operation;
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::{RecoverReply, RecoverRequest, VoterChange};
 
@@ -51,6 +52,9 @@ pub struct VoterArgs {
     /// Maximum time to wait until the change is safe.
     #[arg(long, value_name = "SECONDS", default_value = "20", value_parser = parse_duration)]
     timeout: Duration,
+    /// Have the active controller check the change without making it. This needs a direct connection to it.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Options of `recover`.
@@ -61,11 +65,14 @@ pub struct RecoverQuorumArgs {
     controllers: Vec<CommaList<Address>>,
     /// For controllers that use TLS: a client.properties with the certificate of a node or of a principal in
     /// super.users.
-    #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
+    #[arg(short = 'F', long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
     /// Perform the recovery; without this flag, only show the plan.
     #[arg(long)]
     execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
 }
 
 /// Runs a `controller` subcommand.
@@ -107,7 +114,34 @@ async fn retry_change(change: VoterChange, args: &VoterArgs) -> Result<(), CliEr
     Ok(())
 }
 
+/// Kafka's requests have no validation mode, so this contacts the controllers even without --controllers.
+async fn validate_change(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(), CliError> {
+    let conn_config = args.bootstrap.conn_config()?;
+    if args.controllers.is_empty() {
+        permissions::check_cluster(&mut Client::connect(&conn_config).await?, Operation::Alter).await?;
+    }
+    let query = args
+        .bootstrap
+        .controller_query(&conn_config, flatten_lists(&args.controllers))
+        .await?;
+    let retry = Retry::every(RETRY_BACKOFF).with_timeout(args.timeout);
+    voters::retry_change(retry, async || {
+        voters::change_via_controllers(&query, change, args.id, true).await
+    })
+    .await?;
+    let verb = if change == VoterChange::Add {
+        "add"
+    } else {
+        "remove"
+    };
+    print_dry_run(&format!("{verb} controller {} as a voter", args.id), style);
+    Ok(())
+}
+
 async fn change_voter(change: VoterChange, args: &VoterArgs, style: Style) -> Result<(), CliError> {
+    if args.dry_run {
+        return validate_change(change, args, style).await;
+    }
     let id = args.id;
     let timed_out = |_| {
         CliError::Failed(format!(

@@ -3,6 +3,7 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod acl;
+pub mod broker_list;
 pub mod clients;
 pub mod cluster_file;
 pub mod config;
@@ -18,9 +19,11 @@ pub mod metadata;
 pub mod mirror;
 pub mod partition;
 pub mod paused_retention;
+pub mod profile;
 pub mod quota;
 pub mod ready;
 pub mod reassignment;
+pub mod report;
 pub mod schema;
 pub mod status;
 pub mod store;

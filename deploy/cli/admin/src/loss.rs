@@ -38,6 +38,9 @@ pub struct AcknowledgeArgs {
     /// Acknowledge every loss.
     #[arg(long)]
     all: bool,
+    /// Show the losses without acknowledging them.
+    #[arg(long)]
+    dry_run: bool,
     #[command(flatten)]
     at: ControllerArgs,
 }
@@ -97,7 +100,7 @@ async fn acknowledge(args: &AcknowledgeArgs, style: Style) -> Result<(), CliErro
             "{name} has no unacknowledged loss, so nothing was changed; run `millrace loss list`"
         )));
     }
-    if !losses.is_empty() {
+    if !losses.is_empty() && !args.dry_run {
         let request = AcknowledgeLossesRequest {
             names: names.into_iter().collect(),
             seen_end: image.next_offset.0,
@@ -113,11 +116,16 @@ async fn acknowledge(args: &AcknowledgeArgs, style: Style) -> Result<(), CliErro
         }
     }
     match style {
-        Style::Json => print_json(&json!({ "acknowledged": losses })),
+        Style::Json => print_json(&json!({ "acknowledged": losses, "dry_run": args.dry_run })),
         Style::Text if losses.is_empty() => print("no unacknowledged losses"),
         Style::Text => {
+            let verb = if args.dry_run {
+                "would acknowledge"
+            } else {
+                "acknowledged"
+            };
             for loss in &losses {
-                print(&format!("acknowledged: {}", loss.describe()));
+                print(&format!("{verb}: {}", loss.describe()));
             }
         }
     }

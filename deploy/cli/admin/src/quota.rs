@@ -34,6 +34,9 @@ pub enum QuotaCommand {
         /// connection_creation_rate, with its value.
         #[arg(value_name = "KEY=VALUE", required = true, value_parser = parse_limit)]
         limits: Vec<(QuotaKey, Rate)>,
+        /// Check the change without making it.
+        #[arg(long)]
+        dry_run: bool,
     },
     /// List all quotas.
     List {
@@ -52,6 +55,9 @@ pub enum QuotaCommand {
         /// The quotas to delete; by default, all.
         #[arg(value_parser = parse_key)]
         keys: Vec<QuotaKey>,
+        /// Check the change without making it.
+        #[arg(long)]
+        dry_run: bool,
     },
 }
 
@@ -131,14 +137,29 @@ async fn execute(command: &QuotaCommand, style: Style) -> Result<(), CliError> {
     let connect = async || Ok::<_, CliError>(Client::connect(&at.conn_config()?).await?);
     match command {
         QuotaCommand::List { .. } => print_all(quotas::describe(&mut connect().await?).await?.iter(), style),
-        QuotaCommand::Set { entity, limits, .. } => {
+        QuotaCommand::Set {
+            entity,
+            limits,
+            dry_run,
+            ..
+        } => {
             let entity = parse(entity)?;
             let limits: Limits = limits.iter().copied().collect();
             let changes: Vec<_> = limits.iter().map(|(key, rate)| (*key, Some(*rate))).collect();
-            quotas::alter(&mut connect().await?, &entity, &changes).await?;
-            print_change("set", &entity, &limits, style);
+            quotas::alter(&mut connect().await?, &entity, &changes, *dry_run).await?;
+            print_change(
+                if *dry_run { "would set" } else { "set" },
+                &entity,
+                &limits,
+                style,
+            );
         }
-        QuotaCommand::Delete { entity, keys, .. } => {
+        QuotaCommand::Delete {
+            entity,
+            keys,
+            dry_run,
+            ..
+        } => {
             let entity = parse(entity)?;
             let mut client = connect().await?;
             let mut limits = quotas::describe(&mut client)
@@ -153,8 +174,13 @@ async fn execute(command: &QuotaCommand, style: Style) -> Result<(), CliError> {
                 )));
             }
             let changes: Vec<_> = limits.keys().map(|key| (*key, None)).collect();
-            quotas::alter(&mut client, &entity, &changes).await?;
-            print_change("deleted", &entity, &limits, style);
+            quotas::alter(&mut client, &entity, &changes, *dry_run).await?;
+            print_change(
+                if *dry_run { "would delete" } else { "deleted" },
+                &entity,
+                &limits,
+                style,
+            );
         }
     }
     Ok(())

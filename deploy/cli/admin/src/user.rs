@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
+use cli_client::permissions;
 use cli_client::users::{self, Credentials};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json};
 use metadata::config::Secret;
-use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
+use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, Operation, ScramMechanism};
 use serde_json::json;
 
 /// User subcommands.
@@ -27,17 +28,23 @@ pub enum UserCommand {
         at: BootstrapArgs,
     },
     /// Delete a user. Its open connections, ACLs and quotas remain.
-    Delete {
-        /// Connection options.
-        #[command(flatten)]
-        at: BootstrapArgs,
-        /// The user name.
-        #[arg(value_parser = parse_name)]
-        name: String,
-        /// Succeed even if the user does not exist.
-        #[arg(long)]
-        if_exists: bool,
-    },
+    Delete(DeleteUserArgs),
+}
+
+/// Options of `user delete`.
+#[derive(Debug, Args)]
+pub struct DeleteUserArgs {
+    #[command(flatten)]
+    at: BootstrapArgs,
+    /// The user name.
+    #[arg(value_parser = parse_name)]
+    name: String,
+    /// Succeed even if the user does not exist.
+    #[arg(long)]
+    if_exists: bool,
+    /// Check the change without making it.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Options of `user set`.
@@ -61,6 +68,9 @@ pub struct SetUserArgs {
     #[arg(long, value_name = "N", default_value_t = ITERATIONS_MIN,
         value_parser = clap::value_parser!(i32).range(i64::from(ITERATIONS_MIN)..=i64::from(ITERATIONS_MAX)))]
     iterations: i32,
+    /// Check the change without making it.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Runs a `user` subcommand.
@@ -75,15 +85,7 @@ async fn execute(command: &UserCommand, style: Style) -> Result<(), CliError> {
     match command {
         UserCommand::Set(args) => set(args, style).await,
         UserCommand::List { at } => list(&mut Client::connect(&at.conn_config()?).await?, style).await,
-        UserCommand::Delete { at, name, if_exists } => {
-            delete(
-                &mut Client::connect(&at.conn_config()?).await?,
-                name,
-                *if_exists,
-                style,
-            )
-            .await
-        }
+        UserCommand::Delete(args) => delete(args, style).await,
     }
 }
 
@@ -100,6 +102,15 @@ async fn set(args: &SetUserArgs, style: Style) -> Result<(), CliError> {
     let credentials: Credentials = chosen.map(|mechanism| (mechanism, args.iterations)).collect();
     let mut client = Client::connect(&args.at.conn_config()?).await?;
     let name = &args.name;
+    let names = mechanism_names(&credentials);
+    if args.dry_run {
+        permissions::check_cluster(&mut client, Operation::Alter).await?;
+        print_dry_run(
+            &format!("set the password of {name} for {}", names.join(" and ")),
+            style,
+        );
+        return Ok(());
+    }
     users::set(&mut client, name, &credentials, &password).await?;
     // The password is set, so a failed query is not an error.
     let stored = users::describe(&mut client)
@@ -116,7 +127,6 @@ async fn set(args: &SetUserArgs, style: Style) -> Result<(), CliError> {
             other.name()
         ));
     }
-    let names = mechanism_names(&credentials);
     match style {
         Style::Json => print_json(&json!({ "user": name, "mechanisms": names })),
         Style::Text => print(&format!("set the password of {name} for {}", names.join(" and "))),
@@ -147,13 +157,20 @@ async fn list(client: &mut Client, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-async fn delete(client: &mut Client, name: &str, if_exists: bool, style: Style) -> Result<(), CliError> {
+async fn delete(args: &DeleteUserArgs, style: Style) -> Result<(), CliError> {
+    let name = &args.name;
+    let client = &mut Client::connect(&args.at.conn_config()?).await?;
     let stored = users::describe(client).await?.remove(name);
     let mechanisms: Vec<ScramMechanism> = stored.unwrap_or_default().into_keys().collect();
-    if mechanisms.is_empty() && !if_exists {
+    if mechanisms.is_empty() && !args.if_exists {
         return Err(CliError::Failed(format!(
             "there is no user {name:?}; `millrace user list` lists the users"
         )));
+    }
+    if args.dry_run && !mechanisms.is_empty() {
+        permissions::check_cluster(client, Operation::Alter).await?;
+        print_dry_run(&format!("delete user {name}"), style);
+        return Ok(());
     }
     users::delete(client, name, &mechanisms).await?;
     match style {

@@ -367,6 +367,21 @@ pub async fn topic_configs(
     names: &[String],
     keys: Option<&[&str]>,
 ) -> Result<BTreeMap<String, BTreeMap<String, ConfigView>>, CliError> {
+    each_topic_config(client, names, keys)
+        .await?
+        .into_iter()
+        .collect()
+}
+
+/// Like [`topic_configs`], with a result for each topic.
+///
+/// # Errors
+/// The broker does not respond.
+pub async fn each_topic_config(
+    client: &mut Client,
+    names: &[String],
+    keys: Option<&[&str]>,
+) -> Result<Vec<Result<(String, BTreeMap<String, ConfigView>), CliError>>, ClientError> {
     const TOPIC: i8 = 2;
     const DYNAMIC_TOPIC_CONFIG: i8 = 1;
     let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect::<Vec<String>>());
@@ -380,8 +395,7 @@ pub async fn topic_configs(
         ..Default::default()
     };
     let (_, response) = client.call(4, &request).await?;
-    let mut found = BTreeMap::new();
-    for result in &response.results {
+    let found = response.results.iter().map(|result| {
         let what = format!("configuration of {}", result.resource_name);
         check_error(result.error_code, result.error_message.as_deref(), &what)?;
         let view = |value: &Option<String>, source| ConfigView {
@@ -392,9 +406,9 @@ pub async fn topic_configs(
             .configs
             .iter()
             .map(|item| (item.name.clone(), view(&item.value, item.config_source)));
-        found.insert(result.resource_name.clone(), configs.collect());
-    }
-    Ok(found)
+        Ok((result.resource_name.clone(), configs.collect()))
+    });
+    Ok(found.collect())
 }
 
 /// Returns the controller addresses in the connected broker's configuration, or `None` if it does not report them.

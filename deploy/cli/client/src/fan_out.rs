@@ -10,6 +10,9 @@ use crate::Cluster;
 use crate::client::Client;
 use crate::connection_config::ConnectionConfig;
 
+/// The timeout for details that a listing can show as unknown.
+pub const DETAILS_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Connections to all brokers, for one inspection of a cluster.
 #[derive(Debug)]
 pub struct BrokerFanOut {
@@ -35,6 +38,11 @@ impl BrokerFanOut {
             timeout,
             unreachable: BTreeMap::new(),
         })
+    }
+
+    /// Sets the timeout of later calls to each broker.
+    pub const fn set_timeout(&mut self, timeout: Duration) {
+        self.timeout = timeout;
     }
 
     /// Returns the ids of all brokers.

@@ -6,11 +6,11 @@
 //! 2. `describe`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out` (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
 //!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`,
-//!    `mirrors` and `transactions`.
+//!    `mirrors`, `permissions` and `transactions`.
 //!
 //! `controllers`, `controller_set`, `quorum` and `metadata_history` connect directly to controllers. `voters` and
 //! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
-//! `options` has the command-line options that say how to connect.
+//! `options` has the command-line options that say how to connect, and `profiles` stores them under a name.
 #![deny(clippy::unwrap_used)]
 
 pub mod acls;
@@ -38,8 +38,10 @@ pub mod mirrors;
 pub mod offsets;
 pub mod options;
 pub mod outages;
+pub mod permissions;
 pub mod position_lags;
 pub mod producer_id;
+pub mod profiles;
 pub mod quorum;
 pub mod quorum_status;
 pub mod quotas;

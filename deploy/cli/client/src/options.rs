@@ -7,7 +7,7 @@ use cli_io::address::Address;
 use cli_io::config_files::local_sources;
 use cli_io::error::{CliError, ClientError};
 use cli_io::parse::{CommaList, flatten_lists};
-use cli_io::quantity::parse_size;
+use cli_io::quantity::{Unit, parse_integer, parse_size};
 use ids::properties::render_property;
 use metadata::config::{ClientSettings, is_env_var_set};
 use sasl::SaslClient;
@@ -31,6 +31,7 @@ pub struct BootstrapArgs {
     /// Brokers to contact, as comma-separated HOST:PORT; the first that responds is used. bootstrap.servers in
     /// --command-config overrides the default [default: 127.0.0.1:9092]
     #[arg(
+        short,
         long,
         value_name = "HOST:PORT",
         alias = "bootstrap-server",
@@ -39,7 +40,7 @@ pub struct BootstrapArgs {
     pub bootstrap: Vec<CommaList<Address>>,
     /// A client.properties file as used by the Kafka tools, for brokers that require TLS or SASL: security.protocol,
     /// ssl.*, sasl.*. A variable such as MILLRACE_CLIENT_SASL_JAAS_CONFIG overrides the matching setting
-    #[arg(long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
+    #[arg(short = 'F', long, value_name = "FILE", env = "MILLRACE_COMMAND_CONFIG")]
     pub command_config: Option<PathBuf>,
 }
 
@@ -219,12 +220,19 @@ pub fn load_client_config(
             sources.push(name.clone());
         }
     }
-    let sources = sources.join(", ");
+    parse_client_config(&text, &sources.join(", "))
+}
+
+/// Parses the text of a client configuration. Errors start with `sources`.
+///
+/// # Errors
+/// Same as [`config_from_file`].
+pub fn parse_client_config(text: &str, sources: &str) -> Result<ConnectionConfig, CliError> {
     let invalid = |lines: Vec<String>| {
         let named = lines.iter().map(|line| format!("{sources}: {line}"));
         CliError::Usage(named.collect())
     };
-    let settings = ClientSettings::load(&text, local_sources(&host::env_vars()));
+    let settings = ClientSettings::load(text, local_sources(&host::env_vars()));
     let settings = settings.map_err(|errors| invalid(errors.iter().map(ToString::to_string).collect()))?;
     let tls = settings.tls.as_ref().map(Tls::open).transpose();
     let brokers = settings.bootstrap.into_iter();
@@ -271,15 +279,17 @@ pub fn parse_key_value(text: &str) -> Result<(String, String), String> {
     Ok((key.trim().to_owned(), value.to_owned()))
 }
 
-/// Parses `KEY=VALUE` for a configuration key, and converts a size with a unit to bytes. The broker validates the value.
+/// Parses `KEY=VALUE` for a configuration key, and converts a value with a unit to bytes or milliseconds. The broker
+/// validates the value.
 ///
 /// # Errors
 /// The text has no `=`.
 pub fn parse_config_entry(text: &str) -> Result<(String, String), String> {
     let (key, value) = parse_key_value(text)?;
-    let is_size = [".bytes", ".buffer.size", ".throttled.rate"]
-        .iter()
-        .any(|part| key.contains(part));
-    let bytes = if is_size { parse_size(&value).ok() } else { None };
-    Ok((key, bytes.map_or(value, |bytes| bytes.to_string())))
+    let number = match Unit::of_key(&key) {
+        Unit::Bytes => parse_size(&value).ok(),
+        Unit::Millis => parse_integer(&value, Unit::Millis).ok(),
+        Unit::None => None,
+    };
+    Ok((key, number.map_or(value, |number| number.to_string())))
 }

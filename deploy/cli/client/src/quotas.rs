@@ -46,6 +46,7 @@ pub async fn alter(
     client: &mut Client,
     entity: &QuotaEntity,
     changes: &[(QuotaKey, Option<Rate>)],
+    validate_only: bool,
 ) -> Result<(), CliError> {
     let part = |(kind, name): (EntityKind, Option<&str>)| EntityData {
         entity_type: kind.name().to_owned(),
@@ -62,7 +63,7 @@ pub async fn alter(
     };
     let request = AlterClientQuotasRequest {
         entries: vec![entry],
-        validate_only: false,
+        validate_only,
     };
     let (_, response) = client.call(1, &request).await?;
     let results = response.entries.iter();

@@ -34,6 +34,29 @@ pub async fn create(
     create_with_configs(conn_config, command, partitions, replication_factor, &[]).await
 }
 
+/// Checks that [`create`] would be accepted.
+///
+/// # Errors
+/// The cluster is unreachable or would reject the topic.
+pub async fn validate(
+    conn_config: &ConnectionConfig,
+    command: &str,
+    partitions: i32,
+    replication_factor: i16,
+) -> Result<(), CliError> {
+    let topic = CreatableTopic {
+        name: topic_name(command),
+        num_partitions: partitions,
+        replication_factor,
+        ..Default::default()
+    };
+    request_creation(conn_config, topic, true).await
+}
+
+fn topic_name(command: &str) -> String {
+    format!("millrace-{command}-{}", OsClock::new().wall())
+}
+
 /// Like [`create`], with additional topic configs.
 ///
 /// # Errors
@@ -45,8 +68,7 @@ pub async fn create_with_configs(
     replication_factor: i16,
     overrides: &[(&str, &str)],
 ) -> Result<String, CliError> {
-    let clock = OsClock::new();
-    let name = format!("millrace-{command}-{}", clock.wall());
+    let name = topic_name(command);
     // Free the disk space promptly after deletion; the default delay is a minute.
     let config = |key: &str, value: &str| CreatableTopicConfig {
         name: key.to_owned(),
@@ -64,16 +86,7 @@ pub async fn create_with_configs(
         configs,
         ..Default::default()
     };
-    let request = CreateTopicsRequest {
-        topics: vec![topic],
-        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
-        validate_only: false,
-    };
-    let mut client = Client::connect(conn_config).await?;
-    let (_, response) = client.call(7, &request).await?;
-    for result in &response.topics {
-        check_error(result.error_code, result.error_message.as_deref(), &name)?;
-    }
+    request_creation(conn_config, topic, false).await?;
     let mut cluster = Cluster::connect(conn_config).await?;
     let mut progress = WaitReporter::start();
     let poll = async || {
@@ -88,6 +101,23 @@ pub async fn create_with_configs(
             "timed out waiting for all replicas of topic {name} to join the ISR"
         )))
     }
+}
+
+async fn request_creation(
+    conn_config: &ConnectionConfig,
+    topic: CreatableTopic,
+    validate_only: bool,
+) -> Result<(), CliError> {
+    let request = CreateTopicsRequest {
+        topics: vec![topic],
+        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
+        validate_only,
+    };
+    let (_, response) = Client::connect(conn_config).await?.call(7, &request).await?;
+    for result in &response.topics {
+        check_error(result.error_code, result.error_message.as_deref(), &result.name)?;
+    }
+    Ok(())
 }
 
 /// Returns true if every partition has a leader and a full ISR.

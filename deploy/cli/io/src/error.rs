@@ -55,6 +55,7 @@ const fn write_hint(api: ApiKey) -> &'static str {
         | ApiKey::AlterClientQuotas
         | ApiKey::AlterUserScramCredentials
         | ApiKey::DeleteGroups
+        | ApiKey::DeleteRecords
         | ApiKey::OffsetCommit
         | ApiKey::OffsetDelete
         | ApiKey::WriteTxnMarkers => MAY_STILL_APPLY,

@@ -11,6 +11,22 @@ pub enum Unit {
     Millis,
 }
 
+impl Unit {
+    /// Returns the unit of a configuration key.
+    pub fn of_key(key: &str) -> Self {
+        if key.split('.').any(|word| word == "ms") {
+            Self::Millis
+        } else if [".bytes", ".buffer.size", ".throttled.rate"]
+            .iter()
+            .any(|part| key.contains(part))
+        {
+            Self::Bytes
+        } else {
+            Self::None
+        }
+    }
+}
+
 const BYTE_UNITS: [(&[&str], u64); 9] = [
     (&["b"], 1),
     (&["kb"], 1_000),

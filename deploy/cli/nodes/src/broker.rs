@@ -1,17 +1,20 @@
 //! `millrace broker`.
 
 use clap::{Args, Subcommand};
+use cli_admin::broker_list;
 use cli_admin::reassignment::cluster_state::ClusterState;
 use cli_admin::reassignment::executor::ThrottleArgs;
 use cli_admin::reassignment::plan::PlanScope;
 use cli_admin::reassignment::{drain, proposal};
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
+use cli_client::permissions;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::terminal::table::{format_ids, pluralize};
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use metadata::security::Operation;
 use serde_json::json;
 
 use crate::roll::maintenance::{self, MaintenanceArgs};
@@ -19,6 +22,8 @@ use crate::roll::maintenance::{self, MaintenanceArgs};
 /// Broker subcommands.
 #[derive(Debug, Subcommand)]
 pub enum BrokerCommand {
+    /// List the brokers with their addresses, racks, states, releases and the size of their logs.
+    List(BootstrapArgs),
     /// Move all replicas off the given brokers, whether they are running or not, and unregister the brokers.
     ///
     /// Fails if the remaining brokers cannot hold all replicas. If the command is interrupted, reassignments in
@@ -42,7 +47,7 @@ pub struct DrainArgs {
     #[arg(long)]
     dry_run: bool,
     /// Cancel a running or interrupted drain: the brokers keep their remaining replicas, and its cordons are removed.
-    #[arg(long, conflicts_with = "dry_run")]
+    #[arg(long)]
     cancel: bool,
 }
 
@@ -56,6 +61,7 @@ pub fn run(command: &BrokerCommand, style: Style) -> CommandFuture<'_> {
 
 async fn execute(command: &BrokerCommand, style: Style) -> Result<(), CliError> {
     match command {
+        BrokerCommand::List(at) => broker_list::run(at, style).await,
         BrokerCommand::Drain(args) => run_drain(args, style).await,
         BrokerCommand::Maintenance(args) => maintenance::run(args, style).await,
     }
@@ -77,6 +83,13 @@ async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
         )));
     }
     let id_list = format_ids(&ids);
+    if args.dry_run && args.cancel {
+        for operation in [Operation::Alter, Operation::AlterConfigs] {
+            permissions::check_cluster(&mut client, operation).await?;
+        }
+        print_dry_run(&format!("cancel the drain of brokers: {id_list}"), style);
+        return Ok(());
+    }
     let (text, fields) = if args.dry_run {
         let plan = drain::validate(&mut client, &state, &ids).await?.plan;
         (

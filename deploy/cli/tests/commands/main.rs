@@ -3,6 +3,7 @@
 mod errors;
 mod fake_broker;
 mod over_tls;
+mod profiles;
 mod records;
 mod security;
 mod store_check;

@@ -337,7 +337,7 @@ async fn acl_explain_denial_exits_with_3_and_suggests_a_command() {
             "User:bob write --topic orders",
             3,
             "no: User:bob may not write topic orders: no ACL allows the operation; to add one, run:\n  \
-             millrace acl add --allow User:bob --to write --topic orders\n",
+             millrace acl create --allow User:bob --to write --topic orders\n",
         ),
         (
             "User:admin alter --cluster",
@@ -355,7 +355,7 @@ async fn acl_explain_denial_exits_with_3_and_suggests_a_command() {
             3,
             "no: User:alice may not delete topic orders: matched by the ACL \"deny User:* delete on \
              topic * from 10.0.0.0/8\"; to remove this ACL for every principal it covers, run:\n  \
-             millrace acl remove --deny 'User:*' --to delete --topic '*' --from 10.0.0.0/8\n",
+             millrace acl delete --deny 'User:*' --to delete --topic '*' --from 10.0.0.0/8\n",
         ),
     ] {
         let output = explain(line).await;

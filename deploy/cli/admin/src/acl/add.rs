@@ -1,35 +1,69 @@
-//! `millrace acl add`.
+//! `millrace acl create`.
 
 use std::collections::BTreeSet;
 
-use cli_client::{Cluster, acls};
+use clap::Args;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::options::BootstrapArgs;
+use cli_client::{Cluster, acls, permissions};
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, eprint, print, print_json};
-use metadata::security::{Acl, AclFilter, PatternFilter};
+use metadata::security::{Acl, AclFilter, Operation, PatternFilter};
+use serde_json::json;
 
-use super::args::AclArgs;
+use super::args::{AclArgs, exact_filter};
 use super::pattern::ResourcePattern;
 use super::{authorizer_config, format};
+use crate::report::ChangeReport;
 
-/// Returns the ACLs to add.
+/// Options of `acl create`.
+#[derive(Debug, Args)]
+pub struct AddArgs {
+    #[command(flatten)]
+    pub at: BootstrapArgs,
+    #[command(flatten)]
+    pub rules: AclArgs,
+    /// Show the ACLs without creating them.
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+/// Creates ACLs. Passes each warning to `warn`.
 ///
 /// # Errors
-/// Returns a usage error (exit code 2), including for ACLs that could never match.
-pub fn validated_acls(acl_args: &AclArgs) -> Result<Vec<Acl>, CliError> {
-    let errors = acl_args.validation_errors();
+/// Fails if the cluster is unreachable or rejects any part of the change.
+pub async fn add(
+    conn_config: &ConnectionConfig,
+    args: &AddArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    attempt(conn_config, args, warn).await?.into_result()
+}
+
+/// Like [`add`], but the report also holds the errors of single items.
+pub(super) async fn attempt(
+    conn_config: &ConnectionConfig,
+    args: &AddArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    let errors = args.rules.validation_errors();
     if !errors.is_empty() {
         return Err(CliError::Usage(errors));
     }
-    Ok(acl_args.to_acls()?.into_iter().collect())
-}
-
-/// Adds the ACLs and prints them.
-///
-/// # Errors
-/// Fails if the cluster is unreachable or rejects the request.
-pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result<(), CliError> {
+    let added = Vec::from_iter(args.rules.to_acls()?);
+    let cluster = &mut Cluster::connect(conn_config).await?;
     let restricted = newly_restricted(cluster, &added).await;
-    let results = acls::create(cluster.any(), &added).await?;
+    let results = if args.dry_run {
+        permissions::check_cluster(cluster.any(), Operation::Alter).await?;
+        // This fails if the cluster has no authorizer.
+        acls::describe(
+            cluster.any(),
+            &added.first().map(exact_filter).unwrap_or_default(),
+        )
+        .await?;
+        added.iter().map(|_| Ok(())).collect()
+    } else {
+        acls::create(cluster.any(), &added).await?
+    };
     let mut rejected = BTreeSet::new();
     let mut done = Vec::new();
     for (acl, result) in added.iter().zip(results) {
@@ -38,28 +72,24 @@ pub async fn run(cluster: &mut Cluster, added: Vec<Acl>, style: Style) -> Result
             Err(error) => drop(rejected.insert(error.to_string())),
         }
     }
-    match style {
-        Style::Json => print_json(&format::views(done.iter().copied())),
-        Style::Text => {
-            let lines = format::summaries(done.iter().copied());
-            lines.iter().for_each(|line| print(&format!("added: {line}")));
-        }
-    }
     for pattern in restricted
         .iter()
         .filter(|pattern| done.iter().any(|acl| ResourcePattern::from_acl(acl) == **pattern))
     {
-        eprint(&format!(
-            "{pattern} had no ACL and was open to all principals; now only principals that an ACL allows can use it"
-        ));
+        warn(&if args.dry_run {
+            format!(
+                "{pattern} has no ACL and is open to all principals; afterwards only principals that an ACL allows can use it"
+            )
+        } else {
+            format!(
+                "{pattern} had no ACL and was open to all principals; now only principals that an ACL allows can use it"
+            )
+        });
     }
-    if rejected.is_empty() {
-        Ok(())
-    } else {
-        Err(CliError::Failed(
-            rejected.into_iter().collect::<Vec<_>>().join("\n"),
-        ))
-    }
+    let verb = if args.dry_run { "would be added" } else { "added" };
+    let summaries = format::summaries(done.iter().copied());
+    let lines = summaries.iter().map(|line| format!("{verb}: {line}"));
+    Ok(ChangeReport::new(lines.collect(), json!(format::views(done))).with_failures(rejected))
 }
 
 /// Returns the resources that are open to all principals until they get their first ACL. Best effort: a failed lookup

@@ -328,14 +328,14 @@ mod tests {
     use crate::acl::AclCommand;
     use clap::{FromArgMatches as _, Subcommand as _};
 
-    /// Parses the arguments that follow `millrace acl add`.
+    /// Parses the arguments that follow `millrace acl create`.
     fn parse_args(line: &str) -> AclArgs {
         let words = ["acl", "add"].into_iter().chain(line.split(' '));
         let matches = AclCommand::augment_subcommands(clap::Command::new("acl"))
             .try_get_matches_from(words)
             .unwrap();
         match AclCommand::from_arg_matches(&matches).unwrap() {
-            AclCommand::Add { rules: acl_args, .. } => acl_args,
+            AclCommand::Add(args) => args.rules,
             other => panic!("{other:?} adds nothing"),
         }
     }

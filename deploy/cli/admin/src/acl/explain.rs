@@ -212,13 +212,13 @@ fn evaluate(
                 describe(acl)
             ),
             Some(acl),
-            Some(format!("millrace acl remove {}", format::cli_args(acl))),
+            Some(format!("millrace acl delete {}", format::cli_args(acl))),
         ),
         AuthorizationResult::DefaultDeny => (
             "no ACL allows the operation; to add one, run:".to_owned(),
             None,
             Some(format!(
-                "millrace acl add {}",
+                "millrace acl create {}",
                 format::cli_args(&query.missing_acl())
             )),
         ),
@@ -318,7 +318,7 @@ mod tests {
         assert!(!view.allowed);
         assert_eq!(
             view.command.as_deref(),
-            Some("millrace acl add --allow User:alice --to read --topic orders")
+            Some("millrace acl create --allow User:alice --to read --topic orders")
         );
         assert_eq!(view.unseen.as_deref(), Some("hidden"), "he may be a super user");
 
@@ -366,7 +366,7 @@ mod tests {
         let view = evaluate(&test_query(Some("10.0.0.1")), &entries, open()).unwrap();
         assert_eq!(
             view.command.as_deref(),
-            Some("millrace acl remove --deny 'User:*' --to read --topic orders --from 10.0.0.0/8")
+            Some("millrace acl delete --deny 'User:*' --to read --topic orders --from 10.0.0.0/8")
         );
     }
 }

@@ -102,7 +102,7 @@ pub fn summaries<'a>(acls: impl IntoIterator<Item = &'a Acl>) -> Vec<String> {
     group_operations(acls).into_iter().map(summary).collect()
 }
 
-/// Returns the arguments that name this ACL in `millrace acl add` and `remove`.
+/// Returns the arguments that name this ACL in `millrace acl create` and `delete`.
 pub fn cli_args(acl: &Acl) -> String {
     let from = if acl.host == WILDCARD {
         String::new()

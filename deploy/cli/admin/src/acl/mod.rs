@@ -3,37 +3,36 @@
 //! From the top layer down: the subcommands; `authorizer_config` reads the brokers' other authorizer settings; `format`
 //! renders ACLs; `args` parses ACLs from the command line; `pattern` parses their resources.
 
-mod add;
+pub mod add;
 pub mod args;
 pub mod authorizer_config;
 pub mod explain;
 pub mod format;
 mod list;
 pub mod pattern;
-mod remove;
+pub mod remove;
 
 use clap::Subcommand;
 use cli_client::Cluster;
 use cli_client::options::BootstrapArgs;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
-use cli_io::terminal::Style;
+use cli_io::terminal::{Style, eprint};
 
-use args::AclArgs;
 use explain::ExplainAclArgs;
 use list::ListFilter;
 
 const ADD_EXAMPLES: &str = "\
 Examples:
-  millrace acl add --allow User:alice --to read,write --topic orders
-  millrace acl add --allow User:alice --producer --topic 'orders-*'
-  millrace acl add --allow User:bob --consumer --topic orders --group billing --from 10.0.0.0/8
-  millrace acl add --deny 'User:*' --to delete --topic '*'";
+  millrace acl create --allow User:alice --to read,write --topic orders
+  millrace acl create --allow User:alice --producer --topic 'orders-*'
+  millrace acl create --allow User:bob --consumer --topic orders --group billing --from 10.0.0.0/8
+  millrace acl create --deny 'User:*' --to delete --topic '*'";
 
 const REMOVE_EXAMPLES: &str = "\
 Examples:
-  millrace acl remove --allow User:alice --to write --topic orders
-  millrace acl remove --all --allow User:alice --validate-only";
+  millrace acl delete --allow User:alice --to write --topic orders
+  millrace acl delete --all --allow User:alice --dry-run";
 
 const EXPLAIN_EXAMPLES: &str = "\
 The exit code is 0 if access is allowed, and 3 if it is denied.
@@ -54,35 +53,12 @@ pub enum AclCommand {
         #[command(flatten)]
         wanted: ListFilter,
     },
-    /// Add ACLs that allow or deny operations.
-    #[command(after_help = ADD_EXAMPLES)]
-    Add {
-        /// Connection options.
-        #[command(flatten)]
-        at: BootstrapArgs,
-        /// The ACLs to add.
-        #[command(flatten)]
-        rules: AclArgs,
-    },
-    /// Remove the ACLs that `acl add` creates with the same arguments, or with --all every matching ACL.
-    #[command(after_help = REMOVE_EXAMPLES)]
-    Remove {
-        /// Connection options.
-        #[command(flatten)]
-        at: BootstrapArgs,
-        /// The ACLs to remove.
-        #[command(flatten)]
-        rules: AclArgs,
-        /// Remove every ACL that matches the given principal or resource, regardless of fields that are not specified.
-        #[arg(long, conflicts_with = "if_exists")]
-        all: bool,
-        /// Succeed even if the ACL does not exist.
-        #[arg(long)]
-        if_exists: bool,
-        /// Show what would be removed, without removing it.
-        #[arg(long)]
-        validate_only: bool,
-    },
+    /// Create ACLs that allow or deny operations.
+    #[command(visible_alias = "create", after_help = ADD_EXAMPLES)]
+    Add(add::AddArgs),
+    /// Delete the ACLs that `acl create` makes from the same arguments, or with --all every matching ACL.
+    #[command(visible_alias = "delete", after_help = REMOVE_EXAMPLES)]
+    Remove(remove::RemoveArgs),
     /// Check whether a principal may perform an operation, and show the ACL that decides it or is missing.
     #[command(after_help = EXPLAIN_EXAMPLES)]
     Explain {
@@ -113,26 +89,10 @@ async fn execute(command: &AclCommand, style: Style) -> Result<(), CliError> {
             let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             list::run(&mut cluster, list_filter, style).await
         }
-        AclCommand::Add { at, rules: acl_args } => {
-            let acls = add::validated_acls(acl_args)?;
-            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
-            add::run(&mut cluster, acls, style).await
-        }
-        AclCommand::Remove {
-            at,
-            rules: acl_args,
-            all,
-            if_exists,
-            validate_only,
-        } => {
-            let removal = remove::AclRemoval::from_args(acl_args, *all, *if_exists)?;
-            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
-            if *validate_only {
-                removal.dry_run(&mut cluster, style).await
-            } else {
-                removal.execute(&mut cluster, style).await
-            }
-        }
+        AclCommand::Add(args) => add::attempt(&args.at.conn_config()?, args, &mut eprint)
+            .await?
+            .print(style),
+        AclCommand::Remove(args) => remove::attempt(&args.at.conn_config()?, args).await?.print(style),
         AclCommand::Explain {
             at,
             question: explain_args,

@@ -5,7 +5,7 @@
 use std::fmt;
 
 use clap::Args;
-use cli_io::terminal::shell_quote;
+use cli_io::terminal::shell_option;
 use metadata::security::{Acl, CLUSTER_NAME, PatternType, ResourceType, WILDCARD};
 
 /// The maximum length of a topic name.
@@ -15,10 +15,10 @@ const TOPIC_BYTES_MAX: usize = 249;
 #[derive(Debug, Clone, Default, Args)]
 pub struct ResourceArgs {
     /// A topic; 'orders-*' matches every topic with that prefix, and '*' every topic. May be repeated.
-    #[arg(long = "topic", value_name = "NAME")]
+    #[arg(short, long = "topic", value_name = "NAME")]
     pub topics: Vec<String>,
     /// A consumer group; patterns work as for --topic.
-    #[arg(long = "group", value_name = "NAME")]
+    #[arg(short, long = "group", value_name = "NAME")]
     pub groups: Vec<String>,
     /// A transactional id; patterns work as for --topic.
     #[arg(long = "transactional-id", value_name = "ID")]
@@ -137,9 +137,8 @@ impl ResourcePattern {
             ""
         };
         format!(
-            "--{} {}{literal}",
-            type_name(self.resource_type),
-            shell_quote(&self.text())
+            "{}{literal}",
+            shell_option(&type_name(self.resource_type), &self.text())
         )
     }
 

@@ -1,96 +1,92 @@
-//! `millrace acl remove`: removes only the named ACLs, and prints what it removed.
+//! `millrace acl delete`: removes only the named ACLs, and prints what it removed.
 
 use std::collections::BTreeSet;
 
-use cli_client::{Cluster, acls};
+use clap::Args;
+use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::options::BootstrapArgs;
+use cli_client::{acls, permissions};
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
-use metadata::security::{Acl, AclFilter};
+use metadata::security::Operation;
+use serde_json::json;
 
 use super::args::{AclArgs, exact_filter};
 use super::format;
+use crate::report::ChangeReport;
 
-/// A validated request to remove ACLs.
-#[derive(Debug)]
-pub struct AclRemoval {
-    filters: Vec<AclFilter>,
-    /// ACLs that must exist for the command to succeed.
-    expected: BTreeSet<Acl>,
+/// Options of `acl delete`.
+#[derive(Debug, Args)]
+pub struct RemoveArgs {
+    #[command(flatten)]
+    pub at: BootstrapArgs,
+    #[command(flatten)]
+    pub rules: AclArgs,
+    /// Delete every ACL that matches the given principal or resource, regardless of fields that are not specified.
+    #[arg(long, conflicts_with = "if_exists")]
+    all: bool,
+    /// Succeed even if the ACL does not exist.
+    #[arg(long)]
+    if_exists: bool,
+    /// Show the matching ACLs without deleting them.
+    #[arg(long, alias = "validate-only")]
+    pub dry_run: bool,
 }
 
-impl AclRemoval {
-    /// Selects exactly the named ACLs or, with `all`, every ACL with at least these attributes.
-    ///
-    /// # Errors
-    /// Returns a usage error (exit code 2) if arguments are missing.
-    pub fn from_args(acl_args: &AclArgs, all: bool, if_exists: bool) -> Result<Self, CliError> {
-        if all {
-            let filters = acl_args.to_filters()?;
-            let expected = BTreeSet::new();
-            return Ok(Self { filters, expected });
-        }
-        let named = acl_args.to_acls()?;
-        Ok(Self {
-            filters: named.iter().map(exact_filter).collect(),
-            expected: if if_exists { BTreeSet::new() } else { named },
-        })
-    }
+/// Deletes the named ACLs or, with `--all`, every ACL with at least these attributes. It has no warnings.
+///
+/// # Errors
+/// Fails if the cluster is unreachable or rejects any part of the change.
+pub async fn remove(
+    conn_config: &ConnectionConfig,
+    args: &RemoveArgs,
+    _warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    attempt(conn_config, args).await?.into_result()
+}
 
-    /// Removes the ACLs.
-    ///
-    /// # Errors
-    /// Fails if the cluster rejects the request or an expected ACL does not exist.
-    pub async fn execute(&self, cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
-        let mut removed = BTreeSet::new();
-        let mut rejected = BTreeSet::new();
-        for result in acls::delete(cluster.any(), &self.filters).await? {
+/// Like [`remove`], but the report also holds the errors of single items.
+pub(super) async fn attempt(
+    conn_config: &ConnectionConfig,
+    args: &RemoveArgs,
+) -> Result<ChangeReport, CliError> {
+    let (filters, named) = if args.all {
+        (args.rules.to_filters()?, BTreeSet::new())
+    } else {
+        let named = args.rules.to_acls()?;
+        (named.iter().map(exact_filter).collect(), named)
+    };
+    let client = &mut Client::connect(conn_config).await?;
+    let mut found = BTreeSet::new();
+    let mut failures = Vec::new();
+    if args.dry_run {
+        permissions::check_cluster(client, Operation::Alter).await?;
+        for filter in &filters {
+            found.extend(acls::describe(client, filter).await?.acls);
+        }
+    } else {
+        for result in acls::delete(client, &filters).await? {
             match result {
-                Ok(acls) => removed.extend(acls),
-                Err(error) => drop(rejected.insert(error.to_string())),
+                Ok(acls) => found.extend(acls),
+                Err(error) => failures.push(error.to_string()),
             }
         }
-        print_acls("removed", &removed, style);
-        if rejected.is_empty() {
-            return self.check_all_found(&removed);
-        }
-        Err(CliError::Failed(
-            rejected.into_iter().collect::<Vec<_>>().join("\n"),
-        ))
+        failures.dedup();
     }
-
-    /// Prints the ACLs that would be removed.
-    ///
-    /// # Errors
-    /// Same as [`Self::execute`].
-    pub async fn dry_run(&self, cluster: &mut Cluster, style: Style) -> Result<(), CliError> {
-        let mut found = BTreeSet::new();
-        for filter in &self.filters {
-            found.extend(acls::describe(cluster.any(), filter).await?.acls);
-        }
-        print_acls("would be removed", &found, style);
-        self.check_all_found(&found)
+    if failures.is_empty() && !args.if_exists && !named.is_subset(&found) {
+        let missing = format::summaries(named.difference(&found));
+        failures.extend(missing.iter().map(|line| format!("ACL not found: {line}")));
+        failures.push("run `millrace acl list` to list the existing ACLs".to_owned());
     }
-
-    fn check_all_found(&self, found: &BTreeSet<Acl>) -> Result<(), CliError> {
-        let missing: Vec<&Acl> = self.expected.difference(found).collect();
-        if missing.is_empty() {
-            return Ok(());
-        }
-        let lines = format::summaries(missing);
-        let lines = lines.iter().map(|line| format!("ACL not found: {line}"));
-        let mut lines: Vec<String> = lines.collect();
-        lines.push("run `millrace acl list` to list the existing ACLs".to_owned());
-        Err(CliError::Failed(lines.join("\n")))
+    let verb = if args.dry_run {
+        "would be removed"
+    } else {
+        "removed"
+    };
+    let mut summaries = format::summaries(&found);
+    if summaries.is_empty() {
+        summaries.push("no ACLs".to_owned());
     }
-}
-
-fn print_acls(what: &str, acls: &BTreeSet<Acl>, style: Style) {
-    match style {
-        Style::Json => print_json(&format::views(acls)),
-        Style::Text if acls.is_empty() => print(&format!("{what}: no ACLs")),
-        Style::Text => {
-            let lines = format::summaries(acls);
-            lines.iter().for_each(|line| print(&format!("{what}: {line}")));
-        }
-    }
+    let lines = summaries.iter().map(|line| format!("{verb}: {line}"));
+    Ok(ChangeReport::new(lines.collect(), json!(format::views(&found))).with_failures(failures))
 }

@@ -94,17 +94,7 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
     let mut wanted = read_file(&args.file)?;
     let mut client = Client::connect(&args.at.conn_config()?).await?;
     let mut current = requests::read_state(&mut client, Some(&wanted)).await?;
-    if take_registry_topic(&mut current)
-        && wanted
-            .topics
-            .as_mut()
-            .and_then(|topics| topics.remove(SCHEMAS_TOPIC))
-            .is_some()
-    {
-        eprint(&format!(
-            "warning: topic {SCHEMAS_TOPIC} is left out, because the schema registry manages it"
-        ));
-    }
+    leave_out_registry_topic(&mut current, &mut wanted);
     let mut plan = Plan::new(&current, &wanted, args.reset_passwords);
     if args.prune {
         plan.prune();
@@ -143,7 +133,11 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
         terminal::check_stdout()?;
     }
     validate_all(&mut client, &changes).await?;
-    if !args.dry_run {
+    if args.dry_run {
+        for change in &changes {
+            requests::check_permission(&mut client, change).await?;
+        }
+    } else {
         // Subjects come first, so that a topic with validation has its schema.
         subjects.execute(&mut client).await?;
         execute_all(&mut client, &changes, &passwords).await?;
@@ -157,6 +151,17 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
         Style::Text => print(&format!("{} made", pluralize(lines.len(), "change"))),
     }
     Ok(())
+}
+
+fn leave_out_registry_topic(current: &mut ClusterSpec, wanted: &mut ClusterSpec) {
+    if take_registry_topic(current)
+        && let Some(topics) = &mut wanted.topics
+        && topics.remove(SCHEMAS_TOPIC).is_some()
+    {
+        eprint(&format!(
+            "warning: topic {SCHEMAS_TOPIC} is left out, because the schema registry manages it"
+        ));
+    }
 }
 
 /// Removes the topic of the schema registry from a cluster's state. Returns true if it had one.

@@ -194,16 +194,11 @@ fn config_value(name: &str, node: &Node) -> Result<String, Mistake> {
             .join(","),
         _ => node.text()?,
     };
-    let unit = match name.rsplit('.').next() {
-        Some("ms") => Unit::Millis,
-        Some("bytes") => Unit::Bytes,
-        _ => Unit::None,
-    };
     let converted = match key.value_type {
         _ if key.parse(&text).is_ok() => Ok(text),
         ValueType::Boolean => parse_boolean(&text).map(|flag| flag.to_string()),
         ValueType::Int | ValueType::Long | ValueType::Short => {
-            parse_integer(&text, unit).map(|number| number.to_string())
+            parse_integer(&text, Unit::of_key(name)).map(|number| number.to_string())
         }
         _ => Ok(text),
     };

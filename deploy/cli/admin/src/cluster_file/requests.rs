@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use cli_client::client::Client;
 use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
 use cli_client::errors::{check_write_error, collect_errors};
-use cli_client::{acls, quotas, users};
+use cli_client::{acls, permissions, quotas, users};
 use cli_io::error::CliError;
 use host::OsEntropy;
 use metadata::config::Secret;
 use metadata::security::AclFilter;
+use metadata::security::Operation;
 use wire::messages::create_partitions::CreatePartitionsTopic;
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_topics::DeleteTopicState;
@@ -105,6 +106,23 @@ pub async fn validate(client: &mut Client, change: &Change) -> Result<(), CliErr
     }
 }
 
+/// Checks the permission for a change that [`validate`] does not send to the cluster.
+///
+/// # Errors
+/// The broker does not respond, or the permission is missing.
+pub async fn check_permission(client: &mut Client, change: &Change) -> Result<(), CliError> {
+    match change {
+        Change::CreateTopic(..) | Change::AddPartitions { .. } | Change::AlterConfigs(..) => Ok(()),
+        Change::DeleteTopic(name) => permissions::check_topic_deletion(client, name).await,
+        Change::AlterQuota { entity, key, to, .. } => {
+            quotas::alter(client, entity, &[(*key, *to)], true).await
+        }
+        Change::SetUser(..) | Change::DeleteCredentials(..) | Change::AddAcls(_) | Change::DeleteAcls(_) => {
+            permissions::check_cluster(client, Operation::Alter).await
+        }
+    }
+}
+
 /// Makes one change.
 ///
 /// # Errors
@@ -130,7 +148,9 @@ pub async fn execute(
             .await
         }
         Change::DeleteCredentials(name, mechanisms) => users::delete(client, name, mechanisms).await,
-        Change::AlterQuota { entity, key, to, .. } => quotas::alter(client, entity, &[(*key, *to)]).await,
+        Change::AlterQuota { entity, key, to, .. } => {
+            quotas::alter(client, entity, &[(*key, *to)], false).await
+        }
         Change::AddAcls(all) => {
             for chunk in all.chunks(ITEMS_PER_REQUEST) {
                 acls::create(client, chunk)

@@ -6,7 +6,7 @@ use clap::{ArgGroup, Args};
 use cli_io::config_files::{local_sources, read_argument};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, print, print_json, shell_quote};
+use cli_io::terminal::{Style, eprint, print, print_json, shell_quote};
 use host::{Disk as _, OsDisk, PathKind};
 use metadata::config::{ImportStatus, ImportedConfig, InitialTopic, import_kafka_config};
 use serde_json::json;
@@ -35,6 +35,9 @@ pub struct ImportArgs {
     /// Replace those files if they exist.
     #[arg(long)]
     force: bool,
+    /// Report on each key without writing the files.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Writes the files and reports each key.
@@ -59,13 +62,20 @@ pub fn run(args: &ImportArgs, style: Style) -> Result<(), CliError> {
         return Err(CliError::Usage(vec![line]));
     }
     let failed = |path: &Path, error| CliError::io(&path.display().to_string(), &error);
-    OsDisk
-        .create_dir_all(&args.out)
-        .map_err(|error| failed(&args.out, error))?;
-    for (path, (_, text)) in paths.iter().zip(&imported.files) {
-        host::publish_private_file(path, text.as_bytes()).map_err(|error| failed(path, error))?;
+    if args.dry_run {
+        report(&imported, &[], style);
+        for path in &paths {
+            eprint(&format!("would write {}", path.display()));
+        }
+    } else {
+        OsDisk
+            .create_dir_all(&args.out)
+            .map_err(|error| failed(&args.out, error))?;
+        for (path, (_, text)) in paths.iter().zip(&imported.files) {
+            host::publish_private_file(path, text.as_bytes()).map_err(|error| failed(path, error))?;
+        }
+        report(&imported, &paths, style);
     }
-    report(&imported, &paths, style);
     let has_unsupported = imported
         .keys
         .iter()

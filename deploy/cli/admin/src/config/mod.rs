@@ -28,6 +28,7 @@ use target::ConfigTarget;
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
     /// Show the overrides of a topic or broker; with --all or explicit keys, show the effective values.
+    #[command(visible_alias = "describe")]
     Get {
         /// Connection options.
         #[command(flatten)]
@@ -41,6 +42,7 @@ pub enum ConfigCommand {
         all: bool,
     },
     /// Change configuration values atomically: if one change is rejected, none is applied.
+    #[command(visible_alias = "alter")]
     Set {
         /// Connection options.
         #[command(flatten)]

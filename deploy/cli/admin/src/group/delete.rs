@@ -1,31 +1,40 @@
 //! `millrace group delete` and `delete-offsets`. A rejected item does not prevent the others from being deleted.
 
 use clap::Args;
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::coordinator::CoordinatorKey;
-use cli_client::errors::{check_write_error, collect_errors};
+use cli_client::errors::{check_error, check_write_error, collect_errors};
+use cli_client::group_offsets::CommittedOffset;
+use cli_client::groups::GroupDescription;
 use cli_client::options::BootstrapArgs;
-use cli_client::{Cluster, coordinator, groups, share_groups};
+use cli_client::{Cluster, coordinator, group_offsets, groups, permissions, share_groups};
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, print, print_json};
-use serde_json::json;
+use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use metadata::security::Operation;
+use serde_json::{Value, json};
 use wire::ErrorCode;
 use wire::messages::offset_delete::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequest};
 
 use super::scope::{self, TopicSelector};
+use super::{members, reset};
+use crate::report::ChangeReport;
 
 /// Options of `group delete`.
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
     #[command(flatten)]
-    at: BootstrapArgs,
+    pub at: BootstrapArgs,
     /// The groups to delete.
     #[arg(required = true)]
-    groups: Vec<String>,
+    pub groups: Vec<String>,
     /// Succeed even if a group does not exist.
     #[arg(long)]
     if_exists: bool,
+    /// Show the offsets that would be lost, without deleting anything.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Options of `group delete-offsets`.
@@ -36,34 +45,103 @@ pub struct DeleteOffsetsArgs {
     /// The group name.
     group: String,
     /// A topic, or specific partitions as in orders:0,1; may be repeated.
-    #[arg(long = "topic", value_name = "TOPIC[:N,…]", required = true)]
+    #[arg(short = 't', long = "topic", value_name = "TOPIC[:N,…]", required = true)]
     scopes: Vec<TopicSelector>,
+    /// Show the offsets without deleting them.
+    #[arg(long)]
+    dry_run: bool,
 }
 
-/// Deletes groups.
+/// Deletes groups. It has no warnings.
 ///
 /// # Errors
-/// Fails if the cluster is unreachable or rejects the request.
-pub async fn delete_groups(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
-    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
-    let mut gone = Vec::new();
-    let mut results = Vec::new();
-    for group in &args.groups {
-        let result = delete_group(&mut cluster, group, args.if_exists).await;
-        results.push(result.map(|deleted| match (style, deleted) {
-            (Style::Json, _) => gone.push(json!({ "group": group, "deleted": deleted })),
-            (Style::Text, true) => print(&format!("deleted {group}")),
-            (Style::Text, false) => print(&format!("no such group: {group}")),
-        }));
-    }
-    if style == Style::Json {
-        print_json(&gone);
-    }
-    collect_errors(results)
+/// Fails if the cluster is unreachable or rejects any part of the change.
+pub async fn delete(
+    conn_config: &ConnectionConfig,
+    args: &DeleteArgs,
+    _warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    attempt(conn_config, args).await?.into_result()
 }
 
-/// Returns true if the group existed.
-async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Result<bool, CliError> {
+/// Like [`delete`], but the report also holds the errors of single items.
+pub(super) async fn attempt(
+    conn_config: &ConnectionConfig,
+    args: &DeleteArgs,
+) -> Result<ChangeReport, CliError> {
+    let mut cluster = Cluster::connect(conn_config).await?;
+    let mut items = Vec::new();
+    for group in &args.groups {
+        let found = if args.dry_run {
+            preview_group(&mut cluster, group).await
+        } else {
+            delete_group(&mut cluster, group).await
+        };
+        items.push(found.and_then(|found| {
+            if found.is_none() && !args.if_exists {
+                check_error(ErrorCode::GROUP_ID_NOT_FOUND, None, group)?;
+            }
+            Ok(found.unwrap_or_else(|| {
+                (
+                    format!("no such group: {group}"),
+                    json!({ "group": group, "deleted": false }),
+                )
+            }))
+        }));
+    }
+    Ok(ChangeReport::from_items(items))
+}
+
+/// Returns `None` if the group does not exist.
+async fn preview_group(cluster: &mut Cluster, group: &str) -> Result<Option<(String, Value)>, CliError> {
+    permissions::check_group(cluster, group, Operation::Delete).await?;
+    let (description, _) = groups::describe(cluster, group).await?;
+    if description.state() == groups::DEAD {
+        return Ok(None);
+    }
+    if 0 < description.member_count() {
+        check_error(ErrorCode::NON_EMPTY_GROUP, None, group)?;
+    }
+    let offsets = stored_offsets(cluster, &description).await?;
+    let entry = |stored: &CommittedOffset| json!({ "topic": stored.topic, "partition": stored.partition, "offset": stored.offset });
+    let entries: Value = offsets.iter().map(entry).collect();
+    let line = format!("would delete {group} with {}", describe_offsets(&offsets));
+    Ok(Some((
+        line,
+        json!({ "group": group, "deleted": false, "offsets": entries }),
+    )))
+}
+
+async fn stored_offsets(
+    cluster: &mut Cluster,
+    group: &GroupDescription,
+) -> Result<Vec<CommittedOffset>, CliError> {
+    group.check(group.name())?;
+    if group.kind() == groups::SHARE {
+        reset::start_offsets(cluster, group.name()).await
+    } else {
+        group_offsets::fetch_offsets(cluster, group.name()).await
+    }
+}
+
+fn describe_offsets(offsets: &[CommittedOffset]) -> String {
+    const LISTED_MAX: usize = 20;
+    let mut text = pluralize(offsets.len(), "committed offset");
+    for (index, stored) in offsets.iter().take(LISTED_MAX).enumerate() {
+        let separator = if index == 0 { ':' } else { ',' };
+        text += &format!(
+            "{separator} {}-{} at {}",
+            stored.topic, stored.partition, stored.offset
+        );
+    }
+    if LISTED_MAX < offsets.len() {
+        text += &format!(" and {} more", offsets.len() - LISTED_MAX);
+    }
+    text
+}
+
+/// Returns `None` if the group does not exist.
+async fn delete_group(cluster: &mut Cluster, group: &str) -> Result<Option<(String, Value)>, CliError> {
     let request = DeleteGroupsRequest {
         groups_names: vec![group.to_owned()],
     };
@@ -75,9 +153,13 @@ async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Re
     };
     let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 2, &request, code).await?;
     match code(reply.version, &reply.response) {
-        ErrorCode::GROUP_ID_NOT_FOUND if if_exists => Ok(false),
-        code => check_write_error(code, None, group).map(|()| true),
+        ErrorCode::GROUP_ID_NOT_FOUND => return Ok(None),
+        code => check_write_error(code, None, group)?,
     }
+    Ok(Some((
+        format!("deleted {group}"),
+        json!({ "group": group, "deleted": true }),
+    )))
 }
 
 /// Deletes committed offsets.
@@ -87,7 +169,17 @@ async fn delete_group(cluster: &mut Cluster, group: &str, if_exists: bool) -> Re
 pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<(), CliError> {
     let group = &args.group;
     let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
-    if groups::describe(&mut cluster, group).await?.0.kind() == groups::SHARE {
+    let (description, _) = groups::describe(&mut cluster, group).await?;
+    let is_share = description.kind() == groups::SHARE;
+    if is_share && args.scopes.iter().any(|scope| scope.partitions.is_some()) {
+        let message =
+            format!("{group} is a share group, whose offsets are deleted by topic; leave out the partitions");
+        return Err(CliError::Usage(vec![message]));
+    }
+    if args.dry_run {
+        return preview_offsets(&mut cluster, args, &description, style).await;
+    }
+    if is_share {
         return delete_share_offsets(&mut cluster, args, style).await;
     }
     let partition = |partition_index| OffsetDeleteRequestPartition { partition_index };
@@ -124,17 +216,47 @@ pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<()
     collect_errors(results)
 }
 
+async fn preview_offsets(
+    cluster: &mut Cluster,
+    args: &DeleteOffsetsArgs,
+    description: &GroupDescription,
+    style: Style,
+) -> Result<(), CliError> {
+    let group = &args.group;
+    permissions::check_group(cluster, group, Operation::Delete).await?;
+    let mut offsets = stored_offsets(cluster, description).await?;
+    let selected = scope::resolve(cluster, &args.scopes).await?;
+    let members = members::views(description);
+    if description.kind() == groups::SHARE && !members.is_empty() {
+        check_error(ErrorCode::NON_EMPTY_GROUP, None, group)?;
+    }
+    for (topic, _) in &selected {
+        permissions::check_topic(cluster.any(), &topic.name, Operation::Read).await?;
+        if members
+            .iter()
+            .any(|member| member.partitions.contains_key(&topic.name))
+        {
+            check_error(ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC, None, group)?;
+        }
+    }
+    offsets.retain(|stored| {
+        selected
+            .iter()
+            .any(|(topic, partitions)| topic.name == stored.topic && partitions.contains(&stored.partition))
+    });
+    print_dry_run(
+        &format!("delete from {group} {}", describe_offsets(&offsets)),
+        style,
+    );
+    Ok(())
+}
+
 async fn delete_share_offsets(
     cluster: &mut Cluster,
     args: &DeleteOffsetsArgs,
     style: Style,
 ) -> Result<(), CliError> {
     let group = &args.group;
-    if args.scopes.iter().any(|scope| scope.partitions.is_some()) {
-        let message =
-            format!("{group} is a share group, whose offsets are deleted by topic; leave out the partitions");
-        return Err(CliError::Usage(vec![message]));
-    }
     let selected = scope::resolve(cluster, &args.scopes).await?;
     let results = share_groups::delete_offsets(
         cluster,
@@ -152,7 +274,7 @@ async fn delete_share_offsets(
     collect_errors(results.into_iter().map(|result| result.map(drop)))
 }
 
-fn print_deleted(group: &str, deleted: &[serde_json::Value], style: Style) {
+fn print_deleted(group: &str, deleted: &[Value], style: Style) {
     match style {
         Style::Json => print_json(&json!({ "group": group, "deleted": deleted })),
         Style::Text => print(&format!(

@@ -1,6 +1,6 @@
 //! `millrace group`: lists, describes and deletes groups of all types, and resets their offsets.
 
-mod delete;
+pub mod delete;
 pub mod describe;
 mod describe_share;
 mod list;
@@ -18,7 +18,7 @@ use cli_io::terminal::Style;
 /// Group subcommands.
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
-    /// List the groups of all brokers.
+    /// List the groups of all brokers, with their lag.
     List {
         /// Connection options.
         #[command(flatten)]
@@ -58,7 +58,7 @@ async fn execute(command: &GroupCommand, style: Style) -> Result<(), CliError> {
             describe::run(&mut cluster, groups, style).await
         }
         GroupCommand::ResetOffsets(args) => reset::run(args, style).await,
-        GroupCommand::Delete(args) => delete::delete_groups(args, style).await,
+        GroupCommand::Delete(args) => delete::attempt(&args.at.conn_config()?, args).await?.print(style),
         GroupCommand::DeleteOffsets(args) => delete::delete_offsets(args, style).await,
     }
 }

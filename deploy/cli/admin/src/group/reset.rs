@@ -10,12 +10,13 @@ use cli_client::errors::{check_error, check_write_error, collect_errors};
 use cli_client::group_offsets::{self, CommittedOffset};
 use cli_client::offsets::{self, OffsetSpec};
 use cli_client::options::BootstrapArgs;
-use cli_client::{Cluster, coordinator, groups, share_groups};
+use cli_client::{Cluster, coordinator, groups, permissions, share_groups};
 use cli_io::error::CliError;
 use cli_io::parse::{parse_duration, parse_timestamp};
 use cli_io::terminal::table::{pluralize, table};
 use cli_io::terminal::{Style, eprint, print, print_json};
 use host::{Clock as _, OsClock};
+use metadata::security::Operation;
 use serde::Serialize;
 use wire::ErrorCode;
 use wire::messages::alter_share_group_offsets::{
@@ -44,7 +45,7 @@ pub struct ResetArgs {
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub group: String,
     /// A topic, or specific partitions as in orders:0,1; may be repeated.
-    #[arg(long = "topic", value_name = "TOPIC[:N,…]")]
+    #[arg(short = 't', long = "topic", value_name = "TOPIC[:N,…]")]
     scopes: Vec<TopicSelector>,
     /// Reset every partition in which the group has an offset. This is the default without --topic.
     #[arg(long, conflicts_with = "scopes")]
@@ -161,6 +162,7 @@ pub async fn reset(
     };
     let resets = plan(cluster, args, &committed_offsets, warn).await?;
     match (args.execute, is_share) {
+        (false, _) if args.dry_run => check_permissions(cluster, group, &resets).await?,
         (false, _) => {}
         (true, false) => commit(cluster, group, &resets).await?,
         (true, true) => set_start_offsets(cluster, group, &resets).await?,
@@ -168,8 +170,23 @@ pub async fn reset(
     Ok(resets)
 }
 
+async fn check_permissions(
+    cluster: &mut Cluster,
+    group: &str,
+    resets: &[OffsetReset],
+) -> Result<(), CliError> {
+    permissions::check_group(cluster, group, Operation::Read).await?;
+    for of_topic in resets.chunk_by(|reset, next| reset.topic == next.topic) {
+        permissions::check_topic(cluster.any(), &of_topic[0].topic, Operation::Read).await?;
+    }
+    Ok(())
+}
+
 /// Returns the start offsets of a share group, which take the place of committed offsets.
-async fn start_offsets(cluster: &mut Cluster, group: &str) -> Result<Vec<CommittedOffset>, CliError> {
+pub(super) async fn start_offsets(
+    cluster: &mut Cluster,
+    group: &str,
+) -> Result<Vec<CommittedOffset>, CliError> {
     let partitions = share_groups::offsets(cluster, group).await?.into_iter();
     let offsets = partitions.filter_map(|reset| {
         Some(CommittedOffset {

@@ -63,6 +63,7 @@ pub enum MetadataCommand {
         follow: bool,
     },
     /// Show the metadata values, now or at a point in the past.
+    #[command(visible_alias = "describe")]
     Show {
         /// Connection options.
         #[command(flatten)]
@@ -240,7 +241,7 @@ fn show_step(step: &Step, path: &Path, style: Style) -> Result<(), CliError> {
     let last = step.after.next_offset.0 - 1;
     if step.origin.is_none() && step.before.is_empty() {
         eprint(&format!(
-            "the history starts after offset {last}; run `millrace metadata show --at {last}` to see \
+            "the history starts after offset {last}; run `millrace metadata describe --at {last}` to see \
              the state at that offset"
         ));
         return Ok(());
@@ -275,7 +276,7 @@ fn to_json(changes: &[Change]) -> Vec<Value> {
 
 fn not_found_error(path: &Path, when: &str) -> CliError {
     CliError::Failed(format!(
-        "nothing found at {path} ({when}); run `millrace metadata show` to list all paths"
+        "nothing found at {path} ({when}); run `millrace metadata describe` to list all paths"
     ))
 }
 

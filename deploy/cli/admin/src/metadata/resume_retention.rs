@@ -19,6 +19,9 @@ pub struct ResumeRetentionArgs {
     /// Resume retention; without this flag, only show what it would delete.
     #[arg(long)]
     execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
 }
 
 /// Shows what retention would delete, and resumes it if requested.

@@ -31,19 +31,21 @@ pub enum MirrorCommand {
     Create {
         /// The mirror.
         #[command(flatten)]
-        mirror: MirrorArgs,
+        change: ChangeArgs,
         /// The mirror's settings.
         #[command(flatten)]
         settings: SettingsArgs,
     },
     /// Change the settings that are given, such as the throttle or the source's credentials.
+    #[command(visible_alias = "alter")]
     Update(UpdateArgs),
     /// Show the lag, the progress and the problems of mirrors.
+    #[command(visible_aliases = ["describe", "list"])]
     Status(StatusArgs),
     /// Stop copying until `resume`. The topics stay readable, and still reject writes.
-    Pause(MirrorArgs),
+    Pause(ChangeArgs),
     /// Continue a paused mirror.
-    Resume(MirrorArgs),
+    Resume(ChangeArgs),
     /// Read both clusters and compare the checksums of their records. Exits with 3 if they differ.
     Verify(VerifyArgs),
     /// Delete the records of some partitions here, and copy them again. The other partitions continue.
@@ -56,7 +58,7 @@ pub enum MirrorCommand {
     Delete {
         /// The mirror.
         #[command(flatten)]
-        mirror: MirrorArgs,
+        change: ChangeArgs,
         /// Delete a mirror that is not promoted, together with its topics in this cluster.
         #[arg(long)]
         delete_topics: bool,
@@ -71,6 +73,17 @@ pub struct MirrorArgs {
     /// Connection options.
     #[command(flatten)]
     pub bootstrap: BootstrapArgs,
+}
+
+/// A mirror that a command changes.
+#[derive(Debug, Args)]
+pub struct ChangeArgs {
+    /// The mirror.
+    #[command(flatten)]
+    pub mirror: MirrorArgs,
+    /// Check the change without making it.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Connects to the brokers of this cluster.
@@ -96,7 +109,7 @@ pub struct SettingsArgs {
     #[command(flatten)]
     pub source: SourceArgs,
     /// Topics to mirror, by name.
-    #[arg(long, value_name = "NAME", alias = "topics")]
+    #[arg(short, long, value_name = "NAME", alias = "topics")]
     pub topic: Vec<CommaList<String>>,
     /// Mirror every topic whose whole name matches, now or later; '.*' matches all.
     #[arg(long, value_name = "REGEX")]
@@ -114,7 +127,7 @@ pub struct SettingsArgs {
     #[arg(long, value_name = "SIZE", value_parser = size_in(1024_u64..=1 << 40))]
     pub throttle: Option<u64>,
     /// The replication factor of new topics [default: the source's, at least default.replication.factor]
-    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..=32767))]
+    #[arg(short, long, value_name = "COUNT", value_parser = clap::value_parser!(i32).range(1..=32767))]
     pub replication_factor: Option<i32>,
     /// A topic config that takes the place of the source's, such as remote.storage.enable=true. May be repeated.
     #[arg(long, value_name = "KEY=VALUE", value_parser = parse_config_entry)]
@@ -142,12 +155,12 @@ impl SettingsArgs {
     }
 }
 
-/// Options of `mirror update`.
+/// Options of `mirror alter`.
 #[derive(Debug, Args)]
 pub struct UpdateArgs {
     /// The mirror.
     #[command(flatten)]
-    pub mirror: MirrorArgs,
+    pub change: ChangeArgs,
     /// The settings to change.
     #[command(flatten)]
     pub settings: SettingsArgs,
@@ -188,7 +201,7 @@ pub struct VerifyArgs {
     #[command(flatten)]
     pub source: SourceArgs,
     /// Compare these topics only.
-    #[arg(long, value_name = "NAME", alias = "topics")]
+    #[arg(short, long, value_name = "NAME", alias = "topics")]
     pub topic: Vec<CommaList<String>>,
 }
 
@@ -204,6 +217,9 @@ pub struct RecopyArgs {
     /// Delete the records. Without this, the command only shows how many there are.
     #[arg(long)]
     pub execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    pub dry_run: bool,
 }
 
 /// Options of `mirror copy-back`.
@@ -218,6 +234,9 @@ pub struct CopyBackArgs {
     /// Write to the source. Without this, the command only shows what it would write.
     #[arg(long)]
     pub execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    pub dry_run: bool,
     /// Write even if the source has got other records since the promotion. The copies follow them, and replace their keys.
     #[arg(long)]
     pub force: bool,

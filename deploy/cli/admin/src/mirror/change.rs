@@ -7,7 +7,8 @@ use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint, print, print_json};
 use metadata::mirror::{MirrorAction, MirrorSettings};
 
-use super::args::{MirrorArgs, SettingsArgs, UpdateArgs, connect};
+use super::args::{ChangeArgs, MirrorArgs, SettingsArgs, UpdateArgs, connect};
+use super::dry_run;
 
 /// The mirror is running either way, so `create` does not wait for a slow source.
 const FIRST_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
@@ -29,14 +30,13 @@ pub(super) fn new_settings(args: &SettingsArgs) -> Result<MirrorSettings, CliErr
     Ok(settings)
 }
 
-pub(super) async fn create(mirror: &MirrorArgs, args: &SettingsArgs, style: Style) -> Result<(), CliError> {
-    apply(
-        mirror,
-        MirrorAction::Create(new_settings(args)?),
-        "running",
-        style,
-    )
-    .await?;
+pub(super) async fn create(change: &ChangeArgs, args: &SettingsArgs, style: Style) -> Result<(), CliError> {
+    let mirror = &change.mirror;
+    let action = MirrorAction::Create(new_settings(args)?);
+    if change.dry_run {
+        return dry_run::run(mirror, &action, Some(&args.source), style).await;
+    }
+    apply(change, action, "running", style).await?;
     if let Ok(true) = tokio::time::timeout(FIRST_SYNC_TIMEOUT, selects_nothing(mirror)).await {
         eprint(&format!("warning: {EMPTY_SELECTION}"));
     }
@@ -58,12 +58,8 @@ async fn selects_nothing(mirror: &MirrorArgs) -> bool {
 }
 
 pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliError> {
-    let current = mirrors::describe_one(
-        &mut connect(&args.mirror.bootstrap).await?,
-        &args.mirror.name,
-        false,
-    )
-    .await?;
+    let mirror = &args.change.mirror;
+    let current = mirrors::describe_one(&mut connect(&mirror.bootstrap).await?, &mirror.name, false).await?;
     let mut settings = args
         .settings
         .applied_to(MirrorSettings::clone(&current.mirror.settings));
@@ -90,20 +86,28 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
         if settings.topic_configs.remove(key).is_none() {
             return Err(CliError::Usage(vec![format!(
                 "mirror {} has no --topic-config {key}",
-                args.mirror.name
+                mirror.name
             )]));
         }
     }
-    apply(&args.mirror, MirrorAction::Update(settings), current.state, style).await
+    let action = MirrorAction::Update(settings);
+    if args.change.dry_run {
+        return dry_run::run(mirror, &action, Some(source), style).await;
+    }
+    apply(&args.change, action, current.state, style).await
 }
 
 /// Sends an action, and prints the state that the mirror has afterwards.
 pub(super) async fn apply(
-    mirror: &MirrorArgs,
+    change: &ChangeArgs,
     action: MirrorAction,
     state: &str,
     style: Style,
 ) -> Result<(), CliError> {
+    let mirror = &change.mirror;
+    if change.dry_run {
+        return dry_run::run(mirror, &action, None, style).await;
+    }
     mirrors::alter(
         connect(&mirror.bootstrap).await?.cluster.any(),
         &mirror.name,

@@ -4,6 +4,7 @@ mod args;
 mod change;
 mod copy_back;
 mod differences;
+mod dry_run;
 mod effective_configs;
 mod plan;
 mod promote;
@@ -31,21 +32,21 @@ pub fn run(command: &MirrorCommand, style: Style) -> CommandFuture<'_> {
 async fn execute(command: &MirrorCommand, style: Style) -> Result<(), CliError> {
     match command {
         MirrorCommand::Plan { settings, bootstrap } => plan::run(settings, bootstrap, style).await,
-        MirrorCommand::Create { mirror, settings } => change::create(mirror, settings, style).await,
+        MirrorCommand::Create { change, settings } => change::create(change, settings, style).await,
         MirrorCommand::Update(args) => change::update(args, style).await,
         MirrorCommand::Status(args) => status::run(args, style).await,
-        MirrorCommand::Pause(mirror) => {
+        MirrorCommand::Pause(change) => {
             change::apply(
-                mirror,
+                change,
                 MirrorAction::SetState(MirrorState::Paused),
                 "paused",
                 style,
             )
             .await
         }
-        MirrorCommand::Resume(mirror) => {
+        MirrorCommand::Resume(change) => {
             change::apply(
-                mirror,
+                change,
                 MirrorAction::SetState(MirrorState::Running),
                 "running",
                 style,
@@ -57,11 +58,11 @@ async fn execute(command: &MirrorCommand, style: Style) -> Result<(), CliError> 
         MirrorCommand::CopyBack(args) => copy_back::run(args, style).await,
         MirrorCommand::Promote(args) => promote::run(args, style).await,
         MirrorCommand::Delete {
-            mirror,
+            change,
             delete_topics,
         } => {
             let deletes_topics = *delete_topics;
-            change::apply(mirror, MirrorAction::Delete { deletes_topics }, "deleted", style).await
+            change::apply(change, MirrorAction::Delete { deletes_topics }, "deleted", style).await
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::mirrors::{self, MirrorLag, MirrorView, MirroredPartition};
+use cli_client::permissions;
 use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
@@ -13,6 +14,7 @@ use cli_io::terminal::{Style, eprint, print, print_json};
 use host::{Clock as _, OsClock};
 use ids::{Moment, Offset};
 use metadata::mirror::{MirrorAction, MirrorState};
+use metadata::security::Operation;
 use serde::Serialize;
 
 use super::args::{PromoteArgs, connect};
@@ -48,6 +50,9 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
     args.source.conn_config("")?;
     let mut brokers = connect(&args.mirror.bootstrap).await?;
     let mut view = mirrors::describe_one(&mut brokers, name, false).await?;
+    if args.dry_run {
+        permissions::check_cluster(brokers.cluster.any(), Operation::Alter).await?;
+    }
     let mut may_be_missing = Vec::new();
     if view.mirror.state != MirrorState::Promoted && args.force {
         let synced = tokio::time::timeout(

@@ -1,11 +1,13 @@
 //! `millrace mirror recopy`.
 
 use cli_client::mirrors::{self, MirrorView, MirroredPartition};
+use cli_client::permissions;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
 use cli_io::terminal::table::{pluralize, table};
 use cli_io::terminal::{Style, print, print_json};
 use metadata::mirror::{MirrorAction, MirrorState, RECOPY_PARTITIONS_MAX};
+use metadata::security::Operation;
 use serde::Serialize;
 
 use super::args::{RecopyArgs, connect};
@@ -35,6 +37,9 @@ pub(super) async fn run(args: &RecopyArgs, style: Style) -> Result<(), CliError>
             "nothing was deleted: the source has created topic {0} again; `millrace topic delete {0}` copies the new one",
             recreated.topic
         )));
+    }
+    if args.dry_run {
+        permissions::check_cluster(brokers.cluster.any(), Operation::Alter).await?;
     }
     let result = Recopied {
         name,

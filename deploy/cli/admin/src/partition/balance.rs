@@ -21,6 +21,9 @@ pub struct BalanceArgs {
     /// Apply the plan; without this flag, only show it.
     #[arg(long)]
     execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
 }
 
 /// Prints a reassignment plan and, with `--execute`, applies it.
@@ -47,6 +50,9 @@ pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
     };
     if args.execute {
         return plan.execute(client, args.pace, style).await;
+    }
+    if args.dry_run {
+        return plan.dry_run(client, style).await;
     }
     plan.print(style, "Nothing was changed; add --execute to apply this plan.");
     Ok(())

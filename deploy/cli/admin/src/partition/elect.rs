@@ -3,9 +3,11 @@
 use clap::Args;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
+use cli_client::permissions;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_ids, pluralize};
 use cli_io::terminal::{Style, print, print_json};
+use metadata::security::Operation;
 use serde_json::{Value, json};
 
 use super::selection::SelectionArgs;
@@ -19,6 +21,9 @@ pub struct ElectArgs {
     bootstrap: BootstrapArgs,
     #[command(flatten)]
     selection: SelectionArgs,
+    /// Show the elections without running them.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Elects the preferred leaders of the selected partitions.
@@ -31,7 +36,17 @@ pub async fn run(args: &ElectArgs, style: Style) -> Result<(), CliError> {
     let mut names = args
         .selection
         .resolve(&state, |placement| !placement.has_preferred_leader())?;
-    let failures = election::elect_preferred(client, &names).await?;
+    let failures = if args.dry_run {
+        permissions::check_cluster(client, Operation::Alter).await?;
+        election::predict_failures(&state, &names)
+    } else {
+        election::elect_preferred(client, &names).await?
+    };
+    let (done, not_done) = if args.dry_run {
+        ("would be elected", "cannot be elected")
+    } else {
+        ("elected", "was not elected")
+    };
     names.retain(|name| !failures.contains_key(name));
     let elected = names.iter().map(|name| {
         let placement = &state.partitions[name];
@@ -44,7 +59,7 @@ pub async fn run(args: &ElectArgs, style: Style) -> Result<(), CliError> {
                 |((topic, index), reason)| json!({ "topic": topic, "partition": index, "reason": reason }),
             );
             print_json(
-                &json!({ "elected": elected.collect::<Value>(), "failed": failed.collect::<Value>() }),
+                &json!({ "elected": elected.collect::<Value>(), "failed": failed.collect::<Value>(), "dry_run": args.dry_run }),
             );
         }
         Style::Text => {
@@ -55,16 +70,13 @@ pub async fn run(args: &ElectArgs, style: Style) -> Result<(), CliError> {
             for ((topic, index), reason) in &failures {
                 print(&format!("{topic}-{index}: not elected: {reason}"));
             }
-            print(&format!(
-                "{} elected.",
-                pluralize(names.len(), "preferred leader")
-            ));
+            print(&format!("{} {done}.", pluralize(names.len(), "preferred leader")));
         }
     }
     match failures.keys().next() {
         None => Ok(()),
         Some((topic, index)) => Err(CliError::Failed(format!(
-            "the preferred leader of {} was not elected; run `millrace explain partition {topic}-{index}` \
+            "the preferred leader of {} {not_done}; run `millrace explain partition {topic}-{index}` \
              for the cause",
             pluralize(failures.len(), "partition")
         ))),

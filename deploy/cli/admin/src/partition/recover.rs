@@ -33,10 +33,10 @@ pub struct RecoverPartitionArgs {
     #[arg(value_name = "TOPIC-NUMBER", value_parser = parse_partition)]
     partition: (String, i32),
     /// Only show the outcome. This is the default.
-    #[arg(long, alias = "dry-run")]
-    preview: bool,
+    #[arg(long, alias = "preview")]
+    dry_run: bool,
     /// Perform the unclean election.
-    #[arg(long, conflicts_with = "preview")]
+    #[arg(long, conflicts_with = "dry_run")]
     execute: bool,
 }
 

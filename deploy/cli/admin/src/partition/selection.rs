@@ -13,7 +13,7 @@ pub struct SelectionArgs {
     #[arg(value_name = "TOPIC-NUMBER", value_parser = parse_partition)]
     partitions: Vec<PartitionKey>,
     /// Select all partitions of this topic; may be repeated.
-    #[arg(long, value_name = "NAME")]
+    #[arg(short, long, value_name = "NAME")]
     topic: Vec<String>,
 }
 

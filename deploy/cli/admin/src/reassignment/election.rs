@@ -10,7 +10,7 @@ use wire::ErrorCode;
 use wire::messages::ElectLeadersRequest;
 use wire::messages::elect_leaders::TopicPartitions;
 
-use super::cluster_state::PartitionKey;
+use super::cluster_state::{ClusterState, PartitionKey};
 
 /// Stays below the number of records that one request may write.
 const PARTITIONS_PER_REQUEST: usize = 1_000;
@@ -48,4 +48,17 @@ pub async fn elect_preferred(
         }
     }
     Ok(failures)
+}
+
+/// Returns a message for each of these partitions whose preferred replica is not in the ISR.
+pub fn predict_failures(state: &ClusterState, partitions: &[PartitionKey]) -> BTreeMap<PartitionKey, String> {
+    let failure = |name: &PartitionKey| {
+        let placement = &state.partitions[name];
+        let preferred = placement
+            .target
+            .first()
+            .filter(|broker| !placement.isr.contains(broker))?;
+        Some((name.clone(), format!("broker {preferred} is not in the ISR")))
+    };
+    partitions.iter().filter_map(failure).collect()
 }

@@ -18,13 +18,14 @@ pub enum SchemaCommand {
     /// List the subjects with their latest versions.
     List(show::ListArgs),
     /// Print a version of a subject, or the schema with an ID.
-    #[command(alias = "describe")]
-    Show(show::ShowArgs),
+    #[command(visible_alias = "show")]
+    Describe(show::ShowArgs),
     /// Show the differences between two versions of a subject.
     Diff(diff::DiffArgs),
     /// Check whether a schema is compatible with a subject. Exits with 3 if it is not.
     Check(change::CheckArgs),
     /// Register a schema as the next version of a subject.
+    #[command(visible_alias = "create")]
     Register(change::RegisterArgs),
     /// Delete a subject or one of its versions.
     Delete(change::DeleteArgs),
@@ -45,7 +46,7 @@ pub enum SchemaCommand {
 pub fn run(command: &SchemaCommand, style: Style) -> CommandFuture<'_> {
     match command {
         SchemaCommand::List(args) => Box::pin(show::list(args, style)),
-        SchemaCommand::Show(args) => Box::pin(show::show(args, style)),
+        SchemaCommand::Describe(args) => Box::pin(show::show(args, style)),
         SchemaCommand::Diff(args) => Box::pin(diff::run(args, style)),
         SchemaCommand::Check(args) => Box::pin(change::check(args, style)),
         SchemaCommand::Register(args) => Box::pin(change::register(args, style)),

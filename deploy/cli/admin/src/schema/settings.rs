@@ -3,9 +3,9 @@
 use clap::Args;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
-use cli_client::schemas::{Registry, encode};
+use cli_client::schemas::{Registry, SchemaChange, encode};
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_dry_run, print_json};
 use serde_json::{Value, json};
 
 /// The scope of a setting.
@@ -19,6 +19,9 @@ struct ScopeArgs {
     /// Remove the setting, so that the default applies.
     #[arg(long, conflicts_with = "set")]
     reset: bool,
+    /// Check the change without making it.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 /// Options of `schema compatibility`.
@@ -51,6 +54,9 @@ pub struct ModeArgs {
 pub async fn compatibility(args: &CompatibilityArgs, style: Style) -> Result<(), CliError> {
     let is_changed = args.set.is_some() || args.policy.is_some();
     let body = is_changed.then(|| json!({ "compatibility": args.set.as_deref().map(constant_name), "compatibilityPolicy": args.policy }));
+    if args.scope.dry_run {
+        return validate(&args.scope, "config", body, false, style).await;
+    }
     let config = update(&args.scope, "config", body, false).await?;
     let policy = if config["compatibilityPolicy"] == "LENIENT" {
         ", LENIENT"
@@ -75,6 +81,9 @@ pub async fn mode(args: &ModeArgs, style: Style) -> Result<(), CliError> {
         .set
         .as_deref()
         .map(|mode| json!({ "mode": constant_name(mode) }));
+    if args.scope.dry_run {
+        return validate(&args.scope, "mode", body, args.force, style).await;
+    }
     let mode = update(&args.scope, "mode", body, args.force).await?;
     report(
         &args.scope,
@@ -110,6 +119,41 @@ async fn update(
         registry.send::<Value>("DELETE", &path, &()).await?;
     }
     registry.get(&format!("{path}?defaultToGlobal=true")).await
+}
+
+async fn validate(
+    scope: &ScopeArgs,
+    resource: &str,
+    body: Option<Value>,
+    is_forced: bool,
+    style: Style,
+) -> Result<(), CliError> {
+    let mut client = Client::connect(&scope.at.conn_config()?).await?;
+    let mut registry = Registry(&mut client);
+    // A batch needs a scope, and the default context stands for the whole registry.
+    let target = format!(
+        "/{resource}/{}?force={is_forced}",
+        encode(scope.subject.as_deref().unwrap_or(":.:"))
+    );
+    let setting = format!(
+        "the {resource} of {}",
+        scope.subject.as_deref().unwrap_or("the registry")
+    );
+    let (method, action) = if let Some(Value::Object(fields)) = &body {
+        let values: Vec<&str> = fields.values().filter_map(Value::as_str).collect();
+        ("PUT", format!("set {setting} to {}", values.join(", ")))
+    } else if scope.reset && registry.find::<Value>(&target).await?.is_some() {
+        ("DELETE", format!("reset {setting}"))
+    } else {
+        print_dry_run(&format!("not change {setting}"), style);
+        return Ok(());
+    };
+    let body = body.unwrap_or_default().to_string();
+    registry
+        .change(&[SchemaChange { method, target, body }], true)
+        .await?;
+    print_dry_run(&action, style);
+    Ok(())
 }
 
 fn report(scope: &ScopeArgs, fields: &Value, text: &str, style: Style) {

@@ -24,7 +24,7 @@ pub struct ListArgs {
     deleted: bool,
 }
 
-/// Options of `schema show`.
+/// Options of `schema describe`.
 #[derive(Debug, Args)]
 pub struct ShowArgs {
     #[command(flatten)]

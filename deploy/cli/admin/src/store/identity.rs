@@ -20,6 +20,9 @@ pub struct RebuildIdentityArgs {
     /// Write the object; without this flag, only show the plan.
     #[arg(long)]
     execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
 }
 
 /// Returns the store's identity, or the reason why it has none.

@@ -47,6 +47,9 @@ pub struct RebuildManifestArgs {
     /// Upload and commit the manifest; without this flag, only show the plan.
     #[arg(long)]
     execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
 }
 
 /// Shows the plan, and executes it if requested.

@@ -3,11 +3,12 @@
 use clap::{ArgGroup, Args};
 use cli_client::Cluster;
 use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
 use cli_client::errors::check_write_error;
 use cli_client::options::BootstrapArgs;
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint};
 use metadata::feature::MIN_ISR_CONFIG;
 use wire::messages::CreatePartitionsRequest;
 use wire::messages::create_partitions::CreatePartitionsTopic;
@@ -16,6 +17,7 @@ use crate::reassignment::cluster_state::ClusterState;
 use crate::reassignment::executor::ThrottleArgs;
 use crate::reassignment::fixed_plan::FixedPlan;
 use crate::reassignment::plan::{self, PlanScope};
+use crate::report::ChangeReport;
 
 /// Internal topics whose partition count determines the coordinator of a group or transaction.
 const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
@@ -27,19 +29,19 @@ pub struct AlterArgs {
     #[command(flatten)]
     at: BootstrapArgs,
     /// The topic name.
-    name: String,
+    pub name: String,
     /// The new total number of partitions. It cannot be reduced afterwards.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
     #[arg(conflicts_with_all = ["throttle", "at_once"])]
     partitions: Option<i32>,
     /// The new number of replicas of each partition. The command waits until new replicas are in the ISR.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     replication_factor: Option<u16>,
     #[command(flatten)]
     pace: ThrottleArgs,
     /// Validate the change without applying it.
-    #[arg(long, alias = "dry-run")]
-    validate_only: bool,
+    #[arg(long, alias = "validate-only")]
+    pub dry_run: bool,
 }
 
 /// Adds partitions or changes the replication factor.
@@ -47,10 +49,11 @@ pub struct AlterArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(args: &AlterArgs, style: Style) -> Result<(), CliError> {
-    match (args.partitions, args.replication_factor) {
-        (Some(count), _) => add_partitions(args, count, style).await,
-        (_, Some(factor)) => change_replication_factor(args, factor.into(), style).await,
-        (None, None) => unreachable!("the argument parser requires one of the two options"),
+    match args.replication_factor {
+        Some(factor) => change_replication_factor(args, factor.into(), style).await,
+        None => alter(&args.at.conn_config()?, args, &mut eprint)
+            .await?
+            .print(style),
     }
 }
 
@@ -77,22 +80,35 @@ async fn change_replication_factor(args: &AlterArgs, factor: usize, style: Style
         targets,
         scope: PlanScope::Targets,
     };
-    if args.validate_only {
+    if args.dry_run {
         plan.dry_run(client, style).await
     } else {
         plan.execute(client, args.pace, style).await
     }
 }
 
-async fn add_partitions(args: &AlterArgs, count: i32, style: Style) -> Result<(), CliError> {
+/// Adds partitions, and passes each warning to `warn`.
+///
+/// # Errors
+/// As [`run`], which alone can change the replication factor, because that takes long and prints its progress.
+pub async fn alter(
+    conn_config: &ConnectionConfig,
+    args: &AlterArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    let Some(count) = args.partitions else {
+        return Err(CliError::Usage(vec![
+            "run this command in a terminal to change the replication factor".to_owned(),
+        ]));
+    };
     let name = &args.name;
-    let validate_only = args.validate_only;
+    let validate_only = args.dry_run;
     if COORDINATOR_TOPICS.contains(&name.as_str()) {
         return Err(CliError::Failed(format!(
             "cannot change the partition count of {name}: the coordinators would no longer find their stored state"
         )));
     }
-    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
+    let mut cluster = Cluster::connect(conn_config).await?;
     let before = cluster.topic(name).await?.leaders.len();
     let topics = vec![CreatePartitionsTopic {
         name: name.clone(),
@@ -110,15 +126,15 @@ async fn add_partitions(args: &AlterArgs, count: i32, style: Style) -> Result<()
         .first()
         .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;
     check_write_error(result.error_code, result.error_message.as_deref(), name)?;
-    eprint(
+    warn(
         "warning: adding partitions can change which partition a key maps to; existing records are not moved",
     );
     let has = if validate_only { "would have" } else { "has" };
-    match style {
-        Style::Json => print_json(&serde_json::json!({
-            "topic": name, "partitions": count, "partitions_before": before, "validated_only": validate_only,
-        })),
-        Style::Text => print(&format!("{name} {has} {count} partitions instead of {before}")),
-    }
-    Ok(())
+    let json = serde_json::json!({
+        "topic": name, "partitions": count, "partitions_before": before, "validated_only": validate_only,
+    });
+    Ok(ChangeReport::new(
+        vec![format!("{name} {has} {count} partitions instead of {before}")],
+        json,
+    ))
 }

@@ -27,13 +27,13 @@ pub struct CreateTopicArgs {
     /// The topic name.
     pub name: String,
     /// Number of partitions; by default, the cluster's default.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i32).range(1..))]
     pub partitions: Option<i32>,
     /// Replication factor; by default, the cluster's default.
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     pub replication_factor: Option<i16>,
     /// A topic configuration override; may be repeated.
-    #[arg(long = "config", value_name = "KEY=VALUE", value_parser = parse_config_entry)]
+    #[arg(short, long = "config", value_name = "KEY=VALUE", value_parser = parse_config_entry)]
     pub configs: Vec<(String, String)>,
     /// Succeed even if the topic already exists.
     #[arg(long)]

@@ -1,45 +1,66 @@
 //! `millrace topic delete`.
 
+use clap::Args;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
+use cli_client::describe::{self, CHANGE_TIMEOUT_MS, TopicView};
 use cli_client::errors::check_write_error;
-use cli_client::{Cluster, sizes};
+use cli_client::options::BootstrapArgs;
+use cli_client::{Cluster, permissions, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_ids, pluralize};
-use cli_io::terminal::{Style, eprint, print, print_json};
-use serde::Serialize;
+use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC, protection_message};
+use serde_json::{Value, json};
 use wire::ErrorCode;
 use wire::messages::DeleteTopicsRequest;
 use wire::messages::delete_topics::DeleteTopicState;
 
-/// The handling of a topic that does not exist.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum IfMissing {
-    /// Treat it as already deleted.
-    Ignore,
-    /// Report an error, because the name may be misspelled.
-    Fail,
+use super::extents::Extents;
+use crate::report::ChangeReport;
+
+/// Options of `topic delete`.
+#[derive(Debug, Args)]
+pub struct DeleteArgs {
+    #[command(flatten)]
+    pub at: BootstrapArgs,
+    /// The topics to delete.
+    #[arg(required = true)]
+    pub names: Vec<String>,
+    /// Succeed even if a topic does not exist.
+    #[arg(long)]
+    pub if_exists: bool,
+    /// Show what would be deleted, without deleting it.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
-#[derive(Debug, Serialize)]
-struct DeletedTopic {
-    topic: String,
-    deleted: bool,
-}
-
-/// Deletes the topics. A rejected topic does not prevent the others from being deleted.
+/// Deletes topics. A rejected topic does not prevent the others from being deleted. Passes each warning to `warn`.
 ///
 /// # Errors
-/// Fails if the cluster is unreachable or rejects a deletion.
-pub async fn run(
-    client: &mut Client,
-    names: &[String],
-    missing: IfMissing,
-    style: Style,
-) -> Result<(), CliError> {
-    for line in deletion_notice(client.conn_config(), names).await {
-        eprint(&format!("warning: {line}"));
+/// Fails if the cluster is unreachable or rejects any part of the change.
+pub async fn delete(
+    conn_config: &ConnectionConfig,
+    args: &DeleteArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    attempt(conn_config, args, warn).await?.into_result()
+}
+
+/// Like [`delete`], but the report also holds the errors of single items.
+pub(super) async fn attempt(
+    conn_config: &ConnectionConfig,
+    args: &DeleteArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    let mut names = args.names.clone();
+    names.sort();
+    names.dedup();
+    let client = &mut Client::connect(conn_config).await?;
+    if args.dry_run {
+        return dry_run(client, &names, args, warn).await;
+    }
+    for line in deletion_notice(conn_config, &names).await {
+        warn(&format!("warning: {line}"));
     }
     let state = |name: &String| DeleteTopicState {
         name: Some(name.clone()),
@@ -47,41 +68,30 @@ pub async fn run(
     };
     let request = DeleteTopicsRequest {
         topics: names.iter().map(state).collect(),
-        topic_names: names.to_vec(),
+        topic_names: names,
         timeout_ms: CHANGE_TIMEOUT_MS,
     };
     // Versions up to 5 use `topic_names` and later ones use `topics`. The encoder omits the unused field.
-    let (_, response) = client.call(6, &request).await?;
-    let mut deleted = Vec::new();
-    let mut rejected = Vec::new();
-    for result in &response.responses {
-        let name = result.name.clone().unwrap_or_default();
-        let absent =
-            result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION && missing == IfMissing::Ignore;
-        match check_write_error(result.error_code, result.error_message.as_deref(), &name) {
-            Err(error) if !absent => rejected.push(error.to_string()),
-            _ => deleted.push(DeletedTopic {
-                topic: name,
-                deleted: !absent,
-            }),
-        }
-    }
-    deleted.sort_by(|item, other| item.topic.cmp(&other.topic));
-    match style {
-        Style::Json => print_json(&deleted),
-        Style::Text => deleted.iter().for_each(|item| {
-            print(&format!(
-                "{} {}",
-                if item.deleted { "deleted" } else { "no such topic:" },
-                item.topic
-            ));
-        }),
-    }
-    if rejected.is_empty() {
-        Ok(())
-    } else {
-        Err(CliError::Failed(rejected.join("\n")))
-    }
+    let (_, mut response) = client.call(6, &request).await?;
+    response
+        .responses
+        .sort_by(|result, other| result.name.cmp(&other.name));
+    Ok(ChangeReport::from_items(response.responses.into_iter().map(
+        |result| {
+            let name = result.name.unwrap_or_default();
+            if result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION && args.if_exists {
+                return Ok((
+                    format!("no such topic: {name}"),
+                    json!({ "topic": name, "deleted": false }),
+                ));
+            }
+            check_write_error(result.error_code, result.error_message.as_deref(), &name)?;
+            Ok((
+                format!("deleted {name}"),
+                json!({ "topic": name, "deleted": true }),
+            ))
+        },
+    )))
 }
 
 /// Returns one line for each of these topics that has records, or that the amount is unknown.
@@ -117,52 +127,75 @@ pub async fn deletion_notice(conn_config: &ConnectionConfig, names: &[String]) -
     lines
 }
 
-/// Prints what would be deleted.
-///
-/// # Errors
-/// Fails if the cluster is unreachable or a required topic does not exist.
-pub async fn dry_run(
-    cluster: &mut Cluster,
+async fn dry_run(
+    client: &mut Client,
     names: &[String],
-    if_exists: bool,
-    style: Style,
-) -> Result<(), CliError> {
-    cluster.metadata(&[]).await?;
-    let all = if if_exists {
-        describe::describe_all_topics(cluster.any()).await?
+    args: &DeleteArgs,
+    warn: &mut dyn FnMut(&str),
+) -> Result<ChangeReport, CliError> {
+    let mut cluster = Cluster::connect(client.conn_config()).await?;
+    let requested: Vec<&str> = names.iter().map(String::as_str).collect();
+    let mut topics = Vec::new();
+    let mut failures = Vec::new();
+    for topic in cluster.metadata(&requested).await?.topics {
+        let name = topic.name.unwrap_or_default();
+        if topic.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION && args.if_exists {
+            warn(&format!("no such topic: {name}"));
+            continue;
+        }
+        match check_deletable(client, name).await {
+            Ok(described) => topics.extend(described),
+            Err(error) => failures.push(error.to_string()),
+        }
+    }
+    let extents = Extents::query(client.conn_config(), &topics, warn).await;
+    let items = topics.iter().map(|topic| Ok(describe_loss(topic, &extents)));
+    Ok(ChangeReport::from_items(items).with_failures(failures))
+}
+
+async fn check_deletable(client: &mut Client, name: String) -> Result<Vec<TopicView>, CliError> {
+    let names = std::slice::from_ref(&name);
+    let described = describe::describe_topics(client, names).await?;
+    permissions::check_topic_deletion(client, &name).await?;
+    if name == SCHEMAS_TOPIC
+        && let Ok(configs) = describe::topic_configs(client, names, Some(&[PROTECTED])).await
+        && configs
+            .values()
+            .flat_map(|keys| keys.values())
+            .any(|config| config.value.as_deref() == Some("true"))
+    {
+        return Err(CliError::Failed(protection_message()));
+    }
+    Ok(described)
+}
+
+fn describe_loss(topic: &TopicView, extents: &Extents) -> (String, Value) {
+    let name = &topic.name;
+    let partitions = topic.partitions.len();
+    let records: Option<i64> = topic
+        .partitions
+        .iter()
+        .map(|partition| extents.get(name, partition.partition).records())
+        .sum();
+    let bytes = extents.sizes.by_topic.get(name);
+    let mut entry = json!({ "topic": name, "deleted": false, "partitions": partitions, "records": records, "bytes": bytes });
+    if let remote_bytes @ 1.. = extents.sizes.remote_bytes(name) {
+        entry["remote_bytes"] = remote_bytes.into();
+    }
+    let records = records.map_or_else(
+        || "an unknown number of records".to_owned(),
+        |count| pluralize(count, "record"),
+    );
+    let size = if bytes.is_some() {
+        extents.sizes.describe(name)
     } else {
-        describe::describe_topics(cluster.any(), names).await?
+        "size unknown".to_owned()
     };
-    let topics: Vec<_> = all.iter().filter(|topic| names.contains(&topic.name)).collect();
-    let sizes = sizes::query(cluster, &topics, None, None).await;
-    if !sizes.unreported_brokers.is_empty() {
-        eprint(&format!(
-            "replicas on brokers {} are not counted: these brokers did not report their sizes",
-            format_ids(&sizes.unreported_brokers)
-        ));
-    }
-    let mut json = Vec::new();
-    for topic in topics {
-        let name = &topic.name;
-        let partitions = topic.partitions.len();
-        let bytes = sizes.by_topic.get(name).copied().unwrap_or(0);
-        let mut entry =
-            serde_json::json!({ "topic": name, "deleted": false, "partitions": partitions, "bytes": bytes });
-        let line = format!(
-            "would delete {name}: {}, {}",
-            pluralize(partitions, "partition"),
-            sizes.describe(name)
-        );
-        if let remote_bytes @ 1.. = sizes.remote_bytes(name) {
-            entry["remote_bytes"] = remote_bytes.into();
-        }
-        match style {
-            Style::Json => json.push(entry),
-            Style::Text => print(&line),
-        }
-    }
-    if style == Style::Json {
-        print_json(&json);
-    }
-    Ok(())
+    (
+        format!(
+            "would delete {name}: {}, {records}, {size}",
+            pluralize(partitions, "partition")
+        ),
+        entry,
+    )
 }

@@ -1,35 +1,45 @@
-//! `millrace topic describe`: partitions, replicas and configurations.
+//! `millrace topic describe`: partitions, replicas, offsets, sizes and configurations.
 
 use std::collections::BTreeMap;
 
-use cli_client::Cluster;
-use cli_client::describe::{self, TopicView};
-use cli_client::sizes::{self, TierSizes};
+use cli_client::client::Client;
+use cli_client::describe::{self, PartitionView, TopicView};
+use cli_client::sizes::TierSizes;
 use cli_io::error::{CliError, ClientError};
-use cli_io::terminal::table::{format_bytes, format_ids, table};
+use cli_io::terminal::table::{format_bytes, format_ids, or_unknown, table};
 use cli_io::terminal::{Style, eprint, print, print_json};
-use metadata::diskless::DISKLESS_ENABLE;
-use metadata::remote::REMOTE_STORAGE_ENABLE;
-use metadata::tiering::is_enabled;
 use serde::Serialize;
+
+use super::extents::{Extent, Extents};
 
 #[derive(Debug, Serialize)]
 struct TopicDescription<'a> {
-    #[serde(flatten)]
-    topic: &'a TopicView,
-    /// The topic's configuration overrides. `None` if the broker does not support DescribeConfigs.
-    overrides: Option<BTreeMap<String, String>>,
+    name: &'a str,
+    id: &'a str,
+    internal: bool,
+    partitions: Vec<PartitionDescription<'a>>,
+    /// The topic's configuration overrides. `None` if the broker does not report them.
+    overrides: Option<Overrides>,
     /// The sizes of a tiered or diskless topic's partitions.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     tiers: Vec<TierSizes>,
 }
 
+#[derive(Debug, Serialize)]
+struct PartitionDescription<'a> {
+    #[serde(flatten)]
+    state: &'a PartitionView,
+    #[serde(flatten)]
+    extent: Extent,
+}
+
+type Overrides = BTreeMap<String, String>;
+
 /// Describes the given topics, or all topics if `names` is empty.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
-pub async fn run(cluster: &mut Cluster, names: &[String], style: Style) -> Result<(), CliError> {
-    let client = cluster.any();
+pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<(), CliError> {
     let names = if names.is_empty() {
         describe::describe_all_topics(client)
             .await?
@@ -44,32 +54,12 @@ pub async fn run(cluster: &mut Cluster, names: &[String], style: Style) -> Resul
     } else {
         describe::describe_topics(client, &names).await?
     };
-    let configs = match describe::topic_configs(client, &names, None).await {
-        Ok(configs) => Some(configs),
-        Err(CliError::Client(ClientError::UnsupportedApi { .. })) => None,
-        Err(error) => return Err(error),
-    };
-    let overrides = |name: &str| {
-        let overridden = configs
-            .as_ref()?
-            .get(name)?
-            .iter()
-            .filter(|(_, config)| config.overridden);
-        Some(
-            overridden
-                .map(|(key, config)| (key.clone(), config.value.clone().unwrap_or_default()))
-                .collect(),
-        )
-    };
-    let mut described: Vec<_> = topics
+    let mut overrides = query_overrides(client, &names).await?;
+    let extents = Extents::query(client.conn_config(), &topics, &mut eprint).await;
+    let described: Vec<_> = topics
         .iter()
-        .map(|topic| TopicDescription {
-            topic,
-            overrides: overrides(&topic.name),
-            tiers: Vec::new(),
-        })
+        .map(|topic| to_description(topic, overrides.remove(&topic.name), &extents))
         .collect();
-    add_tiers(cluster, &mut described).await?;
     if style == Style::Json {
         print_json(&described);
         return Ok(());
@@ -84,36 +74,53 @@ pub async fn run(cluster: &mut Cluster, names: &[String], style: Style) -> Resul
     Ok(())
 }
 
-async fn add_tiers(cluster: &mut Cluster, described: &mut [TopicDescription<'_>]) -> Result<(), CliError> {
-    let is_tiered = |description: &&TopicDescription<'_>| {
-        description.overrides.as_ref().is_some_and(|overrides| {
-            is_enabled(overrides, REMOTE_STORAGE_ENABLE) || is_enabled(overrides, DISKLESS_ENABLE)
-        })
+/// Leaves out the topics whose configuration the broker does not report to this caller.
+async fn query_overrides(
+    client: &mut Client,
+    names: &[String],
+) -> Result<BTreeMap<String, Overrides>, CliError> {
+    let results = match describe::each_topic_config(client, names, None).await {
+        Err(ClientError::UnsupportedApi { .. }) => Vec::new(),
+        results => results?,
     };
-    let tiered: Vec<_> = described
-        .iter()
-        .filter(is_tiered)
-        .map(|description| description.topic)
-        .collect();
-    if tiered.is_empty() {
-        return Ok(());
+    if let Some(Err(error)) = results.iter().find(|result| result.is_err()) {
+        eprint(&format!("warning: {error}"));
     }
-    cluster.metadata(&[]).await?;
-    let mut sizes = sizes::query(cluster, &tiered, None, None).await;
-    if sizes.tiers.is_empty() {
-        eprint(
-            "no broker reported the sizes of the tiers; that needs the Describe permission on the cluster",
-        );
+    let overrides = results.into_iter().flatten().map(|(name, configs)| {
+        let overridden = configs.into_iter().filter(|(_, config)| config.overridden);
+        (
+            name,
+            overridden
+                .map(|(key, config)| (key, config.value.unwrap_or_default()))
+                .collect(),
+        )
+    });
+    Ok(overrides.collect())
+}
+
+fn to_description<'a>(
+    topic: &'a TopicView,
+    overrides: Option<Overrides>,
+    extents: &Extents,
+) -> TopicDescription<'a> {
+    let partitions = topic.partitions.iter().map(|state| PartitionDescription {
+        state,
+        extent: extents.get(&topic.name, state.partition),
+    });
+    let tiers = extents
+        .sizes
+        .tiers
+        .get(&topic.name)
+        .into_iter()
+        .flat_map(BTreeMap::values);
+    TopicDescription {
+        name: &topic.name,
+        id: &topic.id,
+        internal: topic.internal,
+        partitions: partitions.collect(),
+        overrides,
+        tiers: tiers.copied().collect(),
     }
-    for description in described {
-        description.tiers = sizes
-            .tiers
-            .remove(&description.topic.name)
-            .unwrap_or_default()
-            .into_values()
-            .collect();
-    }
-    Ok(())
 }
 
 fn tier_lines(tiers: &[TierSizes]) -> Vec<String> {
@@ -138,9 +145,8 @@ fn tier_lines(tiers: &[TierSizes]) -> Vec<String> {
     table(&heading, &tiers.iter().map(row).collect::<Vec<_>>())
 }
 
-fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
-    let topic = described.topic;
-    let configs = match &described.overrides {
+fn description_lines(topic: &TopicDescription<'_>) -> Vec<String> {
+    let configs = match &topic.overrides {
         None => "configuration unavailable".to_owned(),
         Some(overridden) if overridden.is_empty() => "no configuration overrides".to_owned(),
         Some(overridden) => overridden
@@ -154,7 +160,7 @@ fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
     let rows: Vec<Vec<String>> = topic
         .partitions
         .iter()
-        .map(|item| {
+        .map(|PartitionDescription { state: item, extent }| {
             vec![
                 item.partition.to_string(),
                 item.leader.map_or_else(none, |leader| leader.to_string()),
@@ -162,13 +168,26 @@ fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
                 format_ids(&item.replicas),
                 format_ids(&item.in_sync),
                 format_ids(&item.offline),
+                or_unknown(extent.log_start),
+                or_unknown(extent.log_end),
+                or_unknown(extent.bytes.map(format_bytes)),
             ]
         })
         .collect();
-    let heading = ["partition", "leader", "epoch", "replicas", "in sync", "offline"];
+    let heading = [
+        "partition",
+        "leader",
+        "epoch",
+        "replicas",
+        "in sync",
+        "offline",
+        "start",
+        "end",
+        "size",
+    ];
     let mut tables = table(&heading, &rows);
-    if !described.tiers.is_empty() {
-        tables.extend(tier_lines(&described.tiers));
+    if !topic.tiers.is_empty() {
+        tables.extend(tier_lines(&topic.tiers));
     }
     lines.extend(tables.iter().map(|line| format!("  {line}")));
     lines
@@ -177,7 +196,6 @@ fn description_lines(described: &TopicDescription<'_>) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cli_client::describe::PartitionView;
 
     #[test]
     fn description_has_a_header_and_one_row_per_partition() {
@@ -198,17 +216,13 @@ mod tests {
             partitions: vec![partition],
         };
         let overrides = Some(BTreeMap::from([("segment.ms".to_owned(), "5".to_owned())]));
-        let lines = description_lines(&TopicDescription {
-            tiers: Vec::new(),
-            topic: &topic,
-            overrides,
-        });
+        let lines = description_lines(&to_description(&topic, overrides, &Extents::default()));
         assert_eq!(
             lines,
             [
                 "orders  id x  segment.ms=5",
-                "  partition  leader  epoch  replicas  in sync  offline",
-                "  0          none    4      1,2       -        1,2",
+                "  partition  leader  epoch  replicas  in sync  offline  start    end      size",
+                "  0          none    4      1,2       -        1,2      unknown  unknown  unknown",
             ]
         );
     }

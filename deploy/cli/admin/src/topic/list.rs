@@ -16,18 +16,23 @@ struct TopicListing<'a> {
     replication_factor: usize,
 }
 
-/// Lists all topics.
+/// Lists the topics that match any filter, or all.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
-pub async fn run(client: &mut Client, style: Style) -> Result<(), CliError> {
-    let topics = describe::describe_all_topics(client).await?;
+pub async fn run(client: &mut Client, filters: &[String], style: Style) -> Result<(), CliError> {
+    let mut topics = describe::describe_all_topics(client).await?;
+    topics.retain(|topic| filters.is_empty() || filters.iter().any(|filter| matches(filter, &topic.name)));
     if style == Style::Json {
         print_json(&topics.iter().map(to_listing).collect::<Vec<_>>());
         return Ok(());
     }
     if topics.is_empty() {
-        print("no topics");
+        print(if filters.is_empty() {
+            "no topics"
+        } else {
+            "no topic matches"
+        });
         return Ok(());
     }
     let row = |item: TopicListing<'_>| {
@@ -55,5 +60,59 @@ fn to_listing(topic: &TopicView) -> TopicListing<'_> {
             .partitions
             .first()
             .map_or(0, |partition| partition.replicas.len()),
+    }
+}
+
+/// Rejects a filter that no topic name can match, such as a regular expression.
+pub(super) fn parse_filter(text: &str) -> Result<String, &'static str> {
+    let filter = text.trim().to_ascii_lowercase();
+    if filter
+        .chars()
+        .all(|ch| ch.is_ascii_alphanumeric() || "._-*".contains(ch))
+    {
+        return Ok(filter);
+    }
+    Err("expected a part of a name, or a pattern such as 'orders-*'; regular expressions are not supported")
+}
+
+fn matches(filter: &str, name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let Some((prefix, rest)) = filter.split_once('*') else {
+        return name.contains(filter);
+    };
+    let (middle, suffix) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let Some(inner) = name
+        .strip_prefix(prefix)
+        .and_then(|rest| rest.strip_suffix(suffix))
+    else {
+        return false;
+    };
+    middle
+        .split('*')
+        .try_fold(inner, |rest, part| Some(rest.split_once(part)?.1))
+        .is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn matches_by_definition(filter: &[u8], name: &[u8]) -> bool {
+        match filter {
+            [] => name.is_empty(),
+            [b'*', rest @ ..] => {
+                (0..=name.len()).any(|skipped| matches_by_definition(rest, &name[skipped..]))
+            }
+            [first, rest @ ..] => name.first() == Some(first) && matches_by_definition(rest, &name[1..]),
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn a_star_matches_any_text(filter in "[ab*]{0,3}[*][ab*]{0,3}", name in "[ab]{0,6}") {
+            prop_assert_eq!(matches(&filter, &name), matches_by_definition(filter.as_bytes(), name.as_bytes()));
+        }
     }
 }

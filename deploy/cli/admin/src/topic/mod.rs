@@ -1,22 +1,23 @@
-//! `millrace topic`: create, list, describe, alter and delete.
+//! `millrace topic`: create, list, describe, alter, delete and delete-records.
 
-mod alter;
+pub mod alter;
 pub mod create;
 pub mod delete;
+pub mod delete_records;
 mod describe;
+mod extents;
 mod list;
 
 use clap::Subcommand;
-use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 pub use cli_io::terminal::Style;
+use cli_io::terminal::eprint;
 
 use alter::AlterArgs;
 use create::CreateTopicArgs;
-use delete::IfMissing;
 
 /// Topic subcommands.
 #[derive(Debug, Subcommand)]
@@ -28,8 +29,11 @@ pub enum TopicCommand {
         /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
+        /// List only the topics whose name contains one of these texts, or matches it if it has a `*`. Case is ignored.
+        #[arg(value_name = "FILTER", value_parser = list::parse_filter)]
+        filters: Vec<String>,
     },
-    /// Show partitions, replicas and configurations of topics.
+    /// Show partitions, replicas, offsets, sizes and configurations of topics.
     Describe {
         /// Connection options.
         #[command(flatten)]
@@ -40,20 +44,9 @@ pub enum TopicCommand {
     /// Add partitions to a topic, or change its replication factor. To change its configuration, use `millrace config set`.
     Alter(AlterArgs),
     /// Delete topics and all their records.
-    Delete {
-        /// Connection options.
-        #[command(flatten)]
-        at: BootstrapArgs,
-        /// The topics to delete.
-        #[arg(required = true)]
-        names: Vec<String>,
-        /// Succeed even if a topic does not exist.
-        #[arg(long)]
-        if_exists: bool,
-        /// Show what would be deleted, without deleting it.
-        #[arg(long)]
-        dry_run: bool,
-    },
+    Delete(delete::DeleteArgs),
+    /// Delete the oldest records of a topic, up to an offset or a time.
+    DeleteRecords(delete_records::DeleteRecordsArgs),
 }
 
 /// Runs a `topic` subcommand.
@@ -68,37 +61,18 @@ async fn execute(command: &TopicCommand, style: Style) -> Result<(), CliError> {
     match command {
         TopicCommand::Create(args) => create::run(args, style).await,
         TopicCommand::Alter(args) => alter::run(args, style).await,
-        TopicCommand::List { at } => {
+        TopicCommand::List { at, filters } => {
             let mut client = Client::connect(&at.conn_config()?).await?;
-            list::run(&mut client, style).await
+            list::run(&mut client, filters, style).await
         }
         TopicCommand::Describe { at, names } => {
-            describe::run(&mut Cluster::connect(&at.conn_config()?).await?, names, style).await
+            describe::run(&mut Client::connect(&at.conn_config()?).await?, names, style).await
         }
-        TopicCommand::Delete {
-            at,
-            names,
-            if_exists,
-            dry_run: true,
-        } => {
-            delete::dry_run(
-                &mut Cluster::connect(&at.conn_config()?).await?,
-                names,
-                *if_exists,
-                style,
-            )
-            .await
-        }
-        TopicCommand::Delete {
-            at, names, if_exists, ..
-        } => {
-            let mut client = Client::connect(&at.conn_config()?).await?;
-            let missing = if *if_exists {
-                IfMissing::Ignore
-            } else {
-                IfMissing::Fail
-            };
-            delete::run(&mut client, names, missing, style).await
-        }
+        TopicCommand::Delete(args) => delete::attempt(&args.at.conn_config()?, args, &mut eprint)
+            .await?
+            .print(style),
+        TopicCommand::DeleteRecords(args) => delete_records::attempt(&args.at.conn_config()?, args)
+            .await?
+            .print(style),
     }
 }

@@ -3,19 +3,20 @@
 use clap::{ArgGroup, Args};
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::options::BootstrapArgs;
+use cli_client::permissions;
 use cli_client::transactions::coordinator_state::TxnPhase;
 use cli_client::transactions::open::TopicPartition;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
-use cli_io::terminal::{Style, eprint, escape_control, print, print_json};
+use cli_io::terminal::{Style, eprint, escape_control, print, print_json, shell_operand};
 use host::{Clock as _, OsClock};
+use metadata::security::Operation;
 use serde_json::json;
 
 use super::abort_hanging::{self, TxnSelector};
 use super::describe;
 use super::fence::{self, FenceOutcome};
-use super::outcome::quote_id;
 
 const DRY_RUN_MESSAGE: &str = "This was a dry run; add --execute to abort the transaction.";
 
@@ -30,10 +31,10 @@ pub struct AbortArgs {
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     id: Option<String>,
     /// The topic of a hanging transaction.
-    #[arg(long, requires_all = ["partition", "which"])]
+    #[arg(short, long, requires_all = ["partition", "which"])]
     topic: Option<String>,
     /// The partition of a hanging transaction.
-    #[arg(long, value_name = "N", conflicts_with = "id")]
+    #[arg(short, long, value_name = "N", conflicts_with = "id")]
     partition: Option<i32>,
     /// The first offset of a hanging transaction.
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
@@ -65,6 +66,9 @@ pub async fn run(brokers: &mut BrokerFanOut, args: &AbortArgs, style: Style) -> 
         .zip(selector)
         .expect("clap must require an id, or a topic, partition and selector");
     let txn = abort_hanging::find(brokers, &TopicPartition::new(topic, partition), selector).await?;
+    if args.dry_run {
+        permissions::check_cluster(brokers.cluster.any(), Operation::Alter).await?;
+    }
     if args.execute {
         abort_hanging::write_marker(brokers, &txn).await?;
     }
@@ -99,7 +103,7 @@ async fn abort_by_id(
     let (description, view) = describe::describe_one(brokers, id).await?;
     let name = escape_control(id);
     let phase = description.phase();
-    let next = format!("`millrace transaction describe {}`", quote_id(id));
+    let next = format!("`millrace transaction describe {}`", shell_operand(id));
     if phase == TxnPhase::Committing {
         return Err(CliError::Failed(format!(
             "{name}: the transaction is committed and cannot be aborted; {next} shows which partitions \

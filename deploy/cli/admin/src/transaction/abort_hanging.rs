@@ -9,11 +9,10 @@ use cli_client::transactions::hanging::{self, HangingStatus};
 use cli_client::transactions::open::{self, OpenTransaction, TopicPartition};
 use cli_io::error::{CliError, MAY_STILL_APPLY};
 use cli_io::terminal::escape_control;
+use cli_io::terminal::shell_operand;
 use wire::ErrorCode;
 use wire::messages::WriteTxnMarkersRequest;
 use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic};
-
-use super::outcome::quote_id;
 
 const LIST_HINT: &str = "run `millrace transaction list --hanging` to list the hanging transactions";
 
@@ -55,7 +54,7 @@ pub async fn find(
              only one partition would break its atomicity; use `millrace transaction abort {}` to abort \
              it in all partitions",
             escape_control(&description.id),
-            quote_id(&description.id)
+            shell_operand(&description.id)
         ),
         (Some((_, HangingStatus::Undetermined(reason))), _) => {
             format!(

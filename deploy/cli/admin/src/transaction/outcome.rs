@@ -2,7 +2,7 @@
 
 use cli_client::transactions::coordinator_state::{TxnDescription, TxnPhase};
 use cli_client::transactions::open::OpenTransaction;
-use cli_io::terminal::shell_quote;
+use cli_io::terminal::shell_option;
 use cli_io::terminal::times::{format_duration, format_time};
 use serde::Serialize;
 
@@ -74,20 +74,12 @@ impl TransactionOutcome {
 
 /// Returns the command that aborts a hanging transaction.
 pub fn abort_command(txn: &OpenTransaction) -> String {
-    // After a space, a name that starts with `-` would be parsed as an option.
-    let separator = if txn.at.topic.starts_with('-') { '=' } else { ' ' };
     format!(
-        "millrace transaction abort --topic{separator}{} --partition {} --start-offset {} --execute",
-        shell_quote(&txn.at.topic),
+        "millrace transaction abort {} --partition {} --start-offset {} --execute",
+        shell_option("topic", &txn.at.topic),
         txn.at.partition,
         txn.start_offset
     )
-}
-
-/// Quotes a transactional id for use as the last argument of a command.
-pub fn quote_id(id: &str) -> String {
-    let dashes = if id.starts_with('-') { "-- " } else { "" };
-    format!("{dashes}{}", shell_quote(&cli_io::terminal::escape_control(id)))
 }
 
 #[cfg(test)]
@@ -142,6 +134,5 @@ mod tests {
             abort_command(&txn),
             "millrace transaction abort --topic=-x --partition 0 --start-offset 5 --execute"
         );
-        assert_eq!(quote_id("-a b"), "-- '-a b'");
     }
 }

@@ -42,8 +42,11 @@ pub struct RunArgs {
     #[command(flatten)]
     pub at: BootstrapArgs,
     /// An existing topic to use; by default, a temporary topic is created and deleted afterwards.
-    #[arg(long, value_name = "NAME", conflicts_with = "sync")]
+    #[arg(short, long, value_name = "NAME", conflicts_with = "sync")]
     pub topic: Option<String>,
+    /// Check that the topic can be created or written to, without running the load.
+    #[arg(long)]
+    pub dry_run: bool,
     /// Load options.
     #[command(flatten)]
     pub load: LoadArgs,
@@ -63,10 +66,10 @@ pub struct RunArgs {
 #[derive(Debug, Args)]
 pub struct LoadArgs {
     /// Number of partitions of the temporary topic.
-    #[arg(long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(i32).range(1..=10_000))]
+    #[arg(short, long, value_name = "N", default_value_t = 12, value_parser = clap::value_parser!(i32).range(1..=10_000))]
     pub partitions: i32,
     /// Replication factor of the temporary topic.
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i16).range(1..=9))]
+    #[arg(short, long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(i16).range(1..=9))]
     pub replication_factor: i16,
     /// Producer and timing options.
     #[command(flatten)]

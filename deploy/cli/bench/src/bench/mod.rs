@@ -23,12 +23,15 @@ mod tls_stream;
 mod values;
 mod write;
 
+use cli_client::client::Client;
+use cli_client::permissions;
 use cli_client::temp_topic;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_dry_run, print_json};
 use host::Process;
+use metadata::security::Operation;
 
 use args::{BenchArgs, BenchCommand, RunArgs};
 use load::{LoadResult, Monitors};
@@ -45,6 +48,7 @@ pub fn run(args: &BenchArgs, style: Style) -> CommandFuture<'_> {
 
 async fn execute(args: &BenchArgs, style: Style) -> Result<(), CliError> {
     match &args.command {
+        None if args.run.dry_run => dry_run(&args.run, style).await,
         None => run_single(&args.run, style).await,
         Some(BenchCommand::Compare(args)) => compare::run(args, style).await,
         Some(BenchCommand::Floor(args)) => {
@@ -55,6 +59,33 @@ async fn execute(args: &BenchArgs, style: Style) -> Result<(), CliError> {
         }
         Some(BenchCommand::Sink(args)) => floor::sink::run(args),
     }
+}
+
+async fn dry_run(args: &RunArgs, style: Style) -> Result<(), CliError> {
+    let conn_config = args.at.conn_config()?;
+    match &args.topic {
+        Some(name) => {
+            permissions::check_topic(&mut Client::connect(&conn_config).await?, name, Operation::Write)
+                .await?
+        }
+        None => {
+            temp_topic::validate(
+                &conn_config,
+                "bench",
+                args.load.partitions,
+                args.load.replication_factor,
+            )
+            .await?
+        }
+    }
+    print_dry_run(
+        &format!(
+            "write the load to {}",
+            args.topic.as_deref().unwrap_or("a temporary topic")
+        ),
+        style,
+    );
+    Ok(())
 }
 
 async fn run_single(args: &RunArgs, style: Style) -> Result<(), CliError> {

@@ -52,6 +52,9 @@ pub struct DrillArgs {
     /// Allowed slowdown compared with the baseline; 20% is always allowed.
     #[arg(long, value_name = "SECONDS", default_value = "0.3", value_parser = parse_duration)]
     pub tolerance: Duration,
+    /// Check that the drill can start, without injecting a fault.
+    #[arg(long)]
+    pub dry_run: bool,
     /// Connection options.
     #[command(flatten)]
     pub at: ControllerArgs,

@@ -26,7 +26,7 @@ use cli_client::{Cluster, producer_id, temp_topic};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
-use cli_io::terminal::{Style, eprint};
+use cli_io::terminal::{Style, eprint, print_dry_run};
 use cli_nodes::node_control::{NodeControl, controller_node};
 use futures::StreamExt as _;
 use futures::future::join_all;
@@ -83,7 +83,13 @@ async fn execute(args: &DrillArgs, style: Style) -> Result<(), CliError> {
         .as_deref()
         .map(|path| HtmlOutput::from_path(path, style))
         .transpose()?;
-    let mut report = PreparedDrill::check(args, drill).await?.run().await?;
+    let prepared = PreparedDrill::check(args, drill).await?;
+    if args.dry_run {
+        temp_topic::validate(&prepared.conn_config, "drill", args.partitions.into(), REPLICAS).await?;
+        print_dry_run(&format!("run the drill {drill}"), style);
+        return Ok(());
+    }
+    let mut report = prepared.run().await?;
     if let Some(baseline) = baseline {
         report.compare(&baseline, args.tolerance);
     }

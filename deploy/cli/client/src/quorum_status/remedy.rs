@@ -4,6 +4,7 @@
 //! command valid.
 
 use super::view::{ControllerView, QuorumView};
+use cli_io::terminal::shell_quote;
 
 const RESTORE: &str = "start all controllers with empty directories and run `millrace metadata restore FILE` \
                        with the latest metadata backup";
@@ -117,7 +118,7 @@ fn no_leader_remedy(quorum: &QuorumView) -> String {
     let recover = format!(
         "run `millrace controller recover --controllers {}` to preview the recovery, and add --execute to \
          perform it",
-        addresses.join(",")
+        shell_quote(&addresses.join(","))
     );
     let stop_foreign = quorum.foreign.iter();
     let stop_foreign: String = stop_foreign

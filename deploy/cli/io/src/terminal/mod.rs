@@ -20,7 +20,7 @@ use serde::Serialize;
 
 use crate::error::CliError;
 
-pub use escape::{escape_control, shell_quote};
+pub use escape::{escape_control, shell_operand, shell_option, shell_path, shell_quote};
 
 /// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,6 +91,14 @@ pub fn print_json(value: &impl Serialize) {
 /// Prints a value as one line of JSON, for commands that print a stream of them.
 pub fn print_json_line(value: &serde_json::Value) {
     print_verbatim(&escape::escape_json(&value.to_string()));
+}
+
+/// Prints the result of a dry run that has nothing to report but its action, such as `delete user ann`.
+pub fn print_dry_run(action: &str, style: Style) {
+    match style {
+        Style::Json => print_json(&serde_json::json!({ "dry_run": true, "would": action })),
+        Style::Text => print(&format!("would {action}")),
+    }
 }
 
 /// Clears the screen on a terminal, or prints a separator line otherwise.

@@ -50,6 +50,9 @@ pub struct CreateCertificatesArgs {
     /// Also replace existing keys and certificates, for example when a node's names change.
     #[arg(long)]
     pub replace: bool,
+    /// Show what would change, without writing any file.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Options of `list`.
@@ -84,6 +87,9 @@ pub struct RenewArgs {
     /// Validity period of the new certificates.
     #[arg(long, value_name = "TIME", default_value = "365d", value_parser = parse_validity)]
     pub valid: Duration,
+    /// Show what would change, without writing any file.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// Options of `exchange`.
@@ -100,6 +106,9 @@ pub struct ExchangeArgs {
     /// Validity period of the new CA.
     #[arg(long, value_name = "TIME", default_value = "3650d", value_parser = parse_validity)]
     pub authority_valid: Duration,
+    /// Show what would change, without writing any file.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// A step of a CA rotation.

@@ -23,8 +23,12 @@ pub fn run(args: &CreateCertificatesArgs, style: Style) -> Result<(), CliError> 
     if PkiDir::has_ca(&args.dir)? && !args.replace {
         check_sans_unchanged(&PkiDir::open_read_only(&args.dir)?, &requested)?;
     }
-    let mut pki = PkiDir::open_or_create(&args.dir, now, args.authority_valid)?;
-    let mut output = CommandOutput::default();
+    let mut pki = if args.dry_run {
+        PkiDir::preview(&args.dir, now, args.authority_valid)?
+    } else {
+        PkiDir::open_or_create(&args.dir, now, args.authority_valid)?
+    };
+    let mut output = CommandOutput::new(&pki);
     let mut created: Vec<Subject> = Vec::new();
     for (subject, sans) in &requested {
         if pki.find(subject).is_some() && !args.replace {

@@ -10,7 +10,7 @@
 //! repeating a step is harmless.
 
 use cli_io::error::CliError;
-use cli_io::terminal::Style;
+use cli_io::terminal::{Style, shell_path};
 use host::{Clock as _, OsClock};
 
 use super::args::{ExchangeArgs, RotationStep};
@@ -83,10 +83,14 @@ fn issued_by_old_ca(pki: &PkiDir) -> Vec<IssuedCertificate> {
 /// # Errors
 /// Fails without changing anything if the step would break connections.
 pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), CliError> {
-    let mut pki = PkiDir::open(&args.dir)?;
+    let mut pki = if args.dry_run {
+        PkiDir::open_read_only(&args.dir)?
+    } else {
+        PkiDir::open(&args.dir)?
+    };
     let now = OsClock::new().wall();
     let stage = RotationStage::from_dir(&pki);
-    let mut output = CommandOutput::default();
+    let mut output = CommandOutput::new(&pki);
     if let Some(reason) = args.step.and_then(|step| stage.rejection_reason(step)) {
         return Err(CliError::Failed(reason.to_owned()));
     }
@@ -131,7 +135,7 @@ fn add_next_steps(args: &ExchangeArgs, pki: &PkiDir, output: &mut CommandOutput)
     };
     output.add_next_step(format!(
         "{when}: `millrace certificates exchange {} {step}`.",
-        args.dir.display()
+        shell_path(&args.dir)
     ));
 }
 

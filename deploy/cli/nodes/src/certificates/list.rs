@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, shell_path};
 use host::{Clock as _, OsClock, WallMs};
 use serde::Serialize;
 
@@ -65,7 +65,7 @@ pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
         return Err(CliError::Failed(format!(
             "certificates expire soon: {}; run `millrace certificates {command} {}`",
             expiring.join(", "),
-            args.dir.display()
+            shell_path(&args.dir)
         )));
     }
     Ok(())

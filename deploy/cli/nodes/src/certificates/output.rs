@@ -4,7 +4,7 @@ use cli_io::terminal::{Style, print, print_json};
 use serde::Serialize;
 
 use super::certificate::format_timestamp;
-use super::pki_dir::{IssuedCertificate, SyncChanges};
+use super::pki_dir::{IssuedCertificate, PkiDir, SyncChanges};
 use super::subject::Subject;
 
 /// The output of a command that changes files.
@@ -18,6 +18,7 @@ pub struct CommandOutput {
     changed: Vec<String>,
     /// The operator's next steps, in order.
     next: Vec<String>,
+    dry_run: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -27,6 +28,14 @@ struct CreatedView {
 }
 
 impl CommandOutput {
+    /// Creates the output for changes to this directory.
+    pub fn new(pki: &PkiDir) -> Self {
+        Self {
+            dry_run: !pki.is_writable(),
+            ..Self::default()
+        }
+    }
+
     /// Records a new key and certificate.
     pub fn record_created(&mut self, issued: &IssuedCertificate) {
         self.made.push(CreatedView {
@@ -57,7 +66,9 @@ impl CommandOutput {
 
     /// Appends a next step for the operator.
     pub fn add_next_step(&mut self, what: impl Into<String>) {
-        self.next.push(what.into());
+        if !self.dry_run {
+            self.next.push(what.into());
+        }
     }
 
     /// Prints the output.
@@ -65,9 +76,14 @@ impl CommandOutput {
         if style == Style::Json {
             return print_json(self);
         }
+        let (created, changed) = if self.dry_run {
+            ("would be created", "Would also change")
+        } else {
+            ("created", "Also changed")
+        };
         for item in &self.made {
             let day = item.ends.split('T').next().unwrap_or_default();
-            print(&format!("{}: created, expires {day}", item.name));
+            print(&format!("{}: {created}, expires {day}", item.name));
         }
         for name in &self.kept {
             print(&format!("{name}: already exists, unchanged"));
@@ -77,7 +93,10 @@ impl CommandOutput {
             .map(String::as_str)
             .collect();
         if !others.is_empty() {
-            print(&format!("Also changed: {}", others.join(", ")));
+            print(&format!("{changed}: {}", others.join(", ")));
+        }
+        if self.dry_run {
+            print("Nothing was changed.");
         }
         if !self.next.is_empty() {
             print("Next:");

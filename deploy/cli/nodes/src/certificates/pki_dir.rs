@@ -15,6 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use cli_io::error::CliError;
+use cli_io::terminal::shell_path;
 use host::{
     Disk, Entropy, EntryKind, LockGuard, OsDisk, OsEntropy, WallMs, replace_file, replace_private_file,
 };
@@ -60,11 +61,12 @@ pub struct PkiDir {
     pub next_ca: Option<CertificateAuthority>,
     /// Sorted with nodes before clients.
     pub issued: Vec<IssuedCertificate>,
-    _lock: Option<LockGuard>,
+    /// Without the lock, changes stay in memory.
+    lock: Option<LockGuard>,
 }
 
 impl PkiDir {
-    /// Reads the directory without locking it.
+    /// Reads the directory without locking it. Changes are then not written, as a dry run needs.
     ///
     /// # Errors
     /// Fails if it has no CA or a file is invalid.
@@ -101,7 +103,7 @@ impl PkiDir {
             ca,
             next_ca: next,
             issued,
-            _lock: None,
+            lock: None,
         })
     }
 
@@ -114,7 +116,7 @@ impl PkiDir {
         Self::open_read_only(dir)?;
         let lock = lock_dir(&absolute(dir)?)?;
         let mut pki = Self::open_read_only(dir)?;
-        pki._lock = Some(lock);
+        pki.lock = Some(lock);
         Ok(pki)
     }
 
@@ -138,10 +140,32 @@ impl PkiDir {
             let _lock = lock_dir(&dir)?;
             // Another command may have created the CA in the meantime.
             if !Self::has_ca(&dir)? {
-                create_ca(&dir, CA_FILE, now, validity)?;
+                write_ca(&dir, CA_FILE, &generate_ca(now, validity)?)?;
             }
         }
         Self::open(&dir)
+    }
+
+    /// Like [`Self::open_or_create`], but writes nothing.
+    ///
+    /// # Errors
+    /// A file is invalid.
+    pub fn preview(dir: &Path, now: WallMs, validity: Duration) -> Result<Self, CliError> {
+        if Self::has_ca(dir)? {
+            return Self::open_read_only(dir);
+        }
+        Ok(Self {
+            dir: absolute(dir)?,
+            ca: generate_ca(now, validity)?,
+            next_ca: None,
+            issued: Vec::new(),
+            lock: None,
+        })
+    }
+
+    /// Returns true if changes are written.
+    pub const fn is_writable(&self) -> bool {
+        self.lock.is_some()
     }
 
     /// Returns the absolute path of the directory.
@@ -196,7 +220,7 @@ impl PkiDir {
                 "the CA expired on {} and cannot issue certificates; run `millrace certificates \
                  exchange {}` for the steps to replace it",
                 format_date(not_after),
-                self.dir.display()
+                shell_path(&self.dir)
             )));
         }
         let pem = signer.issue(subject, sans, now, validity);
@@ -223,11 +247,13 @@ impl PkiDir {
             .as_ref()
             .map_err(|reason| CliError::Failed(format!("{subject}: {reason}")))?;
         let folder = self.dir.join(subject.name());
-        make_dir(&folder)?;
-        let path = folder.join(properties::KEYSTORE);
-        replace_private_file(&path, pem.as_bytes()).map_err(|error| io_error(&path, &error))?;
+        if self.is_writable() {
+            make_dir(&folder)?;
+            let path = folder.join(properties::KEYSTORE);
+            replace_private_file(&path, pem.as_bytes()).map_err(|error| io_error(&path, &error))?;
+        }
         self.issued.retain(|issued| issued.subject != *subject);
-        self.issued.extend(read_issued(&self.dir, subject.clone())?);
+        self.issued.push(parse_issued(folder, subject.clone(), pem)?);
         self.issued
             .sort_by(|item, other| item.subject.cmp(&other.subject));
         Ok(())
@@ -238,7 +264,11 @@ impl PkiDir {
     /// # Errors
     /// Fails if the new CA cannot be created or written.
     pub fn create_next_ca(&mut self, now: WallMs, validity: Duration) -> Result<(), CliError> {
-        self.next_ca = Some(create_ca(&self.dir, NEXT_CA_FILE, now, validity)?);
+        let ca = generate_ca(now, validity)?;
+        if self.is_writable() {
+            write_ca(&self.dir, NEXT_CA_FILE, &ca)?;
+        }
+        self.next_ca = Some(ca);
         Ok(())
     }
 
@@ -250,11 +280,13 @@ impl PkiDir {
         let Some(next) = self.next_ca.take() else {
             return Ok(());
         };
-        let folder = self.dir.join(CA_DIR);
-        let renamed = OsDisk.rename(&folder.join(NEXT_CA_FILE), &folder.join(CA_FILE));
-        renamed
-            .and_then(|()| OsDisk.sync_dir(&folder))
-            .map_err(|error| io_error(&folder, &error))?;
+        if self.is_writable() {
+            let folder = self.dir.join(CA_DIR);
+            let renamed = OsDisk.rename(&folder.join(NEXT_CA_FILE), &folder.join(CA_FILE));
+            renamed
+                .and_then(|()| OsDisk.sync_dir(&folder))
+                .map_err(|error| io_error(&folder, &error))?;
+        }
         self.ca = next;
         Ok(())
     }
@@ -274,27 +306,40 @@ impl PkiDir {
         let mut changed = SyncChanges::default();
         for issued in &self.issued {
             let folder = self.dir.join(issued.subject.name());
-            if write_if_changed(&folder.join(properties::TRUSTSTORE), &trust)? {
+            if self.write_if_changed(&folder.join(properties::TRUSTSTORE), &trust)? {
                 changed.truststores.push(issued.subject.clone());
             }
             let lines = properties::render_file(&issued.subject, &issued.install_dir, &nodes);
-            if write_if_changed(&folder.join(properties::file_name(&issued.subject)), &lines)? {
+            if self.write_if_changed(&folder.join(properties::file_name(&issued.subject)), &lines)? {
                 changed.properties.push(issued.subject.clone());
             }
         }
         Ok(changed)
+    }
+
+    /// Writes the file if its contents differ, and returns true if they did.
+    fn write_if_changed(&self, path: &Path, text: &str) -> Result<bool, CliError> {
+        let is_new = read_optional(path)?.as_deref() != Some(text);
+        if is_new && self.is_writable() {
+            replace_file(&OsDisk, path, text.as_bytes()).map_err(|error| io_error(path, &error))?;
+        }
+        Ok(is_new)
     }
 }
 
 /// Reads a subject's folder. Returns `None` if it has no keystore.
 fn read_issued(dir: &Path, subject: Subject) -> Result<Option<IssuedCertificate>, CliError> {
     let folder = dir.join(subject.name());
+    let keystore = read_optional(&folder.join(properties::KEYSTORE))?;
+    keystore
+        .map(|keystore| parse_issued(folder, subject, &keystore))
+        .transpose()
+}
+
+fn parse_issued(folder: PathBuf, subject: Subject, keystore: &str) -> Result<IssuedCertificate, CliError> {
     let path = folder.join(properties::KEYSTORE);
-    let Some(text) = read_optional(&path)? else {
-        return Ok(None);
-    };
     let (certificate, _) =
-        CertificateInfo::parse_pem(&text).map_err(|reason| corrupt_file_error(&path, &reason))?;
+        CertificateInfo::parse_pem(keystore).map_err(|reason| corrupt_file_error(&path, &reason))?;
     let lines = read_optional(&folder.join(properties::file_name(&subject)))?.unwrap_or_default();
     let pairs = parse_properties(&lines).unwrap_or_default();
     let location = pairs
@@ -302,26 +347,22 @@ fn read_issued(dir: &Path, subject: Subject) -> Result<Option<IssuedCertificate>
         .rev()
         .find(|(key, _)| key == properties::KEYSTORE_LOCATION_KEY);
     let install_dir = location.and_then(|(_, path)| Path::new(&path).parent().map(Path::to_owned));
-    Ok(Some(IssuedCertificate {
+    Ok(IssuedCertificate {
         subject,
         certificate,
         install_dir: install_dir.unwrap_or(folder),
-    }))
+    })
 }
 
-fn create_ca(
-    dir: &Path,
-    name: &str,
-    now: WallMs,
-    validity: Duration,
-) -> Result<CertificateAuthority, CliError> {
+fn generate_ca(now: WallMs, validity: Duration) -> Result<CertificateAuthority, CliError> {
     let mut suffix = [0; 4];
     OsEntropy.fill(&mut suffix);
-    let ca =
-        CertificateAuthority::new(u32::from_be_bytes(suffix), now, validity).map_err(CliError::Failed)?;
+    CertificateAuthority::new(u32::from_be_bytes(suffix), now, validity).map_err(CliError::Failed)
+}
+
+fn write_ca(dir: &Path, name: &str, ca: &CertificateAuthority) -> Result<(), CliError> {
     let path = dir.join(CA_DIR).join(name);
-    replace_private_file(&path, ca.pem().as_bytes()).map_err(|error| io_error(&path, &error))?;
-    Ok(ca)
+    replace_private_file(&path, ca.pem().as_bytes()).map_err(|error| io_error(&path, &error))
 }
 
 fn lock_dir(dir: &Path) -> Result<LockGuard, CliError> {
@@ -342,15 +383,6 @@ fn make_dir(dir: &Path) -> Result<(), CliError> {
         None => Ok(()),
     });
     created.map_err(|error| io_error(dir, &error))
-}
-
-/// Writes the file if its contents differ, and returns true if it did.
-fn write_if_changed(path: &Path, text: &str) -> Result<bool, CliError> {
-    let is_new = read_optional(path)?.as_deref() != Some(text);
-    if is_new {
-        replace_file(&OsDisk, path, text.as_bytes()).map_err(|error| io_error(path, &error))?;
-    }
-    Ok(is_new)
 }
 
 fn read_optional(path: &Path) -> Result<Option<String>, CliError> {

@@ -1,7 +1,7 @@
 //! `certificates renew`: new keys and certificates for the same names.
 
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print};
+use cli_io::terminal::{Style, print, shell_path};
 use host::{Clock as _, OsClock, WallMs};
 
 use super::args::RenewArgs;
@@ -16,10 +16,14 @@ use super::subject::Subject;
 /// # Errors
 /// Fails without renewing anything if a subject has no certificate or one from another CA.
 pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
-    let mut pki = PkiDir::open(&args.dir)?;
+    let mut pki = if args.dry_run {
+        PkiDir::open_read_only(&args.dir)?
+    } else {
+        PkiDir::open(&args.dir)?
+    };
     let now = OsClock::new().wall();
     let chosen = select_for_renewal(&pki, args, now)?;
-    let mut output = CommandOutput::default();
+    let mut output = CommandOutput::new(&pki);
     for issued in &chosen {
         pki.issue(&issued.subject, &issued.certificate.sans, now, args.valid)?;
         output.record_created(
@@ -56,7 +60,7 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
         output.add_next_step(format!(
             "The CA expires soon, and certificates cannot outlive it. Run `millrace certificates \
              exchange {}` for the steps to replace it.",
-            args.dir.display()
+            shell_path(&args.dir)
         ));
     }
     output.print(style);

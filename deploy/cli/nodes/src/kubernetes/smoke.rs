@@ -3,6 +3,7 @@
 use std::process::Stdio;
 
 use clap::Args;
+use cli_client::profiles::{NO_PROFILE, PROFILE_VARIABLE};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print};
 use host::{Entropy as _, OsEntropy};
@@ -60,6 +61,7 @@ async fn millrace(args: &TestArgs, line: &str, input: &str) -> Result<Vec<u8>, C
     }
     command
         .args(line.split(' '))
+        .env(PROFILE_VARIABLE, NO_PROFILE)
         .stdin(Stdio::piped())
         .stdout(Stdio::piped());
     let mut child = command.spawn().map_err(failed)?;

@@ -27,13 +27,20 @@ pub enum RollCommand {
     /// code 3.
     Check(CheckArgs),
     /// Release the restart lease of a node that will not be restarted, without waiting for it to expire.
-    Release {
-        /// The node.id of the broker or controller.
-        id: i32,
-        /// Connection options.
-        #[command(flatten)]
-        at: ControllerArgs,
-    },
+    Release(ReleaseArgs),
+}
+
+/// Options of `release`.
+#[derive(Debug, Args)]
+pub struct ReleaseArgs {
+    /// The node.id of the broker or controller.
+    pub id: i32,
+    /// Connection options.
+    #[command(flatten)]
+    pub at: ControllerArgs,
+    /// Show the lease without releasing it.
+    #[arg(long)]
+    pub dry_run: bool,
 }
 
 /// A kind of node.
@@ -139,4 +146,7 @@ pub struct RunArgs {
     /// Stop if a step waits this long for its lease, or for its nodes to be back in sync.
     #[arg(long, value_name = "SECONDS", default_value = "600", value_parser = parse_duration)]
     pub timeout: Duration,
+    /// Check the options, and show the remaining steps as `roll plan` does.
+    #[arg(long)]
+    pub dry_run: bool,
 }

@@ -9,9 +9,10 @@ use cli_client::restart_lease::set_maintenance;
 use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_dry_run, print_json};
 use controller_core::diskless::leaders::plan;
 use ids::{BrokerId, PartitionId};
+use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::readiness::list_partitions;
 use millrace_proto::v1::MaintenanceRequest;
@@ -32,6 +33,9 @@ pub struct MaintenanceArgs {
     id: i32,
     #[command(flatten)]
     at: ControllerArgs,
+    /// Check the change without making it.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -50,6 +54,9 @@ pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
     let broker = args.id;
     let is_on = args.mode == Mode::On;
     let controllers = args.at.quorum().await?.addresses();
+    if args.dry_run {
+        return preview(args, &ClusterView::fetch(&controllers).await?.image, style);
+    }
     set_maintenance(&controllers, MaintenanceRequest { broker, is_on }).await?;
     let retry = Retry::every(POLL_INTERVAL).with_timeout(MOVE_TIMEOUT);
     let is_moving = |view: &Result<ClusterView, CliError>| {
@@ -85,6 +92,29 @@ pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
             list_partitions(&image, &led)
         ));
     }
+    Ok(())
+}
+
+fn preview(args: &MaintenanceArgs, image: &Image, style: Style) -> Result<(), CliError> {
+    let broker = args.id;
+    if !image.brokers.contains_key(&BrokerId(broker)) {
+        return Err(CliError::Failed(format!(
+            "broker {broker} is not registered; `millrace broker list` lists the brokers"
+        )));
+    }
+    let required = RequiredLevel::FOR_RESTARTS;
+    if !required.is_met(image) {
+        return Err(CliError::Failed(format!(
+            "maintenance mode needs {} {}; run `millrace features upgrade`",
+            required.feature, required.level
+        )));
+    }
+    let mode = if args.mode == Mode::On { "on" } else { "off" };
+    let led = pluralize(image.lookup().led_by(BrokerId(broker)).count(), "partition");
+    print_dry_run(
+        &format!("turn maintenance mode {mode} for broker {broker}, which leads {led}"),
+        style,
+    );
     Ok(())
 }
 

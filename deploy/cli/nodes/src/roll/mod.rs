@@ -15,20 +15,24 @@ mod verify;
 mod view;
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::options::ControllerArgs;
 use cli_client::restart_lease::RestartLeases;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_dry_run, print_json};
 use metadata::restart::ClusterNode;
 use serde_json::json;
 
 pub use self::args::RollCommand;
-use self::args::{CheckArgs, PlanArgs};
+use self::args::{CheckArgs, PlanArgs, ReleaseArgs, RunArgs};
 use self::obstacles::Tolerated;
 use self::plan::Planner;
+use self::progress::{Progress, Stage};
 use self::view::ClusterView;
+use crate::node_control::NodeControl;
 
 /// Runs a `roll` subcommand.
 ///
@@ -40,23 +44,44 @@ pub fn run(command: &RollCommand, style: Style) -> CommandFuture<'_> {
 
 async fn execute(command: &RollCommand, style: Style) -> Result<(), CliError> {
     match command {
-        RollCommand::Plan(args) => show_plan(args, style).await,
+        RollCommand::Plan(args) => {
+            let view = fetch_with_reports(&args.at, &args.at.bootstrap.conn_config()?).await?;
+            show_plan(args, &view, &[], style)
+        }
+        RollCommand::Run(args) if args.dry_run => dry_run(args, style).await,
         RollCommand::Run(args) => runner::run(args, style).await,
         RollCommand::Check(args) => check(args, style).await,
-        RollCommand::Release { id, at } => release(*id, at, style).await,
+        RollCommand::Release(args) => release(args, style).await,
     }
 }
 
-async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
-    let view = fetch_with_reports(&args.at).await?;
-    let without = args.without.nodes(&view)?;
+async fn dry_run(args: &RunArgs, style: Style) -> Result<(), CliError> {
+    let at = &args.plan.at;
+    let view = fetch_with_reports(at, &args.nodes.conn_config(&at.bootstrap)?).await?;
+    let progress = match Progress::load(&args.state)? {
+        Some(stored) => resume::check(args, &stored, Some(&view)).map(|()| stored)?,
+        None => resume::begin(args, &view)?,
+    };
+    let mut hosts = progress.hosts();
+    hosts.retain(|node, _| !args.plan.without.names(*node));
+    NodeControl::new(&args.nodes, &progress.cluster_id, hosts, Duration::ZERO)?;
+    show_plan(&args.plan, &view, &progress.nodes_in(Stage::Done), style)
+}
+
+fn show_plan(
+    args: &PlanArgs,
+    view: &ClusterView,
+    done: &[ClusterNode],
+    style: Style,
+) -> Result<(), CliError> {
+    let without = args.without.nodes(view)?;
     let mut nodes: Vec<ClusterNode> = view.hosts.keys().copied().collect();
-    nodes.retain(|node| args.selects(*node) && !without.contains(node));
-    let planner = Planner::new(&view, args);
+    nodes.retain(|node| args.selects(*node) && !without.contains(node) && !done.contains(node));
+    let planner = Planner::new(view, args);
     let steps = planner.steps(&nodes);
-    let warnings = plan::warnings(&view, &nodes);
-    let mut blocked = obstacle_texts(&view, without);
-    blocked.extend(denials(&view, &nodes, args.isr_margin));
+    let warnings = plan::warnings(view, &nodes);
+    let mut blocked = obstacle_texts(view, without);
+    blocked.extend(denials(view, &nodes, args.isr_margin));
     if style == Style::Json {
         let to_json = |step: &Vec<ClusterNode>| {
             step.iter()
@@ -88,7 +113,7 @@ async fn show_plan(args: &PlanArgs, style: Style) -> Result<(), CliError> {
 }
 
 async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
-    let view = fetch_with_reports(&args.at).await?;
+    let view = fetch_with_reports(&args.at, &args.at.bootstrap.conn_config()?).await?;
     let (blocked, success) = match args.id {
         Some(id) => {
             let node = view.node(id)?;
@@ -114,10 +139,12 @@ async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
     blocked.is_empty().then_some(()).ok_or(CliError::Negative)
 }
 
-async fn fetch_with_reports(at: &ControllerArgs) -> Result<ClusterView, CliError> {
-    let brokers = at.bootstrap.conn_config()?;
-    let mut view = ClusterView::fetch(&at.quorum_with(&brokers).await?.addresses()).await?;
-    view.add_broker_reports(at.names_brokers(&brokers).then_some(&brokers))
+async fn fetch_with_reports(
+    at: &ControllerArgs,
+    brokers: &ConnectionConfig,
+) -> Result<ClusterView, CliError> {
+    let mut view = ClusterView::fetch(&at.quorum_with(brokers).await?.addresses()).await?;
+    view.add_broker_reports(at.names_brokers(brokers).then_some(brokers))
         .await;
     Ok(view)
 }
@@ -142,14 +169,22 @@ fn denials(view: &ClusterView, nodes: &[ClusterNode], margin: u32) -> Vec<String
     nodes.iter().filter_map(denial).collect()
 }
 
-async fn release(id: i32, at: &ControllerArgs, style: Style) -> Result<(), CliError> {
-    let controllers = at.quorum().await?.addresses();
+async fn release(args: &ReleaseArgs, style: Style) -> Result<(), CliError> {
+    let id = args.id;
+    let controllers = args.at.quorum().await?.addresses();
     let leases = ClusterView::fetch(&controllers).await?.image.restarts.leases;
     let Some((node, lease)) = leases.into_iter().find(|(node, _)| node.role_and_id().1 == id) else {
         return Err(CliError::Failed(format!(
             "node {id} holds no restart lease; `millrace status` lists the holders"
         )));
     };
+    if args.dry_run {
+        print_dry_run(
+            &format!("release the lease that {node} holds for {}", lease.purpose()),
+            style,
+        );
+        return Ok(());
+    }
     RestartLeases {
         controllers,
         tool: lease.tool.clone(),

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use cli_client::options::parse_key_value;
+use cli_client::options::parse_config_entry;
 use cli_console::settings::DEFAULT_PORT;
 
 /// The default cluster directory.
@@ -54,6 +54,6 @@ pub struct UpArgs {
     pub no_schema_registry: bool,
     /// A configuration setting for every node; may be repeated. `min.insync.replicas` applies only at the first start;
     /// change it later with `millrace config set brokers`.
-    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_key_value)]
+    #[arg(long = "set", value_name = "KEY=VALUE", value_parser = parse_config_entry)]
     pub sets: Vec<(String, String)>,
 }

@@ -27,7 +27,7 @@ use cli_client::options::config_from_file;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
-use cli_io::terminal::{self, Style, eprint, print};
+use cli_io::terminal::{self, Style, eprint, print, shell_quote};
 use metadata::config::StoreLocation;
 
 use args::UpArgs;
@@ -165,7 +165,7 @@ async fn announce(
         Style::Text => {
             // Use the program name as typed, so that the commands can be pasted.
             let program = std::env::args_os().next().unwrap_or_else(|| "millrace".into());
-            let program = program.to_string_lossy();
+            let program = shell_quote(&program.to_string_lossy());
             let mut lines = serving_lines(plan, &program, &topics(conn_config).await);
             if plan.password.is_some() {
                 lines.extend(match user::verify_authentication(plan).await {
@@ -237,12 +237,8 @@ fn serving_json(plan: &ClusterPlan, nodes: &Supervisor, console_url: Option<Stri
 fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<String> {
     let bootstrap = plan.addresses(Role::Broker);
     let first = bootstrap.split(',').next().unwrap_or_default();
-    let at = if first == "127.0.0.1:9092" {
-        String::new()
-    } else {
-        format!(" --bootstrap {first}")
-    };
-    let at = format!("{at}{}", plan.certificate_args());
+    // Even the default address is named, because a profile may select another cluster.
+    let at = format!(" --bootstrap {first}{}", plan.certificate_args());
     let replication_factor = plan.replication_factor();
     let first_try = if topics.iter().any(|topic| topic == TOPIC) {
         format!("topic describe {TOPIC}")
@@ -294,7 +290,7 @@ fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
             "User:{name} authenticates with a password instead. This ACL lets {name} read the topic, but no \
          longer write to it:"
         ),
-        format!("  {program} acl add --allow User:{name} --to read --topic {TOPIC}{at}"),
+        format!("  {program} acl create --allow User:{name} --to read --topic {TOPIC}{at}"),
         format!("  echo hello | {program} produce {TOPIC}{with}"),
         format!("  {program} acl explain User:{name} write --topic {TOPIC}{at}"),
     ]
@@ -344,8 +340,11 @@ mod tests {
         let tried = |topics: &[String]| serving_lines(&plan, "millrace", topics)[4].clone();
         assert_eq!(
             tried(&[]),
-            "  millrace topic create orders --partitions 12 --replication-factor 2"
+            "  millrace topic create orders --partitions 12 --replication-factor 2 --bootstrap 127.0.0.1:9092"
         );
-        assert_eq!(tried(&["orders".to_owned()]), "  millrace topic describe orders");
+        assert_eq!(
+            tried(&["orders".to_owned()]),
+            "  millrace topic describe orders --bootstrap 127.0.0.1:9092"
+        );
     }
 }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
+use cli_io::terminal::shell_path;
 use host::{Disk, File, OpenMode, OsDisk};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::process::{Signal, pidfd_send_signal};
@@ -56,7 +57,11 @@ impl NodeProcess {
             pid,
             pidfd,
             log: Some(node.log_path()),
-            command: format!("{} --config {}", program.display(), node.config_path().display()),
+            command: format!(
+                "{} --config {}",
+                shell_path(program),
+                shell_path(&node.config_path())
+            ),
         }
     }
 }

@@ -69,16 +69,12 @@ impl Destination {
             size_bytes: bytes.len() as u64,
             ..Stored::default()
         };
-        let path = match self {
-            Destination::Stdout => {
-                // An error is recorded for `check_stdout`.
-                let _ = TrackedStdout
-                    .write_all(&bytes)
-                    .and_then(|()| TrackedStdout.flush());
-                return terminal::check_stdout().map(|()| stored);
-            }
-            Destination::File(path) => path.clone(),
-            Destination::Directory(dir, _) => dir.join(backup_name(backup.created_ms)),
+        let Some(path) = self.file_for(backup) else {
+            // An error is recorded for `check_stdout`.
+            let _ = TrackedStdout
+                .write_all(&bytes)
+                .and_then(|()| TrackedStdout.flush());
+            return terminal::check_stdout().map(|()| stored);
         };
         check_superseded(&path, backup)?;
         host::publish_private_file(&path, &bytes).map_err(|error| io_error(&path, &error))?;
@@ -88,9 +84,43 @@ impl Destination {
                 let what = format!("wrote {}, but cannot delete older backups", path.display());
                 CliError::io(&what, &error)
             };
-            apply_retention(dir, (&path, backup), *keep, &mut stored).map_err(failed)?;
+            for expired in expired_backups(dir, (&path, backup), *keep, &mut stored).map_err(failed)? {
+                remove_if_present(&expired).map_err(failed)?;
+                stored.deleted.push(expired.display().to_string());
+            }
+            remove_abandoned_files(dir, backup.created_ms).map_err(failed)?;
         }
         Ok(stored)
+    }
+
+    /// Describes what [`Self::store`] would do.
+    ///
+    /// # Errors
+    /// The directory is missing, or the file holds a backup that must not be lost.
+    pub fn preview(&self, backup: &Backup) -> Result<String, CliError> {
+        let Some(path) = self.file_for(backup) else {
+            return Ok("write the backup to standard output".to_owned());
+        };
+        let failed = |error| io_error(&path, &error);
+        OsDisk.list(&path.with_file_name(".")).map_err(failed)?;
+        check_superseded(&path, backup)?;
+        let mut action = format!("write the backup to {}", path.display());
+        if let Destination::Directory(dir, Some(keep)) = self {
+            for expired in
+                expired_backups(dir, (&path, backup), *keep, &mut Stored::default()).map_err(failed)?
+            {
+                action += &format!(", delete {}", expired.display());
+            }
+        }
+        Ok(action)
+    }
+
+    fn file_for(&self, backup: &Backup) -> Option<PathBuf> {
+        match self {
+            Destination::Stdout => None,
+            Destination::File(path) => Some(path.clone()),
+            Destination::Directory(dir, _) => Some(dir.join(backup_name(backup.created_ms))),
+        }
     }
 }
 
@@ -113,13 +143,13 @@ fn check_superseded(path: &Path, backup: &Backup) -> Result<(), CliError> {
     )))
 }
 
-/// Deletes the oldest of the backups that the new one supersedes, until `keep` remain with the new one.
-fn apply_retention(
+/// Returns the oldest of the backups that the new one supersedes, so that `keep` remain with the new one.
+fn expired_backups(
     dir: &Path,
     (new_path, new): (&Path, &Backup),
     keep: NonZeroUsize,
     stored: &mut Stored,
-) -> io::Result<()> {
+) -> io::Result<Vec<PathBuf>> {
     let mut superseded = Vec::new();
     for path in list_backups(dir)?.into_iter().filter(|path| path != new_path) {
         match read_backup(&path) {
@@ -128,11 +158,12 @@ fn apply_retention(
         }
     }
     superseded.sort();
-    for (_, path) in superseded.iter().rev().skip(keep.get() - 1) {
-        remove_if_present(path)?;
-        stored.deleted.push(path.display().to_string());
-    }
-    remove_abandoned_files(dir, new.created_ms)
+    Ok(superseded
+        .into_iter()
+        .rev()
+        .skip(keep.get() - 1)
+        .map(|(_, path)| path)
+        .collect())
 }
 
 /// Deletes the temporary files of commands that were killed more than an hour ago.

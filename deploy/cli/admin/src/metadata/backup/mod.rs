@@ -12,7 +12,7 @@ use cli_client::options::ControllerArgs;
 use cli_io::error::CliError;
 use cli_io::parse::parse_duration;
 use cli_io::terminal::table::{format_bytes, pluralize};
-use cli_io::terminal::{Style, eprint, eprint_json, print, print_json};
+use cli_io::terminal::{Style, eprint, eprint_json, print, print_dry_run, print_json};
 use serde::Serialize;
 
 use super::backup_file::BackupSummary;
@@ -32,6 +32,9 @@ pub struct BackupArgs {
     /// Maximum time to wait for an active controller.
     #[arg(long, value_name = "SECONDS", default_value = "10", value_parser = parse_duration)]
     timeout: Duration,
+    /// Fetch the metadata, and show which files would be written and deleted.
+    #[arg(long)]
+    dry_run: bool,
 }
 
 #[derive(Serialize)]
@@ -49,6 +52,10 @@ struct Report {
 pub async fn run(args: &BackupArgs, style: Style) -> Result<(), CliError> {
     let destination = Destination::new(&args.file, args.keep)?;
     let backup = fetch::fetch_backup(&args.cluster, args.timeout).await?;
+    if args.dry_run {
+        print_dry_run(&destination.preview(&backup)?, style);
+        return Ok(());
+    }
     let report = Report {
         stored: destination.store(&backup)?,
         backup: BackupSummary::new(&backup, backup.image().ok().as_ref()),

@@ -71,6 +71,9 @@ struct RestoreOptions {
     /// Perform the restore; without this flag, only show the plan.
     #[arg(long)]
     execute: bool,
+    /// Only show the plan. This is the default without --execute.
+    #[arg(long, conflicts_with = "execute")]
+    dry_run: bool,
     /// Maximum time to wait at each step: for the controllers, for the brokers' reports, and for the brokers to serve.
     #[arg(long, value_name = "SECONDS", default_value = "60", value_parser = parse_duration)]
     timeout: Duration,

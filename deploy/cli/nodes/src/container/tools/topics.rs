@@ -2,7 +2,7 @@
 
 use clap::{ArgGroup, Args};
 use cli_admin::topic::create::{self, CreateTopicArgs};
-use cli_admin::topic::delete::{self, IfMissing};
+use cli_admin::topic::delete::{self, DeleteArgs};
 use cli_client::client::Client;
 use cli_client::describe::{self, TopicView};
 use cli_client::options::parse_key_value;
@@ -56,12 +56,15 @@ pub async fn run(args: TopicsArgs) -> Result<(), CliError> {
         return create_topic(&mut client, args).await;
     }
     if args.delete {
-        let missing = if args.if_exists {
-            IfMissing::Ignore
-        } else {
-            IfMissing::Fail
+        let request = DeleteArgs {
+            at: args.connection.bootstrap_args(),
+            names: Vec::from_iter(args.topic),
+            if_exists: args.if_exists,
+            dry_run: false,
         };
-        return delete::run(&mut client, args.topic.as_slice(), missing, Style::Text).await;
+        return delete::delete(client.conn_config(), &request, &mut eprint)
+            .await?
+            .print(Style::Text);
     }
     let mut topics = describe::describe_all_topics(&mut client).await?;
     topics.retain(|topic| args.topic.as_ref().is_none_or(|name| *name == topic.name));
