@@ -38,15 +38,7 @@ fn dry_runs_change_nothing_and_fail_without_the_permission() {
     text("quota set --user ann producer_byte_rate=1MB");
     text("acl create --allow User:* --to all -t t -g g");
     text("acl create --allow User:* --to alter,alter-configs,cluster-action,create --cluster");
-    let state = || {
-        [
-            "export",
-            "topic describe t",
-            "group list",
-            "metadata describe /restarts",
-        ]
-        .map(text)
-    };
+    let state = || ["export", "topic describe t", "group list", "metadata describe"].map(text);
     let before = state();
 
     for (line, expected) in CHANGES {

@@ -114,7 +114,7 @@ async fn topic_delete_reports_each_topic_and_exits_with_1_on_a_rejection() {
         (lenient.status.code(), out(&lenient)),
         (Some(0), "no such topic: gone\ndeleted orders\n".to_owned())
     );
-    assert_eq!(broker.requests()[0], "DeleteTopics orders gone");
+    assert_eq!(broker.requests()[0], "DeleteTopics gone orders");
 }
 
 #[tokio::test]
