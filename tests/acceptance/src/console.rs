@@ -1,6 +1,7 @@
 //! `cargo show console`: how fast the console reports a failure, and what it costs with 10,000 partitions and 1,000
 //! groups.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
@@ -49,6 +50,7 @@ const OTHER_PAGES: [&str; 7] = [
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     report.check("kill", time_to_cause);
+    report.check("records", search_and_export);
     if !report.selects_any("large") {
         return;
     }
@@ -76,6 +78,67 @@ fn time_to_cause() -> Result<String> {
         "the open overview names the cause after {:.2} s (median of 5), at worst {:.2} s",
         times[2], times[4]
     ))
+}
+
+fn peak_mib(console: &Console) -> Result<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", console.process.id()))?;
+    let peak = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB"));
+    Ok(peak.context("no VmHWM")?.parse::<u64>()? >> 10)
+}
+
+/// Searches five partitions of 1 GiB for a record that has 2,560 newer ones, and exports one partition.
+fn search_and_export() -> Result<String> {
+    let cluster = Cluster::builder().controllers(1).brokers(1).start()?;
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("large", 5, 1))?;
+    let mut leader = queries::leader(&cluster.bootstrap(), "large", 0)?;
+    let value = format!(r#"{{"id":1,"text":"{}"}}"#, "x".repeat(1006));
+    let batch = Batch::new(&[value.as_bytes(); 512]).bytes();
+    for round in 0..2048 {
+        if round == 2047 {
+            leader.produce("large", 4, 1, &Batch::new(&[br#"{"id":4711}"#]).bytes())?;
+        }
+        for partition in 0..5 {
+            ensure!(leader.produce("large", partition, 1, &batch)?.error == 0);
+        }
+    }
+    let console = Console::start(&cluster.bootstrap(), &["--interval", "5"])?;
+    let session = console.session()?;
+    session.wait_for("/topics", "large")?;
+    let mut rows = Vec::new();
+    for filter in ["value=4711", "field=id=4711"] {
+        let started = Instant::now();
+        session.wait_for(&format!("/records?topic=large&{filter}"), "id=\"record-4-")?;
+        let seconds = at_most(
+            "seconds until the first result",
+            started.elapsed().as_secs_f64(),
+            &1.0,
+        )?;
+        rows.push(format!("{filter}: the first result after {seconds:.2} s"));
+    }
+    for (format, heading_lines) in [("json", 0), ("csv", 1)] {
+        let started = Instant::now();
+        let url = format!(
+            "http://127.0.0.1:{}/records/export?topic=large&partition=0&format={format}",
+            console.port
+        );
+        let script = r#"curl -sSf --noproxy '*' -b "$0" "$1" | wc -l"#;
+        let output = Command::new("sh")
+            .args(["-c", script, &session.cookie, &url])
+            .output()?;
+        let lines: u64 = str::from_utf8(&output.stdout)?.trim().parse()?;
+        ensure!(
+            lines == (1 << 20) + heading_lines && output.stderr.is_empty(),
+            "{output:?}"
+        );
+        let peak = at_most("peak resident MiB", peak_mib(&console)?, &100)?;
+        rows.push(format!(
+            "{format}: 1,048,576 records in {:.1} s, with at most {peak} MiB",
+            started.elapsed().as_secs_f64()
+        ));
+    }
+    Ok(rows.join("\n"))
 }
 
 struct LargeCluster {
@@ -222,15 +285,7 @@ impl LargeCluster {
     }
 
     fn peak_memory(&self) -> Result<String> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.console.process.id()))?;
-        let peak = status.lines().find_map(|line| {
-            line.strip_prefix("VmHWM:")?
-                .trim()
-                .strip_suffix(" kB")?
-                .parse::<u64>()
-                .ok()
-        });
-        let peak_mib = at_most("peak resident MiB", peak.context("no VmHWM")? >> 10, &100)?;
+        let peak_mib = at_most("peak resident MiB", peak_mib(&self.console)?, &100)?;
         let cpu = self.console.process.stats()?.cpu.as_secs_f64();
         Ok(format!(
             "at most {peak_mib} MiB resident; {cpu:.0} s of CPU in {:.0} s",

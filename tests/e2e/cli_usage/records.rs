@@ -30,7 +30,7 @@ fn lines_get_keys_headers_and_tombstones_and_a_dry_run_only_checks_them() {
     produce("c --dry-run", "x\n").expect_exit(1, "line 1 has none");
     produce("c -K : --dry-run", &format!("a:\nb:{:200}\n", "")).expect_exit(1, "line 2 has 271 bytes");
     produce("c --tombstone", "").expect_exit(2, "--key");
-    produce("-t c -K : -Z -H h=1 -z lz4", "a:x:y\r\nb:\r\n").success();
+    produce("-t c -K : --tombstone -H h=1 -z lz4", "a:x:y\r\nb:\r\n").success();
     produce("c -K :", "c:\nnothing\nlater:\n")
         .expect_exit(1, "line 2 has no key separator; all earlier lines were sent");
     assert!(

@@ -1,6 +1,6 @@
 //! Changes: each shows its dry run and its command first, and happens once.
 
-use tests::console::Console;
+use tests::console::{Console, hidden_field};
 use tests::fixtures::console::{millrace, small_cluster};
 
 #[test]
@@ -78,4 +78,47 @@ fn the_commands_have_the_same_dry_runs() {
 
     assert!(!millrace(&at, "topic list").contains("refunds"));
     assert_eq!(millrace(&at, "consume orders --from-beginning --exit-at-end"), "");
+}
+
+#[test]
+fn a_deletion_hits_only_what_its_dry_run_has_named() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    let console = Console::start(&at, &[]).unwrap();
+    let session = console.session().unwrap();
+    session.wait_for("/topics", "orders").unwrap();
+    for (path, form, expected) in [
+        (
+            "/change/delete-topic",
+            "topic=__consumer_offsets",
+            "does not delete it",
+        ),
+        (
+            "/change/delete-records",
+            "topic=orders&before=end",
+            "arrive after this dry run",
+        ),
+        (
+            "/change/delete-records",
+            "topic=orders&before=2020-01-01",
+            "2020-01-01T00:00:00Z (UTC)",
+        ),
+        (
+            "/change/delete-records",
+            "topic=orders&before=1700000000000",
+            "@MILLISECONDS",
+        ),
+    ] {
+        let html = session.post(path, form).unwrap().into_body();
+        assert!(html.contains(expected), "{form}: {html}");
+    }
+
+    let dry_run = session.post("/change/delete-topic", "topic=orders").unwrap();
+    for line in ["topic delete orders", "topic create orders", "topic create later"] {
+        millrace(&at, line);
+    }
+    session.wait_for("/topics", "later").unwrap();
+    let confirm = format!("preview={}", hidden_field(dry_run.body(), "preview").unwrap());
+    assert_eq!(session.post("/confirm", &confirm).unwrap().status(), 409);
+    millrace(&at, "topic describe orders");
 }

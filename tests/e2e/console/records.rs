@@ -37,4 +37,7 @@ fn a_search_stops_at_its_limit_and_can_be_continued() {
         .1
         .replace("&#38;", "&");
     session.wait_for(&next, "id=\"record-0-2800\"").unwrap();
+    session
+        .wait_for("/records?topic=orders&value=needle", "id=\"record-0-2800\"")
+        .unwrap();
 }

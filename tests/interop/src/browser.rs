@@ -40,7 +40,7 @@ pub struct Browser {
     /// The scheme, host and port of the first address.
     origin: String,
     _driver: Process,
-    _profile: TempDir,
+    profile: TempDir,
 }
 
 impl Browser {
@@ -64,7 +64,7 @@ impl Browser {
         );
         let capabilities = json!({
             "acceptInsecureCerts": true,
-            "goog:chromeOptions": { "args": flags },
+            "goog:chromeOptions": { "args": flags, "prefs": { "download.default_directory": profile.path() } },
             "goog:loggingPrefs": { "browser": "SEVERE" },
         });
         wait::until("chromedriver listens", TIMEOUT, || {
@@ -81,7 +81,7 @@ impl Browser {
             session: session["sessionId"].as_str().context("no session")?.to_owned(),
             origin: Vec::from_iter(url.split('/').take(3)).join("/"),
             _driver: driver,
-            _profile: profile,
+            profile,
         };
         browser.post("url", &json!({ "url": url }))?;
         Ok(browser)
@@ -182,6 +182,31 @@ impl Browser {
         action()?;
         let has_loaded = || self.evaluate("!window.isOldPage && document.readyState === 'complete'");
         wait::until_equal("the next page has loaded", TIMEOUT, json!(true), has_loaded).map(drop)
+    }
+
+    /// Presses the browser's Back button.
+    pub fn back(&self) -> Result<()> {
+        self.post("back", &json!({})).map(drop)
+    }
+
+    /// Clicks a link, and returns the content of the file that it downloads.
+    pub fn download(&self, link: &str, file_name: &str) -> Result<Vec<u8>> {
+        self.act(("link text", link), "click", &json!({}))?;
+        let path = self.profile.path().join(file_name);
+        wait::until("the download ends", TIMEOUT, || {
+            let content = std::fs::read(&path)?;
+            ensure!(!content.is_empty(), "the name is only reserved");
+            Ok(content)
+        })
+    }
+
+    /// Returns the text in the clipboard.
+    pub fn clipboard(&self) -> Result<Value> {
+        self.post(
+            "permissions",
+            &json!({ "descriptor": { "name": "clipboard-read" }, "state": "granted" }),
+        )?;
+        self.evaluate("navigator.clipboard.readText()")
     }
 
     /// Presses keys.

@@ -3,6 +3,7 @@
 "use strict";
 
 const RETRY_MS = 2000;
+const COPIED_MS = 1500;
 const REQUEST_TIMEOUT_MS = 30000;
 
 let isPaused = false;
@@ -110,6 +111,31 @@ function toggleTheme() {
   localStorage.setItem("theme", root.dataset.theme);
 }
 
+/**
+ * Copies the text before a button, or that at its address. A page shows only the start of a large record.
+ * @param {HTMLButtonElement} button
+ */
+async function copy(button) {
+  if (!button.dataset.copy) return navigator.clipboard.writeText(button.previousElementSibling?.textContent ?? "");
+  const text = fetch(button.dataset.copy).then(async (response) => {
+    if (!response.ok) throw new Error(`unexpected response ${response.status}`);
+    return new Blob([await response.blob()], { type: "text/plain" });
+  });
+  // Safari allows a write only during the click, so the clipboard gets the promise.
+  await navigator.clipboard.write([new ClipboardItem({ "text/plain": text })]);
+}
+
+/** Suggests the time zones that the browser knows, its own first. */
+function suggestTimeZones() {
+  const field = document.querySelector("input[name=zone]");
+  if (!field) return;
+  const zones = new Set([Intl.DateTimeFormat().resolvedOptions().timeZone, "UTC", ...Intl.supportedValuesOf("timeZone")]);
+  const list = Object.assign(document.createElement("datalist"), { id: "zones" });
+  list.append(...[...zones].map((zone) => new Option(zone)));
+  field.after(list);
+  field.setAttribute("list", list.id);
+}
+
 /** @param {HTMLButtonElement} button */
 async function onButton(button) {
   if (button.id === "theme") {
@@ -119,8 +145,10 @@ async function onButton(button) {
     button.textContent = isPaused ? "Paused" : "Live";
     button.setAttribute("aria-pressed", String(isPaused));
   } else if ("copy" in button.dataset) {
-    await navigator.clipboard.writeText(button.previousElementSibling?.textContent ?? "");
-    button.textContent = "Copied";
+    const label = button.textContent;
+    button.disabled = true;
+    button.textContent = await copy(button).then(() => "Copied", () => "Not copied");
+    setTimeout(() => Object.assign(button, { textContent: label, disabled: false }), COPIED_MS);
   }
 }
 
@@ -139,8 +167,16 @@ document.addEventListener("keydown", (event) => {
 
 document.addEventListener("DOMContentLoaded", () => {
   showElement("theme", true);
+  suggestTimeZones();
+  // A failed sign-in is the response to a POST, to which Back could not return.
+  if (location.pathname === "/sign-in") history.replaceState(null, "", "/");
   const content = document.getElementById("content");
   if (content) void keepCurrent(content);
+});
+
+// After Back, the browser's copy of a dry run would still offer its confirmation.
+addEventListener("pageshow", (event) => {
+  if (event.persisted && location.pathname === "/result") location.reload();
 });
 
 // This runs before the first paint, so that the other theme never flashes.

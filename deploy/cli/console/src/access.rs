@@ -112,12 +112,14 @@ impl Access {
     /// Removes the clauses that name a partition of a hidden topic. The controller's reason for a change lists the
     /// unclean elections of all topics that the change affected.
     pub fn redact(&self, text: &str) -> String {
+        Vec::from_iter(text.split("; ").filter(|clause| self.sees_clause(clause))).join("; ")
+    }
+
+    /// Returns false if a clause names a partition of a hidden topic.
+    pub fn sees_clause(&self, clause: &str) -> bool {
         let is_name_char = |ch: char| ch.is_ascii_alphanumeric() || "._-".contains(ch);
         let is_hidden = |word: &str| parse_partition(word).is_ok_and(|(topic, _)| !self.sees_topic(&topic));
-        let clauses = text
-            .split("; ")
-            .filter(|clause| !clause.split(|ch| !is_name_char(ch)).any(is_hidden));
-        Vec::from_iter(clauses).join("; ")
+        !clause.split(|ch| !is_name_char(ch)).any(is_hidden)
     }
 }
 

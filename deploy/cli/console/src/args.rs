@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use cli_client::options::ControllerArgs;
+use cli_client::profiles::ProfileStore;
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
@@ -42,6 +43,9 @@ pub struct ConsoleArgs {
     /// Read the token from this file, instead of printing a new one.
     #[arg(long, value_name = "FILE", conflicts_with_all = ["sign_in", "sign_in_bootstrap"])]
     token_file: Option<PathBuf>,
+    /// The cluster's name in the header of the pages. By default it is the profile's name, or else the cluster ID.
+    #[arg(long, value_name = "NAME", env = "MILLRACE_CLUSTER_NAME")]
+    cluster_name: Option<String>,
     /// Turn off all changes.
     #[arg(long)]
     read_only: bool,
@@ -94,6 +98,10 @@ impl ConsoleArgs {
             };
         }
         settings.tls = self.tls_keystore.as_deref().map(open_keystore).transpose()?;
+        settings.cluster_name = self
+            .cluster_name
+            .clone()
+            .or_else(|| profile_name(settings.command_config.as_deref()?));
         settings.is_read_only = self.read_only;
         settings.interval = std::time::Duration::from_secs(self.interval);
         Ok(settings)
@@ -131,6 +139,12 @@ pub fn host_name(authority: &str) -> String {
     host.trim_matches(['[', ']'])
         .trim_end_matches('.')
         .to_ascii_lowercase()
+}
+
+/// A profile reaches a command as the file of `--command-config`.
+fn profile_name(command_config: &Path) -> Option<String> {
+    let name = command_config.file_stem()?.to_str()?;
+    (ProfileStore::locate().ok()?.path(name) == command_config).then(|| name.to_owned())
 }
 
 fn read_token(path: &Path) -> Result<Secret, CliError> {

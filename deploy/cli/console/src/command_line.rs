@@ -9,6 +9,7 @@ use cli_admin::topic::TopicCommand;
 use cli_client::options::with_lenient_options;
 use cli_io::terminal::shell_quote;
 use cli_records::produce::args::ProduceArgs;
+use cli_records::replay::ReplayArgs;
 
 use super::ui::page::PageError;
 
@@ -25,6 +26,7 @@ pub enum FormCommand {
     #[command(subcommand)]
     Acl(AclCommand),
     Produce(ProduceArgs),
+    Replay(ReplayArgs),
 }
 
 /// The arguments of a command. No value can be mistaken for an option.

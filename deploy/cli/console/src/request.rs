@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::options::default_bootstrap;
+use percent_encoding::percent_decode_str;
+
 use cli_io::error::CliError;
 use host::{Clock as _, OsClock};
 use parking_lot::MutexGuard;
@@ -17,12 +18,15 @@ use super::monitor::state::{ClusterState, Monitor};
 use super::records::cache::ScanCache;
 use super::sessions::{Session, Sessions};
 use super::settings::ConsoleSettings;
-use super::ui::form::Field;
+use super::ui::form::{ENCODED_SUFFIX, Field};
 use super::ui::href::Href;
 use super::ui::markup::Markup;
 use super::ui::page::PageError;
 use super::ui::panels;
 use super::ui::table::PagePosition;
+
+/// A command names several brokers, so that it works while some are down.
+const COMMAND_BROKERS_MAX: usize = 5;
 
 /// Everything that the requests share.
 #[derive(Debug)]
@@ -54,14 +58,26 @@ impl Console {
 pub struct Params(Vec<(String, String)>);
 
 impl Params {
-    /// Parses `application/x-www-form-urlencoded`. Browsers send each line break as CR LF.
+    /// Parses a query string.
     pub fn parse(encoded: &[u8]) -> Self {
         // No form has this many fields.
         let pairs = form_urlencoded::parse(encoded).take(32);
-        Self(
-            pairs
-                .map(|(name, value)| (name.into_owned(), value.replace("\r\n", "\n")))
-                .collect(),
+        let decoded = pairs.map(|(name, value)| match name.strip_suffix(ENCODED_SUFFIX) {
+            Some(name) => (
+                name.to_owned(),
+                percent_decode_str(&value).decode_utf8_lossy().into_owned(),
+            ),
+            None => (name.into_owned(), value.into_owned()),
+        });
+        Self(decoded.collect())
+    }
+
+    /// Parses a posted form, in which browsers send each line break as CR LF.
+    pub fn parse_form(encoded: &[u8]) -> Self {
+        Self::parse(
+            String::from_utf8_lossy(encoded)
+                .replace("%0D%0A", "%0A")
+                .as_bytes(),
         )
     }
 
@@ -155,10 +171,8 @@ impl PageRequest {
     /// Renders a command for a shell, with the options that connect it to this cluster.
     pub fn command(&self, line: &CommandLine) -> Markup {
         let brokers = self.conn_config().brokers;
-        let bootstrap = brokers
-            .first()
-            .filter(|address| **address != default_bootstrap())
-            .map(ToString::to_string);
+        let bootstrap =
+            Vec::from_iter(brokers.iter().take(COMMAND_BROKERS_MAX).map(ToString::to_string)).join(",");
         let config = match &self.session.user {
             Some(_) => Some("client.properties".to_owned()),
             None => self
@@ -171,7 +185,7 @@ impl PageRequest {
         panels::command(
             &line
                 .clone()
-                .each("bootstrap", bootstrap.as_deref())
+                .option("bootstrap", &bootstrap)
                 .each("command-config", config.as_deref())
                 .shell_text(),
         )

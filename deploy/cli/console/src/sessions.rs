@@ -11,6 +11,7 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_io::error::{CliError, ClientError};
 use host::{Clock as _, OsClock};
 use ids::Moment;
+use jiff::tz::TimeZone;
 use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use metadata::principal::Principal;
 use parking_lot::Mutex;
@@ -19,12 +20,16 @@ use sasl::SaslClient;
 use super::command_line::CommandLine;
 use super::monitor::state::merge_addresses;
 use super::settings::random_token;
+use super::ui::page::Page;
 
 const SESSION_LIFETIME: Duration = Duration::from_secs(12 * 3600);
 const SESSIONS_PER_USER_MAX: usize = 64;
 /// A session ends within this time after its password stops working.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(30);
-const PREVIEWS_MAX: usize = 8;
+const VERIFY_TIMEOUT: Duration = Duration::from_secs(5);
+const RECENT_MAX: usize = 8;
+/// An older dry run says too little about what its command would do now.
+const RECENT_LIFETIME: Duration = Duration::from_mins(30);
 
 /// A user who has signed in.
 #[derive(Debug)]
@@ -89,30 +94,61 @@ pub struct Session {
     pub user: Option<User>,
     opened_at: Moment,
     /// When the password was last verified, and the version of the security settings at that time.
-    verified: Mutex<(Moment, u64)>,
-    /// The commands whose dry runs the user has seen, by a random ID.
-    previews: Mutex<VecDeque<(String, CommandLine)>>,
+    verified: tokio::sync::Mutex<(Moment, u64)>,
+    /// The commands whose dry runs the user has seen.
+    pub previews: RecentItems<Preview>,
+    /// The responses to posted forms.
+    pub results: RecentItems<Page>,
+    /// The zone of the records' times.
+    pub time_zone: Mutex<TimeZone>,
 }
 
-impl Session {
-    /// Remembers a command that the user may confirm, and returns its ID.
-    pub fn add_preview(&self, command: CommandLine) -> String {
-        let mut previews = self.previews.lock();
+/// A command whose dry run the user has seen.
+#[derive(Clone, Debug, Default)]
+pub struct Preview {
+    pub line: CommandLine,
+    /// The name and the ID of the topic that the dry run was about.
+    pub topic: Option<(String, String)>,
+}
+
+/// The last few items of a session, by a random ID.
+#[derive(Debug, Default)]
+pub struct RecentItems<T> {
+    items: Mutex<VecDeque<(String, Moment, T)>>,
+    clock: OsClock,
+}
+
+impl<T: Clone> RecentItems<T> {
+    /// Adds an item, and returns its ID.
+    pub fn add(&self, item: T) -> String {
+        let mut items = self.items.lock();
         let id = random_token();
-        if previews.len() == PREVIEWS_MAX {
-            previews.pop_front();
+        if items.len() == RECENT_MAX {
+            items.pop_front();
         }
-        previews.push_back((id.clone(), command));
+        items.push_back((id.clone(), self.clock.now(), item));
         id
     }
 
-    /// Returns a command once, so that reloading a page cannot repeat a change.
-    pub fn take_preview(&self, id: &str) -> Option<CommandLine> {
-        let mut previews = self.previews.lock();
-        let index = previews.iter().position(|(other, _)| other == id)?;
-        previews.remove(index).map(|(_, command)| command)
+    /// Returns an item that has not expired.
+    pub fn get(&self, id: &str) -> Option<T> {
+        let mut items = self.items.lock();
+        items.retain(|(_, added_at, _)| self.clock.now().since(*added_at) < RECENT_LIFETIME);
+        items
+            .iter()
+            .find(|(other, ..)| other == id)
+            .map(|(.., item)| item.clone())
     }
 
+    /// Returns an item once.
+    pub fn take(&self, id: &str) -> Option<T> {
+        let item = self.get(id);
+        self.items.lock().retain(|(other, ..)| other != id);
+        item
+    }
+}
+
+impl Session {
     fn principal(&self) -> Option<&Principal> {
         self.user.as_ref().map(|user| &user.principal)
     }
@@ -135,8 +171,10 @@ impl Sessions {
             csrf_token: random_token(),
             user,
             opened_at: now,
-            verified: Mutex::new((now, security_version)),
-            previews: Mutex::default(),
+            verified: tokio::sync::Mutex::new((now, security_version)),
+            previews: RecentItems::default(),
+            results: RecentItems::default(),
+            time_zone: Mutex::new(TimeZone::UTC),
         });
         let mut by_id = self.by_id.lock();
         by_id.retain(|_, open| now.since(open.opened_at) < SESSION_LIFETIME);
@@ -153,8 +191,7 @@ impl Sessions {
         session
     }
 
-    /// Returns a session that has not ended.
-    pub fn get(&self, id: &str) -> Option<Arc<Session>> {
+    fn get(&self, id: &str) -> Option<Arc<Session>> {
         let session = self.by_id.lock().get(id).cloned()?;
         (self.clock.now().since(session.opened_at) < SESSION_LIFETIME).then_some(session)
     }
@@ -164,24 +201,21 @@ impl Sessions {
         self.by_id.lock().remove(id);
     }
 
-    /// Returns true, once, if it is time to check the session's password again.
-    pub fn take_verification(&self, session: &Session, security_version: u64) -> bool {
+    /// Returns a session that has not ended, after checking its password again if that is due. An outage ends no
+    /// session, because that is when it is needed.
+    pub async fn get_verified(&self, id: &str, security_version: u64) -> Option<Arc<Session>> {
+        let session = self.get(id)?;
+        // The session's other requests wait here for the result.
+        let mut verified = session.verified.lock().await;
         let now = self.clock.now();
-        let mut verified = session.verified.lock();
-        let is_due = session.user.is_some()
-            && (VERIFY_INTERVAL <= now.since(verified.0) || verified.1 != security_version);
-        if is_due {
+        let is_due = VERIFY_INTERVAL <= now.since(verified.0) || verified.1 < security_version;
+        if is_due && let Some(user) = &session.user {
+            let connected = tokio::time::timeout(VERIFY_TIMEOUT, Client::connect(&user.conn_config)).await;
+            if let Ok(Err(ClientError::AuthFailed { .. })) = connected {
+                self.close(id);
+            }
             *verified = (now, security_version);
         }
-        is_due
-    }
-
-    /// Ends the session if a broker rejects its password. An outage ends no session, because that is when it is needed.
-    pub async fn verify(&self, session: &Session) {
-        if let Some(user) = &session.user
-            && let Err(ClientError::AuthFailed { .. }) = Client::connect(&user.conn_config).await
-        {
-            self.close(&session.id);
-        }
+        self.get(id)
     }
 }

@@ -42,6 +42,8 @@ pub struct ConsoleSettings {
     pub tls: Option<Arc<Tls>>,
     /// The accepted names in the Host header besides those of loopback. The first is used in the printed address.
     pub hosts: Vec<String>,
+    /// The name in the header, instead of the cluster's ID.
+    pub cluster_name: Option<String>,
     pub is_read_only: bool,
     pub interval: Duration,
 }
@@ -63,6 +65,7 @@ impl ConsoleSettings {
             },
             tls: None,
             hosts: Vec::new(),
+            cluster_name: None,
             is_read_only: false,
             interval: DEFAULT_INTERVAL,
         }

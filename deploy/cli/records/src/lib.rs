@@ -2,8 +2,10 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod consume;
+pub mod field_filter;
 pub mod produce;
 pub mod producer;
 pub mod range;
 pub mod replay;
 pub mod schema_cache;
+pub mod text;

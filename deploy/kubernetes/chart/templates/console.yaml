@@ -40,6 +40,7 @@ spec:
             {{- end }}
           env:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: MILLRACE_CLUSTER_NAME, value: "$(NAMESPACE)/{{ $.Release.Name }}"}
             {{- include "millrace.client" $ | nindent 12 }}
           ports:
             - {name: console, containerPort: 9080}

@@ -6,6 +6,8 @@ use tests::cluster::{Cluster, broker};
 use tests::console::Console;
 use tests::fixtures::console::{millrace_with_input, unreplicated};
 
+use super::changes::{confirm, dry_run};
+
 const HIDDEN: [&str; 3] = ["salaries", "payroll", "top-secret"];
 
 /// A cluster in which alice may use `orders` and the group `billing`, and nothing of `salaries` and the group `payroll`.
@@ -95,7 +97,8 @@ impl SecureCluster {
             "--command-config",
             &self.properties,
             "--sign-in-bootstrap",
-            &sasl.bootstrap,
+            // The test kills this broker.
+            sasl.bootstrap.rsplit(',').next().unwrap(),
             "--tls-keystore",
             &keystore,
         ];
@@ -139,6 +142,7 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
         .unwrap();
     sign_in(&browser, "admin");
     check_as_super_user(&browser);
+    edit_acls(&secure, &browser);
     browser.submit(&[], "Sign out").unwrap();
     sign_in(&browser, "alice");
 
@@ -150,6 +154,7 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
         ("/groups", "billing classic Empty 0 1 "),
         ("/group?name=billing", "Lag 1 "),
         ("/transactions", "No transaction"),
+        ("/clients", "needs the Describe permission"),
         ("/security", "This needs the describe permission"),
         ("/history", "topic orders created"),
         ("/history/diff?from=12", "/topics/orders/id"),
@@ -160,6 +165,7 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
         .for_each(|(path, expected)| assert_nothing_hidden(&browser, path, expected));
     for path in [
         "/topic?name=salaries",
+        "/records/export?topic=salaries",
         "/records?topic=salaries",
         "/config?target=topic:salaries",
         "/group?name=payroll",
@@ -170,9 +176,7 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
     browser
         .wait_for("#timeline", "There are no changes here")
         .unwrap();
-    browser.visit("/change/record?topic=orders").unwrap();
-    browser.submit(&[], "Show the dry run").unwrap();
-    browser.wait_for(".notice", "TOPIC_AUTHORIZATION_FAILED").unwrap();
+    check_changes_are_denied(&browser);
 
     // With these rights, alice sees the failure of a broker, but not that it takes a hidden partition offline.
     secure.run("acl add --allow User:alice --to describe --cluster");
@@ -180,11 +184,7 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
     assert_nothing_hidden(&browser, "/", "broker 2 is fenced");
     browser.wait_for("#verdict", "Degraded").unwrap();
     assert_nothing_hidden(&browser, "/history", "broker 2 fenced");
-    secure.run("acl remove --allow User:alice --to read --topic orders");
-    browser.visit("/topics").unwrap();
-    browser.wait_for("#topics", "0 topics").unwrap();
-    secure.run("user delete alice");
-    browser.wait_for("h1", "Sign in").unwrap();
+    check_revocations(&secure, &browser);
     assert!(!console.output().unwrap().contains("correct-horse"));
 }
 
@@ -217,7 +217,87 @@ fn check_as_super_user(browser: &Browser) {
     browser
         .wait_for(
             "main",
-            "millrace acl add --allow User:alice --to read --topic salaries",
+            "millrace acl create --allow User:alice --to read --topic salaries",
         )
         .unwrap();
+}
+
+fn check_revocations(secure: &SecureCluster, browser: &Browser) {
+    // The only broker of --sign-in-bootstrap is down.
+    browser.submit(&[], "Sign out").unwrap();
+    sign_in(browser, "alice");
+    secure.run("acl remove --allow User:alice --to read --topic orders");
+    browser.visit("/topics").unwrap();
+    browser.wait_for("#topics", "0 topics").unwrap();
+    secure.run("user delete alice");
+    browser.wait_for("h1", "Sign in").unwrap();
+}
+
+fn edit_acls(secure: &SecureCluster, browser: &Browser) {
+    browser.follow("Security").unwrap();
+    browser.follow("Create an ACL").unwrap();
+    let fields = [
+        ("principal", "User:bob "),
+        ("operations", "read, write"),
+        ("name", "shop-*"),
+    ];
+    let command = dry_run(
+        browser,
+        &fields,
+        "would be added: allow User:bob read,write on topic shop-*",
+    );
+    assert_eq!(
+        command.matches("127.0.0.1:").count(),
+        2,
+        "both brokers: {command}"
+    );
+    assert!(!secure.run("acl list").contains("bob"));
+    confirm(browser, "Open the ACLs");
+    browser.submit(&[("search", "bob")], "Search").unwrap();
+    browser.follow("Delete").unwrap();
+    dry_run(
+        browser,
+        &[("operations", "write")],
+        "would be removed: allow User:bob write on topic shop-*",
+    );
+    confirm(browser, "Open the ACLs");
+    browser
+        .wait_for("#acls", "topic shop-* User:bob allow read *")
+        .unwrap();
+    browser.visit("/history?path=/acls").unwrap();
+    browser.wait_for("#timeline", "ACL added by User:admin").unwrap();
+    browser
+        .wait_for("#timeline", "ACL removed by User:admin")
+        .unwrap();
+    browser.visit("/history/diff?from=1&path=/acls").unwrap();
+    browser.wait_for("#diff", "bob").unwrap();
+}
+
+/// Alice may only read.
+fn check_changes_are_denied(browser: &Browser) {
+    browser.visit("/records?topic=orders").unwrap();
+    assert_eq!(
+        browser.download("Download value", "orders-0-0.bin").unwrap(),
+        b"public"
+    );
+    for form in [
+        "record?topic=orders",
+        "record?topic=orders&key=k&kind=tombstone",
+        "resend?topic=orders&partition=0&offset=0",
+        "replay?topic=salaries",
+        "partitions?topic=orders&partitions=3",
+        "delete-records?topic=orders&before=end",
+        "delete-topic?topic=orders",
+        "delete-group?group=billing",
+        "acl?principal=User:alice&operations=all&name=orders",
+        "delete-acl?principal=User:alice&operations=read&name=orders",
+    ] {
+        browser.visit(&format!("/change/{form}")).unwrap();
+        browser.submit(&[], "Show the dry run").unwrap();
+        let page = browser.text("main").unwrap();
+        assert!(
+            page.contains("AUTHORIZATION_FAILED") && !page.contains("Confirm"),
+            "{form}: {page}"
+        );
+    }
 }

@@ -5,7 +5,7 @@ use tests::console::{Console, hidden_field};
 use tests::fixtures::console::{commit, millrace, small_cluster};
 
 /// Submits a form, and returns the command that its dry run shows.
-fn dry_run(browser: &Browser, fields: &[(&str, &str)], expected: &str) -> String {
+pub fn dry_run(browser: &Browser, fields: &[(&str, &str)], expected: &str) -> String {
     browser.submit(fields, "Show the dry run").unwrap();
     browser.wait_for("#dry-run", expected).unwrap();
     browser
@@ -16,7 +16,8 @@ fn dry_run(browser: &Browser, fields: &[(&str, &str)], expected: &str) -> String
         .to_owned()
 }
 
-fn confirm(browser: &Browser, link: &str) {
+/// Confirms a dry run, and follows a link of the result.
+pub fn confirm(browser: &Browser, link: &str) {
     browser.submit(&[], "Confirm").unwrap();
     browser.wait_for("#verdict", "Done").unwrap();
     browser.follow(link).unwrap();
@@ -34,6 +35,103 @@ fn each_change_happens_only_after_its_dry_run_is_confirmed() {
     change_config(&browser, &at);
     produce_record(&browser, &at);
     reset_offsets(&browser, &at);
+    add_partitions_after_an_edit(&browser, &at);
+    resend_and_delete_records(&browser, &at);
+    replay_dead_letter(&browser, &at);
+    commit(&cluster, "billing\r\n\x15", 0);
+    delete_group_and_topic(&browser, &at);
+}
+
+fn add_partitions_after_an_edit(browser: &Browser, at: &str) {
+    browser.visit("/topic?name=refunds").unwrap();
+    browser.follow("Add partitions").unwrap();
+    dry_run(browser, &[("partitions", "9")], "9 partitions instead of 3");
+    let editable = browser.evaluate("document.querySelectorAll('main input:not([type=hidden])').length");
+    assert_eq!(editable.unwrap(), 0, "Confirm would ignore an edit");
+    browser.submit(&[], "Edit").unwrap();
+    dry_run(browser, &[("partitions", "4")], "4 partitions instead of 3");
+    confirm(browser, "Open the topic");
+    browser.wait_for(".stats", "Partitions 4 ").unwrap();
+    browser.back().unwrap();
+    browser
+        .wait_for(
+            "#result",
+            &format!("millrace topic alter refunds --partitions 4 --bootstrap {at}"),
+        )
+        .unwrap();
+    browser.back().unwrap();
+    browser.wait_for(".notice", "already confirmed").unwrap();
+}
+
+fn resend_and_delete_records(browser: &Browser, at: &str) {
+    let offsets = || millrace(at, "consume orders --from-beginning --exit-at-end --format %o");
+    browser.visit("/records?topic=orders&count=1").unwrap();
+    browser.follow("Resend").unwrap();
+    dry_run(browser, &[], "--copy-of orders:0:1");
+    assert_eq!(offsets(), "01");
+    confirm(browser, "Open the record");
+    browser.wait_for("#record-0-2", "it's $HOME `two` lines").unwrap();
+
+    browser.follow("Write a tombstone").unwrap();
+    dry_run(browser, &[], "--partition 0 --key=-k --tombstone");
+    confirm(browser, "Open the record");
+    browser.wait_for("#record-0-3 .badge", "tombstone").unwrap();
+
+    browser.follow("Partitions").unwrap();
+    browser.follow("Delete records").unwrap();
+    dry_run(
+        browser,
+        &[("partition", "0"), ("before", "2")],
+        "would delete 2 records of orders-0",
+    );
+    assert_eq!(offsets(), "0123");
+    confirm(browser, "Open the topic");
+    assert_eq!(offsets(), "23");
+    browser.wait_for(".stats", "Records 2 ").unwrap();
+    browser
+        .wait_for("#groups", "billing classic Empty before the log start")
+        .unwrap();
+}
+
+fn replay_dead_letter(browser: &Browser, at: &str) {
+    millrace(
+        at,
+        "topic create dlq.orders --config errors.deadletterqueue.group.enable=true",
+    );
+    millrace(at, "produce orders --partition 1 --value job");
+    let headers = ["topic=orders", "partition=1", "offset=0", "group=workers"]
+        .map(|header| format!("--header=__dlq.errors.{header}"));
+    millrace(
+        at,
+        &format!("produce dlq.orders --value job {}", headers.join(" ")),
+    );
+    let values = || millrace(at, "consume orders --partition 1 --from-beginning --exit-at-end");
+    browser.visit("/topic?name=dlq.orders").unwrap();
+    browser.follow("Replay dead letters").unwrap();
+    dry_run(browser, &[], "would write 1 record from dlq.orders to orders");
+    assert_eq!(values(), "job\n");
+    confirm(browser, "Open the groups");
+    assert_eq!(values(), "job\njob\n");
+}
+
+fn delete_group_and_topic(browser: &Browser, at: &str) {
+    browser.follow(r"billing\r\n\u{15}").unwrap();
+    browser.follow("Delete group").unwrap();
+    let command = dry_run(browser, &[], "orders-0 at 0");
+    assert!(
+        command.contains("$'billing") && !command.contains(char::is_control),
+        "{command}"
+    );
+    confirm(browser, "Open the groups");
+    browser.wait_for("#groups h2", "1 group").unwrap();
+    assert_eq!(browser.text("#groups tbody a").unwrap(), "billing");
+
+    browser.visit("/topic?name=orders").unwrap();
+    browser.follow("Delete topic").unwrap();
+    dry_run(browser, &[], "would delete orders: 2 partitions, 4 records");
+    millrace(at, "topic describe orders");
+    confirm(browser, "Open the topics");
+    browser.wait_for("#topics h2", "3 topics").unwrap();
 }
 
 fn create_topic(browser: &Browser, at: &str) {
@@ -72,7 +170,7 @@ fn change_config(browser: &Browser, at: &str) {
     confirm(browser, "Open the configuration");
     assert!(
         !browser
-            .wait_for("#overrides", "retention.bytes 2048")
+            .wait_for("#overrides", "2.0 KiB 2048")
             .unwrap()
             .contains("segment.ms")
     );
@@ -92,7 +190,7 @@ fn produce_record(browser: &Browser, at: &str) {
     browser.wait_for("#record-0-0", "it's $HOME `two` lines").unwrap();
     let program = tests::binaries::binary("millrace").unwrap().display().to_string();
     assert!(
-        std::process::Command::new("sh")
+        std::process::Command::new("bash")
             .args(["-c", &command.replacen("millrace", &program, 1)])
             .output()
             .unwrap()

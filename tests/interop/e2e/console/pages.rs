@@ -3,10 +3,11 @@
 use interop::browser::{Browser, ENTER, TAB};
 use tests::console::{Console, TIMEOUT};
 use tests::fixtures::console::{append, commit, millrace, millrace_with_input, small_cluster};
+use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::wait;
 
-const PAGES: [&str; 17] = [
+const PAGES: [&str; 20] = [
     "/",
     "/topics",
     "/topic?name=orders",
@@ -17,6 +18,9 @@ const PAGES: [&str; 17] = [
     "/group?name=billing",
     "/transactions",
     "/mirrors",
+    "/clients?show=all",
+    "/change/acl",
+    "/change/record",
     "/security",
     "/security/explain",
     "/history",
@@ -30,7 +34,7 @@ const PAGES: [&str; 17] = [
 fn a_user_finds_a_topic_its_configuration_and_its_history() {
     let cluster = small_cluster();
     let at = cluster.bootstrap();
-    millrace(&at, "topic create refunds");
+    millrace(&at, "topic create refunds --config cleanup.policy=compact");
     millrace(&at, "config set topic:orders retention.ms=86400000");
     millrace_with_input(
         &at,
@@ -40,7 +44,7 @@ fn a_user_finds_a_topic_its_configuration_and_its_history() {
     millrace(&at, "quota set --user alice producer_byte_rate=1048576");
     append(&cluster, 0, &Batch::new(&[b"a", b"b", b"c"]));
     commit(&cluster, "billing", 1);
-    let console = Console::start(&at, &[]).unwrap();
+    let console = Console::start(&at, &["--cluster-name", "staging"]).unwrap();
     let browser = Browser::open(&console.url).unwrap();
 
     check_overview(&browser);
@@ -53,6 +57,7 @@ fn a_user_finds_a_topic_its_configuration_and_its_history() {
     .unwrap();
     check_topics(&browser);
     check_history(&browser);
+    check_clients(&browser, &at);
     browser.follow("Security").unwrap();
     browser.wait_for("#users", "alice SCRAM-SHA-").unwrap();
     browser
@@ -77,7 +82,21 @@ fn a_user_finds_a_topic_its_configuration_and_its_history() {
     assert_eq!(browser.script_errors().unwrap(), [""; 0]);
 }
 
+fn check_clients(browser: &Browser, bootstrap: &str) {
+    let mut producer = Connection::open(bootstrap).unwrap().with_client_id("<b>shop");
+    producer
+        .produce("orders", 1, 1, &Batch::new(&[b"x"]).bytes())
+        .unwrap();
+    browser.follow("Clients").unwrap();
+    browser.submit(&[("search", "SHOP")], "Search").unwrap();
+    let clients = browser
+        .wait_for("#clients", "<b>shop producer 127.0.0.1 User:ANONYMOUS")
+        .unwrap();
+    assert!(clients.starts_with("1 client "), "{clients}");
+}
+
 fn check_overview(browser: &Browser) {
+    assert_eq!(browser.text("#cluster").unwrap(), "staging");
     browser.wait_for("#verdict", "Healthy").unwrap();
     assert_eq!(
         browser.evaluate("location.search").unwrap(),
@@ -98,7 +117,9 @@ fn check_overview(browser: &Browser) {
 
 fn check_topics(browser: &Browser) {
     browser.follow("Topics").unwrap();
-    browser.wait_for("#topics", "refunds").unwrap();
+    browser
+        .wait_for("#topics", "refunds in sync classic compacted")
+        .unwrap();
     browser.submit(&[("search", " ORD")], "Search").unwrap();
     let list = browser.wait_for("#topics", "billing").unwrap();
     assert!(
@@ -111,19 +132,25 @@ fn check_topics(browser: &Browser) {
         Ok(())
     })
     .unwrap();
-    assert_eq!(browser.text("#topics td:nth-child(7)").unwrap(), "2");
+    assert_eq!(browser.text("#topics td:nth-child(8)").unwrap(), "2");
     browser.follow("orders").unwrap();
-    browser.wait_for("#partitions tbody", "0 1 1 1 – – 0 3").unwrap();
+    browser
+        .wait_for("#partitions tbody", "0 1 1 1 – – 0 0 3 3 85 B")
+        .unwrap();
     browser.follow("Configuration").unwrap();
     browser
         .wait_for(
             "#overrides",
-            "retention.ms 86400000 User:ANONYMOUS (millrace from 127.0.0.1) 20",
+            "1 day 86400000 User:ANONYMOUS (millrace from 127.0.0.1) 20",
         )
         .unwrap();
-    browser
-        .wait_for("#inherited", "cleanup.policy delete default")
-        .unwrap();
+    browser.wait_for("#inherited", "delete default").unwrap();
+    browser.submit(&[("search", " Retention ")], "Search").unwrap();
+    let inherited = browser.wait_for("#inherited", "unlimited -1 default").unwrap();
+    assert!(
+        inherited.contains("retention.bytes The ") && !inherited.contains("compression.type"),
+        "{inherited}"
+    );
 }
 
 /// Starts at the configuration of `orders`.

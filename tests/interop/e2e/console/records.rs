@@ -63,6 +63,9 @@ fn records_are_browsed_searched_and_tailed() {
     );
     browser.wait_for("#record-0-40 dl", "trace abc").unwrap();
 
+    browser.follow("Older").unwrap();
+    browser.wait_for("#records h2", "32 records").unwrap();
+    assert!(values(&browser).starts_with("n31 n30"));
     browser.follow("From the beginning").unwrap();
     browser.wait_for(".pager", "Next").unwrap();
     assert_eq!(
@@ -73,10 +76,11 @@ fn records_are_browsed_searched_and_tailed() {
     browser.wait_for("#records h2", "32 records").unwrap();
     assert!(values(&browser).starts_with("n50 n51"));
 
-    let time = format!("@{}", second.base_timestamp + 38_000);
-    let searches: [(&[(&str, &str)], &str); 5] = [
+    let time = (second.base_timestamp + 38_000).to_string();
+    let searches: [(&[(&str, &str)], &str); 6] = [
         (&[("from", &time), ("partition", "0"), ("value", "n")], "n78 n79"),
         (&[("from", "38"), ("value", "n")], "n38 n39 n78 n79"),
+        (&[("field", "a[0] = true")], r#"{"z":1,"a":[true]}"#),
         (&[("value", "n33")], "n33"),
         (&[("key", "k7")], r#"{"z":1,"a":[true]}"#),
         (&[("header", "trace=b")], r#"{"z":1,"a":[true]}"#),
@@ -90,6 +94,50 @@ fn records_are_browsed_searched_and_tailed() {
         .unwrap();
     }
     check_tail(&cluster, &browser);
+    check_downloads(&cluster, &browser);
+}
+
+fn check_downloads(cluster: &Cluster, browser: &Browser) {
+    browser
+        .visit("/records?topic=orders&partition=1&from=40&count=1")
+        .unwrap();
+    assert_eq!(
+        browser.download("Download value", "orders-1-40.bin").unwrap(),
+        b"\x00\xffAB"
+    );
+    let record = browser.download("Download record", "orders-1-40.jsonl").unwrap();
+    let consumed = millrace(
+        &cluster.bootstrap(),
+        "consume orders --partition 1 --offset 40 --max-messages 1 --json",
+    );
+    assert_eq!(record, consumed.as_bytes());
+
+    let mut formula = Batch::new(&[b"=SUM(1,\"2\")\n"]);
+    formula.base_timestamp = 1_593_561_600_000;
+    formula.max_timestamp = formula.base_timestamp;
+    append(cluster, 0, &formula);
+    browser.follow("Records").unwrap();
+    browser
+        .submit(&[("value", "SUM"), ("zone", "america/new york")], "Show")
+        .unwrap();
+    browser.wait_for(".records", "2020-06-30 20:00:00.000").unwrap();
+    browser.click("[data-copy]").unwrap();
+    wait::until_equal(
+        "the value is copied",
+        console::TIMEOUT,
+        "=SUM(1,\"2\")\n".into(),
+        || browser.clipboard(),
+    )
+    .unwrap();
+    let csv = String::from_utf8(browser.download("Export CSV", "orders.csv").unwrap()).unwrap();
+    assert_eq!(
+        csv.split_once("\r\n").unwrap().1,
+        "0,42,\"2020-06-30T20:00:00.000-04:00\",\"\",\"'=SUM(1,\"\"2\"\")\n\",\"\",\"\"\r\n"
+    );
+    browser
+        .visit("/records/export?topic=orders&partition=0&offset=43")
+        .unwrap();
+    browser.wait_for(".notice", "Offset 43 has no record").unwrap();
 }
 
 /// Starts at the results of a search by header.
@@ -176,6 +224,52 @@ fn transactions_are_marked_in_the_records_and_listed_with_what_they_block() {
             "committed kept aborted dropped pending undecided plain",
         )
         .unwrap();
+    let exported = String::from_utf8(browser.download("Export JSON", "orders.jsonl").unwrap()).unwrap();
+    assert!(
+        exported.lines().count() == 2 && exported.contains("kept") && exported.contains("plain"),
+        "{exported}"
+    );
+    check_group_problems(&cluster, &browser);
+}
+
+/// `orders-0` has a committed record at offset 0, an aborted one at 2, and an open transaction from 4.
+fn check_group_problems(cluster: &Cluster, browser: &Browser) {
+    commit(cluster, "at-marker", 1);
+    commit(cluster, "ahead", 99);
+    let mut coordinator = queries::loaded_coordinator(&cluster.bootstrap(), "hung").unwrap();
+    let mut members = ["hung", "new"].map(|group| ConsumerMember::new(group, "m1", &["orders"]));
+    for member in &mut members {
+        member.wait_for_partitions(&mut coordinator, 2).unwrap();
+    }
+    members[0].commit(&mut coordinator, "orders", 0).unwrap();
+    browser.follow("Overview").unwrap();
+    wait::until("the overview shows the stuck group", 2 * console::TIMEOUT, || {
+        for member in &mut members {
+            member.heartbeat(&mut coordinator)?;
+        }
+        let page = browser.text("main")?;
+        anyhow::ensure!(page.contains("Some groups are stuck"), "{page}");
+        Ok(())
+    })
+    .unwrap();
+    browser
+        .wait_for(
+            "#problems",
+            "group hung is stuck orders-0: member m1 has committed nothing",
+        )
+        .unwrap();
+    browser
+        .wait_for("#problems", "open transactions hold back records orders-0")
+        .unwrap();
+    browser.follow("Groups").unwrap();
+    for row in [
+        "hung consumer Stable stuck",
+        "new consumer Stable never committed 1 –",
+        "ahead classic Empty beyond the log end",
+        "at-marker classic Empty blocked by a transaction",
+    ] {
+        browser.wait_for("#groups", row).unwrap();
+    }
 }
 
 #[test]

@@ -99,7 +99,11 @@ fn a_paused_or_throttled_mirror_shows_its_lag_and_is_not_promoted() {
     let metrics = http_probe::scrape(&standby.metrics_address(broker(1)).unwrap()).unwrap();
     let lag = http_probe::value(&metrics.body, "millrace_broker_mirror_lag_records{mirror=\"m\"}");
     assert_eq!(lag.unwrap(), 2.0);
-    console.session().unwrap().wait_for("/mirrors", "84%").unwrap();
+    let session = console.session().unwrap();
+    assert!(session.wait_for("/mirrors", "84%").unwrap().contains(">copying<"));
+    session
+        .wait_for("/history?path=/mirrors", "mirror m paused")
+        .unwrap();
 
     run(&standby, "mirror update m --no-throttle").success();
     catch_up(&standby);

@@ -4,7 +4,7 @@ use cli_client::Cluster;
 use cli_client::errors::check_error;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, shell_quote};
 use metadata::feature::MIN_ISR_CONFIG;
 use serde::Serialize;
 use wire::messages::DescribeConfigsRequest;
@@ -55,7 +55,8 @@ pub async fn run(
     if let Some(unknown) = unknown {
         let suggestion = suggest::suggestion(target, unknown).unwrap_or_default();
         return Err(CliError::Failed(format!(
-            "{target} has no key {unknown}{suggestion} (`millrace config get {target} --all` lists all keys)"
+            "{target} has no key {unknown}{suggestion} (`millrace config get {} --all` lists all keys)",
+            shell_quote(&target.to_string())
         )));
     }
     if all && *target == ConfigTarget::AllBrokers {

@@ -5,6 +5,7 @@ pub mod coordinators;
 pub mod group;
 pub mod mirrors;
 pub mod outages;
+pub mod reasons;
 pub mod tiering;
 
 use clap::{Args, ValueEnum};
@@ -285,10 +286,7 @@ async fn explain_kind(
         }
     }
     if let Some(subject) = tiering_subject(kind, name) {
-        coordinators::add_problems(&mut explanation, &probed, &subject);
-        tiering::add_problems(&mut explanation, &probed, &image, &subject);
-        mirrors::add_findings(&mut explanation, &probed, &image, &subject);
-        outages::add_findings(&mut explanation, &probed, &image, &subject);
+        add_subject_findings(&mut explanation, &probed, &image, &subject);
     }
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
     controllers::add_missing_leader(&mut explanation, &view);
@@ -296,6 +294,22 @@ async fn explain_kind(
         group: report,
         ..ExplanationView::new(explanation)
     })
+}
+
+/// Narrows an explanation to its broker, topic or partition, and adds what the brokers report about that.
+fn add_subject_findings(
+    explanation: &mut Explanation,
+    brokers: &[BrokerView],
+    image: &Image,
+    subject: &Subject,
+) {
+    if let Subject::Topic(topic, partition) = subject {
+        reasons::keep_own_elections(explanation, topic, *partition);
+    }
+    coordinators::add_problems(explanation, brokers, subject);
+    tiering::add_problems(explanation, brokers, image, subject);
+    mirrors::add_findings(explanation, brokers, image, subject);
+    outages::add_findings(explanation, brokers, image, subject);
 }
 
 fn tiering_subject(kind: ExplainKind, name: &str) -> Option<Subject> {

@@ -8,7 +8,6 @@ mod dry_run;
 mod effective_configs;
 mod plan;
 mod promote;
-mod reader;
 mod recopy;
 mod source;
 mod status;

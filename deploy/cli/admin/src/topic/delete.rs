@@ -149,6 +149,12 @@ async fn dry_run(
         }
     }
     let extents = Extents::query(client.conn_config(), &topics, warn).await;
+    for topic in topics.iter().filter(|topic| topic.internal) {
+        warn(&format!(
+            "warning: {} is internal; all groups or transactions would lose the state that it stores",
+            topic.name
+        ));
+    }
     let items = topics.iter().map(|topic| Ok(describe_loss(topic, &extents)));
     Ok(ChangeReport::from_items(items).with_failures(failures))
 }

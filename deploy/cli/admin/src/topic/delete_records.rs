@@ -47,23 +47,33 @@ pub struct DeleteRecordsArgs {
     pub dry_run: bool,
 }
 
-/// Deletes the records before a position, once that is known in every selected partition. It has no warnings.
+/// Deletes the records before a position, once that is known in every selected partition.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or rejects any part of the change.
 pub async fn delete_records(
     conn_config: &ConnectionConfig,
     args: &DeleteRecordsArgs,
-    _warn: &mut dyn FnMut(&str),
+    warn: &mut dyn FnMut(&str),
 ) -> Result<ChangeReport, CliError> {
-    attempt(conn_config, args).await?.into_result()
+    attempt(conn_config, args, warn).await?.into_result()
 }
 
 /// Like [`delete_records`], but the report also holds the errors of single items.
 pub(super) async fn attempt(
     conn_config: &ConnectionConfig,
     args: &DeleteRecordsArgs,
+    warn: &mut dyn FnMut(&str),
 ) -> Result<ChangeReport, CliError> {
+    match args.before {
+        OffsetSpec::Latest if args.dry_run => {
+            warn("warning: `end` also deletes the records that arrive after this dry run")
+        }
+        OffsetSpec::Timestamp(time) if args.dry_run => {
+            warn(&format!("the position is {} (UTC)", format_time(time)))
+        }
+        _ => {}
+    }
     let name = &args.name;
     if let OffsetSpec::Timestamp(time) = args.before
         && OsClock::new().wall().0 < time
@@ -89,7 +99,7 @@ pub(super) async fn attempt(
     let plan = plan.map_err(|error| rejected(error.to_string()))?;
     if let Some((partition, offsets)) = plan.iter().find(|(_, offsets)| offsets.end < offsets.resolved) {
         return Err(rejected(format!(
-            "{name}-{partition} ends at offset {}; choose partitions with --partition, or use `end`",
+            "{name}-{partition} ends at offset {}; choose partitions with --partition, or write a time as @MILLISECONDS",
             offsets.end
         )));
     }

@@ -71,8 +71,10 @@ async fn execute(command: &TopicCommand, style: Style) -> Result<(), CliError> {
         TopicCommand::Delete(args) => delete::attempt(&args.at.conn_config()?, args, &mut eprint)
             .await?
             .print(style),
-        TopicCommand::DeleteRecords(args) => delete_records::attempt(&args.at.conn_config()?, args)
-            .await?
-            .print(style),
+        TopicCommand::DeleteRecords(args) => {
+            delete_records::attempt(&args.at.conn_config()?, args, &mut eprint)
+                .await?
+                .print(style)
+        }
     }
 }

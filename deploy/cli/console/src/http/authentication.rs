@@ -41,7 +41,9 @@ pub async fn authenticate(console: Arc<Console>, request: Request) -> Result<Pag
     if !query.get("token").is_empty() && parts.method == Method::GET {
         return Err(open_with_token(&console, &parts, query.get("token"), &here).into());
     }
-    let Some(session) = session_id(&parts).and_then(|id| console.sessions.get(id)) else {
+    let security_version = console.monitor.state.lock().security.version;
+    let id = session_id(&parts).unwrap_or_default();
+    let Some(session) = console.sessions.get_verified(id, security_version).await else {
         let next = if parts.method == Method::GET {
             here.as_str()
         } else {
@@ -49,14 +51,7 @@ pub async fn authenticate(console: Arc<Console>, request: Request) -> Result<Pag
         };
         return Err(sign_in_page(&console, next, &Params::default(), None).into());
     };
-    if console
-        .sessions
-        .take_verification(&session, console.monitor.state.lock().security.version)
-    {
-        let console = Arc::clone(&console);
-        let session = Arc::clone(&session);
-        task::spawn_local_isolated(async move { console.sessions.verify(&session).await });
-    }
+
     let reject = |error: PageError| Box::new(response::for_session(&error.into(), &console, &session));
     let is_post = parts.method == Method::POST;
     let params = if is_post {
@@ -96,7 +91,10 @@ pub async fn sign_in(console: Arc<Console>, request: Request) -> Response {
             .filter(|mechanism| MECHANISMS.contains(&mechanism.name()));
         let mechanism = mechanism.ok_or_else(|| CliError::Usage(vec!["Choose a mechanism.".to_owned()]))?;
         let _permit = SIGN_INS.acquire().await;
-        let brokers = console.settings.conn_config.with_brokers(brokers.clone());
+        let brokers = console
+            .settings
+            .conn_config
+            .with_brokers(console.monitor.listener_addresses(brokers));
         let user = User::sign_in(
             brokers,
             mechanism,
@@ -229,7 +227,7 @@ fn session_id(parts: &Parts) -> Option<&str> {
 
 async fn read_form(body: Body, limit: usize) -> Result<Params, PageError> {
     match tokio::time::timeout(BODY_TIMEOUT, to_bytes(body, limit)).await {
-        Ok(Ok(bytes)) => Ok(Params::parse(&bytes)),
+        Ok(Ok(bytes)) => Ok(Params::parse_form(&bytes)),
         Ok(Err(_)) => Err(PageError::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             format!(

@@ -11,17 +11,19 @@ use crate::ui::page::{Layout, Page, SessionInfo};
 /// Renders a page for a session.
 pub fn for_session(page: &Page, console: &Console, session: &Session) -> Response {
     let status = &console.monitor.state.lock().status;
+    let cluster_id = status
+        .value
+        .as_ref()
+        .and_then(|status| status.cluster_id.clone())
+        .unwrap_or_default();
     let session_info = SessionInfo {
         user: session
             .user
             .as_ref()
             .map(|user| escape_control(&user.principal.name)),
         csrf_token: session.csrf_token.clone(),
-        cluster_id: status
-            .value
-            .as_ref()
-            .and_then(|status| status.cluster_id.clone())
-            .unwrap_or_default(),
+        cluster_name: escape_control(console.settings.cluster_name.as_ref().unwrap_or(&cluster_id)),
+        cluster_id,
         is_read_only: console.settings.is_read_only,
     };
     render(page, Some(session_info))

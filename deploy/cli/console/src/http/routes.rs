@@ -11,8 +11,8 @@ use axum::routing::{MethodFilter, MethodRouter, get, on};
 
 use super::{authentication, guard, response};
 use crate::pages::{
-    changes, cluster, config, group, groups, history, mirrors, records, schemas, security, topic, topics,
-    transactions,
+    changes, clients, cluster, config, download, group, groups, history, mirrors, records, schemas, security,
+    topic, topics, transactions,
 };
 use crate::request::{Console, PageRequest};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
@@ -61,6 +61,9 @@ pub fn router(console: Arc<Console>) -> Router {
         .route("/history/diff", page(&console, read, history::diff::show))
         .route("/security/explain", page(&console, read, security::explain))
         .route("/records", page(&console, read, records::show))
+        .route("/records/export", local(&console, read, serve_download))
+        .route("/clients", page(&console, read, clients::show))
+        .route("/result", from_state(changes::result))
         .route("/schemas", page(&console, read, schemas::list))
         .route("/subject", page(&console, read, schemas::subject))
         .route("/config", page(&console, read, config::show))
@@ -87,6 +90,8 @@ fn page(
     show: impl AsyncFn(&PageRequest) -> Result<Page, PageError> + Copy + Send + Sync + 'static,
 ) -> MethodRouter {
     local(console, methods, move |console, request| async move {
+        let is_browser =
+            guard::header(request.headers(), "accept").is_some_and(|types| types.contains("text/html"));
         let request = match authentication::authenticate(console, request).await {
             Ok(request) => request,
             Err(response) => return *response,
@@ -99,8 +104,22 @@ fn page(
                 ..error.into()
             }
         });
+        // Back and reload work only for a page that a GET has returned.
+        if request.is_post && is_browser {
+            return Redirect::to(&format!("/result?id={}", request.session.results.add(page)))
+                .into_response();
+        }
         response::for_session(&page, &request.console, &request.session)
     })
+}
+
+async fn serve_download(console: Arc<Console>, request: Request) -> Response {
+    match authentication::authenticate(console, request).await {
+        Ok(request) => download::send(&request)
+            .await
+            .unwrap_or_else(|error| response::for_session(&error.into(), &request.console, &request.session)),
+        Err(response) => *response,
+    }
 }
 
 /// Runs a handler that is not `Send` on this thread. It finishes even if the browser disconnects, so a change is never

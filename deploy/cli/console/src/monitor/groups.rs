@@ -2,14 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use cli_admin::explain::group::is_stalled;
 use cli_admin::group::describe::{GroupPartitionView, partition_views};
 use cli_admin::group::members::{self, MemberView};
+use cli_admin::status::transactions::BlockingTransaction;
 use cli_client::all_groups::GroupSnapshot;
 use cli_client::groups::GroupDescription;
 use cli_client::position_lags::PositionLags;
 use cli_client::share_groups::SharePartition;
 
 use super::offsets::{OffsetHistory, TimeBehind};
+use super::progress::{GroupPartition, PartitionProblem, STUCK_AFTER_MS};
 use super::series::Series;
 
 /// A group as of the latest sample that included it.
@@ -24,31 +27,11 @@ pub struct GroupState {
     pub share_partitions: Vec<SharePartition>,
     /// One series for each topic, because a user may be allowed to see only some of them.
     pub lag_by_topic: BTreeMap<String, Series>,
-}
-
-/// A partition that a group reads.
-#[derive(Debug)]
-pub struct GroupPartition {
-    pub view: GroupPartitionView,
-    pub behind: Option<TimeBehind>,
-    /// Since when records have waited while the committed offset stayed the same.
-    pub stalled_since_ms: Option<i64>,
-    /// The timestamp of the record at the committed offset: `None` until it is read, and `Some(None)` if that failed.
-    pub record_time_ms: Option<Option<i64>>,
-}
-
-impl GroupPartition {
-    /// Returns the time for which the next record has waited, by its timestamp if it is older than the samples.
-    pub fn time_behind(&self, now_ms: i64) -> Option<TimeBehind> {
-        let sampled = self.behind?;
-        Some(match self.record_time_ms.flatten() {
-            Some(time_ms) if sampled.is_lower_bound => TimeBehind {
-                millis: now_ms.saturating_sub(time_ms).max(sampled.millis),
-                is_lower_bound: false,
-            },
-            _ => sampled,
-        })
-    }
+    /// True if the group has been rebalancing, or not ready, for long.
+    pub is_rebalance_stuck: bool,
+    /// True if that is so, or if a partition has a problem.
+    pub has_problem: bool,
+    unstable_since_ms: Option<i64>,
 }
 
 /// The sum of a group's lag over some of its partitions.
@@ -58,6 +41,8 @@ pub struct LagSummary {
     pub records: Option<i64>,
     /// True if some partitions with a committed offset are not counted, because their leaders did not respond.
     pub is_partial: bool,
+    /// True if some partitions with records are not counted, because they have no committed offset.
+    pub has_uncommitted: bool,
     pub behind: Option<TimeBehind>,
 }
 
@@ -72,6 +57,8 @@ impl LagSummary {
                 .or(sum.records),
             is_partial: sum.is_partial
                 || (partition.view.committed.is_some() && partition.view.lag.is_none()),
+            has_uncommitted: sum.has_uncommitted
+                || (partition.view.committed.is_none() && 0 < partition.waiting()),
             behind: sum.behind.max(partition.time_behind(now_ms)),
         })
     }
@@ -99,26 +86,28 @@ impl GroupState {
                 (true, end) => view.log_end = end,
                 (false, end) => view.set_log_end(end),
             }
-            let before = previous.as_ref().and_then(|group| group.at_same_offset(&view));
-            let has_lag = view.lag.is_some_and(|lag| 0 < lag);
-            GroupPartition {
-                behind: if has_lag {
-                    history
-                        .zip(view.committed)
-                        .and_then(|(history, offset)| history.time_behind(offset, now_ms))
-                } else {
-                    view.lag.map(|_| TimeBehind::default())
-                },
-                stalled_since_ms: has_lag.then(|| {
-                    before
-                        .and_then(|before| before.stalled_since_ms)
-                        .unwrap_or(now_ms)
-                }),
-                record_time_ms: before.and_then(|before| before.record_time_ms),
-                view,
+            let before = previous
+                .as_ref()
+                .and_then(|group| group.partition(&view.topic, view.partition));
+            let mut partition = GroupPartition::new(view, before, history, now_ms);
+            // The first member needs time to commit, however long the records have waited.
+            if members.is_empty() {
+                partition.waiting_since_ms = None;
             }
+            partition
         });
+        let unstable_since_ms = if matches!(snapshot.description.state(), "Stable" | "Empty") {
+            None
+        } else {
+            previous
+                .as_ref()
+                .and_then(|group| group.unstable_since_ms)
+                .or(Some(now_ms))
+        };
         Self {
+            is_rebalance_stuck: unstable_since_ms.is_some_and(|since_ms| STUCK_AFTER_MS <= now_ms - since_ms),
+            has_problem: false,
+            unstable_since_ms,
             partitions: partitions.collect(),
             description: snapshot.description,
             coordinator: Some(snapshot.coordinator),
@@ -128,22 +117,66 @@ impl GroupState {
         }
     }
 
-    fn at_same_offset(&self, view: &GroupPartitionView) -> Option<&GroupPartition> {
-        let key = (&view.topic, view.partition);
+    /// Returns a partition that the group reads.
+    pub fn partition(&self, topic: &str, partition: i32) -> Option<&GroupPartition> {
         let index = self
             .partitions
-            .binary_search_by_key(&key, |partition| {
+            .binary_search_by_key(&(topic, partition), |partition| {
                 (&partition.view.topic, partition.view.partition)
-            })
-            .ok()?;
-        Some(&self.partitions[index]).filter(|partition| partition.view.committed == view.committed)
+            });
+        self.partitions.get(index.ok()?)
+    }
+
+    /// Returns true if the group's offset should advance in a partition, given that records wait there.
+    fn should_advance(&self, view: &GroupPartitionView) -> bool {
+        let Some(shared) = self
+            .share_partitions
+            .iter()
+            .find(|shared| shared.partition == view.partition && shared.topic == view.topic)
+        else {
+            return view.member.is_some();
+        };
+        // A slow job holds the start offset of a share group back, while the other workers continue.
+        let is_working = shared
+            .in_flight
+            .as_ref()
+            .is_some_and(|in_flight| 0 < in_flight.acquired && !is_stalled(in_flight));
+        !is_working
+            && self
+                .members
+                .iter()
+                .any(|member| member.partitions.contains_key(&view.topic))
+    }
+
+    fn find_problems(&mut self, stable_ends: &BTreeMap<(&str, i32), i64>, now_ms: i64) {
+        let has_commits = self
+            .partitions
+            .iter()
+            .any(|partition| partition.view.committed.is_some());
+        for index in 0..self.partitions.len() {
+            let partition = &self.partitions[index];
+            let view = &partition.view;
+            let stable_end = stable_ends.get(&(view.topic.as_str(), view.partition));
+            let problem = if stable_end.is_some_and(|offset| partition.waits_at(*offset)) {
+                Some(PartitionProblem::Blocked)
+            } else if !has_commits && view.member.is_some() && 0 < partition.waiting() {
+                Some(PartitionProblem::NeverCommitted)
+            } else {
+                partition.find_problem(|| self.should_advance(view), now_ms)
+            };
+            self.partitions[index].problem = problem;
+        }
+        self.has_problem = self.is_rebalance_stuck
+            || self
+                .partitions
+                .iter()
+                .any(|partition| partition.problem.is_some());
     }
 
     fn mark_unreachable(&mut self) {
         self.coordinator = None;
         for partition in &mut self.partitions {
             partition.view.lag = None;
-            partition.behind = None;
         }
     }
 
@@ -152,7 +185,8 @@ impl GroupState {
         let series = self.topics().map(|(topic, partitions)| {
             let mut series = previous.remove(topic).unwrap_or_default();
             let sum = LagSummary::of(partitions.iter(), now_ms);
-            series.push_thinned(now_ms, (!sum.is_partial).then(|| sum.records.unwrap_or(0) as f64));
+            let is_unknown = sum.is_partial || (sum.has_uncommitted && sum.records.is_none());
+            series.push_thinned(now_ms, (!is_unknown).then_some(sum.records.unwrap_or(0) as f64));
             (topic.to_owned(), series)
         });
         self.lag_by_topic = series.collect();
@@ -201,6 +235,20 @@ impl GroupHistory {
             .values_mut()
             .for_each(|group| group.record_lag(now_ms));
         self.failures = failures;
+    }
+
+    /// Finds the problems of the latest sample, so that no page has to.
+    pub fn find_problems(&mut self, transactions: &[BlockingTransaction], now_ms: i64) {
+        let mut stable_ends = BTreeMap::new();
+        for BlockingTransaction { hold, .. } in transactions {
+            let stable_end = stable_ends
+                .entry((hold.at.topic.as_str(), hold.at.partition))
+                .or_insert(i64::MAX);
+            *stable_end = hold.start_offset.min(*stable_end);
+        }
+        for group in self.by_name.values_mut() {
+            group.find_problems(&stable_ends, now_ms);
+        }
     }
 
     /// Adds the lags that the members have measured themselves.

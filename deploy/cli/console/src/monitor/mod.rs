@@ -6,7 +6,9 @@
 pub mod failovers;
 mod follower;
 pub mod groups;
+mod next_record;
 pub mod offsets;
+pub mod progress;
 mod sampler;
 pub mod series;
 pub mod state;
@@ -22,6 +24,7 @@ pub async fn run(monitor: &Monitor) {
         follower::run(monitor),
         status::collect_status(monitor),
         status::collect_sizes(monitor),
+        status::collect_cleanup_policy(monitor),
         status::collect_security(monitor),
         status::collect_mirrors(monitor),
         sampler::run(monitor),

@@ -25,6 +25,8 @@ pub struct TopicOffsets {
     sampled_ms: i64,
     /// Records per second.
     pub rate: Series,
+    /// `None` unless the count of every partition is known.
+    pub record_count: Option<i64>,
     pub partitions: Vec<PartitionOffsets>,
 }
 
@@ -33,6 +35,7 @@ pub struct TopicOffsets {
 pub struct PartitionOffsets {
     /// `None` if the leader did not respond to the latest sample.
     pub high_watermark: Option<i64>,
+    pub log_start: Option<i64>,
     checkpoints: Vec<Checkpoint>,
 }
 
@@ -49,7 +52,13 @@ pub struct OffsetHistory(BTreeMap<String, TopicOffsets>);
 
 impl OffsetHistory {
     /// Adds a sample, and forgets deleted topics.
-    pub fn record(&mut self, now_ms: i64, topics: &[&TopicView], ends: &BTreeMap<TopicPartition, i64>) {
+    pub fn record(
+        &mut self,
+        now_ms: i64,
+        topics: &[&TopicView],
+        starts: &BTreeMap<TopicPartition, i64>,
+        ends: &BTreeMap<TopicPartition, i64>,
+    ) {
         let mut previous = std::mem::take(&mut self.0);
         for topic in topics {
             let known = previous
@@ -59,7 +68,7 @@ impl OffsetHistory {
                 id: topic.id.clone(),
                 ..TopicOffsets::default()
             });
-            offsets.record(now_ms, topic, ends);
+            offsets.record(now_ms, topic, starts, ends);
             self.0.insert(topic.name.clone(), offsets);
         }
     }
@@ -78,7 +87,13 @@ impl OffsetHistory {
 }
 
 impl TopicOffsets {
-    fn record(&mut self, now_ms: i64, topic: &TopicView, ends: &BTreeMap<TopicPartition, i64>) {
+    fn record(
+        &mut self,
+        now_ms: i64,
+        topic: &TopicView,
+        starts: &BTreeMap<TopicPartition, i64>,
+        ends: &BTreeMap<TopicPartition, i64>,
+    ) {
         self.partitions
             .resize_with(topic.partitions.len(), PartitionOffsets::default);
         let mut key = TopicPartition::new(&topic.name, 0);
@@ -89,8 +104,10 @@ impl TopicOffsets {
                 *appended.get_or_insert(0) += (now - before).max(0);
             }
             partition.record(now_ms, end);
+            partition.log_start = starts.get(&key).copied();
             key.partition += 1;
         }
+        self.record_count = self.partitions.iter().map(PartitionOffsets::record_count).sum();
         let seconds = (now_ms - self.sampled_ms).max(1) as f64 / 1000.0;
         self.rate
             .push_thinned(now_ms, appended.map(|records| records as f64 / seconds));
@@ -99,6 +116,11 @@ impl TopicOffsets {
 }
 
 impl PartitionOffsets {
+    /// Returns the number of offsets in the log.
+    pub fn record_count(&self) -> Option<i64> {
+        Some((self.high_watermark? - self.log_start?).max(0))
+    }
+
     fn record(&mut self, now_ms: i64, end: Option<i64>) {
         self.high_watermark = end;
         let Some(offset) = end else { return };

@@ -1,10 +1,11 @@
 //! What the console knows about the cluster. The monitor's tasks write it, and the pages only read it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use cli_admin::status::from_image::topic_view;
+use cli_admin::status::transactions::BlockingTransaction;
 use cli_admin::status::view::StatusView;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::TopicView;
@@ -16,6 +17,7 @@ use cli_io::address::Address;
 use metadata::explain::EventIndex;
 use metadata::history::Step;
 use metadata::image::Image;
+use metadata::record::ConfigResource;
 use metadata::security::{Acls, Authorizer, QuotaEntity};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -110,6 +112,8 @@ pub struct ClusterState {
     pub security: SecurityState,
     pub mirrors: Sampled<Vec<MirrorView>>,
     pub sizes: TopicSizes,
+    /// A broker's `log.cleanup.policy`, which the metadata lacks if it is static.
+    pub default_cleanup_policy: Option<String>,
     pub traffic: TrafficHistory,
     pub offsets: OffsetHistory,
     /// The value is `None` before the first sample.
@@ -133,6 +137,21 @@ impl ClusterState {
     /// Returns a topic.
     pub fn topic(&self, name: &str) -> Option<&Arc<TopicView>> {
         self.topics.value.as_ref()?.get(name)
+    }
+
+    /// Returns a value that is set on a topic.
+    pub fn topic_override(&self, topic: &str, key: &str) -> Option<&str> {
+        self.image()?
+            .config(&ConfigResource::Topic(topic.to_owned()), key)
+    }
+
+    /// Returns the transactions that are hanging or have been open for some seconds.
+    pub fn open_transactions(&self) -> &[BlockingTransaction] {
+        let transactions = self
+            .status
+            .current()
+            .and_then(|status| status.transactions.as_ref());
+        transactions.map_or(&[], |transactions| &transactions.open)
     }
 
     /// Replaces all topics.
@@ -179,6 +198,32 @@ impl Monitor {
     pub fn brokers(&self) -> ConnectionConfig {
         let all = merge_addresses(&self.conn_config.brokers, &self.state.lock().broker_addresses);
         self.conn_config.with_brokers(all)
+    }
+
+    /// Returns the given addresses, and those of the same listener on the other brokers.
+    pub fn listener_addresses(&self, given: &[Address]) -> Vec<Address> {
+        if given == self.conn_config.brokers {
+            return self.brokers().brokers;
+        }
+        let state = self.state.lock();
+        let brokers = state.image().into_iter().flat_map(|image| image.brokers.values());
+        let endpoints: Vec<_> = brokers.flat_map(|broker| &broker.endpoints).collect();
+        // The given host may be another name of a broker, so the port identifies the listener.
+        let at_port = endpoints
+            .iter()
+            .filter(|endpoint| given.iter().any(|address| address.port == endpoint.port));
+        let listeners: BTreeSet<_> = at_port.map(|endpoint| &endpoint.listener).collect();
+        if listeners.len() != 1 {
+            return given.to_vec();
+        }
+        let others = endpoints
+            .iter()
+            .filter(|endpoint| listeners.contains(&endpoint.listener))
+            .map(|endpoint| Address {
+                host: endpoint.host.clone(),
+                port: endpoint.port,
+            });
+        merge_addresses(given, &Vec::from_iter(others))
     }
 
     /// Returns the given and the discovered controllers.

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use cli_admin::acl::authorizer_config;
+use cli_admin::config::get;
+use cli_admin::config::target::ConfigTarget;
 use cli_admin::status::gather::collect_unexplained;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::{Cluster, acls, mirrors, quotas, sizes, users};
@@ -65,6 +67,26 @@ pub async fn collect_sizes(monitor: &Monitor) {
             monitor.state.lock().sizes = sizes;
         }
         sleep(monitor.interval.saturating_sub(PAUSE_MIN)).await;
+    }
+}
+
+/// Reads the brokers' default cleanup policy forever.
+pub async fn collect_cleanup_policy(monitor: &Monitor) {
+    let query = async || {
+        let mut cluster = Cluster::connect(&monitor.brokers()).await.ok()?;
+        cluster.metadata(&[]).await.ok()?;
+        let broker = ConfigTarget::Broker(*cluster.brokers().keys().next()?);
+        get::describe(&mut cluster, &broker, &["log.cleanup.policy".to_owned()])
+            .await
+            .ok()?
+            .pop()?
+            .value
+    };
+    loop {
+        if let Ok(Some(policy)) = timeout(QUERY_TIMEOUT, query()).await {
+            monitor.state.lock().default_cleanup_policy = Some(policy);
+        }
+        sleep(monitor.interval).await;
     }
 }
 

@@ -47,6 +47,8 @@ fn is_bookkeeping(delta: &Delta) -> bool {
         && delta.features.is_empty()
         && delta.security.is_none()
         && delta.restarts.is_none()
+        && delta.mirrors.is_none()
+        && delta.losses.is_none()
 }
 
 fn estimated_bytes(step: &Step) -> usize {

@@ -6,6 +6,7 @@ use cli_admin::config::get::{self, ConfigEntryView};
 use cli_admin::config::target::ConfigTarget;
 use cli_client::Cluster;
 use cli_io::terminal::origin::OriginView;
+use metadata::config::{Scope, catalogue};
 use metadata::history::Origin;
 use metadata::record::ConfigResource;
 use metadata::security::{Operation, ResourceType};
@@ -13,8 +14,10 @@ use metadata::security::{Operation, ResourceType};
 use super::findings::origin_link;
 use super::topic::{topic_page, visible_topic};
 use crate::request::{ClusterView, PageRequest, within};
+use crate::ui::form::{Control, filter_form};
+use crate::ui::format;
 use crate::ui::href::Href;
-use crate::ui::markup::{Markup, Tone, code, link, muted, text};
+use crate::ui::markup::{Markup, Tone, caption, code, link, muted, text};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, notice};
 use crate::ui::table::Table;
@@ -24,22 +27,23 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// Shows the resource of the parameter `target`, which is named as in `millrace config get`.
 pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
     let target: ConfigTarget = request.params.get("target").parse().map_err(PageError::invalid)?;
-    let page = match &target {
-        ConfigTarget::Topic(name) => {
-            visible_topic(&request.view()?, name).map(|_| topic_page(name, "Configuration"))?
-        }
-        ConfigTarget::Group(name) => Page::new("/groups", &format!("Configuration of {name}")),
-        ConfigTarget::Broker(id) => Page::new("/", &format!("Configuration of broker {id}")),
-        ConfigTarget::AllBrokers => Page::new("/", "Cluster-wide configuration"),
-        ConfigTarget::ClientMetrics(name) => Page::new("/", &format!("Client metrics subscription {name}")),
-    };
+    let page = empty_page(request, &target)?;
     let change = Href::new("/change/config").with("target", &target);
-    let page = page.action("Change configuration", change.clone());
+    let fields = vec![
+        request.params.field("target", "").hide(),
+        request
+            .params
+            .field("search", "Key or description contains")
+            .control(Control::Input("search")),
+    ];
+    let page = page
+        .action("Change configuration", change.clone())
+        .with([filter_form("/config", fields, "Search")]);
     let query =
         async { get::describe(&mut Cluster::connect(&request.conn_config()).await?, &target, &[]).await };
     let result = within(QUERY_TIMEOUT, query).await;
     let view = request.view()?;
-    let entries = match result {
+    let mut entries = match result {
         Ok(entries) => entries,
         Err(error) => {
             return Ok(page
@@ -47,18 +51,16 @@ pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
                 .with(overrides_in_metadata(&view, &target)));
         }
     };
+    let search = request.params.get("search").trim().to_lowercase();
+    entries.retain(|entry| {
+        entry.key.contains(&search) || description(&target, &entry.key).to_lowercase().contains(&search)
+    });
     let row = |entry: &ConfigEntryView| {
-        let is_editable = !entry.read_only && !entry.sensitive && !request.console.settings.is_read_only;
-        let edit = change.clone().with(
-            "set",
-            format!("{}={}", entry.key, entry.value.as_deref().unwrap_or_default()),
-        );
-        let key = if is_editable {
-            link(&entry.key, edit)
-        } else {
-            text(&entry.key)
-        };
-        let mut cells = vec![key, code(entry.value_text())];
+        let key = [
+            key_link(request, entry, &change),
+            caption(description(&target, &entry.key)),
+        ];
+        let mut cells = vec![Markup::from_iter(key), value_cell(&entry.key, entry.value_text())];
         cells.extend(if entry.own {
             author(origin(&view, target.resource(), &entry.key)).to_vec()
         } else {
@@ -67,22 +69,73 @@ pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
         cells
     };
     let (own, inherited): (Vec<_>, Vec<_>) = entries.iter().partition(|entry| entry.own);
+    let empty = |usual| {
+        text(if search.is_empty() {
+            usual
+        } else {
+            "No key matches the search."
+        })
+    };
     let inherited = Table::new(
         &["key", "value", "from"],
-        text("Each broker has its own defaults."),
+        empty("Each broker has its own defaults."),
     )
     .rows(inherited.into_iter().map(row));
     Ok(page.with([
-        overrides_card(own.into_iter().map(row)),
+        overrides_card(own.into_iter().map(row), empty("Nothing is set here.")),
         Card::new("inherited", "Inherited values").around([inherited]),
     ]))
 }
 
-fn overrides_card(rows: impl Iterator<Item = Vec<Markup>>) -> Markup {
-    let table = Table::new(
-        &["key", "value", "changed by", "changed at"],
-        text("Nothing is set here."),
-    );
+fn empty_page(request: &PageRequest, target: &ConfigTarget) -> Result<Page, PageError> {
+    Ok(match target {
+        ConfigTarget::Topic(name) => {
+            let view = request.view()?;
+            visible_topic(&view, name)?;
+            topic_page(&view, name, "Configuration")
+        }
+        ConfigTarget::Group(name) => Page::new("/groups", &format!("Configuration of {name}")),
+        ConfigTarget::Broker(id) => Page::new("/", &format!("Configuration of broker {id}")),
+        ConfigTarget::AllBrokers => Page::new("/", "Cluster-wide configuration"),
+        ConfigTarget::ClientMetrics(name) => Page::new("/", &format!("Client metrics subscription {name}")),
+    })
+}
+
+/// Links a key to the form that changes it. That form has one line for each key.
+fn key_link(request: &PageRequest, entry: &ConfigEntryView, change: &Href) -> Markup {
+    let value = entry.value.as_deref().unwrap_or_default();
+    if entry.read_only
+        || entry.sensitive
+        || request.console.settings.is_read_only
+        || value.contains(char::is_control)
+    {
+        return text(&entry.key);
+    }
+    link(
+        &entry.key,
+        change.clone().with("set", format!("{}={value}", entry.key)),
+    )
+}
+
+fn description(target: &ConfigTarget, key: &str) -> &'static str {
+    let scope = match target {
+        ConfigTarget::Topic(_) => Scope::Topic,
+        ConfigTarget::Group(_) => Scope::Group,
+        ConfigTarget::ClientMetrics(_) => Scope::ClientMetrics,
+        ConfigTarget::Broker(_) | ConfigTarget::AllBrokers => Scope::Node,
+    };
+    catalogue().find(scope, key).map_or("", |key| key.documentation())
+}
+
+fn value_cell(key: &str, value: &str) -> Markup {
+    match format::config_value(key, value) {
+        Some(words) => Markup::from_iter([text(words), caption(value)]),
+        None => code(value),
+    }
+}
+
+fn overrides_card(rows: impl Iterator<Item = Vec<Markup>>, empty: Markup) -> Markup {
+    let table = Table::new(&["key", "value", "changed by", "changed at"], empty);
     Card::new("overrides", "Overrides").around([table.rows(rows)])
 }
 
@@ -138,13 +191,13 @@ fn overrides_in_metadata(view: &ClusterView<'_>, target: &ConfigTarget) -> Vec<M
         } else {
             value
         };
-        [text(key), code(value)]
+        [text(key), value_cell(key, value)]
             .into_iter()
             .chain(author(origin(view, resource.clone(), key)))
             .collect()
     });
     vec![
         notice(Tone::Neutral, "These overrides come from the metadata."),
-        overrides_card(rows),
+        overrides_card(rows, text("Nothing is set here.")),
     ]
 }

@@ -1,5 +1,6 @@
 //! Renders explanations, and the notices about what the console cannot know at the moment.
 
+use cli_admin::explain::reasons;
 use metadata::explain::{Explanation, Finding};
 use metadata::history::Origin;
 
@@ -13,28 +14,23 @@ use crate::ui::panels::{Diagnosis, Fact, loading, notice};
 
 /// Renders an explanation, without what it says about hidden partitions.
 pub fn diagnosis(explanation: &Explanation, access: &Access) -> Markup {
-    let fact = |finding: &Finding| {
-        let reason = finding
-            .origin
-            .as_ref()
-            .map_or("", |origin| &origin.provenance.reason);
-        let text = match finding.text.strip_suffix(reason) {
-            Some(start) if !reason.is_empty() => format!("{start}{}", access.redact(reason))
-                .trim_end_matches([':', ' '])
-                .to_owned(),
-            _ => finding.text.clone(),
-        };
-        Fact {
-            text: prose(&text),
-            since: finding.origin.as_deref().map(origin_link),
-        }
+    Markup::of(&to_diagnosis(explanation, access))
+}
+
+/// Prepares an explanation for rendering.
+pub fn to_diagnosis(explanation: &Explanation, access: &Access) -> Diagnosis {
+    let fact = |finding: &Finding| Fact {
+        text: prose(&reasons::filtered_text(finding, |clause| {
+            access.sees_clause(clause)
+        })),
+        since: finding.origin.as_deref().map(origin_link),
     };
-    Markup::of(&Diagnosis {
+    Diagnosis {
         tone: explanation.health.into(),
         state: fact(&explanation.state),
         causes: explanation.causes.iter().map(fact).collect(),
         next_step: explanation.next_step.as_deref().map(prose),
-    })
+    }
 }
 
 /// Returns the time of a change, as a link to it in the history.

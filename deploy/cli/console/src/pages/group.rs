@@ -9,7 +9,8 @@ use cli_client::groups::{GroupDescription, PartitionSet, format_partitions};
 use super::findings::diagnosis;
 use super::group_state::explain;
 use super::lag::{self, visible_lag};
-use crate::monitor::groups::{GroupPartition, GroupState};
+use crate::monitor::groups::GroupState;
+use crate::monitor::progress::GroupPartition;
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::chart::{Chart, Combine};
 use crate::ui::format;
@@ -39,8 +40,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             });
         }
     };
-    let topics = group.topics().filter(|(topic, _)| view.access.sees_topic(topic));
-    let partitions: Vec<&GroupPartition> = topics.flat_map(|(_, partitions)| partitions).collect();
+    let partitions: Vec<_> = lag::visible_partitions(&view, group).collect();
     let lag = visible_lag(&view, group);
     let totals = stats(vec![
         ("Lag", lag::records(&lag)),
@@ -56,7 +56,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         ),
     ]);
     let badges = [
-        lag::state_badge(group),
+        lag::state_badge(&view, group),
         badge(Tone::Neutral, group.description.kind()),
     ]
     .into_iter()
@@ -70,6 +70,10 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         ..Page::live("/groups", name)
     }
     .action("Reset offsets", Href::new("/change/offsets").with("group", name))
+    .action(
+        "Delete group",
+        Href::new("/change/delete-group").with("group", name),
+    )
     .with([
         why.around([diagnosis(&explain(&view, group, &partitions), &view.access)]),
         totals,
@@ -191,13 +195,7 @@ fn partition_table(
                 },
             ),
             or_dash(it.log_end.map(format::count)),
-            [or_dash(it.lag.map(format::count))]
-                .into_iter()
-                .chain(
-                    it.position_lag
-                        .map(|lag| muted(&format!("{} from the position", format::count(lag)))),
-                )
-                .collect(),
+            lag_cell(partition),
             lag::time_behind(partition.time_behind(view.now_ms)),
             owner,
         ]
@@ -218,4 +216,22 @@ fn partition_table(
     ];
     let table = Table::new(&labels, text("The group has no offsets.")).numeric(1..6);
     Card::new("partitions", "Partitions").around([table.page(request.position("page"), partitions, row)])
+}
+
+fn lag_cell(partition: &GroupPartition) -> Markup {
+    let view = &partition.view;
+    let remark = match (partition.problem, view.lag) {
+        (Some(problem), _) => lag::problem_badge(problem),
+        (None, Some(1..)) if view.log_end.is_some() && !partition.has_lag() => {
+            muted("only markers or aborted records:")
+        }
+        _ => Markup::default(),
+    };
+    let position = view
+        .position_lag
+        .map(|lag| muted(&format!("{} from the position", format::count(lag))));
+    [remark, or_dash(view.lag.map(format::count))]
+        .into_iter()
+        .chain(position)
+        .collect()
 }

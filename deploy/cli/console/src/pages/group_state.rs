@@ -3,19 +3,34 @@
 use cli_admin::explain::explain_coordinator;
 use cli_admin::explain::group::{add_description, add_share_partitions, finding};
 use cli_client::coordinator::OFFSETS_TOPIC;
+use cli_client::end_offsets::TopicPartition;
 use cli_client::groups::GroupDescription;
 use cli_client::streams_groups;
 use cli_io::terminal::times::format_duration;
 use metadata::explain::{Explanation, Health};
 
-use super::transactions::is_blocked;
-use crate::monitor::groups::{GroupPartition, GroupState};
+use super::lag::visible_partitions;
+use super::transactions;
+use crate::monitor::groups::GroupState;
+use crate::monitor::progress::{GroupPartition, PartitionProblem};
 use crate::request::ClusterView;
 use crate::ui::format;
 
-/// Kafka's consumers commit every 5 s by default, so a partition counts as stalled only after several such intervals.
-const STALLED_AFTER_MS: i64 = 20_000;
 const CAUSES_MAX: usize = 5;
+
+/// Returns true if a group should be consuming and is not. A group without members may be stopped on purpose, and one
+/// that has never committed may keep its offsets elsewhere.
+pub fn is_stuck(view: &ClusterView<'_>, group: &GroupState) -> bool {
+    let is_partition_stuck = |partition: &GroupPartition| match partition.problem {
+        None | Some(PartitionProblem::NeverCommitted) => false,
+        Some(PartitionProblem::Stalled) => true,
+        Some(PartitionProblem::Blocked) => !group.members.is_empty(),
+        Some(PartitionProblem::BeforeLogStart | PartitionProblem::BeyondLogEnd) => {
+            partition.view.member.is_some() && partition.is_overdue(view.now_ms)
+        }
+    };
+    group.has_problem && (group.is_rebalance_stuck || visible_partitions(view, group).any(is_partition_stuck))
+}
 
 /// Combines `millrace explain group` with what only the samples show.
 pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupPartition]) -> Explanation {
@@ -50,16 +65,9 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
             ..explanation
         };
     }
-    add_description(&mut explanation, name, &group.description);
+    add_description(&mut explanation, &group.description);
     explanation.state = explanation.causes.remove(0);
-    // The page itself shows the lag.
-    explanation.state.text.truncate(
-        explanation
-            .state
-            .text
-            .find("; run `millrace group describe")
-            .unwrap_or(usize::MAX),
-    );
+
     if let GroupDescription::Share(described) = &group.description {
         let visible = group
             .share_partitions
@@ -69,15 +77,16 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
     } else if has_hidden_topics(view, group) {
         explanation.causes.clear();
     }
-    let has_lag = partitions
-        .iter()
-        .any(|partition| partition.stalled_since_ms.is_some());
+    let has_lag = partitions.iter().any(|partition| partition.has_lag());
     if group.members.is_empty() && !has_lag {
         explanation.next_step = None;
     }
-    add_blocked(&mut explanation, view, partitions);
-    if !matches!(group.description, GroupDescription::Share(_)) {
-        add_stalled(&mut explanation, view, partitions);
+    let problems = partitions
+        .iter()
+        .filter_map(|partition| describe_problem(view, partition));
+    for (cause, next_step) in problems.take(CAUSES_MAX) {
+        explanation.causes.push(finding(cause));
+        explanation.next_step.get_or_insert_with(|| next_step.to_owned());
     }
     if explanation.next_step.is_some() {
         explanation.health = Health::Degraded;
@@ -105,64 +114,69 @@ fn has_hidden_topics(view: &ClusterView<'_>, group: &GroupState) -> bool {
         .any(|topic| !view.access.sees_topic(&topic.topic_name))
 }
 
-fn add_blocked(explanation: &mut Explanation, view: &ClusterView<'_>, partitions: &[&GroupPartition]) {
-    let open = view
-        .state
-        .status
-        .current()
-        .and_then(|status| status.transactions.as_ref())
-        .into_iter()
-        .flat_map(|transactions| &transactions.open);
-    let blocking = open.filter(|transaction| {
-        partitions
-            .iter()
-            .any(|partition| is_blocked(partition, &transaction.hold))
-    });
-    for it in blocking.take(CAUSES_MAX) {
-        explanation.causes.push(finding(format!(
-            "{}: read_committed consumers cannot pass offset {}, where a transaction is open; it ends {}",
-            it.hold.at,
-            it.hold.start_offset,
-            it.ends.describe(view.now_ms)
-        )));
-        explanation.next_step.get_or_insert_with(|| {
-            "end the transaction; `millrace transaction list` shows its producer".to_owned()
-        });
-    }
+/// Returns the problem of a partition in words, and the next step.
+fn describe_problem(view: &ClusterView<'_>, partition: &GroupPartition) -> Option<(String, &'static str)> {
+    const RESET: &str =
+        "reset the offsets to choose where the group continues; otherwise its auto.offset.reset decides";
+    let problem = partition.problem?;
+    let at = TopicPartition::new(&partition.view.topic, partition.view.partition);
+    let committed = partition.view.committed.unwrap_or_default();
+    Some(match problem {
+        PartitionProblem::Blocked => {
+            let transaction = view.state.open_transactions().iter().find(|transaction| {
+                transaction.hold.at == at && partition.waits_at(transaction.hold.start_offset)
+            })?;
+            (
+                transactions::blocking_sentence(transaction, view.now_ms),
+                transactions::NEXT_STEP,
+            )
+        }
+        PartitionProblem::NeverCommitted => (
+            format!("{at}: the group has never committed an offset, so its lag is unknown"),
+            "check whether the consumers read and commit; until then, auto.offset.reset applies",
+        ),
+        PartitionProblem::BeforeLogStart => (
+            format!("{at}: offset {committed} is before the log start, so unread records may be deleted"),
+            RESET,
+        ),
+        PartitionProblem::BeyondLogEnd => (
+            format!("{at}: offset {committed} is beyond the log end, so new records may be skipped"),
+            RESET,
+        ),
+        PartitionProblem::Stalled => describe_stall(&at, partition, view.now_ms)?,
+    })
 }
 
-fn add_stalled(explanation: &mut Explanation, view: &ClusterView<'_>, partitions: &[&GroupPartition]) {
-    let stalled = partitions.iter().filter_map(|partition| {
-        let waited = Some(view.now_ms - partition.stalled_since_ms?).filter(|ms| STALLED_AFTER_MS <= *ms)?;
-        Some((
-            &partition.view,
-            partition.view.member.as_ref()?,
-            partition.view.lag?,
-            waited,
-        ))
-    });
-    for (it, member, lag, waited) in stalled.take(CAUSES_MAX) {
-        let (reading, next_step) = match it.position_lag {
-            Some(own) if own < lag => (
-                format!(", but only {} from its position", format::count(own)),
-                "check why that consumer does not commit what it has read",
-            ),
-            Some(_) => (
-                " from its position too".to_owned(),
-                "check whether that consumer hangs on a record",
-            ),
-            None => (
-                String::new(),
-                "check whether that consumer hangs on a record, or fails to commit",
-            ),
-        };
-        let lag = format::count(lag);
-        let waited = format_duration(waited);
-        let text = format!(
-            "{}-{}: member {member} has committed nothing for {waited}, and its lag is {lag}{reading}",
-            it.topic, it.partition
-        );
-        explanation.causes.push(finding(text));
-        explanation.next_step.get_or_insert_with(|| next_step.to_owned());
-    }
+fn describe_stall(
+    at: &TopicPartition,
+    partition: &GroupPartition,
+    now_ms: i64,
+) -> Option<(String, &'static str)> {
+    let lag = partition.view.lag?;
+    let waited = format_duration(now_ms - partition.waiting_since_ms?);
+    let Some(member) = &partition.view.member else {
+        return Some((
+            format!("{at}: the start offset has not advanced for {waited}"),
+            "check whether the members fetch and acknowledge records",
+        ));
+    };
+    let (reading, next_step) = match partition.view.position_lag {
+        Some(own) if own < lag => (
+            format!(", but only {} from its position", format::count(own)),
+            "check why that consumer does not commit what it has read",
+        ),
+        Some(_) => (
+            " from its position too".to_owned(),
+            "check whether that consumer hangs on a record",
+        ),
+        None => (
+            String::new(),
+            "check whether that consumer hangs on a record, or fails to commit",
+        ),
+    };
+    let lag = format::count(lag);
+    Some((
+        format!("{at}: member {member} has committed nothing for {waited}, and its lag is {lag}{reading}"),
+        next_step,
+    ))
 }

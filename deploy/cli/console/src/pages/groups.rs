@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use cli_io::terminal::table::pluralize;
 
+use super::group_state::is_stuck;
 use super::lag::{GroupLag, group_row, group_table, visible_groups, visible_lag};
 use crate::request::PageRequest;
 use crate::ui::form::{Control, Field, filter_form};
@@ -40,7 +41,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             "members" => Some(group.group.members.len() as i64),
             "lag" => group.lag.records,
             "time" => group.lag.behind.map(|behind| behind.millis),
-            _ => None,
+            _ => Some(is_stuck(&view, group.group).into()),
         })
     });
     let empty = text(if search.is_empty() {
@@ -64,7 +65,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             Card::new("groups", pluralize(groups.len(), "group")).around([table.page(
                 request.position("page"),
                 &groups,
-                group_row,
+                |group| group_row(&view, group),
             )]),
         ]))
 }

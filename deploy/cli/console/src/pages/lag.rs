@@ -4,6 +4,7 @@ use cli_io::terminal::times::format_duration;
 
 use crate::monitor::groups::{GroupState, LagSummary};
 use crate::monitor::offsets::TimeBehind;
+use crate::monitor::progress::{GroupPartition, PartitionProblem};
 use crate::request::ClusterView;
 use crate::ui::format;
 use crate::ui::href::Href;
@@ -27,8 +28,7 @@ pub fn visible_groups<'a>(view: &'a ClusterView<'_>) -> impl Iterator<Item = (&'
 
 /// Returns a group's lag in the topics that the user may see.
 pub fn visible_lag(view: &ClusterView<'_>, group: &GroupState) -> LagSummary {
-    let topics = group.topics().filter(|(topic, _)| view.access.sees_topic(topic));
-    LagSummary::of(topics.flat_map(|(_, partitions)| partitions), view.now_ms)
+    LagSummary::of(visible_partitions(view, group), view.now_ms)
 }
 
 /// Returns a table for the rows of [`group_row`].
@@ -41,27 +41,60 @@ pub fn group_table(empty: Markup) -> Table {
 }
 
 /// Returns the cells of a group.
-pub fn group_row(GroupLag { name, group, lag }: &GroupLag<'_>) -> Vec<Markup> {
+pub fn group_row(view: &ClusterView<'_>, GroupLag { name, group, lag }: &GroupLag<'_>) -> Vec<Markup> {
     vec![
         link(
             if name.is_empty() { "(empty name)" } else { name },
             Href::group(name),
         ),
         text(group.description.kind()),
-        state_badge(group),
+        state_badge(view, group),
         text(group.members.len()),
         records(lag),
         time_behind(lag.behind),
     ]
 }
 
-/// Returns the state of a group.
-pub fn state_badge(group: &GroupState) -> Markup {
-    match group.description.state() {
-        _ if group.coordinator.is_none() => badge(Tone::Bad, "No coordinator"),
-        state @ "Stable" => badge(Tone::Good, state),
-        state @ "Empty" => badge(Tone::Neutral, state),
-        state => badge(Tone::Warning, state),
+/// Returns the partitions of a group that the user may see.
+pub fn visible_partitions<'a>(
+    view: &'a ClusterView<'_>,
+    group: &'a GroupState,
+) -> impl Iterator<Item = &'a GroupPartition> {
+    let topics = group.topics().filter(|(topic, _)| view.access.sees_topic(topic));
+    topics.flat_map(|(_, partitions)| partitions)
+}
+
+/// Returns the state of a group, and its most urgent problem.
+pub fn state_badge(view: &ClusterView<'_>, group: &GroupState) -> Markup {
+    let state = group.description.state();
+    if group.coordinator.is_none() {
+        return badge(Tone::Bad, "No coordinator");
+    }
+    if group.is_rebalance_stuck {
+        return Markup::from_iter([badge(Tone::Warning, state), badge(Tone::Bad, "stuck")]);
+    }
+    if group.has_problem
+        && let Some(problem) = visible_partitions(view, group)
+            .filter_map(|partition| partition.problem)
+            .max()
+    {
+        return Markup::from_iter([badge(Tone::Neutral, state), problem_badge(problem)]);
+    }
+    match state {
+        "Stable" => badge(Tone::Good, state),
+        "Empty" => badge(Tone::Neutral, state),
+        _ => badge(Tone::Warning, state),
+    }
+}
+
+/// Returns the label of a problem.
+pub fn problem_badge(problem: PartitionProblem) -> Markup {
+    match problem {
+        PartitionProblem::NeverCommitted => badge(Tone::Warning, "never committed"),
+        PartitionProblem::BeforeLogStart => badge(Tone::Warning, "before the log start"),
+        PartitionProblem::BeyondLogEnd => badge(Tone::Warning, "beyond the log end"),
+        PartitionProblem::Stalled => badge(Tone::Bad, "stuck"),
+        PartitionProblem::Blocked => badge(Tone::Bad, "blocked by a transaction"),
     }
 }
 
@@ -70,7 +103,11 @@ pub fn records(lag: &LagSummary) -> Markup {
     or_dash(lag.records.map(|records| {
         format!(
             "{}{}",
-            if lag.is_partial { "≥ " } else { "" },
+            if lag.is_partial || lag.has_uncommitted {
+                "≥ "
+            } else {
+                ""
+            },
             format::count(records)
         )
     }))

@@ -3,8 +3,10 @@
 //! A page that updates itself must not send a request to the cluster, except for `records`.
 
 pub mod changes;
+pub mod clients;
 pub mod cluster;
 pub mod config;
+pub mod download;
 mod findings;
 pub mod group;
 mod group_state;

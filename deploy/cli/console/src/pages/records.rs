@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use askama::Template;
 use cli_io::terminal::table::{format_bytes, pluralize};
+use jiff::tz::TimeZone;
 
 use super::topic::{topic_page, visible_topic};
 use crate::records::payload::{Payload, PayloadFormat};
@@ -11,10 +12,10 @@ use crate::records::query::{
     COUNT_MAX, DEFAULT_COUNT, RecordFilter, RecordQuery, SCANNED_BYTES_MAX, SCANNED_RECORDS_MAX, ScanMode,
     format_resume, parse_resume,
 };
+use crate::records::record::{SelectedRecord, TransactionState};
 use crate::records::scan::Scan;
-use crate::records::selection::{SelectedRecord, TransactionState};
 use crate::request::{PageRequest, Params, within};
-use crate::ui::form::{Control, filter_form};
+use crate::ui::form::{Control, Field, filter_form};
 use crate::ui::format;
 use crate::ui::href::Href;
 use crate::ui::markup::{Link, Markup, Tone, badge, text};
@@ -34,6 +35,8 @@ const NOTICES_MAX: usize = 3;
 struct RecordList<'a> {
     topic: &'a str,
     records: Vec<&'a SelectedRecord>,
+    zone: &'a TimeZone,
+    is_writable: bool,
 }
 
 #[derive(Template)]
@@ -52,6 +55,10 @@ impl RecordList<'_> {
             Some(TransactionState::Aborted) => badge(Tone::Bad, "aborted"),
             Some(TransactionState::Pending) => badge(Tone::Warning, "pending"),
         }
+    }
+
+    fn href(&self, path: &str, record: &SelectedRecord) -> Href {
+        Href::record(path, self.topic, record.partition, record.offset)
     }
 
     fn payload_note(payload: &Payload) -> String {
@@ -77,9 +84,15 @@ impl RecordList<'_> {
 pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
     let name = request.params.get("topic");
     visible_topic(&request.view()?, name)?;
-    let page = topic_page(name, "Records").with([form(&request.params)]);
-    let query = match parse_query(&request.params) {
-        Ok(query) => query,
+    let zone = time_zone(request);
+    let zone_name = zone
+        .as_ref()
+        .ok()
+        .and_then(TimeZone::iana_name)
+        .unwrap_or(request.params.get("zone"));
+    let page = topic_page(&request.view()?, name, "Records").with([form(&request.params, zone_name)]);
+    let (query, zone) = match zone.and_then(|zone| Ok((parse_query(&request.params, &zone)?, zone))) {
+        Ok(parsed) => parsed,
         Err(error) => return Ok(page.with_error(&error)),
     };
     let shared = request.console.scans.get(&request.session.id, &query);
@@ -92,26 +105,42 @@ pub async fn show(request: &PageRequest) -> Result<Page, PageError> {
     let step = async {
         let mut scan = match known {
             Some(scan) => scan,
-            None => Scan::start(&request.conn_config(), query.clone()).await?,
+            None => Scan::start(&request.conn_config(), query.clone(), None).await?,
         };
         scan.advance().await.map(|()| scan)
     };
     Ok(match within(STEP_TIMEOUT, step).await {
-        Ok(scan) => with_results(page, slot.insert(scan), &query, request),
+        Ok(scan) => with_results(page, slot.insert(scan), &query, &zone, request),
         Err(error) => page.with_error(&error),
     })
 }
 
-fn form(params: &Params) -> Markup {
+/// Returns the zone of the parameter `zone`, or else the one that the user chose last.
+pub fn time_zone(request: &PageRequest) -> Result<TimeZone, PageError> {
+    let name = request.params.get("zone").trim();
+    let mut chosen = request.session.time_zone.lock();
+    if !name.is_empty() {
+        *chosen = TimeZone::get(&name.replace(' ', "_")).map_err(|_| {
+            PageError::invalid(format!(
+                "{name:?} is not a time zone. Enter `UTC` or a name such as `Europe/Berlin`."
+            ))
+        })?;
+    }
+    Ok(chosen.clone())
+}
+
+fn form(params: &Params, zone: &str) -> Markup {
     let fields = vec![
         params.field("topic", "").control(Control::Hidden),
         params
             .field("mode", "Mode")
             .options([("", "Browse"), ("tail", "Tail live")]),
         params.field("from", "From offset or time").placeholder("newest"),
+        Field::new("zone", "Time zone", zone),
         params.field("partition", "Partition").placeholder("all"),
         params.field("key", "Key contains"),
         params.field("value", "Value contains"),
+        params.field("field", "JSON field").placeholder("customer.id=42"),
         params
             .field("header", "Header contains")
             .placeholder("text or name=text"),
@@ -119,12 +148,17 @@ fn form(params: &Params) -> Markup {
     filter_form("/records", fields, "Show")
 }
 
-fn parse_query(params: &Params) -> Result<RecordQuery, PageError> {
+/// Reads the fields of the search form.
+pub fn parse_query(params: &Params, zone: &TimeZone) -> Result<RecordQuery, PageError> {
+    let field = match params.get("field").trim() {
+        "" => None,
+        text => Some(text.parse().map_err(PageError::invalid)?),
+    };
     let part = |name| params.get(name).to_owned();
     let (mode, resume) = match params.get("mode") {
         "tail" => (ScanMode::Tail, ""),
         _ => (
-            ScanMode::from_position(params.get("from")).map_err(PageError::invalid)?,
+            ScanMode::from_position(params.get("from"), zone).map_err(PageError::invalid)?,
             params.get("resume"),
         ),
     };
@@ -136,6 +170,7 @@ fn parse_query(params: &Params) -> Result<RecordQuery, PageError> {
             key: part("key"),
             value: part("value"),
             header: part("header"),
+            field,
         },
         count: params
             .number("count")?
@@ -146,11 +181,20 @@ fn parse_query(params: &Params) -> Result<RecordQuery, PageError> {
     })
 }
 
-fn with_results(mut page: Page, scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Page {
+fn with_results(
+    mut page: Page,
+    scan: &Scan,
+    query: &RecordQuery,
+    zone: &TimeZone,
+    request: &PageRequest,
+) -> Page {
     let records = scan.selection.records();
     let (empty, refresh) = match query.mode {
         ScanMode::Tail => ("Waiting for new records…", Some(LIVE_INTERVAL)),
         _ if !scan.is_finished() => ("No match so far.", Some(SCAN_INTERVAL)),
+        _ if scan.selection.is_at_limit() || !scan.problems.is_empty() => {
+            ("No record matches in the part that was searched.", None)
+        }
         _ if query.filter.is_empty() => ("There are no records here.", None),
         _ => ("No record matches.", None),
     };
@@ -161,6 +205,8 @@ fn with_results(mut page: Page, scan: &Scan, query: &RecordQuery, request: &Page
         Markup::of(&RecordList {
             topic: &query.topic,
             records,
+            zone,
+            is_writable: !request.console.settings.is_read_only,
         })
     };
     let order = if let ScanMode::From(_) = query.mode {
@@ -177,10 +223,10 @@ fn with_results(mut page: Page, scan: &Scan, query: &RecordQuery, request: &Page
 
 fn progress(scan: &Scan) -> Markup {
     let cursors = || scan.selection.cursors.values();
-    let total = cursors().map(|cursor| cursor.end - cursor.start).sum();
-    let done = cursors()
-        .map(|cursor| if cursor.is_open() { cursor.position } else { cursor.end } - cursor.start)
+    let total = cursors()
+        .map(|cursor| cursor.range.end - cursor.range.start)
         .sum();
+    let done = total - cursors().map(|cursor| cursor.unread()).sum::<i64>();
     Markup::of(&Progress {
         done,
         total,
@@ -232,12 +278,7 @@ fn notices(scan: &Scan, query: &RecordQuery) -> Vec<Markup> {
         );
         all.push(notice(
             Tone::Warning,
-            &format!("The scan stopped at its limit of {limits}."),
-        ));
-    } else if scan.is_finished() && scan.is_windowed && !query.filter.is_empty() {
-        all.push(notice(
-            Tone::Neutral,
-            "Only the newest records were searched. Start from `beginning` to search all.",
+            &format!("The scan stopped at its limit of {limits}. The next page continues it."),
         ));
     }
     all
@@ -253,37 +294,45 @@ fn footer(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Markup {
     if 0 < scan.skipped {
         summary += &format!("; skipped {} to keep up", format::count(scan.skipped));
     }
+    let mut links = Vec::new();
+    if query.mode != ScanMode::Tail {
+        let export = request.params.href("/records/export").with("resume", "");
+        links.push(Link::new("Export CSV", export.clone().with("format", "csv")));
+        links.push(Link::new("Export JSON", export.with("format", "json")));
+    }
+    if query.mode == ScanMode::Newest {
+        links.push(Link::new(
+            "From the beginning",
+            request.here().with("from", "beginning").with("resume", ""),
+        ));
+    }
     let has_more = scan.is_finished()
         && selection
             .cursors
             .values()
-            .any(|cursor| cursor.position < cursor.end);
-    let next = match query.mode {
-        ScanMode::From(_) if has_more && RESUMED_PARTITIONS_MAX < selection.cursors.len() => {
-            summary += "; choose a partition to see more";
-            None
-        }
-        ScanMode::From(_) if has_more => {
-            let mut positions = query.resume.clone();
-            positions.extend(
-                selection
-                    .cursors
-                    .iter()
-                    .map(|(partition, cursor)| (*partition, cursor.position)),
-            );
-            Some(Link::new(
-                "Next",
-                request.here().with("resume", format_resume(&positions)),
-            ))
-        }
-        ScanMode::Newest => Some(Link::new(
-            "From the beginning",
-            request.here().with("from", "beginning"),
-        )),
-        _ => None,
-    };
-    Markup::of(&Pager {
-        summary,
-        links: Vec::from_iter(next),
-    })
+            .any(|cursor| !selection.remaining(cursor).is_empty());
+    if has_more && RESUMED_PARTITIONS_MAX < selection.cursors.len() {
+        summary += "; choose a partition to see more";
+    } else if has_more {
+        links.push(next_page(scan, query, request));
+    }
+    Markup::of(&Pager { summary, links })
+}
+
+fn next_page(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Link {
+    let is_backward = query.mode == ScanMode::Newest;
+    let mut positions = query.resume.clone();
+    for (partition, cursor) in &scan.selection.cursors {
+        let remaining = scan.selection.remaining(cursor);
+        positions.insert(
+            *partition,
+            if is_backward {
+                remaining.end
+            } else {
+                remaining.start
+            },
+        );
+    }
+    let label = if is_backward { "Older" } else { "Next" };
+    Link::new(label, request.here().with("resume", format_resume(&positions)))
 }

@@ -98,9 +98,9 @@ pub async fn subject(request: &PageRequest) -> Result<Page, PageError> {
         config,
     } = within(TIMEOUT, query).await?;
     let summary = stats(vec![
-        ("type", text(shown.schema.schema_type)),
+        ("Type", text(shown.schema.schema_type)),
         (
-            "version",
+            "Version",
             if shown.deleted {
                 badge(Tone::Warning, &format!("{}, deleted", shown.version))
             } else {
@@ -109,7 +109,7 @@ pub async fn subject(request: &PageRequest) -> Result<Page, PageError> {
         ),
         ("ID", text(shown.id)),
         (
-            "compatibility",
+            "Compatibility",
             text(config["compatibilityLevel"].as_str().unwrap_or_default()),
         ),
     ]);

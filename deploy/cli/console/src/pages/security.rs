@@ -1,18 +1,20 @@
 //! Users, ACLs and quotas, and `millrace acl explain`.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cli_admin::acl::args::operation_name;
+use cli_admin::acl::format::{AclGroupKey, group_operations, permission_name};
 use cli_admin::acl::pattern::type_name;
 use cli_admin::acl::{self, AclCommand};
 use cli_client::Cluster;
 use cli_client::quotas::entity_text;
-use metadata::security::{Operation, ResourceType};
+use metadata::security::{Operation, Permission, ResourceType};
 
 use super::findings::freshness;
 use crate::command_line::{CommandLine, FormCommand};
 use crate::request::{ClusterView, PageRequest, Params, within};
-use crate::ui::form::{Control, filter_form};
+use crate::ui::form::{Control, Field, filter_form};
 use crate::ui::format;
 use crate::ui::href::Href;
 use crate::ui::markup::{Link, Markup, Tone, badge, link, text};
@@ -67,6 +69,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         refresh: Some(LIVE_INTERVAL),
         ..security_page("/security")
     }
+    .action("Create an ACL", Href::new("/change/acl"))
     .with([
         filter_form("/security", vec![search], "Search"),
         section("acls", "ACLs", Operation::Describe, acls),
@@ -92,34 +95,48 @@ fn acls(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
         let Some(authorization) = authorization else {
             return empty("The cluster has no authorizer, so every client may do everything.");
         };
-        let rows = acl::format::rows(
-            authorization
-                .acls
-                .iter()
-                .filter(|acl| is_searched(request, &acl.principal) || is_searched(request, &acl.name)),
-        );
-        Table::new(&acl::format::HEADING, text("No ACLs.")).page(request.position("page"), &rows, |cells| {
-            let (permission, operations) = cells[2].split_once(' ').unwrap_or_default();
-            let rule = [
-                badge(
-                    if permission == "allow" {
-                        Tone::Good
-                    } else {
-                        Tone::Bad
-                    },
-                    permission,
-                ),
-                text(operations.replace(',', ", ")),
-            ];
-            vec![
-                text(&cells[0]),
-                explain_link(&cells[1], &cells[1]),
-                rule.into_iter().collect(),
-                text(&cells[3]),
-            ]
+        let matching = authorization
+            .acls
+            .iter()
+            .filter(|acl| is_searched(request, &acl.principal) || is_searched(request, &acl.name));
+        let groups = Vec::from_iter(group_operations(matching));
+        let labels = [acl::format::HEADING.as_slice(), &[""]].concat();
+        Table::new(&labels, text("No ACLs.")).page(request.position("page"), &groups, |(key, operations)| {
+            acl_row(request, key, operations)
         })
     });
     freshness("the ACLs", sampled).into_iter().chain(table).collect()
+}
+
+fn acl_row(request: &PageRequest, key: &AclGroupKey, operations: &BTreeSet<Operation>) -> Vec<Markup> {
+    let operations = Vec::from_iter(operations.iter().copied().map(operation_name)).join(", ");
+    let permission = permission_name(key.permission);
+    let tone = if key.permission == Permission::Allow {
+        Tone::Good
+    } else {
+        Tone::Bad
+    };
+    let delete = Href::new("/change/delete-acl")
+        .with("permission", permission)
+        .with("principal", &key.principal)
+        .with("operations", &operations)
+        .with("type", type_name(key.resource.resource_type))
+        .with("name", key.resource.text())
+        .with("literal", key.resource.ends_like_a_prefix())
+        .with("from", &key.host);
+    let is_deletable =
+        !request.console.settings.is_read_only && RESOURCE_TYPES.contains(&key.resource.resource_type);
+    vec![
+        text(&key.resource),
+        explain_link(&key.principal, &key.principal),
+        Markup::from_iter([badge(tone, permission), text(operations)]),
+        text(&key.host),
+        if is_deletable {
+            link("Delete", delete)
+        } else {
+            Markup::default()
+        },
+    ]
 }
 
 fn explain_link(label: &str, principal: &str) -> Markup {
@@ -186,9 +203,7 @@ pub async fn explain(request: &PageRequest) -> Result<Page, PageError> {
             .placeholder("User:alice")
             .required(),
         params.field("operation", "Operation").options(operations),
-        params.field("type", "Resource type").options(
-            RESOURCE_TYPES.map(|resource_type| (type_name(resource_type), type_name(resource_type))),
-        ),
+        resource_type_field(params),
         params.field("name", "Resource name"),
         params.field("from", "Client address").placeholder("any"),
     ];
@@ -205,19 +220,31 @@ pub async fn explain(request: &PageRequest) -> Result<Page, PageError> {
     })
 }
 
+/// Returns the field `type`.
+pub fn resource_type_field(params: &Params) -> Field {
+    params
+        .field("type", "Resource type")
+        .options(RESOURCE_TYPES.map(|resource_type| (type_name(resource_type), type_name(resource_type))))
+}
+
+/// Adds the option of an `acl` command that names a resource.
+pub fn with_resource(line: CommandLine, kind: &str, name: &str) -> Result<CommandLine, PageError> {
+    match RESOURCE_TYPES
+        .into_iter()
+        .find(|resource_type| type_name(*resource_type) == kind)
+    {
+        Some(ResourceType::Cluster) => Ok(line.flag("cluster")),
+        Some(_) => Ok(line.each(kind, [name])),
+        None => Err(PageError::invalid("Choose a resource type.")),
+    }
+}
+
 fn explain_line(params: &Params) -> Result<CommandLine, PageError> {
     let line = CommandLine::new(
         "acl explain",
         [params.get("principal").trim(), params.get("operation")],
     );
-    let line = match RESOURCE_TYPES
-        .into_iter()
-        .find(|resource_type| type_name(*resource_type) == params.get("type"))
-    {
-        Some(ResourceType::Cluster) => line.flag("cluster"),
-        Some(kind) => line.each(&type_name(kind), [params.get("name").trim()]),
-        None => return Err(PageError::invalid("Choose a resource type.")),
-    };
+    let line = with_resource(line, params.get("type"), params.get("name").trim())?;
     Ok(line.option("from", params.get("from").trim()))
 }
 

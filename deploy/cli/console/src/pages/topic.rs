@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use axum::http::StatusCode;
-use cli_admin::explain::mirrors;
 use cli_admin::explain::tiering::{self, Subject};
+use cli_admin::explain::{mirrors, reasons};
 use cli_client::describe::{PartitionView, TopicView};
 use cli_client::slow_producers;
 use cli_io::terminal::table::{format_bytes, format_ids};
@@ -27,7 +27,7 @@ use crate::ui::table::Table;
 const SLOW_PRODUCERS_MAX: usize = 5;
 
 /// Returns an empty page with a topic's title and tabs.
-pub fn topic_page(name: &str, current_tab: &str) -> Page {
+pub fn topic_page(view: &ClusterView<'_>, name: &str, current_tab: &str) -> Page {
     let tabs = [
         ("Partitions", Href::topic(name)),
         ("Records", Href::records(name)),
@@ -41,11 +41,20 @@ pub fn topic_page(name: &str, current_tab: &str) -> Page {
         .into_iter()
         .map(|(label, href)| (Link::new(label, href), label == current_tab))
         .collect();
-    Page {
+    let mut page = Page {
         tabs,
         ..Page::new("/topics", name)
+    };
+    let dead_letters = view
+        .state
+        .topic_override(name, "errors.deadletterqueue.group.enable");
+    if dead_letters.is_some_and(|value| value.trim().eq_ignore_ascii_case("true")) {
+        page = page.action(
+            "Replay dead letters",
+            Href::new("/change/replay").with("topic", name),
+        );
     }
-    .action(
+    page.action(
         "Produce a record",
         Href::new("/change/record").with("topic", name),
     )
@@ -107,9 +116,13 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     let page = Page {
         badges: topics::state_badge(&topic),
         refresh: Some(LIVE_INTERVAL),
-        ..topic_page(name, "Partitions")
+        ..topic_page(&view, name, "Partitions")
     };
+    let change = |path| Href::new(path).with("topic", name);
     Ok(page
+        .action("Add partitions", change("/change/partitions"))
+        .action("Delete records", change("/change/delete-records"))
+        .action("Delete topic", change("/change/delete-topic"))
         .with(freshness("the topic", &view.state.topics))
         .with(problem(&view, name))
         .with(slow_producers(&view, name))
@@ -124,6 +137,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
 fn problem(view: &ClusterView<'_>, name: &str) -> Option<Markup> {
     let metadata = view.state.metadata.value.as_ref()?;
     let mut explanation = explain::topic(&metadata.image, &metadata.events, name);
+    reasons::keep_own_elections(&mut explanation, name, None);
     if let Some(brokers) = view
         .state
         .status
@@ -176,6 +190,7 @@ fn totals(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
                     .min(),
             ),
         ),
+        ("Records", topics::record_count(view, &topic.name)),
         ("Storage", topics::storage(view, topic)),
         (
             "On disk, all replicas",
@@ -205,17 +220,16 @@ fn groups(view: &ClusterView<'_>, topic: &str, request: &PageRequest) -> Markup 
     let mut groups: Vec<_> = reading.collect();
     groups.sort_by_key(|group| std::cmp::Reverse(group.lag.records));
     let table =
-        group_table(text("No group reads this topic.")).page(request.position("groups"), &groups, group_row);
+        group_table(text("No group reads this topic.")).page(request.position("groups"), &groups, |group| {
+            group_row(view, group)
+        });
     Card::new("groups", "Groups").around([table])
 }
 
 fn partitions(view: &ClusterView<'_>, topic: &TopicView, request: &PageRequest) -> Markup {
     let row = |partition: &PartitionView| {
-        let end = view
-            .state
-            .offsets
-            .partition(&topic.name, partition.partition)
-            .and_then(|history| history.high_watermark);
+        let offsets = view.state.offsets.partition(&topic.name, partition.partition);
+        let size = view.state.sizes.partition_bytes(&topic.name, partition.partition);
         vec![
             link(
                 partition.partition.to_string(),
@@ -237,7 +251,18 @@ fn partitions(view: &ClusterView<'_>, topic: &TopicView, request: &PageRequest) 
             ),
             or_dash((!partition.offline.is_empty()).then(|| format_ids(&partition.offline))),
             or_dash(partition.leader_epoch),
-            or_dash(end.map(format::count)),
+            or_dash(offsets.and_then(|offsets| offsets.log_start).map(format::count)),
+            or_dash(
+                offsets
+                    .and_then(|offsets| offsets.high_watermark)
+                    .map(format::count),
+            ),
+            or_dash(
+                offsets
+                    .and_then(|offsets| offsets.record_count())
+                    .map(format::count),
+            ),
+            or_dash(size.map(format_bytes)),
         ]
     };
     let labels = [
@@ -248,12 +273,17 @@ fn partitions(view: &ClusterView<'_>, topic: &TopicView, request: &PageRequest) 
         "ELR",
         "offline",
         "leader epoch",
+        "log start",
         "high watermark",
+        "records",
+        "size",
     ];
-    let table = Table::new(&labels, Markup::default()).numeric(6..8).page(
+    let table = Table::new(&labels, Markup::default()).numeric(6..11).page(
         request.position("page"),
         &topic.partitions,
         row,
     );
-    Card::new("partitions", "Partitions").around([table])
+    Card::new("partitions", "Partitions")
+        .note("record counts include transaction markers, and offsets that compaction has emptied")
+        .around([table])
 }

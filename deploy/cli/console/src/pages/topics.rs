@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use cli_client::describe::TopicView;
 use cli_io::terminal::table::{format_bytes, pluralize};
+use metadata::security::{Operation, ResourceType};
 use metadata::tiering::INTERNAL_TOPICS;
 
 use super::findings::freshness;
@@ -18,6 +19,19 @@ use crate::ui::markup::{Markup, Tone, badge, link, muted, or_dash, text};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::Card;
 use crate::ui::table::Table;
+
+const LABELS: [&str; 10] = [
+    "topic",
+    "state",
+    "storage",
+    "partitions",
+    "size",
+    "records",
+    "rate",
+    "largest lag",
+    "time behind",
+    "groups",
+];
 
 /// The groups that read a topic, and the one with the largest lag.
 #[derive(Clone, Copy, Debug, Default)]
@@ -41,6 +55,12 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     topics.sort_by_cached_key(|topic| {
         Reverse(match sort {
             "partitions" => topic.partitions.len() as i64,
+            "records" => view
+                .state
+                .offsets
+                .topic(&topic.name)
+                .and_then(|offsets| offsets.record_count)
+                .unwrap_or(-1),
             "size" => size(&view, &topic.name).unwrap_or(0) as i64,
             "rate" => (rate(&view, &topic.name).unwrap_or(0.0) * 1000.0) as i64,
             "lag" => readers_of(topic).lag.records.unwrap_or(-1),
@@ -52,20 +72,17 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     } else {
         "No topic matches the search."
     });
-    let labels = [
-        "topic",
-        "state",
-        "storage",
-        "partitions",
-        "size",
-        "records",
-        "largest lag",
-        "time behind",
-        "groups",
+
+    let keys = [
+        (0, ""),
+        (3, "partitions"),
+        (4, "size"),
+        (5, "records"),
+        (6, "rate"),
+        (7, "lag"),
     ];
-    let keys = [(0, ""), (3, "partitions"), (4, "size"), (5, "rate"), (6, "lag")];
-    let table = Table::new(&labels, empty)
-        .numeric(3..8)
+    let table = Table::new(&LABELS, empty)
+        .numeric(3..9)
         .sortable(&request.here(), sort, &keys);
     let table = table.page(request.position("page"), &topics, |topic| {
         row(&view, topic, readers_of(topic))
@@ -113,6 +130,7 @@ fn row(view: &ClusterView<'_>, topic: &TopicView, readers: Readers<'_>) -> Vec<M
         storage(view, topic),
         text(format::count(topic.partitions.len())),
         or_dash(size(view, &topic.name).map(format_bytes)),
+        record_count(view, &topic.name),
         or_dash(rate(view, &topic.name).map(format::record_rate)),
         lag::records(&readers.lag),
         lag::time_behind(readers.lag.behind),
@@ -141,7 +159,37 @@ pub fn storage(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
         id if image.is_tiered(id) => Some("tiered"),
         _ => Some("classic"),
     };
-    or_dash(view.state.image().and_then(kind))
+    let kind = or_dash(view.state.image().and_then(kind));
+    if is_compacted(view, &topic.name) {
+        Markup::from_iter([kind, badge(Tone::Neutral, "compacted")])
+    } else {
+        kind
+    }
+}
+
+fn is_compacted(view: &ClusterView<'_>, topic: &str) -> bool {
+    let state = &view.state;
+    let policy = state
+        .topic_override(topic, "cleanup.policy")
+        .or(state.default_cleanup_policy.as_deref());
+    state.image().is_some()
+        && policy.is_some_and(|policy| policy.contains("compact"))
+        && view
+            .access
+            .allows(Operation::DescribeConfigs, ResourceType::Topic, topic)
+}
+
+/// Returns the number of a topic's offsets, which is only an upper bound of its records if it is compacted.
+pub fn record_count(view: &ClusterView<'_>, topic: &str) -> Markup {
+    match view
+        .state
+        .offsets
+        .topic(topic)
+        .and_then(|offsets| offsets.record_count)
+    {
+        Some(count @ 1..) if is_compacted(view, topic) => text(format!("≤ {}", format::count(count))),
+        count => or_dash(count.map(format::count)),
+    }
 }
 
 /// Returns the bytes on all replicas and in the object store.

@@ -2,13 +2,13 @@
 
 use cli_admin::status::transactions::{BlockingTransaction, LONG_RUNNING_MS};
 use cli_admin::transaction::outcome::TransactionOutcome;
-use cli_client::transactions::open::OpenTransaction;
+
 use cli_io::terminal::times::format_duration;
 use metadata::security::{Operation, ResourceType};
 
 use super::findings::freshness;
 use super::lag::visible_groups;
-use crate::monitor::groups::GroupPartition;
+
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::format;
 use crate::ui::href::Href;
@@ -17,6 +17,8 @@ use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, notice};
 use crate::ui::table::Table;
 
+/// The next step for a transaction that blocks consumers.
+pub const NEXT_STEP: &str = "end the transaction; `millrace transaction list` shows its producer";
 const GROUPS_MAX: usize = 5;
 
 /// Shows the transactions that `millrace status` shows.
@@ -78,16 +80,14 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             .around([table])]))
 }
 
-/// Returns true if a group has read up to the first record of a transaction. A group that has read further does not use
-/// `read_committed`.
-pub fn is_blocked(partition: &GroupPartition, transaction: &OpenTransaction) -> bool {
-    // A consumer may commit the offset of a transaction marker, which is not a record.
-    let at_start = transaction.start_offset - 1..=transaction.start_offset;
-    (&partition.view.topic, partition.view.partition) == (&transaction.at.topic, transaction.at.partition)
-        && partition
-            .view
-            .committed
-            .is_some_and(|offset| at_start.contains(&offset))
+/// Says what a transaction blocks, and how it ends.
+pub fn blocking_sentence(transaction: &BlockingTransaction, now_ms: i64) -> String {
+    format!(
+        "{}: read_committed consumers cannot pass offset {}, where a transaction is open; it ends {}",
+        transaction.hold.at,
+        transaction.hold.start_offset,
+        transaction.ends.describe(now_ms)
+    )
 }
 
 fn row(view: &ClusterView<'_>, it: &BlockingTransaction) -> Vec<Markup> {
@@ -98,9 +98,8 @@ fn row(view: &ClusterView<'_>, it: &BlockingTransaction) -> Vec<Markup> {
     });
     let waiting = visible_groups(view).filter(|(_, group)| {
         group
-            .partitions
-            .iter()
-            .any(|partition| is_blocked(partition, open))
+            .partition(&open.at.topic, open.at.partition)
+            .is_some_and(|partition| partition.waits_at(open.start_offset))
     });
     let ends = match &it.ends {
         TransactionOutcome::Nobody { command } => {

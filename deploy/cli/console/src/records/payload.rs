@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use cli_io::terminal::escape_control;
+use cli_records::text::is_binary;
 use schema_formats::framing::SchemaId;
 use serde::de::IgnoredAny;
 
@@ -34,7 +35,7 @@ impl Payload {
     /// Keeps at most `limit` bytes.
     pub fn new(bytes: Option<&[u8]>, limit: usize) -> Self {
         let whole = bytes.unwrap_or_default();
-        let is_binary = |text: &str| text.chars().any(|ch| ch.is_control() && !"\n\r\t".contains(ch));
+
         let (format, end) = match str::from_utf8(whole) {
             _ if bytes.is_none() => (PayloadFormat::Null, 0),
             Ok(text) if is_json(text) => (PayloadFormat::Json, text.floor_char_boundary(limit)),
@@ -55,10 +56,22 @@ impl Payload {
         self.bytes.len() < self.size
     }
 
+    /// Returns the whole payload if it is text that is not empty.
+    pub fn exact_text(&self) -> Option<&str> {
+        if self.format == PayloadFormat::Binary
+            || self.schema.is_some()
+            || self.is_truncated()
+            || self.size == 0
+        {
+            return None;
+        }
+        str::from_utf8(&self.bytes).ok()
+    }
+
     /// Returns at most `length` characters on one line.
     pub fn preview(&self, length: usize) -> String {
         let text = match self.format {
-            PayloadFormat::Null => "null".to_owned(),
+            PayloadFormat::Null => String::new(),
             PayloadFormat::Binary => hex(&self.bytes[..self.bytes.len().min(length)]),
             _ => {
                 let start = String::from_utf8_lossy(&self.bytes[..self.bytes.len().min(8 * length)]);
@@ -74,7 +87,7 @@ impl Payload {
     /// Returns the kept bytes on as many lines as they need.
     pub fn formatted(&self) -> String {
         let text = match self.format {
-            PayloadFormat::Null => return "null".to_owned(),
+            PayloadFormat::Null => return String::new(),
             PayloadFormat::Binary => return hex_dump(&self.bytes),
             PayloadFormat::Json => indent_json(&String::from_utf8_lossy(&self.bytes)),
             PayloadFormat::Text => String::from_utf8_lossy(&self.bytes).into_owned(),

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 
 use cli_client::offsets::OffsetSpec;
+use cli_io::parse::parse_timestamp;
+use cli_records::field_filter::FieldFilter;
+use jiff::tz::TimeZone;
 use memchr::memmem;
 use wire::batch::Record;
 
@@ -13,6 +16,8 @@ pub const SCANNED_BYTES_MAX: u64 = 256 << 20;
 /// The number of records on a page, by default and at most.
 pub const DEFAULT_COUNT: usize = 50;
 pub const COUNT_MAX: usize = 500;
+/// A number in this range is a time in ms, from 2001 to 2286. Hardly any partition has such offsets.
+const EPOCH_MILLIS: std::ops::Range<i64> = 1_000_000_000_000..10_000_000_000_000;
 
 /// Where a scan starts, and which of the matching records it keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,19 +31,41 @@ pub enum ScanMode {
 }
 
 impl ScanMode {
-    /// Parses a position as `millrace consume --offset` takes it. A time needs no `@`, and no position means the newest
-    /// records.
+    /// Parses a position as `millrace consume --offset` takes it. A time needs no `@`, `#` marks any number as an
+    /// offset, and no position means the newest records.
     ///
     /// # Errors
     /// Returns a message with the accepted forms.
-    pub fn from_position(text: &str) -> Result<Self, String> {
-        match text.trim() {
-            "" => Ok(Self::Newest),
-            text => text.parse().or_else(|_| format!("@{text}").parse()).map(Self::From).map_err(|_: String| {
-                format!("{text:?} is not a position. Enter `beginning`, an offset, `-100` for the last 100 records of each partition, or a time such as `2026-03-01T14:30` (UTC).")
-            }),
+    pub fn from_position(text: &str, zone: &TimeZone) -> Result<Self, String> {
+        let text = text.trim();
+        if text.is_empty() {
+            return Ok(Self::Newest);
         }
+        if let Some(time_ms) = parse_time(text.trim_start_matches('@'), zone) {
+            return Ok(Self::From(OffsetSpec::Timestamp(time_ms)));
+        }
+        // The pages show offsets with separators.
+        let position = text.trim_start_matches('#').replace(',', "");
+        position.parse().map(Self::From).map_err(|_| {
+format!("{text:?} is not a position. Enter `beginning`, an offset, `-100` for the last 100 records of each \
+                 partition, `-1h` for the last hour, or a time such as `2026-03-01T14:30`.") })
     }
+}
+
+/// Parses a time, which is in `zone` unless it names its own offset.
+fn parse_time(text: &str, zone: &TimeZone) -> Option<i64> {
+    if let Ok(number) = text.parse() {
+        return EPOCH_MILLIS.contains(&number).then_some(number);
+    }
+    let utc_ms = parse_timestamp(text).ok()?;
+    let has_offset = text
+        .split_once(':')
+        .is_some_and(|(_, rest)| rest.contains(['Z', 'z', '+', '-']));
+    if has_offset {
+        return Some(utc_ms);
+    }
+    let local = TimeZone::UTC.to_datetime(jiff::Timestamp::from_millisecond(utc_ms).ok()?);
+    Some(zone.to_timestamp(local).ok()?.as_millisecond().max(0))
 }
 
 /// Text that the parts of a record must contain. An empty text matches everything.
@@ -48,6 +75,8 @@ pub struct RecordFilter {
     pub value: String,
     /// Part of a header's name or value, or `NAME=TEXT` for part of the value of that header.
     pub header: String,
+    /// A field of the value.
+    pub field: Option<FieldFilter>,
 }
 
 impl RecordFilter {
@@ -58,7 +87,13 @@ impl RecordFilter {
 
     /// Returns true if the record matches. The comparison is by bytes, so case matters.
     pub fn matches(&self, record: &Record<'_>) -> bool {
-        contains(record.key, &self.key) && contains(record.value, &self.value) && self.matches_header(record)
+        contains(record.key, &self.key)
+            && contains(record.value, &self.value)
+            && self.matches_header(record)
+            && self
+                .field
+                .as_ref()
+                .is_none_or(|field| field.matches(record.value.unwrap_or_default()))
     }
 
     fn matches_header(&self, record: &Record<'_>) -> bool {
@@ -76,7 +111,7 @@ impl RecordFilter {
 }
 
 fn contains(bytes: Option<&[u8]>, text: &str) -> bool {
-    memmem::find(bytes.unwrap_or_default(), text.as_bytes()).is_some()
+    text.is_empty() || memmem::find(bytes.unwrap_or_default(), text.as_bytes()).is_some()
 }
 
 /// A request for records.
@@ -118,17 +153,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn positions_are_those_of_consume() {
-        let from = |spec| Ok(ScanMode::From(spec));
-        assert_eq!(ScanMode::from_position(" "), Ok(ScanMode::Newest));
-        assert_eq!(ScanMode::from_position("17 "), from(OffsetSpec::Offset(17)));
-        assert_eq!(ScanMode::from_position("-5"), from(OffsetSpec::BeforeLatest(5)));
-        assert_eq!(
-            ScanMode::from_position("1970-01-02 00:00"),
-            from(OffsetSpec::Timestamp(86_400_000))
-        );
+    fn positions_are_those_of_consume_with_times_in_the_chosen_zone() {
+        let zone = TimeZone::get("Europe/Berlin").unwrap();
+        for (text, spec) in [
+            ("1,017 ", OffsetSpec::Offset(1017)),
+            ("-5", OffsetSpec::BeforeLatest(5)),
+            ("1970-01-02 01:00", OffsetSpec::Timestamp(86_400_000)),
+            ("1970-01-02T00:00Z", OffsetSpec::Timestamp(86_400_000)),
+            ("2020-07-01 02:00", OffsetSpec::Timestamp(1_593_561_600_000)),
+            ("1700000000000", OffsetSpec::Timestamp(1_700_000_000_000)),
+            ("#1700000000000", OffsetSpec::Offset(1_700_000_000_000)),
+        ] {
+            assert_eq!(
+                ScanMode::from_position(text, &zone),
+                Ok(ScanMode::From(spec)),
+                "{text}"
+            );
+        }
         assert!(
-            ScanMode::from_position("yesterday")
+            ScanMode::from_position("yesterday", &zone)
                 .unwrap_err()
                 .contains("beginning")
         );
@@ -142,7 +185,7 @@ mod tests {
 
         #[test]
         fn any_text_is_parsed_or_rejected(text in "[-@:,T0-9 a-z]{0,24}") {
-            prop_assert_eq!(ScanMode::from_position(&text) == Ok(ScanMode::Newest), text.trim().is_empty());
+            prop_assert_eq!(ScanMode::from_position(&text, &TimeZone::UTC) == Ok(ScanMode::Newest), text.trim().is_empty());
             prop_assert!(parse_resume(&text).is_none_or(|offsets| offsets.len() <= text.matches(':').count()));
         }
     }

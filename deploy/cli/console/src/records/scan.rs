@@ -1,6 +1,8 @@
 //! Fetches the records of a query, a little with each request, so that the page can show the progress.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use cli_client::TopicLeaders;
@@ -14,15 +16,23 @@ use cli_client::schemas::{NO_REGISTRY, Registry};
 use cli_client::unavailable::no_leader_message;
 use cli_io::error::CliError;
 use cli_records::consume::aborted::AbortedTransactions;
+use cli_records::consume::record::record_timestamp;
+use cli_records::schema_cache::SchemaCache;
 use host::{Clock as _, OsClock};
 use ids::Moment;
-use schema_formats::framing::SchemaId;
-use wire::batch::Batches;
+use schema_formats::framing::{Framed, RecordPart, SchemaId};
+use wire::batch::{Batch, Batches, Record};
 use wire::messages::fetch::PartitionData;
 
-use super::query::{RecordQuery, SCANNED_RECORDS_MAX, ScanMode};
-use super::selection::{Cursor, Selection, TransactionState};
+use super::export::Export;
+use super::query::{RecordQuery, SCANNED_BYTES_MAX, ScanMode};
+use super::record::{ScannedRecord, SelectedRecord, TransactionState};
+use super::selection::{Cursor, Selection};
 
+/// The bytes that a page keeps of its records' values. A page with one record shows the most of it.
+const PAGE_BYTES: usize = 1 << 20;
+/// Limits the memory for a compressed record.
+const RECORD_BYTES_MAX: usize = 32 << 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// A request starts no further fetch after this time.
 const SLICE: Duration = Duration::from_millis(100);
@@ -41,17 +51,19 @@ const EMPTY_FETCH_BACKOFF: Duration = Duration::from_millis(50);
 /// A query in progress.
 #[derive(Debug)]
 pub struct Scan {
-    pub selection: Selection,
+    pub selection: Selection<SelectedRecord>,
     /// The reasons why partitions could not be read.
     pub problems: BTreeMap<i32, String>,
     /// The partitions that have reached an open transaction, with their last stable offsets.
     pub blocked: BTreeMap<i32, i64>,
     /// The records that a tail has left out because it could not keep up.
     pub skipped: i64,
-    /// True if a search for the newest records leaves out older ones.
-    pub is_windowed: bool,
+
     /// The reason why records that name a schema are shown and searched as bytes.
     pub schema_problem: Option<String>,
+    /// An export gets every match instead of the page, and has no limit.
+    export: Option<Export>,
+    schemas: SchemaCache,
     query: RecordQuery,
     brokers: BrokerFanOut,
     topic: TopicLeaders,
@@ -65,18 +77,23 @@ impl Scan {
     ///
     /// # Errors
     /// Fails if no broker responds, or the topic or the partition does not exist or is not authorized.
-    pub async fn start(conn_config: &ConnectionConfig, query: RecordQuery) -> Result<Self, CliError> {
+    pub async fn start(
+        conn_config: &ConnectionConfig,
+        query: RecordQuery,
+        export: Option<Export>,
+    ) -> Result<Self, CliError> {
         let mut brokers = BrokerFanOut::connect(conn_config, REQUEST_TIMEOUT).await?;
         let topic = brokers.cluster.topic(&query.topic).await?;
         query
             .partition
             .map_or(Ok(()), |only| topic.check_partition(only))?;
         let mut scan = Self {
-            selection: Selection::new(&query, BTreeMap::new()),
+            selection: Selection::new(query.mode, query.count),
             problems: BTreeMap::new(),
             blocked: BTreeMap::new(),
             skipped: 0,
-            is_windowed: false,
+            export,
+            schemas: SchemaCache::default(),
             schema_problem: None,
             query,
             brokers,
@@ -98,32 +115,58 @@ impl Scan {
         let partitions: Vec<i32> = self.topic.leaders.keys().copied().filter(is_wanted).collect();
         let spec = match self.query.mode {
             ScanMode::From(spec) => spec,
-            ScanMode::Tail => OffsetSpec::Latest,
-            ScanMode::Newest if self.query.filter.is_empty() => {
-                // Transaction markers take up offsets too.
-                OffsetSpec::BeforeLatest(2 * self.query.count as i64)
-            }
-            ScanMode::Newest => {
-                OffsetSpec::BeforeLatest(SCANNED_RECORDS_MAX as i64 / partitions.len().max(1) as i64)
-            }
+            ScanMode::Newest | ScanMode::Tail => OffsetSpec::Latest,
         };
         for (partition, range) in
             offsets::try_resolve(&mut self.brokers.cluster, &self.topic, &partitions, spec).await?
         {
             match range {
-                Ok(range) => self.add_cursor(partition, range),
+                Ok(offsets) => {
+                    self.selection
+                        .add_partition(partition, self.range(partition, offsets), partitions.len())
+                }
                 Err(reason) => drop(self.problems.insert(partition, reason)),
             }
         }
         Ok(())
     }
 
-    fn add_cursor(&mut self, partition: i32, range: PartitionOffsets) {
-        let start = self.query.resume.get(&partition).unwrap_or(&range.resolved);
-        let start = range.start.max(range.end.min(*start));
-        self.is_windowed |= self.query.mode == ScanMode::Newest && range.start < start;
-        let end = if self.is_tail() { i64::MAX } else { range.end };
-        self.selection.cursors.insert(partition, Cursor::new(start, end));
+    fn range(&self, partition: i32, offsets: PartitionOffsets) -> Range<i64> {
+        let clamp = |offset: i64| offsets.start.max(offsets.end.min(offset));
+        let position = clamp(*self.query.resume.get(&partition).unwrap_or(&offsets.resolved));
+        let only_offset = self.export.as_ref().and_then(|export| export.only_offset);
+        match self.query.mode {
+            ScanMode::Newest => offsets.start..position,
+            ScanMode::From(_) => position..clamp(only_offset.unwrap_or(i64::MAX).saturating_add(1)),
+            ScanMode::Tail => position..i64::MAX,
+        }
+    }
+
+    /// Reads to the end, for an export.
+    ///
+    /// # Errors
+    /// A partition cannot be read, so the export is incomplete.
+    pub async fn finish(mut self) -> Result<(), CliError> {
+        while self.problems.is_empty() && !self.is_finished() {
+            self.fetch_round().await;
+        }
+        if let Some((_, reason)) = self.problems.pop_first() {
+            return Err(CliError::Failed(reason));
+        }
+        match self.export {
+            Some(export) => export.finish().await,
+            None => Ok(()),
+        }
+    }
+
+    fn is_at_limit(&self) -> bool {
+        self.export.is_none() && self.selection.is_at_limit()
+    }
+
+    fn is_unstable(&self, partition: i32, offset: i64) -> bool {
+        self.blocked
+            .get(&partition)
+            .is_some_and(|stable_end| *stable_end <= offset)
     }
 
     fn is_tail(&self) -> bool {
@@ -132,10 +175,10 @@ impl Scan {
 
     /// Returns true if nothing more will be read.
     pub fn is_finished(&self) -> bool {
-        !self.is_tail() && (self.selection.is_at_limit() || self.readable().next().is_none())
+        !self.is_tail() && (self.is_at_limit() || self.readable().next().is_none())
     }
 
-    fn readable(&self) -> impl Iterator<Item = (i32, &Cursor)> {
+    fn readable(&self) -> impl Iterator<Item = (i32, &Cursor<SelectedRecord>)> {
         let open = self
             .selection
             .cursors
@@ -205,7 +248,7 @@ impl Scan {
         self.empty_fetches += 1;
         tokio::time::sleep(EMPTY_FETCH_BACKOFF).await;
         if EMPTY_FETCHES_MAX <= self.empty_fetches {
-            let reason = |(partition, cursor): (i32, &Cursor)| {
+            let reason = |(partition, cursor): (i32, &Cursor<SelectedRecord>)| {
                 (
                     partition,
                     format!(
@@ -223,7 +266,7 @@ impl Scan {
         let wants_blocked = isolation == IsolationLevel::ReadUncommitted;
         let mut by_leader: BTreeMap<Option<i32>, BTreeMap<i32, i64>> = BTreeMap::new();
         for (partition, cursor) in self.readable() {
-            if self.is_tail() || self.blocked.contains_key(&partition) == wants_blocked {
+            if self.is_tail() || self.is_unstable(partition, cursor.position) == wants_blocked {
                 by_leader
                     .entry(self.topic.leader(partition))
                     .or_default()
@@ -235,13 +278,16 @@ impl Scan {
                 .insert(partition, no_leader_message(&self.topic.name, partition));
         }
         let topic = &self.topic;
+        let cursors = &self.selection.cursors;
         let round = self.selection.round as usize;
         let send = async |leader, client: &mut Client| {
             let mut request = fetch_request(topic, &by_leader[&Some(leader)], isolation, LIMITS);
-            // Only the first partitions are served when the response fills up, so they take turns in a tail.
+            // Only the first partitions are served when the response fills up, so they take turns in a tail,
+            // and those that may have the newest records come first in a backward search.
             let partitions = &mut request.topics[0].partitions;
             let first = round % partitions.len();
             partitions.rotate_left(first);
+            partitions.sort_by_key(|fetched| Reverse(cursors[&fetched.partition].ceiling_ms));
             let (_, response) = client.call(FETCH_VERSION, &request).await?;
             check_error(response.error_code, None, &topic.name).map(|()| response.responses)
         };
@@ -286,50 +332,116 @@ impl Scan {
         };
         let is_blocked = (0..=position).contains(&data.last_stable_offset)
             && data.last_stable_offset < data.high_watermark;
-        self.blocked.remove(&partition);
-        self.blocked
-            .extend(is_blocked.then_some((partition, data.last_stable_offset)));
+        if is_blocked {
+            self.blocked.insert(partition, data.last_stable_offset);
+        } else if self.is_unstable(partition, position) {
+            self.blocked.remove(&partition);
+        }
         if !is_stable && !is_blocked {
             return Ok(());
         }
         let mut aborted = AbortedTransactions::from_response(data);
         let mut is_empty = true;
         for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()) {
-            let corrupt =
-                |error| CliError::Failed(format!("{what} cannot be read after offset {position}: {error}"));
-            let batch = batch.map_err(corrupt)?;
+            let batch = batch.map_err(|error| self.corrupt(partition, position, error))?;
             let state = match (is_stable, aborted.is_aborted(&batch.header)) {
                 (false, _) => TransactionState::Pending,
                 (true, true) => TransactionState::Aborted,
                 (true, false) => TransactionState::Committed,
             };
             let transaction = batch.header.attributes.is_transactional().then_some(state);
-            while let Some(id) = self
-                .selection
-                .read_batch(partition, &batch, transaction)
-                .map_err(corrupt)?
-            {
-                self.load_schema(id).await;
-            }
+            self.read_batch(partition, &batch, transaction).await?;
             is_empty = false;
-            if self.selection.is_at_limit() || !self.selection.cursors[&partition].is_open() {
+            if self.is_at_limit() || !self.selection.cursors[&partition].is_open() {
                 break;
             }
         }
+        self.selection.move_window(partition);
         if self.is_tail() && !is_empty {
             self.skip_backlog(partition, data.last_stable_offset);
+        }
+        // All pages share this thread.
+        tokio::task::yield_now().await;
+        Ok(())
+    }
+
+    async fn read_batch(
+        &mut self,
+        partition: i32,
+        batch: &Batch,
+        transaction: Option<TransactionState>,
+    ) -> Result<(), CliError> {
+        let header = &batch.header;
+        let stream = batch
+            .check()
+            .and_then(|_| batch.stream(SCANNED_BYTES_MAX as usize));
+        let mut stream = stream
+            .map_err(|error| self.corrupt(partition, header.base_offset, error))?
+            .with_max_record_size(RECORD_BYTES_MAX);
+        while let Some(next) = stream.next_with_bytes()
+            && !header.attributes.is_control()
+        {
+            let (raw, bytes) = next.map_err(|error| self.corrupt(partition, header.base_offset, error))?;
+            let offset = header.base_offset.saturating_add(raw.offset_delta.into());
+            let timestamp = record_timestamp(header, raw.timestamp_delta);
+            let Some(key) = self.selection.advance(partition, offset, timestamp, bytes.len()) else {
+                continue;
+            };
+            let json = [
+                self.decode(&raw, RecordPart::Key).await,
+                self.decode(&raw, RecordPart::Value).await,
+            ];
+            let record = ScannedRecord {
+                partition,
+                offset,
+                timestamp,
+                transaction,
+                raw,
+                json,
+            };
+            if !self.query.filter.matches(&record.decoded()) {
+                continue;
+            }
+            match &mut self.export {
+                Some(export) => export.write(&self.topic.name, &record).await?,
+                None => self
+                    .selection
+                    .offer(key, record.select(PAGE_BYTES / self.query.count)),
+            }
+        }
+        if let Some(cursor) = self.selection.cursors.get_mut(&partition) {
+            cursor.skip_to(header.last_offset().saturating_add(1));
         }
         Ok(())
     }
 
+    fn corrupt(&self, partition: i32, offset: i64, error: impl std::fmt::Display) -> CliError {
+        CliError::Failed(format!(
+            "{}-{partition} cannot be read after offset {offset}: {error}",
+            self.topic.name
+        ))
+    }
+
+    async fn decode(&mut self, record: &Record<'_>, part: RecordPart) -> Option<(SchemaId, String)> {
+        let headers = record.headers.map(|header| (header.key, header.value));
+        let framed = Framed::find(part, part.select(record.key, record.value)?, headers)?;
+        if self.schemas.lacks(framed.id) {
+            Box::pin(self.load_schema(framed.id)).await;
+        }
+        Some((framed.id, self.schemas.decode(framed).ok()?))
+    }
+
     async fn load_schema(&mut self, id: SchemaId) {
-        let schemas = &mut self.selection.schemas;
-        if let Err(error) = schemas.load(&mut Registry(self.brokers.cluster.any()), id).await {
+        if let Err(error) = self
+            .schemas
+            .load(&mut Registry(self.brokers.cluster.any()), id)
+            .await
+        {
             let reason = error.to_string();
             if reason != NO_REGISTRY {
                 self.schema_problem = Some(format!("Records with schema {id} are not decoded: {reason}"));
             }
-            schemas.give_up(id, reason);
+            self.schemas.give_up(id, reason);
         }
     }
 

@@ -1,8 +1,12 @@
 //! Forms.
 
 use askama::Template;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
-use super::markup::Markup;
+use super::markup::{self, Markup};
+
+/// A parameter with this suffix has the percent-encoded value of the field without it.
+pub const ENCODED_SUFFIX: &str = ".encoded";
 
 /// The kind of a field.
 #[derive(Debug)]
@@ -44,6 +48,25 @@ impl Field {
     /// Creates a field that the user does not see.
     pub fn hidden(name: &'static str, value: &str) -> Self {
         Self::new(name, "", value).control(Control::Hidden)
+    }
+
+    /// Keeps the value of a field without showing it.
+    pub fn hide(self) -> Self {
+        Self {
+            label: "",
+            control: Control::Hidden,
+            ..self
+        }
+    }
+
+    /// Encodes a value that a browser would change. A name without its line break belongs to another resource.
+    fn encoded_value(&self) -> Option<String> {
+        const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
+        let is_changed = match self.control {
+            Control::Lines | Control::Hidden => self.value.contains(['\r', '\0']),
+            _ => self.value.contains(char::is_control),
+        };
+        is_changed.then(|| utf8_percent_encode(&self.value, ESCAPED).to_string())
     }
 
     /// Sets the kind of the field.

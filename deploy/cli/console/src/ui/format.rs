@@ -1,6 +1,8 @@
 //! Formats numbers and times for the pages.
 
-use chrono::DateTime;
+use cli_io::terminal::table::{format_bytes, pluralize};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
 
 /// Formats a count with separators: `1,234,567`.
 pub fn count(number: impl ToString) -> String {
@@ -52,29 +54,62 @@ pub fn millis(ms: f64) -> String {
 
 /// Formats ms since 1970 as a UTC time in whole seconds.
 pub fn time(ms: i64) -> String {
-    format_time(ms, "%F %T")
+    format_time(ms, "%F %T", &TimeZone::UTC)
 }
 
-/// Formats ms since 1970 as a UTC time with milliseconds.
-pub fn precise_time(ms: i64) -> String {
-    format_time(ms, "%F %T%.3f")
+/// Formats ms since 1970 as a local time with milliseconds.
+pub fn precise_time(ms: i64, zone: &TimeZone) -> String {
+    format_time(ms, "%F %T%.3f", zone)
+}
+
+/// Formats ms since 1970 as in RFC 3339, with the offset of the zone.
+pub fn zoned_time(ms: i64, zone: &TimeZone) -> String {
+    format_time(ms, "%FT%T%.3f%:z", zone)
 }
 
 /// Formats ms since 1970 as a UTC time of day.
 pub fn time_of_day(ms: i64) -> String {
-    format_time(ms, "%T")
+    format_time(ms, "%T", &TimeZone::UTC)
 }
 
-fn format_time(ms: i64, pattern: &str) -> String {
-    let at = if 0 <= ms {
-        DateTime::from_timestamp_millis(ms)
-    } else {
-        None
+fn format_time(ms: i64, pattern: &str, zone: &TimeZone) -> String {
+    match Timestamp::from_millisecond(ms) {
+        Ok(time) if 0 <= ms => time.to_zoned_datetime(zone.clone()).strftime(pattern).to_string(),
+        _ => format!("{ms} ms"),
+    }
+}
+
+/// Puts the value of a key that counts time or bytes into words, such as `7 days`.
+pub fn config_value(key: &str, value: &str) -> Option<String> {
+    const UNITS: [(i64, &str); 4] = [
+        (86_400_000, "day"),
+        (3_600_000, "hour"),
+        (60_000, "minute"),
+        (1000, "second"),
+    ];
+    let number: i64 = value.trim().parse().ok()?;
+    let is_retention = key.contains("retention.");
+    if number == i64::MAX || (is_retention && number == -1) {
+        return Some("unlimited".to_owned());
+    }
+    if is_retention && number == -2 {
+        return Some("as the total retention".to_owned());
+    }
+    let unit_ms = match key.rsplit('.').next()? {
+        "bytes" if 1024 <= number => return Some(format_bytes(number as u64)),
+        "ms" => 1,
+        "seconds" => 1000,
+        "minutes" => 60_000,
+        "hours" => 3_600_000,
+        _ => return None,
     };
-    at.map_or_else(
-        || format!("{ms} ms"),
-        |at| at.naive_utc().format(pattern).to_string(),
-    )
+    let millis = number.checked_mul(unit_ms)?;
+    let (length, name) = UNITS.into_iter().find(|(length, _)| *length <= millis)?;
+    if millis % length == 0 {
+        Some(pluralize(millis / length, name))
+    } else {
+        Some(format!("{:.1} {name}s", millis as f64 / length as f64))
+    }
 }
 
 /// Capitalizes a message of the CLI.
@@ -91,6 +126,20 @@ pub fn sentence(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn config_values_are_worded_by_the_unit_of_their_key() {
+        for (key, value, expected) in [
+            ("retention.ms", "604800000", Some("7 days")),
+            ("log.retention.hours", "36", Some("1.5 days")),
+            ("retention.bytes", "-1", Some("unlimited")),
+            ("segment.bytes", "1073741824", Some("1.0 GiB")),
+            ("flush.ms", "0", None),
+            ("num.partitions", "60000", None),
+        ] {
+            assert_eq!(config_value(key, value).as_deref(), expected, "{key}");
+        }
+    }
 
     #[test]
     fn numbers_are_grouped_or_shortened() {

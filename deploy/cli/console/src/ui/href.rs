@@ -45,7 +45,15 @@ impl Href {
     pub fn records_at(topic: &str, partition: i32, offset: i64) -> Self {
         Self::records(topic)
             .with("partition", partition)
-            .with("from", offset)
+            .with("from", format!("#{offset}"))
+    }
+
+    /// Returns the link to a page or a form about one record.
+    pub fn record(path: &str, topic: &str, partition: i32, offset: i64) -> Self {
+        Self::new(path)
+            .with("topic", topic)
+            .with("partition", partition)
+            .with("offset", offset)
     }
 
     /// Returns the link to the configuration of a resource, such as `topic:orders`.

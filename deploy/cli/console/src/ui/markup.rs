@@ -132,6 +132,11 @@ pub fn muted(text: &str) -> Markup {
     span("muted", text)
 }
 
+/// Returns a remark on a line of its own.
+pub fn caption(text: &str) -> Markup {
+    span("muted caption", text)
+}
+
 /// Returns the text, or a dash if there is none.
 pub fn or_dash(value: Option<impl ToString>) -> Markup {
     value.map_or_else(|| muted("–"), text)

@@ -15,7 +15,7 @@ use super::panels::notice;
 pub const LIVE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The content of a page.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Page {
     pub status: StatusCode,
     /// The path of the navigation entry that the page belongs to.
@@ -29,6 +29,8 @@ pub struct Page {
     pub blocks: Vec<Markup>,
     /// The time after which the page updates itself.
     pub refresh: Option<Duration>,
+    /// The ID of the dry run that the page offers to confirm.
+    pub preview: Option<String>,
 }
 
 impl Page {
@@ -121,6 +123,7 @@ pub struct SessionInfo {
     pub user: Option<String>,
     pub csrf_token: String,
     pub cluster_id: String,
+    pub cluster_name: String,
     pub is_read_only: bool,
 }
 
@@ -135,11 +138,12 @@ pub struct Layout<'a> {
 
 impl Layout<'_> {
     /// The entries of the main navigation, with their paths.
-    const SECTIONS: [(&'static str, &'static str); 8] = [
+    const SECTIONS: [(&'static str, &'static str); 9] = [
         ("Overview", "/"),
         ("Topics", "/topics"),
         ("Schemas", "/schemas"),
         ("Groups", "/groups"),
+        ("Clients", "/clients"),
         ("Transactions", "/transactions"),
         ("Mirrors", "/mirrors"),
         ("Security", "/security"),

@@ -30,6 +30,8 @@ enum Panel<'a> {
     Stats { items: Vec<(&'a str, Markup)> },
     #[template(block = "columns")]
     Columns { items: Vec<Markup> },
+    #[template(block = "buttons")]
+    Buttons { forms: Markup },
     #[template(block = "paragraph")]
     Paragraph { text: Markup },
     #[template(block = "command")]
@@ -97,6 +99,13 @@ pub fn stats(items: Vec<(&str, Markup)>) -> Markup {
 pub fn columns(items: impl IntoIterator<Item = Markup>) -> Markup {
     Markup::of(&Panel::Columns {
         items: items.into_iter().collect(),
+    })
+}
+
+/// Places forms that are only buttons in a row. The first is the main one.
+pub fn buttons(forms: impl IntoIterator<Item = Markup>) -> Markup {
+    Markup::of(&Panel::Buttons {
+        forms: forms.into_iter().collect(),
     })
 }
 

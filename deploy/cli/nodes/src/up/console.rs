@@ -16,11 +16,12 @@ pub fn start(plan: &ClusterPlan, conn_config: &ConnectionConfig, port: u16) -> O
         .iter()
         .filter(|node| node.role == Role::Controller)
         .map(|node| node.address.clone());
-    let settings = ConsoleSettings::local(
+    let mut settings = ConsoleSettings::local(
         conn_config.clone(),
         plan.client_properties(),
         controllers.collect(),
     );
+    settings.cluster_name = Some("local".to_owned());
     let bind = |port| net::bind(Some("127.0.0.1"), port).and_then(BoundSockets::listen_early);
     let sockets = bind(port)
         .or_else(|_| bind(0))

@@ -51,10 +51,14 @@ pub struct ConsumeArgs {
     #[arg(short, long = "partition", value_name = "N")]
     pub partitions: Vec<CommaList<i32>>,
     /// Start position: beginning, end, OFFSET, -COUNT records before the end, a duration ago such as -1h, @MILLISECONDS
-    /// since 1970, or @2026-03-01T14:30 (UTC). With --group, it applies only to partitions without a committed offset
-    /// [default: end, or beginning with --until]
+    /// since 1970, or @2026-03-01T14:30 (UTC). With --group, it applies only to partitions without a committed offset.
+    /// With --until, the default is the beginning.
     #[arg(short, long, value_name = "POSITION", allow_hyphen_values = true, value_parser = parse_start)]
-    pub offset: Option<OffsetSpec>,
+    #[arg(
+        default_value = "end",
+        default_value_if("until", clap::builder::ArgPredicate::IsPresent, "beginning")
+    )]
+    pub offset: OffsetSpec,
     /// Exit before this position, which has the forms of --offset, or at the end if that comes first.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
     pub until: Option<OffsetSpec>,
@@ -85,10 +89,10 @@ pub struct ConsumeArgs {
 impl ConsumeArgs {
     /// Returns the start position.
     pub const fn start(&self) -> OffsetSpec {
-        match self.offset {
-            Some(offset) => offset,
-            None if self.from_beginning || self.until.is_some() => OffsetSpec::Earliest,
-            None => OffsetSpec::Latest,
+        if self.from_beginning {
+            OffsetSpec::Earliest
+        } else {
+            self.offset
         }
     }
 

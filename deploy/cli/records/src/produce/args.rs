@@ -81,7 +81,7 @@ pub struct ProduceArgs {
     pub value: Option<String>,
     /// Write a null value, which deletes its key from a compacted topic: once for --key, or with --key-separator for each
     /// line whose value is empty.
-    #[arg(short = 'Z', long, requires = "keys", conflicts_with = "value")]
+    #[arg(long, requires = "keys", conflicts_with = "value")]
     pub tombstone: bool,
     /// Write one record with the key, value and headers of this record, instead of reading standard input.
     #[arg(long, value_name = "TOPIC:PARTITION:OFFSET", conflicts_with_all = INPUT_OPTIONS,

@@ -15,11 +15,13 @@ use cli_client::groups::{self, GroupDescription};
 use cli_client::share_groups::{self, SharePartition};
 use cli_io::address::Address;
 use cli_io::error::CliError;
+use cli_io::terminal::shell_operand;
 use metadata::explain::{Explanation, Finding, Health};
 use serde::Serialize;
 use wire::messages::share_group_describe::DescribedGroup;
 
 use causes::RebalanceCause;
+pub use share::is_stalled;
 
 /// Timeout for describing a group.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);
@@ -94,7 +96,14 @@ async fn add_report(
     name: &str,
     description: &GroupDescription,
 ) -> GroupReport {
-    let mut report = add_description(explanation, name, description);
+    let state_index = explanation.causes.len();
+    let mut report = add_description(explanation, description);
+    if description.state() == "Stable" {
+        explanation.causes[state_index].text += &format!(
+            "; run `millrace group describe {}` to see the lag",
+            shell_operand(name)
+        );
+    }
     let GroupDescription::Share(group) = description else {
         return report;
     };
@@ -127,13 +136,9 @@ pub fn add_share_partitions(
 }
 
 /// Adds the group's state, and the causes of its rebalance.
-pub fn add_description(
-    explanation: &mut Explanation,
-    name: &str,
-    description: &GroupDescription,
-) -> GroupReport {
+pub fn add_description(explanation: &mut Explanation, description: &GroupDescription) -> GroupReport {
     let causes = causes::causes(description);
-    let (state, default_step) = sentences::state(name, description);
+    let (state, default_step) = sentences::state(description);
     let mut lines = vec![state];
     lines.extend(causes.iter().take(SENTENCES_MAX).map(sentences::cause));
     if SENTENCES_MAX < causes.len() {

@@ -1,14 +1,14 @@
 //! Puts a group's state and the causes of a rebalance into words. Does no I/O.
 
 use cli_client::groups::{GroupDescription, PartitionSet, format_partitions};
-use cli_io::terminal::shell_quote;
+
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_duration;
 
 use super::causes::{AwaitedMember, RebalanceCause, reported};
 
 /// Returns a sentence about the group's state, and the next step if no cause gives a better one.
-pub fn state(name: &str, description: &GroupDescription) -> (String, Option<&'static str>) {
+pub fn state(description: &GroupDescription) -> (String, Option<&'static str>) {
     let count = pluralize(description.member_count(), "member");
     let (text, next) = match description.state() {
         "Empty" | "Dead" => (
@@ -40,13 +40,7 @@ pub fn state(name: &str, description: &GroupDescription) -> (String, Option<&'st
             ),
             "wait: the rebalance advances with each heartbeat of a member",
         ),
-        other => {
-            let command = format!("millrace group describe {}", shell_quote(name));
-            return (
-                format!("the group is {other} with {count}; run `{command}` to see the lag"),
-                None,
-            );
-        }
+        other => return (format!("the group is {other} with {count}"), None),
     };
     (text, Some(next))
 }

@@ -42,8 +42,8 @@ pub fn explain(
     )
 }
 
-/// A full window is normal while all of its records are being worked on.
-fn is_stalled(in_flight: &InFlight) -> bool {
+/// Returns true if a few records keep the window full. A full window is normal while all are being worked on.
+pub fn is_stalled(in_flight: &InFlight) -> bool {
     in_flight.is_window_full
         && in_flight.acquired + in_flight.available < in_flight.complete + in_flight.archiving
 }

@@ -49,7 +49,7 @@ fn explain(description: &GroupDescription) -> (Vec<String>, Option<String>) {
         causes: Vec::new(),
         next_step: None,
     };
-    add_description(&mut explanation, "g", description);
+    add_description(&mut explanation, description);
     (
         explanation.causes.into_iter().map(|cause| cause.text).collect(),
         explanation.next_step,

@@ -8,10 +8,12 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::ops::Range;
 
 use cli_io::error::CliError;
+use cli_records::consume::record::record_timestamp;
+use cli_records::range::batches::{BatchReader, ReadBatch};
 use partition_log::mirrored_header;
 use wire::batch::{BatchError, BatchHeader};
 
-use crate::mirror::reader::{BatchReader, DECOMPRESSED_BYTES_MAX, ReadBatch, timestamp_of};
+const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;
 
 /// The ranges that a result lists.
 const DIFFERENCES_MAX: usize = 10;
@@ -156,7 +158,7 @@ fn digests(read: Option<&ReadBatch>) -> Result<BTreeMap<i64, Digest>, BatchError
     let body = batch.body(DECOMPRESSED_BYTES_MAX)?;
     for record in batch.records(&body) {
         let record = record?;
-        let timestamp = timestamp_of(header, &record);
+        let timestamp = record_timestamp(header, record.timestamp_delta);
         let headers: Vec<_> = record.headers.map(|header| (header.key, header.value)).collect();
         let digest = Digest {
             content: hash((timestamp, record.key, record.value, headers, is_aborted)),

@@ -15,12 +15,13 @@ use cli_io::parse::flatten_lists;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_records::range::batches::BatchReader;
 use futures::future::try_join_all;
 use serde::Serialize;
 
 use self::comparison::Comparison;
 use super::args::{VerifyArgs, connect};
-use super::reader::BatchReader;
+
 use super::source::{at_source, check_cluster_id};
 
 /// The number of partitions that are read at once.

@@ -1,15 +1,17 @@
 //! Runs the command of a change, or its dry run, with the user's credentials.
 
+use cli_admin::acl::{self, AclCommand};
 use cli_admin::config::ConfigCommand;
 use cli_admin::config::set::{self, ApplyMode};
 use cli_admin::config::target::ConfigTarget;
-use cli_admin::group::{GroupCommand, reset};
-use cli_admin::topic::{TopicCommand, create};
+use cli_admin::group::{self, GroupCommand, reset};
+use cli_admin::topic::{TopicCommand, alter, create, delete, delete_records};
 use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_io::error::CliError;
 use cli_records::produce::single;
+use cli_records::replay::replay;
 
 use crate::command_line::FormCommand;
 use crate::ui::href::Href;
@@ -36,13 +38,13 @@ pub async fn execute(conn_config: &ConnectionConfig, command: FormCommand) -> Re
     let mut warn =
         |warning: &str| blocks.extend((blocks.len() < WARNINGS_MAX).then(|| notice(Tone::Warning, warning)));
     let (result, subject) = match command {
-        FormCommand::Topic(TopicCommand::Create(args)) => {
-            let created = create::create(&mut Client::connect(conn_config).await?, &args, &mut warn).await?;
-            (
-                paragraphs([create::created_line(&created)]),
-                Link::new("Open the topic", Href::topic(&args.name)),
-            )
-        }
+        FormCommand::Topic(command) => change_topic(conn_config, command, &mut warn).await?,
+        FormCommand::Group(command) => change_group(conn_config, command, &mut warn).await?,
+        FormCommand::Acl(command) => change_acls(conn_config, command, &mut warn).await?,
+        FormCommand::Replay(args) => (
+            paragraphs(replay(conn_config, &args, &mut warn).await?.lines()),
+            Link::new("Open the groups", Href::new("/groups")),
+        ),
         FormCommand::Config(ConfigCommand::Set {
             target,
             change,
@@ -78,8 +80,51 @@ pub async fn execute(conn_config: &ConnectionConfig, command: FormCommand) -> Re
                 ),
             )
         }
-        FormCommand::Group(GroupCommand::ResetOffsets(args)) => {
-            let resets = reset::reset(&mut Cluster::connect(conn_config).await?, &args, &mut warn).await?;
+
+        _ => unreachable!("no form builds another command"),
+    };
+    blocks.push(result);
+    Ok(Outcome { blocks, subject })
+}
+
+async fn change_topic(
+    conn_config: &ConnectionConfig,
+    command: TopicCommand,
+    warn: &mut dyn FnMut(&str),
+) -> Result<(Markup, Link), CliError> {
+    let open = |name| Link::new("Open the topic", Href::topic(name));
+    let (lines, subject) = match &command {
+        TopicCommand::Create(args) => {
+            let created = create::create(&mut Client::connect(conn_config).await?, args, warn).await?;
+            (vec![create::created_line(&created)], open(&args.name))
+        }
+        TopicCommand::Alter(args) => (
+            alter::alter(conn_config, args, warn).await?.lines(),
+            open(&args.name),
+        ),
+        TopicCommand::DeleteRecords(args) => (
+            delete_records::delete_records(conn_config, args, warn)
+                .await?
+                .lines(),
+            open(&args.name),
+        ),
+        TopicCommand::Delete(args) => (
+            delete::delete(conn_config, args, warn).await?.lines(),
+            Link::new("Open the topics", Href::new("/topics")),
+        ),
+        _ => unreachable!("no form builds another command"),
+    };
+    Ok((paragraphs(lines), subject))
+}
+
+async fn change_group(
+    conn_config: &ConnectionConfig,
+    command: GroupCommand,
+    warn: &mut dyn FnMut(&str),
+) -> Result<(Markup, Link), CliError> {
+    Ok(match command {
+        GroupCommand::ResetOffsets(args) => {
+            let resets = reset::reset(&mut Cluster::connect(conn_config).await?, &args, warn).await?;
             let rows = resets
                 .iter()
                 .map(|offset_reset| reset::row(offset_reset).into_iter().map(text).collect());
@@ -90,10 +135,28 @@ pub async fn execute(conn_config: &ConnectionConfig, command: FormCommand) -> Re
                 Link::new("Open the group", Href::group(&args.group)),
             )
         }
+        GroupCommand::Delete(args) => (
+            paragraphs(group::delete::delete(conn_config, &args, warn).await?.lines()),
+            Link::new("Open the groups", Href::new("/groups")),
+        ),
+        _ => unreachable!("no form builds another command"),
+    })
+}
+
+async fn change_acls(
+    conn_config: &ConnectionConfig,
+    command: AclCommand,
+    warn: &mut dyn FnMut(&str),
+) -> Result<(Markup, Link), CliError> {
+    let lines = match command {
+        AclCommand::Add(args) => acl::add::add(conn_config, &args, warn).await?.lines(),
+        AclCommand::Remove(args) => acl::remove::remove(conn_config, &args, warn).await?.lines(),
         _ => unreachable!("no form builds another command"),
     };
-    blocks.push(result);
-    Ok(Outcome { blocks, subject })
+    Ok((
+        paragraphs(lines),
+        Link::new("Open the ACLs", Href::new("/security")),
+    ))
 }
 
 fn paragraphs(lines: impl IntoIterator<Item = String>) -> Markup {

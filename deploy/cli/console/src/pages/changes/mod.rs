@@ -1,24 +1,48 @@
 //! Changes. A form leads to a dry run, and only the command of that dry run can be confirmed.
 
+mod acls;
+mod configs;
 mod execute;
-mod forms;
+mod form;
+mod groups;
+mod records;
+mod topics;
 
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use cli_admin::group::GroupCommand;
 
 use crate::command_line::{CommandLine, FormCommand};
 use crate::request::{PageRequest, Params, within};
+use crate::sessions::Preview;
 use crate::ui::form::{Field, post_form};
 use crate::ui::markup::{Markup, Tone, link, muted};
 use crate::ui::page::{Page, PageError};
-use crate::ui::panels::{Card, banner, paragraph};
+use crate::ui::panels::{Card, banner, buttons, notice, paragraph};
 use execute::{execute, secret_key};
-use forms::{ChangeForm, FORMS};
+use form::ChangeForm;
+
+const FORMS: [ChangeForm; 12] = [
+    topics::CREATE,
+    topics::ADD_PARTITIONS,
+    topics::DELETE_RECORDS,
+    topics::DELETE,
+    configs::SET,
+    records::PRODUCE,
+    records::RESEND,
+    records::REPLAY,
+    groups::RESET_OFFSETS,
+    groups::DELETE,
+    acls::CREATE,
+    acls::DELETE,
+];
 
 const DRY_RUN_TIMEOUT: Duration = Duration::from_secs(15);
 /// Longer than the 30 s that the cluster gets for a change.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(45);
+/// A replay writes as many records as its dry run could read.
+const REPLAY_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Shows a form and, once it is posted, its dry run.
 pub async fn preview(request: &PageRequest) -> Result<Page, PageError> {
@@ -35,7 +59,7 @@ pub async fn preview(request: &PageRequest) -> Result<Page, PageError> {
             "Show the dry run",
         )])
     };
-    if !request.is_post {
+    if !request.is_post || !request.params.get("edit").is_empty() {
         return Ok(page.with([editor(
             "Nothing changes until you confirm the dry run",
             &request.params,
@@ -52,44 +76,100 @@ pub async fn preview(request: &PageRequest) -> Result<Page, PageError> {
         ));
         return Ok(page.with_error(&error).with([editor("Edit", &Params::default())]));
     }
-    let page = match dry_run(request, form).await {
-        Ok(card) => page.with([card]),
-        Err(error) => page.with_error(&error),
-    };
-    Ok(page.with([editor("Edit", &request.params)]))
+    Ok(dry_run(request, form)
+        .await
+        .unwrap_or_else(|error| page.with_error(&error).with([editor("Edit", &request.params)])))
 }
 
-async fn dry_run(request: &PageRequest, form: &ChangeForm) -> Result<Markup, PageError> {
+/// The page has no field to edit, because a confirmation would ignore the edit.
+async fn dry_run(request: &PageRequest, form: &ChangeForm) -> Result<Page, PageError> {
     let line = (form.command)(&request.params)?;
     let command = line.clone().flag("dry-run").parse()?;
-    let line = if let FormCommand::Group(_) = command {
+    let line = if let FormCommand::Group(GroupCommand::ResetOffsets(_)) = command {
         line.flag("execute")
     } else {
         line
     };
+    let topic = subject_topic(request);
     let outcome = within(DRY_RUN_TIMEOUT, execute(&request.conn_config(), command)).await?;
     let shown = terminal_equivalent(request, &line);
-    let preview = Field::hidden("preview", &request.session.add_preview(line));
-    let confirm = post_form("/confirm", &request.session.csrf_token, vec![preview], "Confirm");
-    Ok(Card::new("dry-run", "Dry run")
+    let id = request.session.previews.add(Preview { line, topic });
+    let csrf_token = &request.session.csrf_token;
+    let confirm = post_form(
+        "/confirm",
+        csrf_token,
+        vec![Field::hidden("preview", &id)],
+        "Confirm",
+    );
+    let mut fields: Vec<_> = (form.fields)(&request.params)
+        .into_iter()
+        .map(Field::hide)
+        .collect();
+    fields.push(Field::hidden("edit", "true"));
+    let edit = post_form(form.path, csrf_token, fields, "Edit");
+    let card = Card::new("dry-run", "Dry run")
         .note("nothing has changed yet")
-        .around(outcome.blocks.into_iter().chain([shown, confirm])))
+        .around(
+            outcome
+                .blocks
+                .into_iter()
+                .chain([shown, buttons([confirm, edit])]),
+        );
+    Ok(Page {
+        preview: Some(id),
+        ..Page::new(form.section, form.title).with([card])
+    })
+}
+
+/// Shows the response to a posted form, as often as the browser asks for it.
+pub fn result(request: &PageRequest) -> Result<Page, PageError> {
+    let page = request.session.results.get(request.params.get("id"));
+    let mut page = page.ok_or_else(|| {
+        PageError::new(
+            StatusCode::GONE,
+            "This result is no longer kept. The history shows what was changed.",
+        )
+    })?;
+    if let Some(id) = &page.preview
+        && request.session.previews.get(id).is_none()
+    {
+        page.blocks = vec![notice(
+            Tone::Neutral,
+            "This dry run was already confirmed, or is too old.",
+        )];
+    }
+    Ok(page)
 }
 
 /// Makes a change whose dry run the user has seen.
 pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
     check_writable(request)?;
-    let line = request
+    let Preview { line, topic } = request
         .session
-        .take_preview(request.params.get("preview"))
+        .previews
+        .take(request.params.get("preview"))
         .ok_or_else(|| {
             PageError::new(
                 StatusCode::CONFLICT,
                 "This dry run was already confirmed, or is too old. Nothing was changed now.",
             )
         })?;
+    if let Some((name, id)) = topic
+        && topic_id(request, &name) != Some(id)
+    {
+        return Err(PageError::new(
+            StatusCode::CONFLICT,
+            format!("The topic {name} of this dry run has been deleted since. Nothing was changed."),
+        ));
+    }
     let page = Page::new("", "Change");
-    match within(CHANGE_TIMEOUT, execute(&request.conn_config(), line.parse()?)).await {
+    let command = line.parse()?;
+    let timeout = if let FormCommand::Replay(_) = command {
+        REPLAY_TIMEOUT
+    } else {
+        CHANGE_TIMEOUT
+    };
+    match within(timeout, execute(&request.conn_config(), command)).await {
         Ok(outcome) => {
             let subject = paragraph(link(outcome.subject.label, outcome.subject.href));
             let body = outcome
@@ -108,6 +188,20 @@ pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
             Ok(page.with_error(&error).with([request.command(&line)]))
         }
     }
+}
+
+fn subject_topic(request: &PageRequest) -> Option<(String, String)> {
+    let params = &request.params;
+    let name = params
+        .get("target")
+        .trim()
+        .strip_prefix("topic:")
+        .unwrap_or(params.get("topic").trim());
+    Some((name.to_owned(), topic_id(request, name)?))
+}
+
+fn topic_id(request: &PageRequest, name: &str) -> Option<String> {
+    Some(request.console.monitor.state.lock().topic(name)?.id.clone())
 }
 
 fn terminal_equivalent(request: &PageRequest, line: &CommandLine) -> Markup {

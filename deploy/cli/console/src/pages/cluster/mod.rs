@@ -1,5 +1,6 @@
 //! The overview: one verdict, the problems with their causes, the traffic, and the nodes.
 
+mod consumers;
 mod nodes;
 mod problems;
 
@@ -12,26 +13,40 @@ use crate::ui::href::Href;
 use crate::ui::markup::{Markup, Tone, link, muted, or_dash, text};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, banner, columns, loading, notice, stats};
+use metadata::explain::Health;
 use problems::Assessment;
 
 /// Shows the overview.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     let view = request.view()?;
     let page = Page::live("/", "Overview");
-    let Some(assessment) = Assessment::new(&view) else {
+    let Some(mut assessment) = Assessment::new(&view) else {
         return Ok(page.with([loading("Connecting to the cluster…")]));
     };
-    let problems = assessment
+    let mut problems: Vec<_> = assessment
         .problems
         .iter()
-        .map(|problem| diagnosis(problem, &view.access));
+        .map(|problem| diagnosis(problem, &view.access))
+        .collect();
+    let groups = consumers::stuck_groups(&view);
+    let transactions = consumers::blocking_transactions(&view);
+    if assessment.health == Health::Healthy && (!groups.is_empty() || transactions.is_some()) {
+        assessment.health = Health::Degraded;
+        assessment.title = if groups.is_empty() {
+            "A transaction blocks consumers"
+        } else {
+            "Some groups are stuck"
+        };
+    }
+    problems.extend(transactions);
+    problems.extend(groups);
     let page = page
         .with([banner(
             assessment.health.into(),
             assessment.title,
             &assessment.summary,
         )])
-        .with((!assessment.problems.is_empty()).then(|| Card::new("problems", "Problems").around(problems)))
+        .with((!problems.is_empty()).then(|| Card::new("problems", "Problems").around(problems)))
         .with([totals(&view)]);
     if !view.access.sees_cluster() {
         let message = "The brokers, the quorum and the traffic need the Describe permission on the cluster.";

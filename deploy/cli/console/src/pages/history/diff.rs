@@ -98,6 +98,14 @@ fn from_timeline(
     };
     points.iter().all(is_retained).then(|| {
         points.map(|point| {
+            // There was nothing before the cluster was created.
+            if steps
+                .front()
+                .is_some_and(|first| point.compare_step(first).is_some_and(|order| order.is_gt()))
+                && metadata.timeline.is_complete()
+            {
+                return Ok(Image::default());
+            }
             let mut seek = HistorySeek::new(point);
             steps.iter().for_each(|step| seek.on_step(step));
             seek.finish(&metadata.image)

@@ -71,6 +71,7 @@ impl Scope<'_> {
             security: delta.security.clone(),
             restarts: delta.restarts.clone(),
             mirrors: delta.mirrors.clone(),
+            losses: delta.losses.clone(),
             // The timeline omits remote logs and producer IDs.
             next_producer_id: None,
             ..Delta::between(&Image::default(), &Image::default())
@@ -132,7 +133,9 @@ fn without_common_acls(image: &Image, other: &Image) -> Image {
     let mut reduced = image.clone();
     let mut acls = Acls::default();
     for acl in image.security.acls.difference(&other.security.acls) {
-        acls.insert(acl.clone());
+        if image.security.acls.contains(acl) {
+            acls.insert(acl.clone());
+        }
     }
     reduced.security.acls = acls;
     reduced
@@ -146,7 +149,16 @@ impl ChangeList {
 
     /// Sums the changes up in a few words.
     pub fn summary(&self) -> String {
-        let mut parts: Vec<String> = self.changes.iter().filter_map(describe).collect();
+        // All settings of a mirror appear and disappear with it.
+        let sets_mirror_state = self
+            .changes
+            .iter()
+            .any(|change| mirror_key(change) == Some("state"));
+        let notable = self
+            .changes
+            .iter()
+            .filter(|change| !sets_mirror_state || mirror_key(change).is_none_or(|key| key == "state"));
+        let mut parts: Vec<String> = notable.filter_map(describe).collect();
         parts.extend(
             (0 < self.partitions).then(|| format!("{} changed", pluralize(self.partitions, "partition"))),
         );
@@ -160,6 +172,15 @@ impl ChangeList {
             parts.splice(2..parts.len() - 1, ["…".to_owned()]);
         }
         parts.join(", ")
+    }
+}
+
+fn mirror_key(change: &Change) -> Option<&str> {
+    let mut names = change.path.names();
+    if names.next()? == "mirrors" {
+        names.nth(1)
+    } else {
+        None
     }
 }
 
@@ -177,6 +198,11 @@ fn describe(change: &Change) -> Option<String> {
         ["topics", name, "partitions", _, "leader"] if change.before.is_none() => {
             format!("partitions added to {name}")
         }
+        ["topics", name, "partitions", _, key] if key.starts_with("mirror-") => {
+            format!("{key} {verb} for topic {name}")
+        }
+        ["losses", name] if change.after.is_some() => format!("loss recorded for {name}"),
+        ["losses", name] => format!("loss cleared for {name}"),
         ["topics", _, "partitions", ..] => return None,
         ["brokers", "default", "config", key] => format!("{key} {verb} for all brokers"),
         [kind, name, "config", key] => format!("{key} {verb} for {} {name}", kind.trim_end_matches('s')),
@@ -194,10 +220,10 @@ fn describe(change: &Change) -> Option<String> {
         ["mirrors", name, "state"] => {
             format!("mirror {name} {}", change.after.as_deref().unwrap_or("deleted"))
         }
-        ["mirrors", name, ..] if change.before.is_some() && change.after.is_some() => {
+        ["mirrors", name, ..] => {
             format!("mirror {name} updated")
         }
-        ["mirrors", ..] | ["topics", _, "mirror"] => return None,
+
         ["users", name, _] => format!("password of {name} {verb}"),
         ["acls", ..] => format!(
             "ACL {}",

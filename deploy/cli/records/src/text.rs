@@ -1,0 +1,74 @@
+//! Tells text from binary data, and keeps it text in a spreadsheet.
+
+/// Spreadsheets round longer numbers, or show them with an exponent.
+const EXACT_DIGITS_MAX: usize = 11;
+
+/// Returns true if valid UTF-8 has control characters that text does not have.
+pub fn is_binary(text: &str) -> bool {
+    text.chars().any(|ch| ch.is_control() && !"\n\r\t".contains(ch))
+}
+
+/// Appends a comma and a quoted cell of CSV.
+pub fn write_cell(out: &mut Vec<u8>, text: &str) {
+    out.extend_from_slice(b",\"");
+    if needs_apostrophe(text) {
+        out.push(b'\'');
+    }
+    for piece in text.split_inclusive('"') {
+        out.extend_from_slice(piece.as_bytes());
+        if piece.ends_with('"') {
+            out.push(b'"');
+        }
+    }
+    out.push(b'"');
+}
+
+/// Returns true if a spreadsheet would run the text as a formula, or change it into another number or a date. A leading
+/// apostrophe gets a second one, so that removing one always restores the text.
+fn needs_apostrophe(text: &str) -> bool {
+    let trimmed = text.trim();
+    let is_formula = text.starts_with(['\t', '\r', '\n'])
+        || trimmed.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '\'']);
+    let is_numeric = trimmed
+        .chars()
+        .all(|ch| ch.is_ascii_digit() || ".,:/+-%$()eE ".contains(ch))
+        && trimmed.contains(|ch: char| ch.is_ascii_digit());
+    let is_exact =
+        text.len() <= EXACT_DIGITS_MAX && text.parse().is_ok_and(|number: u64| number.to_string() == text);
+    is_formula || (is_numeric && !is_exact)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_text_that_a_spreadsheet_would_change_gets_an_apostrophe() {
+        for text in [
+            "=1+1",
+            " @SUM(A1)",
+            "\t+x",
+            "-x",
+            "＝1",
+            "'a",
+            "007",
+            "1e5",
+            "1.10",
+            "3-4",
+            "9007199254740993",
+        ] {
+            assert!(needs_apostrophe(text), "{text}");
+        }
+        for text in [
+            "",
+            "0",
+            "42",
+            "a=b",
+            "e",
+            "{\"a\":1}",
+            "2026-03-01T14:30:00.000+01:00",
+        ] {
+            assert!(!needs_apostrophe(text), "{text}");
+        }
+    }
+}
