@@ -42,8 +42,8 @@ use self::plan::Drill;
 use self::report::{Baseline, DrillParams, HtmlOutput, Report, StepResult};
 
 const REPLICAS: i16 = 3;
-/// Long enough for every controller to fetch once more.
-const INITIAL_HEALTH_TIMEOUT: Duration = Duration::from_secs(3);
+/// Long enough for every controller to fetch once more, also on a busy machine.
+const INITIAL_HEALTH_TIMEOUT: Duration = Duration::from_secs(10);
 const LIMIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A drill that has passed its checks.
