@@ -101,6 +101,9 @@ impl SecureCluster {
             sasl.bootstrap.rsplit(',').next().unwrap(),
             "--tls-keystore",
             &keystore,
+            // In a debug build, the TLS handshakes of each sample keep the console busy.
+            "--interval",
+            "5",
         ];
         Console::start(&self.bootstrap, &options).unwrap()
     }

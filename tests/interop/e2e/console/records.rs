@@ -3,13 +3,25 @@
 use interop::browser::Browser;
 use tests::cluster::Cluster;
 use tests::console::{self, Console};
-use tests::fixtures::console::{append, commit, millrace, millrace_with_input, small_cluster};
+use tests::fixtures::console::{append, commit, millrace, millrace_with_input, small_cluster, unreplicated};
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::consumer_groups::ConsumerMember;
+use tests::raw::requests::NewTopic;
 use tests::raw::transactions::{TxnIdentity, TxnResult};
 use tests::{queries, wait};
 use wire::ErrorCode;
+
+/// Like `small_cluster`, but members stay in their groups without heartbeats, however slow the browser is.
+fn cluster_with_long_sessions() -> Cluster {
+    let cluster = unreplicated(Cluster::builder().brokers(1))
+        .set("group.consumer.session.timeout.ms", 900_000)
+        .set("group.consumer.max.session.timeout.ms", 900_000)
+        .start()
+        .unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 1)).unwrap();
+    cluster
+}
 
 fn values(browser: &Browser) -> String {
     browser.text(".records summary .value").unwrap()
@@ -186,7 +198,7 @@ fn begin(broker: &mut Connection, bootstrap: &str, value: &str) -> TxnIdentity {
 
 #[test]
 fn transactions_are_marked_in_the_records_and_listed_with_what_they_block() {
-    let cluster = small_cluster();
+    let cluster = cluster_with_long_sessions();
     let at = cluster.bootstrap();
     let mut broker = Connection::open(&at).unwrap();
     for (value, result, end) in [("kept", TxnResult::Commit, 2), ("dropped", TxnResult::Abort, 4)] {
@@ -243,15 +255,7 @@ fn check_group_problems(cluster: &Cluster, browser: &Browser) {
     }
     members[0].commit(&mut coordinator, "orders", 0).unwrap();
     browser.follow("Overview").unwrap();
-    wait::until("the overview shows the stuck group", 2 * console::TIMEOUT, || {
-        for member in &mut members {
-            member.heartbeat(&mut coordinator)?;
-        }
-        let page = browser.text("main")?;
-        anyhow::ensure!(page.contains("Some groups are stuck"), "{page}");
-        Ok(())
-    })
-    .unwrap();
+    browser.wait_for("#verdict", "Some groups are stuck").unwrap();
     browser
         .wait_for(
             "#problems",
@@ -275,7 +279,7 @@ fn check_group_problems(cluster: &Cluster, browser: &Browser) {
 #[test]
 fn markup_in_a_record_a_group_and_a_client_id_stays_text() {
     const MARKUP: &str = r#""><img/src=x/onerror=alert(1)><script>document.title='x'</script>"#;
-    let cluster = small_cluster();
+    let cluster = cluster_with_long_sessions();
     let at = cluster.bootstrap();
     millrace_with_input(
         &at,

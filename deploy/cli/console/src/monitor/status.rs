@@ -18,6 +18,8 @@ use super::state::{Authorization, Monitor};
 /// The pause after a query, even if something has changed meanwhile.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+/// A broker's defaults hardly ever change.
+const DEFAULTS_INTERVAL: Duration = Duration::from_mins(1);
 
 /// Collects the status forever.
 pub async fn collect_status(monitor: &Monitor) {
@@ -85,6 +87,7 @@ pub async fn collect_cleanup_policy(monitor: &Monitor) {
     loop {
         if let Ok(Some(policy)) = timeout(QUERY_TIMEOUT, query()).await {
             monitor.state.lock().default_cleanup_policy = Some(policy);
+            sleep(DEFAULTS_INTERVAL).await;
         }
         sleep(monitor.interval).await;
     }

@@ -1,6 +1,5 @@
 //! Fetches the records of a query, a little with each request, so that the page can show the progress.
 
-use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
@@ -283,11 +282,11 @@ impl Scan {
         let send = async |leader, client: &mut Client| {
             let mut request = fetch_request(topic, &by_leader[&Some(leader)], isolation, LIMITS);
             // Only the first partitions are served when the response fills up, so they take turns in a tail,
-            // and those that may have the newest records come first in a backward search.
+            // and after each window of a backward search.
             let partitions = &mut request.topics[0].partitions;
             let first = round % partitions.len();
             partitions.rotate_left(first);
-            partitions.sort_by_key(|fetched| Reverse(cursors[&fetched.partition].ceiling_ms));
+            partitions.sort_by_key(|fetched| cursors[&fetched.partition].finished_windows);
             let (_, response) = client.call(FETCH_VERSION, &request).await?;
             check_error(response.error_code, None, &topic.name).map(|()| response.responses)
         };

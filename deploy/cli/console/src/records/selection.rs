@@ -39,7 +39,8 @@ pub struct Cursor<R> {
     /// The smallest time of all windows.
     oldest_ms: i64,
     /// The smallest time of the finished windows. No record before them counts as newer.
-    pub ceiling_ms: i64,
+    ceiling_ms: i64,
+    pub finished_windows: u64,
 }
 
 impl<R> Cursor<R> {
@@ -115,6 +116,7 @@ impl<R> Selection<R> {
             time_ms: i64::MIN,
             oldest_ms: i64::MAX,
             ceiling_ms: i64::MAX,
+            finished_windows: 0,
         };
         if self.mode == ScanMode::Newest {
             // Transaction markers take up offsets too.
@@ -231,6 +233,7 @@ impl<R> Selection<R> {
         let length = end.abs_diff(start).saturating_mul(WINDOW_BYTES)
             / cursor.window_bytes.max(WINDOW_BYTES / WINDOW_GROWTH);
         cursor.ceiling_ms = cursor.oldest_ms;
+        cursor.finished_windows += 1;
         cursor.open_window(start, length);
         for (key, record) in matches {
             self.insert(key, record);
