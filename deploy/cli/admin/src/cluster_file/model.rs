@@ -31,7 +31,7 @@ pub struct TopicSpec {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubjectSpec {
     pub compatibility: Option<String>,
-    /// If it is not given, the schema describes it.
+    /// If it is not given, the schema shows it.
     pub schema_type: Option<SchemaType>,
     pub source: SchemaSource,
     pub references: Vec<Reference>,

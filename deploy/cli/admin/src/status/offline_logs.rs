@@ -1,4 +1,4 @@
-//! Finds partitions whose leader has no usable log, although the metadata describes them as healthy. Either the log could
+//! Finds partitions whose leader has no usable log, although the metadata shows them as healthy. Either the log could
 //! not be opened, or it is in a failed directory while the controller believes it is in another.
 
 use std::collections::{BTreeMap, BTreeSet};
