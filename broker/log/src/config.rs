@@ -125,6 +125,9 @@ pub struct RemoteTier {
     pub largest_timestamp: i64,
     /// The fields above may be out of date after a metadata rollback, so nothing is deleted because of them.
     pub is_stale: bool,
+    /// The leader is another broker, and may be copying records again that a metadata rollback took from the remote log.
+    /// A gap between the two tiers then does not show that its records are gone.
+    pub leader_may_fill_gap: bool,
     /// `local.retention.ms`; `None` is unlimited.
     pub local_retention_ms: Option<u64>,
     /// `local.retention.bytes`; `None` is unlimited.
@@ -141,6 +144,7 @@ impl Default for RemoteTier {
             end: Offset::ZERO,
             largest_timestamp: 0,
             is_stale: false,
+            leader_may_fill_gap: false,
             local_retention_ms: None,
             local_retention_bytes: None,
             storage_mode: StorageMode::Tiered,
@@ -216,7 +220,9 @@ impl LogConfig {
         match self.remote {
             None => first_segment,
             Some(remote) if remote.is_stale => Offset::ZERO,
-            Some(remote) if remote.end < first_segment => first_segment.max(remote.start),
+            Some(remote) if remote.end < first_segment && !remote.leader_may_fill_gap => {
+                first_segment.max(remote.start)
+            }
             Some(remote) => remote.start,
         }
     }

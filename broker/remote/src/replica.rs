@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ids::{LeaderEpoch, Offset, PartitionId, StorageMode};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, StorageMode};
 use metadata::image::Image;
 use partition_log::{LeaderEpochCache, ReadView, RemoteTier};
 
@@ -51,14 +51,25 @@ impl LocalLog {
 }
 
 /// Adds a partition's pointer to the local retention of its topic. Returns `None` if the topic is not tiered.
-pub fn remote_tier(image: &Image, partition: PartitionId, retention: RemoteTier) -> Option<RemoteTier> {
+pub fn remote_tier(
+    image: &Image,
+    partition: PartitionId,
+    broker: BrokerId,
+    retention: RemoteTier,
+) -> Option<RemoteTier> {
     let log = image.remote.log(partition);
     let storage_mode = image.storage_mode(partition.topic);
+    let is_leader = image
+        .partition(partition)
+        .is_some_and(|state| state.leader == Some(broker));
     (storage_mode != StorageMode::Local).then(|| RemoteTier {
         start: log.start,
         end: log.end,
         largest_timestamp: log.largest_timestamp,
         is_stale: image.is_remote_log_stale(partition),
+        leader_may_fill_gap: storage_mode == StorageMode::Tiered
+            && image.rollback.last.is_some()
+            && !is_leader,
         storage_mode,
         ..retention
     })

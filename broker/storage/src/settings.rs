@@ -119,10 +119,15 @@ fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogConfig
 }
 
 /// Adds the state of a partition's remote log to the config of its topic.
-pub fn with_remote_log(mut config: LogConfig, image: &Image, partition: PartitionId) -> LogConfig {
+pub fn with_remote_log(
+    mut config: LogConfig,
+    image: &Image,
+    partition: PartitionId,
+    broker: BrokerId,
+) -> LogConfig {
     config.remote = config
         .remote
-        .and_then(|retention| remote_log::remote_tier(image, partition, retention));
+        .and_then(|retention| remote_log::remote_tier(image, partition, broker, retention));
     match config.storage_mode() {
         StorageMode::Local => {}
         StorageMode::Diskless => {

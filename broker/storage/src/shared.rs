@@ -81,7 +81,7 @@ impl<'a> LogConfigs<'a> {
     pub fn get(&mut self, shared: &LaneContext, partition: PartitionId) -> LogConfig {
         let cache = self.cache.entry(partition.topic);
         let of_topic = cache.or_insert_with(|| shared.topics.log_config(self.image, partition.topic));
-        settings::with_remote_log(of_topic.clone(), self.image, partition)
+        settings::with_remote_log(of_topic.clone(), self.image, partition, shared.broker_id)
     }
 }
 

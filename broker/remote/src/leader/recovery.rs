@@ -303,16 +303,21 @@ impl Recovery {
         }
         found.retain(|segment| !is_superseded(ctx, segment.offsets.end, segment.epochs.latest()));
         let mut links = chain(start, found);
-        let is_local = |link: &mut Link| {
+        let is_local = |link: &Link| {
             let offsets = link.start.max(link.segment.offsets.start)..link.segment.offsets.end;
             is_in_local_log(ctx, offsets, link.segment.epochs.latest())
         };
-        while links.pop_if(is_local).is_some() {}
+        let local_count = links.iter().rev().take_while(|link| is_local(link)).count();
+        let local = links.split_off(links.len() - local_count);
         // Only a rebuild can cut off the batches that two live segments share.
         let needs_rebuild =
             |link: &Link| link.gap().is_some() || (link.overlaps() && ctx.log_start() < link.start);
         if links.iter().any(needs_rebuild) || (self.unreadable.is_some() && !links.is_empty()) {
             return Err(self.lost_manifest(ctx));
+        }
+        if self.unreadable.is_some() && !ctx.is_diskless() {
+            // The unreadable manifest may have listed these, and then other replicas may have deleted their copies.
+            links.extend(local.into_iter().take_while(|link| !needs_rebuild(link)));
         }
         Ok(links)
     }

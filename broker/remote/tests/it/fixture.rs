@@ -197,6 +197,7 @@ impl Fixture {
         let remote = remote_tier(
             &self.image,
             PARTITION,
+            BrokerId(1),
             RemoteTier {
                 local_retention_bytes: Some(bytes),
                 ..RemoteTier::default()

@@ -4,12 +4,15 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use ids::{LeaderEpoch, Offset};
-use metadata::remote::RemoteChange;
+use ids::{BrokerId, LeaderEpoch, Offset};
+use metadata::remote::{RemoteChange, RemoteLog};
+use partition_log::{LogConfig, RemoteTier};
 use proptest::prelude::*;
 use remote_log::format::FormatError;
 use remote_log::keys::{PACKS, TOPICS};
-use remote_log::{Outcome, RebuildClient, RebuildError, RebuildPlan, StoreRequest, VerifiedSegments};
+use remote_log::{
+    Outcome, RebuildClient, RebuildError, RebuildPlan, StoreRequest, VerifiedSegments, remote_tier,
+};
 
 use crate::fixture::{Fixture, PARTITION, copied, diskless};
 
@@ -127,6 +130,48 @@ fn remote_records_that_a_serving_leader_lacks_wait_for_an_operator() {
 
     assert_eq!(fixture.task.problem().unwrap().reason, FormatError::NotInLocalLog);
     assert_eq!(fixture.keys(".segment").len(), 20);
+}
+
+/// The leader once emptied the remote log because it had all records itself, although its followers did not.
+#[test]
+fn a_leader_with_all_records_keeps_the_segments_of_an_unreadable_manifest() {
+    let mut fixture = copied();
+    let segments = fixture.keys(".segment");
+    let manifest = fixture.keys(".manifest").remove(0);
+    fixture.objects.insert(manifest, "damaged".into());
+
+    fixture.roll_back_to(Arc::clone(&fixture.image));
+    fixture.run(60);
+    assert_eq!(fixture.keys(".segment"), segments);
+    fixture.assert_stored(0, 80);
+}
+
+#[test]
+fn after_a_rollback_only_the_leader_gives_up_records_that_neither_tier_has() {
+    let mut fixture = copied();
+    fixture.keep_locally(1);
+    fixture.roll_back_to(Arc::clone(&fixture.image));
+    let log = RemoteLog {
+        version: fixture.pointer().version,
+        ..RemoteLog::default()
+    };
+    fixture.commit(RemoteChange::Log {
+        partition: PARTITION,
+        leader_epoch: LeaderEpoch(0),
+        log,
+    });
+    let mut log_start_on = |broker| {
+        let remote = remote_tier(&fixture.image, PARTITION, broker, RemoteTier::default());
+        fixture.log.update_config(LogConfig {
+            remote,
+            ..fixture.log.config().clone()
+        });
+        fixture.log.align_log_start().unwrap();
+        fixture.log.log_start()
+    };
+
+    assert_eq!(log_start_on(BrokerId(2)), Offset(0));
+    assert_eq!(log_start_on(BrokerId(1)), Offset(80));
 }
 
 #[test]

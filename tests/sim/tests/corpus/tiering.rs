@@ -113,3 +113,9 @@ fn retention_may_pass_batches_that_the_checker_could_not_read() {
     };
     assert_passes_as_given(20_112_241, &limits);
 }
+
+/// After a rollback, a leader with a complete log emptied the remote log, and its followers gave up those records.
+#[test]
+fn followers_keep_their_log_start_when_a_manifest_is_unreadable_after_a_rollback() {
+    assert_passes_as_given(20_218_293, &Constraints::default());
+}
