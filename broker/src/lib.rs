@@ -38,6 +38,8 @@ mod cleaner;
 
 pub mod log_mover;
 
+pub mod balancer;
+
 pub mod tiering;
 
 pub mod transactions;

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use controller_core::balancer::{BalancerStatus, FinishedRound, Round};
 use controller_core::command::LeaseDenial;
 use controller_core::driver::Driver;
 use controller_core::driver::event::{
-    CommandId, Effect, Entry, Event, LogPosition, Publication, TICK_INTERVAL_MS,
+    CommandId, Effect, Entry, Event, LogPosition, Publication, PublishedBatch, TICK_INTERVAL_MS,
 };
 use controller_core::time::Now;
 use futures::StreamExt;
@@ -51,6 +52,8 @@ pub struct DriverTask {
     metrics: Arc<ControllerMetrics>,
     suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
     lease_waiters: Arc<Mutex<Vec<LeaseDenial>>>,
+    balancer: Arc<Mutex<Option<Arc<BalancerStatus>>>>,
+    balancer_rounds: FuturesUnordered<futures::future::BoxFuture<'static, FinishedRound>>,
     reply_senders: HashMap<CommandId, oneshot::Sender<CommandResult>>,
     next_command: u64,
     proposals: ProposalFutures,
@@ -77,6 +80,7 @@ pub struct DriverOutputs {
     pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
     /// The nodes that wait for a restart lease.
     pub lease_waiters: Arc<Mutex<Vec<LeaseDenial>>>,
+    pub balancer: Arc<Mutex<Option<Arc<BalancerStatus>>>>,
 }
 
 impl DriverTask {
@@ -98,6 +102,8 @@ impl DriverTask {
             metrics: outputs.metrics,
             suspected_brokers: outputs.suspected_brokers,
             lease_waiters: outputs.lease_waiters,
+            balancer: outputs.balancer,
+            balancer_rounds: FuturesUnordered::new(),
             reply_senders: HashMap::new(),
             next_command: 0,
             proposals: FuturesUnordered::new(),
@@ -130,12 +136,14 @@ impl DriverTask {
                     *self.suspected_brokers.lock() = self.driver.suspected_brokers(self.clock.now());
                     let waiters = self.driver.liveness().restarts.waiters(self.clock.now());
                     *self.lease_waiters.lock() = waiters.cloned().collect();
+                    *self.balancer.lock() = self.driver.balancer_status();
                 }
                 next = committed.recv() => match next {
                     Some(next) => self.on_committed(next).await,
                     None => return,
                 },
                 Some(rejected) = self.proposals.next() => self.on_proposal_rejected(rejected).await,
+                Some(round) = self.balancer_rounds.next() => self.step(Event::BalancerRoundFinished(Box::new(round))).await,
                 () = changes.changed() => self.poll_quorum_status().await,
                 next = inputs.recv() => match next {
                     Some(input) => self.on_input(input).await,
@@ -317,6 +325,7 @@ impl DriverTask {
                 self.active.send_replace(None);
             }
             Effect::RaiseTerm(term) => self.quorum.raise_term(term).await,
+            Effect::RunBalancerRound(round) => self.run_balancer_round(round),
             Effect::BrokerFenced(expired) => {
                 self.metrics.record_fencing(expired.cause);
                 let silent_ms = expired.unresponsive_for.as_millis();
@@ -342,6 +351,17 @@ impl DriverTask {
             }
             Effect::Quarantined(quarantine) => self.enter_quarantine(&quarantine.to_string()),
         }
+    }
+
+    fn run_balancer_round(&mut self, round: Box<Round>) {
+        let clock = self.clock.clone();
+        let metrics = self.metrics.clone();
+        self.balancer_rounds.push(Box::pin(task::run_blocking(move || {
+            let started = clock.now();
+            let finished = round.run();
+            metrics.balancer.record_round(clock.now().since(started));
+            finished
+        })));
     }
 
     async fn propose(&mut self, term: Term, base_offset: MetadataOffset, batch: Bytes) {
@@ -382,6 +402,7 @@ impl DriverTask {
                 records.record(self.clock.now(), published.batch.records.len() as f64);
                 if self.active.borrow().is_some() {
                     self.metrics.record_delta(&published.delta);
+                    self.record_balancer_batch(&published);
                     log_changes::log_delta(&self.published.image(), &published.delta);
                     let has_acls = |image: &Image| !image.security.acls.is_empty();
                     if !published.delta.configs.is_empty()
@@ -413,6 +434,23 @@ impl DriverTask {
             ReplayOutcome::Skipped(reason) => {
                 tracing::debug!(why = ?reason, base_offset = %published.batch.base_offset, "batch skipped");
             }
+        }
+    }
+
+    fn record_balancer_batch(&self, published: &PublishedBatch) {
+        let provenance = &published.batch.provenance;
+        if provenance.actor == metadata::balancer::ACTOR {
+            let records = published.batch.records.iter();
+            let partitions = records
+                .filter(|record| !matches!(record, Record::BalancerMoveSet(..)))
+                .count()
+                .max(published.delta.balancer_moves.len());
+            self.metrics.balancer.changes.inc_by(partitions as u64);
+            tracing::info!(
+                partitions,
+                reason = provenance.reason,
+                "the balancer changed partitions"
+            );
         }
     }
 

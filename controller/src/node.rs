@@ -382,6 +382,7 @@ impl Components<'_> {
         let outputs = DriverOutputs {
             suspected_brokers: context.suspected_brokers.clone(),
             lease_waiters: context.lease_waiters.clone(),
+            balancer: context.balancer.clone(),
             published,
             history,
             active,
@@ -440,6 +441,7 @@ impl Components<'_> {
             quarantine: Arc::default(),
             suspected_brokers: Arc::default(),
             lease_waiters: Arc::default(),
+            balancer: Arc::default(),
             restart_isr_margin: u32::try_from(self.config.integer("restart.lease.isr.margin")).unwrap_or(0),
             static_min_isr: self.config.min_isr(),
             progress_interval: settings::progress_interval(self.settings),

@@ -957,6 +957,68 @@ pub struct StatusReply {
     /// Base64url id of this process. Empty from releases that do not report it.
     #[prost(string, tag = "38")]
     pub incarnation: ::prost::alloc::string::String,
+    /// Only from the active controller, once its balancer has made a plan.
+    #[prost(message, optional, tag = "39")]
+    pub balancer: ::core::option::Option<BalancerStatus>,
+}
+/// The balancer's latest plan.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BalancerStatus {
+    #[prost(string, tag = "1")]
+    pub mode: ::prost::alloc::string::String,
+    /// The reasons why moves do not start now.
+    #[prost(string, repeated, tag = "2")]
+    pub waits: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, repeated, tag = "3")]
+    pub running: ::prost::alloc::vec::Vec<BalancerMove>,
+    /// The first of the moves that have not started.
+    #[prost(message, repeated, tag = "4")]
+    pub next: ::prost::alloc::vec::Vec<BalancerMove>,
+    #[prost(uint64, tag = "5")]
+    pub planned_moves: u64,
+    /// The bytes that the running and planned moves still have to copy.
+    #[prost(uint64, tag = "6")]
+    pub bytes_left: u64,
+    #[prost(message, repeated, tag = "7")]
+    pub unmet_goals: ::prost::alloc::vec::Vec<UnmetGoal>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BalancerMove {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    /// "replica", "leader" or "directory".
+    #[prost(string, tag = "3")]
+    pub kind: ::prost::alloc::string::String,
+    #[prost(int32, tag = "4")]
+    pub from: i32,
+    #[prost(int32, tag = "5")]
+    pub to: i32,
+    #[prost(string, tag = "6")]
+    pub goal: ::prost::alloc::string::String,
+    #[prost(string, tag = "7")]
+    pub reason: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "8")]
+    pub bytes_left: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct UnmetGoal {
+    #[prost(string, tag = "1")]
+    pub goal: ::prost::alloc::string::String,
+    /// The first partition that the cause applies to, as TOPIC-NUMBER, and the number of such partitions.
+    #[prost(string, optional, tag = "2")]
+    pub partition: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(uint64, tag = "3")]
+    pub partitions: u64,
+    /// It names no topic.
+    #[prost(string, tag = "4")]
+    pub cause: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub next_step: ::prost::alloc::string::String,
+    /// The mode pursues this goal, and the goal protects data.
+    #[prost(bool, tag = "6")]
+    pub needs_operator: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RejectedBroker {
@@ -2477,6 +2539,62 @@ pub struct AssignDirectoriesRequest {
     #[prost(message, optional, tag = "40")]
     pub lineage: ::core::option::Option<Lineage>,
 }
+/// See `metadata::load_report`. IDs are base64url.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReportLoadRequest {
+    #[prost(int32, tag = "1")]
+    pub broker: i32,
+    #[prost(int64, tag = "2")]
+    pub broker_epoch: i64,
+    #[prost(message, repeated, tag = "3")]
+    pub disks: ::prost::alloc::vec::Vec<DiskLoad>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct DiskLoad {
+    #[prost(string, tag = "1")]
+    pub directory: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub capacity_bytes: u64,
+    #[prost(uint64, tag = "3")]
+    pub used_bytes: u64,
+    #[prost(message, repeated, tag = "4")]
+    pub logs: ::prost::alloc::vec::Vec<LogLoad>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LogLoad {
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    #[prost(uint64, tag = "3")]
+    pub size_bytes: u64,
+    #[prost(int64, tag = "4")]
+    pub log_end: i64,
+    #[prost(message, optional, tag = "5")]
+    pub rates: ::core::option::Option<ByteRates>,
+    #[prost(bool, tag = "6")]
+    pub is_moving: bool,
+    #[prost(bool, tag = "7")]
+    pub is_move_abandoned: bool,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ByteRates {
+    #[prost(uint64, tag = "1")]
+    pub produced: u64,
+    #[prost(uint64, tag = "2")]
+    pub consumed: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReportLoadReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    /// The time until the next report.
+    #[prost(uint64, tag = "2")]
+    pub interval_ms: u64,
+    /// Present if the balancer keeps the disks under a limit.
+    #[prost(uint64, optional, tag = "3")]
+    pub disk_limit_percent: ::core::option::Option<u64>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReplicaDirectory {
     /// The topic ID and the directory ID are base64url.
@@ -3319,6 +3437,31 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("millrace.v1.Admin", "AssignDirectories"));
             self.inner.unary(req, path, codec).await
         }
+        /// Needs millrace.version 14.
+        pub async fn report_load(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReportLoadRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ReportLoadReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/ReportLoad",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "ReportLoad"));
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn create_partitions(
             &mut self,
             request: impl tonic::IntoRequest<super::CreatePartitionsRequest>,
@@ -3688,6 +3831,11 @@ pub mod admin_server {
             tonic::Response<super::AssignDirectoriesReply>,
             tonic::Status,
         >;
+        /// Needs millrace.version 14.
+        async fn report_load(
+            &self,
+            request: tonic::Request<super::ReportLoadRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReportLoadReply>, tonic::Status>;
         async fn create_partitions(
             &self,
             request: tonic::Request<super::CreatePartitionsRequest>,
@@ -4105,6 +4253,49 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AssignDirectoriesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/ReportLoad" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReportLoadSvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::ReportLoadRequest>
+                    for ReportLoadSvc<T> {
+                        type Response = super::ReportLoadReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReportLoadRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::report_load(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReportLoadSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

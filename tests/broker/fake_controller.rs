@@ -475,6 +475,16 @@ impl Admin for FakeController {
         }))
     }
 
+    async fn report_load(
+        &self,
+        _: Request<v1::ReportLoadRequest>,
+    ) -> Result<Response<v1::ReportLoadReply>, Status> {
+        Ok(Response::new(v1::ReportLoadReply {
+            interval_ms: 30_000,
+            ..Default::default()
+        }))
+    }
+
     async fn assign_directories(
         &self,
         _: Request<v1::AssignDirectoriesRequest>,

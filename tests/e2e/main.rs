@@ -4,6 +4,7 @@
 mod acls;
 mod admin;
 mod append_fairness;
+mod balancer;
 mod cli;
 mod cli_usage;
 mod cluster_file;

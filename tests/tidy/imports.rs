@@ -13,7 +13,8 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ("proto/net", "net", &["metadata", "host", "tls", "sasl"]),
     ("proto/observe", "observe", &["host", "tls", "net"]),
     ("proto", "millrace-proto", &["metadata"]),
-    ("controller/core", "controller-core", &["metadata"]),
+    ("controller/planner", "planner", &["metadata"]),
+    ("controller/core", "controller-core", &["metadata", "planner"]),
     ("controller/patches/base2histogram", "base2histogram", &[]),
     (
         "controller",
@@ -130,6 +131,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "net",
             "millrace-proto",
             "controller-core",
+            "planner",
             "wire",
             "schema-formats",
             "partition-log",
@@ -172,6 +174,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "net",
             "millrace-proto",
             "controller-core",
+            "planner",
             "cli-io",
             "cli-client",
             "cli-admin",
@@ -249,7 +252,13 @@ const PURE_DEPENDENCIES: &[&str] = &[
     "smallvec",
     "thiserror",
 ];
-const PURE: &[&str] = &["proto/ids", "proto/metadata", "controller/core", "broker/core"];
+const PURE: &[&str] = &[
+    "proto/ids",
+    "proto/metadata",
+    "controller/planner",
+    "controller/core",
+    "broker/core",
+];
 
 /// Returns violations for dependencies that are not in the table.
 pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {

@@ -4,6 +4,9 @@
 //! This is a token bucket that holds at most one second of bytes. A fetch that finds any tokens may take its full size,
 //! and the next fetch waits until that debt is paid. This module must not count or throttle in-sync replicas, because
 //! producers wait for them.
+//!
+//! The balancer's moves have a bucket of their own, so that they need no change to an operator's configs. An operator's
+//! throttle takes precedence for the replicas that it lists.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,30 +24,57 @@ pub type ThrottledReplica = (PartitionId, BrokerId);
 #[derive(Clone, Debug, Default)]
 #[doc(alias = "ReplicationQuotaManager")]
 pub struct ReplicationQuota {
-    /// Bytes per second.
-    rate: u64,
+    bucket: TokenBucket,
     /// The throttled partitions on this broker. `None` means all partitions of the topic.
     throttled_partitions: BTreeMap<TopicId, Option<BTreeSet<PartitionIndex>>>,
-    /// The tokens left at the last update, in millionths of a byte.
-    tokens: Option<(i128, Moment)>,
+    balancer_bucket: TokenBucket,
+    /// The replicas that the balancer is adding.
+    balancer_replicas: BTreeSet<ThrottledReplica>,
     /// The leader's log end offset at each replica's last fetch.
     leader_ends: BTreeMap<ThrottledReplica, Offset>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct TokenBucket {
+    /// Bytes per second.
+    rate: u64,
+    /// The tokens left at the last update, in millionths of a byte.
+    tokens: Option<(i128, Moment)>,
 }
 
 impl ReplicationQuota {
     /// Applies the dynamic configuration for this broker. `own` is the rate from its configuration file.
     pub fn configure(&mut self, image: &Image, me: BrokerId, keys: ThrottleKeys, own: i64) {
+        self.configure_listed(image, me, keys, own);
+        self.balancer_replicas.clear();
+        for (id, running) in &image.balancer_moves {
+            if !running.is_local()
+                && image
+                    .partition(*id)
+                    .is_some_and(|state| state.replicas.contains(&me))
+            {
+                self.balancer_replicas.insert((*id, running.to));
+                self.balancer_bucket.rate = running.throttle;
+            }
+        }
+        self.leader_ends.retain(|replica, _| {
+            self.throttled_partitions.contains_key(&replica.0.topic)
+                || self.balancer_replicas.contains(replica)
+        });
+    }
+
+    fn configure_listed(&mut self, image: &Image, me: BrokerId, keys: ThrottleKeys, own: i64) {
         let layers = [ConfigResource::Broker(me), ConfigResource::ClusterDefault];
         let given = layers
             .iter()
             .find_map(|layer| image.config(layer, keys.rate)?.trim().parse().ok());
         let rate = given.unwrap_or(own);
+        self.throttled_partitions.clear();
         if rate == i64::MAX {
-            *self = Self::default();
+            self.bucket = TokenBucket::default();
             return;
         }
-        self.rate = u64::try_from(rate).unwrap_or(0);
-        self.throttled_partitions.clear();
+        self.bucket.rate = u64::try_from(rate).unwrap_or(0);
         for (resource, values) in &image.configs {
             if let (ConfigResource::Topic(name), Some(list)) = (resource, values.get(keys.replicas))
                 && let Some(topic) = image.topic_by_name(name)
@@ -53,27 +83,21 @@ impl ReplicationQuota {
                     .insert(topic.id, parse_throttled_replicas(list, me));
             }
         }
-        self.leader_ends
-            .retain(|(partition, _), _| self.throttled_partitions.contains_key(&partition.topic));
     }
 
     /// Returns true if no partition is throttled.
     #[must_use]
     pub fn is_disabled(&self) -> bool {
-        self.throttled_partitions.is_empty()
+        self.throttled_partitions.is_empty() && self.balancer_replicas.is_empty()
     }
 
     /// Returns true if the throttle applies to this replica.
     #[must_use]
     pub fn is_throttled(&self, image: &Image, (partition, follower): ThrottledReplica) -> bool {
-        let listed = self.throttled_partitions.get(&partition.topic);
-        listed.is_some_and(|listed| {
-            listed
-                .as_ref()
-                .is_none_or(|listed| listed.contains(&partition.index))
-        }) && image
-            .partition(partition)
-            .is_some_and(|state| !state.isr.contains(&follower))
+        (self.is_listed(partition) || self.balancer_replicas.contains(&(partition, follower)))
+            && image
+                .partition(partition)
+                .is_some_and(|state| !state.isr.contains(&follower))
     }
 
     /// Returns true if a throttled replica that fetches at `from` must wait, given `pending_bytes` that are about to be
@@ -87,16 +111,41 @@ impl ReplicationQuota {
         pending_bytes: u64,
         now: Moment,
     ) -> bool {
-        self.tokens(now) <= i128::from(pending_bytes) * MICROS
+        let bucket = if self.uses_balancer_bucket(replica) {
+            &self.balancer_bucket
+        } else {
+            &self.bucket
+        };
+        bucket.tokens(now) <= i128::from(pending_bytes) * MICROS
             && self.leader_ends.get(&replica).is_none_or(|end| from < *end)
     }
 
     /// Records `bytes` replicated from a log that ends at `end`.
     pub fn record(&mut self, replica: ThrottledReplica, bytes: u64, end: Offset, now: Moment) {
-        self.tokens = Some((self.tokens(now) - i128::from(bytes) * MICROS, now));
+        let bucket = if self.uses_balancer_bucket(replica) {
+            &mut self.balancer_bucket
+        } else {
+            &mut self.bucket
+        };
+        bucket.tokens = Some((bucket.tokens(now) - i128::from(bytes) * MICROS, now));
         self.leader_ends.insert(replica, end);
     }
 
+    fn is_listed(&self, partition: PartitionId) -> bool {
+        let listed = self.throttled_partitions.get(&partition.topic);
+        listed.is_some_and(|listed| {
+            listed
+                .as_ref()
+                .is_none_or(|listed| listed.contains(&partition.index))
+        })
+    }
+
+    fn uses_balancer_bucket(&self, replica: ThrottledReplica) -> bool {
+        self.balancer_replicas.contains(&replica) && !self.is_listed(replica.0)
+    }
+}
+
+impl TokenBucket {
     fn tokens(&self, now: Moment) -> i128 {
         let rate = i128::from(self.rate);
         let refill = |(tokens, then): (i128, Moment)| {
@@ -138,7 +187,7 @@ mod tests {
 
     fn with_rate(rate: u64) -> ReplicationQuota {
         ReplicationQuota {
-            rate,
+            bucket: TokenBucket { rate, tokens: None },
             ..ReplicationQuota::default()
         }
     }
@@ -167,7 +216,7 @@ mod tests {
         quota.record(replica(), 1_000_000, FAR, at(0));
         assert!(quota.is_quota_exceeded(replica(), Offset(999), 0, at(2_000)));
         assert!(!quota.is_quota_exceeded(replica(), FAR, 0, at(2_000)));
-        quota.rate = 1_000_000;
+        quota.bucket.rate = 1_000_000;
         assert!(!quota.is_quota_exceeded(replica(), Offset(999), 0, at(2_000)));
     }
 

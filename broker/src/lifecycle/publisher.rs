@@ -65,7 +65,7 @@ impl ImagePublisher {
             // An empty log must not take the place of the records that the metadata expects here.
             return self.node.stop.request(StopReason::Rejoin(fault.to_string()));
         }
-        if !before.configs.ptr_eq(&after.configs) {
+        if !before.configs.ptr_eq(&after.configs) || before.balancer_moves != after.balancer_moves {
             self.node.update_throttles(after);
         }
         self.warn_of_overridden_keys(before, after);

@@ -131,7 +131,8 @@ fn process_pending(
     }
 }
 
-fn start_move_or_report(node: &Node, handle: &PartitionHandle, to: DirIndex) {
+/// Like [`start_move`], but reports an error as a fault of the destination.
+pub(crate) fn start_move_or_report(node: &Node, handle: &PartitionHandle, to: DirIndex) {
     if let Err(fault) = start_move(node, handle, to) {
         node.dirs
             .report_fault(to, "cannot move a log", &handle.name, &fault);
@@ -147,7 +148,7 @@ async fn run_move(
     let started = node.clock.now();
     let mut last_logged = node.clock.now();
     while is_still_requested(node, handle, &log_move) {
-        let chunk = (throttle_rate(node) / 10).clamp(CHUNK_BYTES.0, CHUNK_BYTES.1) as u32;
+        let chunk = (throttle_rate(node, handle.id) / 10).clamp(CHUNK_BYTES.0, CHUNK_BYTES.1) as u32;
         let log = handle.log.clone();
         let (returned, progress) = run_blocking(node, move |_| {
             let progress = copy.advance(&log, chunk);
@@ -194,8 +195,8 @@ fn is_still_requested(node: &Node, handle: &Arc<PartitionHandle>, log_move: &Log
     is_hosted && handle.dir() != log_move.to && node.moves.update_progress(handle.id, log_move)
 }
 
-/// Returns `replica.alter.log.dirs.io.max.bytes.per.second`.
-fn throttle_rate(node: &Node) -> u64 {
+/// Returns `replica.alter.log.dirs.io.max.bytes.per.second`, or the balancer's lower throttle for its own move.
+fn throttle_rate(node: &Node, id: PartitionId) -> u64 {
     let image = &node.published.load().image;
     let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
     let broker_config = overrides(ConfigResource::Broker(node.id));
@@ -206,16 +207,21 @@ fn throttle_rate(node: &Node) -> u64 {
         &broker_config,
         &cluster,
     );
-    rate.integer()
+    let rate = rate
+        .integer()
         .and_then(|rate| rate.try_into().ok())
-        .unwrap_or(u64::MAX)
+        .unwrap_or(u64::MAX);
+    match image.balancer_moves.get(&id) {
+        Some(running) if running.is_local() && running.to == node.id => rate.min(running.throttle),
+        _ => rate,
+    }
 }
 
 /// Sleeps for the time that the last chunk takes at the allowed rate.
 async fn throttle(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove) {
     let mut debt_bytes = log_move.progress.step_bytes as f64;
     while 0.0 < debt_bytes && is_still_requested(node, handle, log_move) {
-        let rate = throttle_rate(node) as f64;
+        let rate = throttle_rate(node, handle.id) as f64;
         let wait = (debt_bytes / rate).min(THROTTLE_CHECK_INTERVAL.as_secs_f64());
         // Below the timer resolution.
         if wait < 1e-4 {

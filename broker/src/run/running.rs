@@ -20,6 +20,7 @@ use super::addresses::ClientPorts;
 use super::exit;
 use super::security::Security;
 use super::start;
+use crate::balancer;
 use crate::cleaner;
 use crate::connections::accept;
 use crate::connections::authenticator::SaslAuthenticator;
@@ -80,6 +81,7 @@ impl RunningBroker {
             Arc::clone(&node),
             lanes.clone(),
         )));
+        housekeeping.push(task::spawn_guarded(balancer::run(Arc::clone(&node))));
         Ok(RunningBroker {
             node,
             services,

@@ -140,8 +140,8 @@ pub async fn run_deletions(
             pending.push((dirs.now().after(delay), deletion));
         }
         let now = dirs.now();
-        let is_full = dirs.is_any_full();
-        let (due, rest): (Vec<_>, _) = pending.into_iter().partition(|(at, _)| is_full || *at <= now);
+        let needs_space = dirs.needs_space();
+        let (due, rest): (Vec<_>, _) = pending.into_iter().partition(|(at, _)| needs_space || *at <= now);
         pending = rest;
         if due.is_empty() {
             continue;

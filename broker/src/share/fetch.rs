@@ -250,7 +250,7 @@ impl ShareFetch<'_> {
                     self.log(handle).record_remote_bytes(slice.size_bytes);
                 }
                 self.bytes_left = self.bytes_left.saturating_sub(slice.size_bytes);
-                handle.replica.traffic.consumed(slice.size_bytes.into());
+                handle.replica.record_consumed(slice.size_bytes.into());
                 Attempt::Acquired(Delivery { acquired, slice })
             }
             None if partition

@@ -43,6 +43,9 @@ pub struct PartitionHandle {
     pub followers: Mutex<ReplicaSelector>,
     /// The topic's traffic counters.
     pub traffic: Arc<TopicMetrics>,
+    /// The bytes from producers and to consumers, for the load reports.
+    pub produced_bytes: AtomicU64,
+    pub consumed_bytes: AtomicU64,
     /// On a follower, the number of committed records that it lacked after the last fetch.
     pub lag: AtomicU64,
     /// The recent number of producers in the log's producer state.
@@ -57,6 +60,18 @@ impl PartitionHandle {
     /// Returns the log's directory.
     pub fn dir(&self) -> DirIndex {
         DirIndex(self.dir.load(Ordering::Acquire))
+    }
+
+    /// Counts an appended producer batch.
+    pub fn record_produced(&self, records: u64, bytes: u64) {
+        self.traffic.produced(records, bytes);
+        self.produced_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Counts bytes sent to a consumer.
+    pub fn record_consumed(&self, bytes: u64) {
+        self.traffic.consumed(bytes);
+        self.consumed_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 
     /// Returns true if this replica serves as the leader.

@@ -1,5 +1,6 @@
 //! Dispatches each command to the module that decides it. This is the only file that knows all subjects.
 
+use crate::balancer;
 use crate::brokers::{assignment, fencing, heartbeat, producer_ids, registration, unregistration};
 use crate::command::Command;
 use crate::configs::alter_configs;
@@ -65,11 +66,7 @@ fn dispatch(
         Command::AlterUserScramCredentials(command) => alter_user_scram_credentials::alter(context, command),
         Command::AlterPartitionReassignments(command) => reassignment::alter(context, command),
         Command::UpdateFeatures(command) => update_features::update(context, command),
-        Command::ElectUncleanLeaders(partitions) => Ok(unclean_election::elect(
-            context,
-            &liveness.log_reports,
-            partitions,
-        )),
+        Command::ElectUncleanLeaders(ids) => Ok(unclean_election::elect(context, &liveness.log_reports, ids)),
         Command::PreviewElection(name) => unclean_election::preview(context, liveness, name),
         Command::UnregisterBroker(broker) => unregistration::unregister(context, *broker),
         Command::RejoinBroker(command) => rejoin::rejoin(context, liveness, command),
@@ -79,15 +76,15 @@ fn dispatch(
         Command::SetMaintenance { broker, is_on } => maintenance::set(context, *broker, *is_on),
         Command::EnforceMaintenance => Ok(maintenance::enforce(context)),
         Command::PlaceDisklessLeaders { balances } => Ok(diskless::leaders::place(context.image, *balances)),
-        Command::ExpireHandovers(partitions) => {
-            Ok(diskless::leaders::expire_handovers(context.image, partitions))
-        }
+        Command::ExpireHandovers(ids) => Ok(diskless::leaders::expire_handovers(context.image, ids)),
         Command::CommitRemote {
             broker,
             epoch,
             changes,
         } => remote::commit(context.image, *broker, *epoch, changes),
         Command::AlterMirror { command, entropy } => mirror::alter(context, command, *entropy),
+        Command::ReportLoad(report) => balancer::commit::acknowledge(context, report),
+        Command::ApplyBalancerSteps(steps) => Ok(balancer::commit::apply(context, steps)),
         Command::RecordRollback => reset::record_recovery(context),
         Command::AcceptRollback(command) => accept::accept(context, liveness, command),
         Command::ResumeRetention => Ok(retention::resume(context.image)),

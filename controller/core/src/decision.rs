@@ -1,6 +1,8 @@
 //! The inputs and the result of a decision. Deciding has no side effects, and the same state always gives the same
 //! result.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use ids::{BrokerEpoch, BrokerId, Moment, Term};
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
@@ -167,4 +169,26 @@ pub(crate) fn check_broker_epoch(
             held: current.map(|current| current.epoch),
             given,
         })
+}
+
+/// Returns the result of `compute`, or its panic message.
+pub(crate) fn catch_panic<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
+    catch_unwind(AssertUnwindSafe(compute)).map_err(|panic| {
+        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
+        text.or_else(|| panic.downcast_ref::<String>().cloned())
+            .unwrap_or_else(|| "panic without a message".to_owned())
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn catch_panic_returns_the_panic_message() {
+        assert_eq!(catch_panic(|| 1), Ok(1));
+        let numbers: [u8; 0] = [];
+        let failed: Result<u8, String> = catch_panic(|| *numbers.first().expect("there is a number"));
+        assert_eq!(failed, Err("there is a number".to_owned()));
+    }
 }

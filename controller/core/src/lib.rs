@@ -5,7 +5,7 @@
 //!  driver       the state machine around the decisions               feed   committed metadata for followers
 //!  decide       dispatches a command to its subject
 //!  features   liveness   leaders   topics   brokers   configs        one folder per subject, with its transcripts
-//!  security   reassignment   voters   mirror   rollback   restart
+//!  security   reassignment   voters   mirror   rollback   restart   balancer
 //!  command   refusal   decision   mutation_quota   settings   …      the types that every subject uses
 //! ```
 //!
@@ -29,6 +29,7 @@ mod rng;
 pub mod settings;
 pub mod time;
 
+pub mod balancer;
 pub mod brokers;
 pub mod configs;
 pub mod features;

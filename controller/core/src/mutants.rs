@@ -65,4 +65,8 @@ metadata::define_mutants! {
     PackFloorIgnored = "pack_floor_ignored",
     /// A broker may trim its WAL after it was closed.
     ClosedWalTrimmed = "closed_wal_trimmed",
+    /// The balancer plans as if no broker had a rack.
+    BalancerIgnoresRacks = "balancer_ignores_racks",
+    /// The balancer's step is applied although its partition has changed since the plan.
+    BalancerTrustsItsPlan = "balancer_trusts_its_plan",
 }

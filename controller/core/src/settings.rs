@@ -7,6 +7,9 @@ use std::time::Duration;
 use metadata::config::{ControllerSettings, NodeConfig, TopicDefaults};
 use metadata::security::{Authorizer, ScramCredential, ScramMechanism};
 
+/// The default of `broker.session.disconnect.grace.ms`. An operator who raises it wants to wait for a killed broker too.
+const DEFAULT_DISCONNECT_GRACE: Duration = Duration::from_secs(1);
+
 /// The controller settings that affect decisions.
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -16,6 +19,8 @@ pub struct Settings {
     pub session_timeout: Duration,
     /// `broker.session.disconnect.grace.ms`: the time that a broken stream has to reconnect.
     pub disconnect_grace: Duration,
+    /// The same if witnesses find that the broker's port has closed with it.
+    pub closed_port_grace: Duration,
     /// `broker.session.silence.ms`; `None` if witnesses are disabled.
     pub witness_silence_timeout: Option<Duration>,
     /// `unclean.leader.election.wait.ms`: the maximum time that an unclean election waits for a starting broker.
@@ -58,6 +63,11 @@ impl Settings {
             cluster_id,
             session_timeout: config.session_timeout,
             disconnect_grace: config.disconnect_grace,
+            closed_port_grace: if DEFAULT_DISCONNECT_GRACE < config.disconnect_grace {
+                config.disconnect_grace
+            } else {
+                Duration::ZERO
+            },
             witness_silence_timeout: config.witness_timeout,
             unclean_election_wait: config.unclean_election_wait,
             restart_lease_timeout: node.millis("restart.lease.timeout.ms"),

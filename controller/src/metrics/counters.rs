@@ -9,12 +9,14 @@ use ids::Moment;
 use metadata::delta::Delta;
 use observe::{Counter, DenialLog, LatencyHistogram, Metrics, RejectedConnections};
 
+use super::balancer::BalancerMetrics;
 use super::window::WindowedStats;
 use crate::election::LeaderSource;
 
 /// The metrics that are updated as events happen.
 #[doc(alias = "QuorumControllerMetrics")]
 pub struct ControllerMetrics {
+    pub balancer: BalancerMetrics,
     /// The registry that the endpoint serves.
     pub metrics: Metrics,
     /// Active controller changes that this controller has seen.
@@ -105,7 +107,7 @@ impl ControllerMetrics {
                 "Brokers fenced because they were unresponsive, their session stream broke, or they \
                  exited without an approved shutdown.",
             ),
-            by_evidence: FenceCause::ALL.map(|cause| fenced_counter(&metrics, cause)),
+            balancer: BalancerMetrics::new(&metrics), by_evidence: FenceCause::ALL.map(|cause| fenced_counter(&metrics, cause)),
             queue_time: times(
                 "eventqueuetimems",
                 "Time that a command waits in the controller's event queue, in milliseconds.",

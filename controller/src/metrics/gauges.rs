@@ -48,6 +48,9 @@ pub fn register_gauges(metrics: &Arc<ControllerMetrics>, context: &Arc<ServiceCo
             let image = context.published.image();
             collect_cluster(&image, collected);
             collect_restarts(&context, &image, collected);
+            metrics
+                .balancer
+                .collect(context.balancer.lock().as_deref(), collected);
             collect_controller(&metrics, &context, &image, collected);
             raft::collect(&metrics, &context, &image, collected);
         }

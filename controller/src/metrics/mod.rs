@@ -3,6 +3,7 @@
 //! This module must not influence a decision, or block the driver. Values that derive from the published state are
 //! computed at scrape time.
 
+mod balancer;
 mod counters;
 mod gauges;
 mod health;

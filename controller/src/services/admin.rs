@@ -9,6 +9,7 @@ use controller_core::command::{
 };
 use controller_core::refusal::Refusal;
 use ids::{BrokerEpoch, BrokerId};
+use metadata::load_report::LoadReport;
 use metadata::record::LeaderRecovery;
 use metadata::remote::RemoteChange;
 use millrace_proto::v1;
@@ -307,6 +308,35 @@ impl v1::admin_server::Admin for AdminService {
             Ok(Reply::RemoteCommitted(accepted)) => reply.accepted = accepted,
             Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
             Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+        }
+        Ok(Response::new(reply))
+    }
+
+    async fn report_load(
+        &self,
+        request: Request<v1::ReportLoadRequest>,
+    ) -> Result<Response<v1::ReportLoadReply>, Status> {
+        let caller = CallerIdentity::from_request(&request);
+        let request = request.into_inner();
+        let mut reply = v1::ReportLoadReply::default();
+        match (
+            caller.verify_broker(request.broker),
+            LoadReport::try_from(&request),
+        ) {
+            (Err(reason), _) => reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, reason)),
+            (_, Err(problem)) => reply.refusal = Some(malformed(RefusalKind::InvalidRequest, &problem)),
+            (Ok(()), Ok(report)) => {
+                let command = Command::ReportLoad(Arc::new(report));
+                match self
+                    .execute(command, broker_origin(request.broker, None))
+                    .await
+                    .result
+                {
+                    Ok(Reply::LoadReported(settings)) => reply = settings.into(),
+                    Ok(other) => unreachable!("a load report never gets the reply {other:?}"),
+                    Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+                }
+            }
         }
         Ok(Response::new(reply))
     }

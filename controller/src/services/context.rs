@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use controller_core::balancer::BalancerStatus;
 use controller_core::command::LeaseDenial;
 use host::{Clock, Entropy};
 use ids::BrokerId;
@@ -39,6 +40,8 @@ pub struct ServiceContext {
     pub suspected_brokers: Arc<Mutex<Vec<BrokerId>>>,
     /// The nodes that wait for a restart lease.
     pub lease_waiters: Arc<Mutex<Vec<LeaseDenial>>>,
+    /// The balancer's latest round. Only the active controller has one.
+    pub balancer: Arc<Mutex<Option<Arc<BalancerStatus>>>>,
     /// `min.insync.replicas` in this controller's static configuration.
     pub static_min_isr: u32,
     /// `restart.lease.isr.margin`.

@@ -126,6 +126,7 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         incarnation: context.incarnation.to_string(),
         restart_isr_margin: context.restart_isr_margin,
         cordoned_brokers: cordoned_brokers(&image),
+        balancer: super::balancer::status(context),
     }
 }
 

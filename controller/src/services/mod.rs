@@ -4,6 +4,7 @@
 
 mod acceptor;
 mod admin;
+mod balancer;
 mod caller;
 mod context;
 mod convert;

@@ -52,6 +52,7 @@ pub async fn test_context(
     ServiceContext {
         suspected_brokers: Arc::default(),
         lease_waiters: Arc::default(),
+        balancer: Arc::default(),
         denials: Arc::new(DenialLog::new(&Metrics::new(clock.clone()), clock.clone())),
         inbox: CommandQueue::new(clock.clone(), active, space).0,
         published: Arc::new(PublishedMetadata::new(Image::default())),

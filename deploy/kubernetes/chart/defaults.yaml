@@ -83,6 +83,11 @@ tieredStorage:
   encryption: ""
   kmsKeyId: ""
 diskless: false
+balancer:
+  mode: advise
+  repairDelaySeconds: 900
+  diskLimitPercent: 80
+  throttle: 50000000
 scaleUp:
   rebalance: false
   throttle: 50000000

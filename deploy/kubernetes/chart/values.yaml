@@ -135,6 +135,17 @@ tieredStorage:
 # claim. It cannot be changed after the install. See diskless.yaml.
 diskless: false
 
+# The active controller's balancer; see docs/balancer.md. A cluster-wide override (`millrace config set brokers`) takes precedence.
+balancer:
+  # off, advise (only report the plan), repair (replace a lost broker's replicas), or full (also even out disks, traffic and bytes).
+  mode: advise
+  # The time for which a broker must stay down before its replicas are replaced.
+  repairDelaySeconds: 900
+  # Replicas move off a volume that is fuller than this.
+  diskLimitPercent: 80
+  # Replication throttle for its moves, in bytes per second that each broker sends and fetches.
+  throttle: 50000000
+
 scaleUp:
   # Adds a Job that moves replicas to the new brokers after you raise `broker.replicas`.
   rebalance: false

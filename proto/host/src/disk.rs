@@ -168,6 +168,11 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// Returns the capacity of the file system that contains `path`, in bytes.
     fn total_bytes(&self, path: &Path) -> io::Result<u64>;
 
+    /// Returns the bytes in use on that file system. As in `df`, reserved blocks count as neither used nor free.
+    fn used_bytes(&self, path: &Path) -> io::Result<u64> {
+        Ok(self.total_bytes(path)?.saturating_sub(self.free_bytes(path)?))
+    }
+
     /// Creates the file if needed and takes an exclusive lock on it, which Java programs also respect.
     ///
     /// # Errors

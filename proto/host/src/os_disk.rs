@@ -231,6 +231,14 @@ impl Disk for OsDisk {
         Ok(metadata.f_blocks.saturating_mul(metadata.f_frsize))
     }
 
+    fn used_bytes(&self, path: &Path) -> io::Result<u64> {
+        let metadata = rustix::fs::statvfs(path)?;
+        Ok(metadata
+            .f_blocks
+            .saturating_sub(metadata.f_bfree)
+            .saturating_mul(metadata.f_frsize))
+    }
+
     fn make_private(&self, path: &Path) -> io::Result<()> {
         crate::private_file::make_private(path)
     }

@@ -11,6 +11,7 @@ use ids::{BrokerId, PartitionId, ProducerId, TopicId};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 
+use crate::balancer::BalancerMove;
 use crate::image::{Broker, Image, Partition, Topic};
 use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorImage;
@@ -37,6 +38,8 @@ pub struct Delta {
     pub restarts: Option<RestartImage>,
     /// The new unacknowledged losses, if any changed.
     pub losses: Option<OrdMap<LossScope, Loss>>,
+    /// The balancer's moves that began, changed or ended (`None`).
+    pub balancer_moves: BTreeMap<PartitionId, Option<BalancerMove>>,
     /// The new state of the write-ahead logs, if it changed.
     pub wal: Option<WalImage>,
     /// The new state of the mirrors, if it changed.
@@ -115,6 +118,11 @@ impl Delta {
             mirrors: (before.mirrors != after.mirrors).then(|| after.mirrors.clone()),
             restarts: (before.restarts != after.restarts).then(|| after.restarts.clone()),
             losses: (before.losses != after.losses).then(|| after.losses.clone()),
+            balancer_moves: changed_values(
+                &changed_keys(before.balancer_moves.diff(&after.balancer_moves)),
+                &before.balancer_moves,
+                &after.balancer_moves,
+            ),
             rollback: (before.rollback != after.rollback).then(|| after.rollback.clone()),
             brokers: changed_values(&touched.brokers, &before.brokers, &after.brokers),
             topics_created: BTreeMap::new(),
@@ -181,12 +189,14 @@ impl Delta {
             && self.mirrors.is_none()
             && self.object_store.is_none()
             && self.remote_logs.is_empty()
+            && self.balancer_moves.is_empty()
             && self.next_producer_id.is_none()
     }
 
     /// Applies the delta to the image from which it was computed.
     pub fn apply(&self, image: &mut Image) {
         apply_changes(&mut image.brokers, &self.brokers);
+        apply_changes(&mut image.balancer_moves, &self.balancer_moves);
         apply_changes(&mut image.configs, &self.configs);
         apply_changes(&mut image.remote.logs, &self.remote_logs);
         image.remote.store = self.object_store.unwrap_or(image.remote.store);

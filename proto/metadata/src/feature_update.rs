@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::balancer::PREFERRED_LEADER_RACK;
 use crate::diskless::{self, DISKLESS_ENABLE};
 use crate::drain::can_drain;
 use crate::feature::{
@@ -125,6 +126,7 @@ impl DowngradeLoss {
             match &mut record {
                 Record::AclAdded(acl) => record = Record::AclRemoved(acl.clone()),
                 Record::RollbackSet(rollback) => *rollback = None,
+                Record::BalancerMoveSet(_, running) => *running = None,
                 Record::MaintenanceSet { is_on, .. } => *is_on = false,
                 Record::LossesChanged(losses) => {
                     for (_, loss) in losses {
@@ -249,6 +251,9 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
     if name == RequiredLevel::FOR_SCHEMAS.feature && level < RequiredLevel::FOR_SCHEMAS.level {
         records.extend(topic_key_removals(image, &schema_registry::TOPIC_KEYS));
     }
+    if name == RequiredLevel::FOR_BALANCER.feature && level < RequiredLevel::FOR_BALANCER.level {
+        records.extend(topic_key_removals(image, &[PREFERRED_LEADER_RACK]));
+    }
     if name == RequiredLevel::FOR_TIERING.feature && level < RequiredLevel::FOR_TIERING.level {
         records.extend(pointer_records(image.remote.logs.keys().map(|id| (*id, None))));
         records.extend(image.remote.store.map(|_| Record::ObjectStoreSet(None)));
@@ -271,8 +276,7 @@ fn last_known_elr_removals(image: &Image) -> impl Iterator<Item = Record> + '_ {
     })
 }
 
-/// An older release would reject every change to a topic that has these keys. No topic is diskless here, so they have no
-/// effect.
+/// An older release would reject every change to a topic that has these keys.
 fn topic_key_removals(image: &Image, keys: &[&str]) -> Vec<Record> {
     let mut records = Vec::new();
     for (resource, values) in &image.configs {

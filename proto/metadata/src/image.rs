@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use imbl::OrdMap;
 
+use crate::balancer::BalancerMove;
 use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorImage;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
@@ -40,6 +41,8 @@ pub struct Image {
     pub restarts: RestartImage,
     /// The losses that no operator has acknowledged.
     pub losses: OrdMap<LossScope, Loss>,
+    /// The moves in progress that the balancer owns.
+    pub balancer_moves: OrdMap<PartitionId, BalancerMove>,
     /// The object store and the remote logs.
     pub remote: RemoteImage,
     /// The write-ahead logs of diskless topics.
@@ -246,6 +249,13 @@ impl Image {
             crate::reassignment_keys::CORDONED_LOG_DIRS,
         );
         given.is_some_and(|given| given.trim() == crate::reassignment_keys::ALL)
+    }
+
+    /// Returns true if `millrace broker drain` is draining the broker, or was interrupted.
+    #[must_use]
+    pub fn is_draining(&self, broker: BrokerId) -> bool {
+        let marker = crate::reassignment_keys::drain_marker(broker.0);
+        self.config(&ConfigResource::ClusterDefault, &marker).is_some()
     }
 
     /// Returns true if no record has been applied.

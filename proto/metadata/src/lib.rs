@@ -8,6 +8,7 @@
 //! types.
 #![deny(clippy::unwrap_used)]
 
+pub mod balancer;
 pub mod batch;
 pub mod codec;
 pub mod config;
@@ -21,6 +22,7 @@ pub mod history;
 pub mod image;
 mod internal_topics;
 pub mod inventory;
+pub mod load_report;
 pub mod loss;
 pub mod min_isr;
 pub mod mirror;

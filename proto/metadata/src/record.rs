@@ -2,6 +2,7 @@
 //!
 //! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
+use crate::balancer::BalancerMove;
 use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorChange;
 use crate::partition::Partition;
@@ -133,6 +134,8 @@ pub enum Record {
     MirrorChanged(String, MirrorChange),
     /// Losses were recorded, or else acknowledged.
     LossesChanged(Vec<(LossScope, Option<Loss>)>),
+    /// The balancer started a move or changed its throttle, or else no longer owns it.
+    BalancerMoveSet(PartitionId, Option<BalancerMove>),
 }
 
 /// A network address under a listener name.

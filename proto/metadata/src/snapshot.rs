@@ -121,6 +121,7 @@ pub fn snapshot_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
                 .map(|(name, change)| Record::MirrorChanged(name.clone(), change)),
         )
         .chain(restart_records(image))
+        .chain(balancer_records(image))
         .chain(loss_records(
             image
                 .losses
@@ -149,6 +150,11 @@ fn restart_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
                 is_on: true,
             }),
     )
+}
+
+fn balancer_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
+    let moves = image.balancer_moves.iter();
+    moves.map(|(partition, running)| Record::BalancerMoveSet(*partition, Some(*running)))
 }
 
 fn rollback_records(image: &Image) -> impl Iterator<Item = Record> + '_ {

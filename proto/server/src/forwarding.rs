@@ -11,8 +11,8 @@ use millrace_proto::v1::{
     CommitRemoteReply, CommitRemoteRequest, CreateAclsReply, CreateAclsRequest, CreatePartitionsReply,
     CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply, DeleteAclsRequest,
     DeleteTopicsReply, DeleteTopicsRequest, ElectLeadersReply, ElectLeadersRequest, ReassignReply,
-    ReassignRequest, Refusal, UnregisterBrokerReply, UnregisterBrokerRequest, UpdateFeaturesReply,
-    UpdateFeaturesRequest,
+    ReassignRequest, Refusal, ReportLoadReply, ReportLoadRequest, UnregisterBrokerReply,
+    UnregisterBrokerRequest, UpdateFeaturesReply, UpdateFeaturesRequest,
 };
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
@@ -118,6 +118,7 @@ command!(
     assign_directories
 );
 command!(AlterPartitionRequest, AlterPartitionReply, alter_partition);
+command!(ReportLoadRequest, ReportLoadReply, report_load);
 command!(AlterMirrorRequest, AlterMirrorReply, alter_mirror);
 command!(CommitRemoteRequest, CommitRemoteReply, commit_remote);
 command!(

@@ -4,6 +4,7 @@
 mod config;
 mod endpoint;
 mod levels;
+mod load_report;
 mod logs;
 mod loss;
 mod node;

@@ -21,6 +21,7 @@
 //! cargo show diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
 //! cargo show mirrors                   mirrors: the move from Apache Kafka under faults, a lost source, and speed
 //! cargo show streams-groups            Kafka Streams with group.protocol=streams under faults, its tools, and client telemetry
+//! cargo show balancer                  the repair of a lost broker, skewed traffic, filling disks, and 100,000 partitions
 //! cargo show schemas                   the schema registry: serializers in three languages, outside judges, failovers, and speed
 //! cargo show console                   the web console: the time until it names a failure, and its cost with 10,000 partitions
 //! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
@@ -36,6 +37,7 @@
 )]
 
 mod application;
+mod balancer;
 mod compaction;
 mod comparison;
 mod console;
@@ -45,6 +47,7 @@ mod data_path;
 mod diskless;
 mod drills;
 mod exactly_once;
+mod fake_broker;
 mod group_clusters;
 mod host_faults;
 mod kubernetes;
@@ -97,7 +100,7 @@ fn main() -> ExitCode {
         }
     }
     let mut report = Report::new(only);
-    let mounts = matches!(name.as_str(), "hosts" | "network")
+    let mounts = matches!(name.as_str(), "balancer" | "hosts" | "network")
         || name == "drills" && report.is_selected(drills::ON_PROCESSES);
     if mounts && !namespace::is_inside() {
         return run_in_namespace(&name);
@@ -106,6 +109,7 @@ fn main() -> ExitCode {
         ("path", None) => data_path::run_suite(&mut report),
         ("whole", None) => application::run_suite(&mut report),
         ("access", None) => security::run_suite(&mut report),
+        ("balancer", None) => balancer::run_suite(&mut report),
         ("compaction", None) => compaction::run_suite(&mut report),
         ("console", None) => console::run_suite(&mut report),
         ("consumer-groups", None) => consumer_groups::run_suite(&mut report),
@@ -153,7 +157,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|roll|schemas|share-groups|streams-groups|versions [--only PREFIX]…"
+        "cargo show access|balancer|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|roll|schemas|share-groups|streams-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");

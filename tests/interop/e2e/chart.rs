@@ -1,6 +1,7 @@
 //! Checks of the chart and the plain manifests that need no Kubernetes. `cargo show kubernetes` runs them on a cluster.
 
 use interop::chart::{helm, kustomize, objects, path, render, run_checker, values};
+use metadata::balancer::BalancerSettings;
 use metadata::config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
 use serde_json::{Value, json};
 
@@ -505,6 +506,30 @@ fn diskless_brokers_are_ephemeral_and_only_controllers_claim_volumes() {
     let configs = configurations(&diskless());
     assert_eq!(configs[0].raw_value("log.dirs.ephemeral"), Some("true"));
     assert_eq!(configs[1].raw_value("log.diskless.enable"), Some("true"));
+}
+
+#[test]
+fn the_balancers_values_reach_the_controllers() {
+    let settings = |values: Value| {
+        BalancerSettings::effective(
+            &Default::default(),
+            &configurations(&json!({ "balancer": values }))[1],
+        )
+    };
+    let full = settings(
+        json!({ "mode": "full", "repairDelaySeconds": 60, "diskLimitPercent": 70, "throttle": 200_000_000 }),
+    );
+    assert_eq!(
+        (
+            full.mode.name(),
+            full.repair_delay.as_secs(),
+            full.disk_limit_percent,
+            full.throttle
+        ),
+        ("full", 60, 70, 200_000_000)
+    );
+    // YAML reads an unquoted `off` as false.
+    assert_eq!(settings(json!({ "mode": false })).mode.name(), "off");
 }
 
 #[test]

@@ -61,6 +61,9 @@ struct Arguments {
     /// Give every run a mirror of a compacted topic.
     #[arg(long)]
     compacted_mirror: bool,
+    /// Give every run a balancer, and four to six brokers.
+    #[arg(long)]
+    balancer: bool,
     /// Enable this mutant. Needs a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
@@ -113,6 +116,7 @@ fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
     limits.diskless = arguments.diskless;
     limits.mirror = arguments.mirror;
     limits.compacted_mirror = arguments.compacted_mirror;
+    limits.balancer = arguments.balancer;
     limits.benign_faults = arguments.trouble;
     limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
     let extras = arguments.without.iter().map(|name| {

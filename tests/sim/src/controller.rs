@@ -7,9 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::metadata_loader::{ChunkPosition, Lineage, SnapshotChunk};
+use controller_core::balancer::Round;
 use controller_core::command::{Command, Reply};
 use controller_core::driver::Driver;
-use controller_core::driver::event::{CommandId, Effect, Event, LogPosition, Publication, TICK_INTERVAL_MS};
+use controller_core::driver::event::{
+    CommandId, Effect, Event, LogPosition, Publication, PublishedBatch, TICK_INTERVAL_MS,
+};
 use controller_core::feed::{Feed, FeedItem, FeedLimits, Subscription};
 use controller_core::liveness::{StreamEnd as DriverStreamEnd, StreamId};
 use controller_core::refusal::Refusal;
@@ -17,6 +20,7 @@ use controller_core::rollback::admission;
 use controller_core::settings::Settings;
 use controller_core::time::Now;
 use ids::{ControllerId, MetadataOffset, Moment, Term};
+use metadata::balancer::{self, Goal};
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::image::Image;
 use metadata::replay::ReplayOutcome;
@@ -30,6 +34,8 @@ use crate::observation::{Grant, Observation};
 
 /// Interval between progress messages to brokers that follow the metadata.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
+/// Long enough for the metadata to change while the balancer plans.
+const ROUND_DURATION: Duration = Duration::from_millis(80);
 /// Records per snapshot chunk.
 const CHUNK_RECORDS: usize = 20;
 
@@ -54,6 +60,8 @@ pub struct Controller {
     next_progress: Duration,
     term: Term,
     applied: u64,
+    /// The balancer's round in progress, and the time at which it ends.
+    round: Option<(Box<Round>, Duration)>,
 }
 
 impl Controller {
@@ -81,6 +89,7 @@ impl Controller {
             next_progress: now + PROGRESS_INTERVAL,
             term: Term(0),
             applied: position,
+            round: None,
         }
     }
 
@@ -134,6 +143,7 @@ impl Controller {
                 self.end_sessions(at, out);
             }
             Effect::RaiseTerm(term) => out.push(Output::RaiseTerm(term)),
+            Effect::RunBalancerRound(round) => self.round = Some((round, at.elapsed + ROUND_DURATION)),
             Effect::BrokerFenced(expired) => out.extend([
                 Output::Mark(Mark::BrokerFenced),
                 Output::Observe(Observation::BrokerFenced(expired)),
@@ -223,6 +233,7 @@ impl Controller {
                     batch: Arc::clone(&published.batch),
                     image: Arc::clone(&publication.image),
                 }));
+                out.extend(balancer_marks(&published).map(Output::Mark));
                 let size_bytes = published.bytes.len();
                 self.feed
                     .push(published.batch, size_bytes, Arc::clone(&publication.image));
@@ -410,6 +421,22 @@ impl Controller {
     }
 }
 
+fn balancer_marks(published: &PublishedBatch) -> impl Iterator<Item = Mark> {
+    let is_own = published.batch.provenance.actor == balancer::ACTOR;
+    let moves = &published.delta.balancer_moves;
+    let marks = moves
+        .values()
+        .map(move |change| match change.map(|running| running.goal) {
+            Some(Goal::Repair) => Mark::BalancerRepaired,
+            Some(Goal::RackSpread) => Mark::BalancerSpreadRacks,
+            Some(Goal::DiskUsage) => Mark::BalancerRelievedDisk,
+            Some(_) => Mark::BalancerEvenedStorage,
+            None if is_own => Mark::BalancerCancelled,
+            None => Mark::BalancerMoveEnded,
+        });
+    marks.chain((is_own && moves.is_empty()).then_some(Mark::BalancerMovedLeader))
+}
+
 /// Returns the grants in a reply.
 fn grants(reply: &Reply) -> Vec<Grant> {
     match reply {
@@ -482,6 +509,9 @@ impl Process for Controller {
                 if self.next_tick <= at.elapsed {
                     self.next_tick = at.elapsed + Duration::from_millis(TICK_INTERVAL_MS);
                     self.step(at, Event::Tick, &mut out);
+                }
+                if let Some((round, _)) = self.round.take_if(|(_, end)| *end <= at.elapsed) {
+                    self.step(at, Event::BalancerRoundFinished(Box::new(round.run())), &mut out);
                 }
                 if self.next_progress <= at.elapsed {
                     self.next_progress = at.elapsed + PROGRESS_INTERVAL;

@@ -1,5 +1,7 @@
 //! Converts between the gRPC messages that brokers send and the commands of the simulated controllers.
 
+use std::sync::Arc;
+
 use controller_core::command::{
     AlterPartition, AlterPartitionEntry, AssignDirectories, Command, IsrMember, PartitionOutcome, Reply,
 };
@@ -56,6 +58,10 @@ pub fn decode_command(method: &str, request: &[u8]) -> Option<Command> {
                 replicas: replicas.collect(),
             })
         }
+        "report_load" => {
+            let request: v1::ReportLoadRequest = decode(request);
+            Command::ReportLoad(Arc::new((&request).try_into().expect("a report must parse")))
+        }
         "alter_mirror" => {
             let request: v1::AlterMirrorRequest = decode(request);
             let command = Box::new(MirrorCommand::decode(&request.command).expect("a command must decode"));
@@ -88,6 +94,7 @@ pub fn encode_reply(result: Result<Reply, Refusal>) -> Vec<u8> {
             accepted,
         }
         .encode_to_vec(),
+        Ok(Reply::LoadReported(settings)) => v1::ReportLoadReply::from(settings).encode_to_vec(),
         Ok(_) => Vec::new(),
         Err(refusal) => v1::CommitRemoteReply {
             refusal: Some(encode_refusal(&refusal)),

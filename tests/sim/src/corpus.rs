@@ -122,6 +122,17 @@ pub const CLIENT_REQUEST_MARKS: &[Mark] = &[
 /// Marks for faults that last longer than clients may fail unreported, which dedicated runs must reach.
 pub const OUTAGE_MARKS: &[Mark] = &[Mark::OutageReported];
 
+/// Marks for the balancer, which dedicated runs must reach.
+pub const BALANCER_MARKS: &[Mark] = &[
+    Mark::BalancerRepaired,
+    Mark::BalancerSpreadRacks,
+    Mark::BalancerRelievedDisk,
+    Mark::BalancerEvenedStorage,
+    Mark::BalancerMovedLeader,
+    Mark::BalancerCancelled,
+    Mark::BalancerMoveEnded,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,
@@ -150,6 +161,7 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
             MIRROR_MARKS,
             CLIENT_REQUEST_MARKS,
             OUTAGE_MARKS,
+            BALANCER_MARKS,
         ]
         .concat()
         .contains(mark)

@@ -261,6 +261,20 @@ named_enum! {
         TxnOffsetOfMember = "txn_offset_of_member",
         /// A cluster with tiered topics continued from the object store alone.
         TieredTopicsRestored = "tiered_topics_restored",
+        /// The balancer began to replace a replica of a lost broker.
+        BalancerRepaired = "balancer_repaired",
+        /// The balancer began to move a replica to an unused rack.
+        BalancerSpreadRacks = "balancer_spread_racks",
+        /// The balancer began to move a replica off a disk above its limit.
+        BalancerRelievedDisk = "balancer_relieved_disk",
+        /// The balancer began a move for a new broker, or for even bytes and counts.
+        BalancerEvenedStorage = "balancer_evened_storage",
+        /// The balancer moved a leader.
+        BalancerMovedLeader = "balancer_moved_leader",
+        /// The balancer cancelled its move.
+        BalancerCancelled = "balancer_cancelled",
+        /// The balancer had a move that completed, or that an operator ended.
+        BalancerMoveEnded = "balancer_move_ended",
     }
 }
 

@@ -153,6 +153,9 @@ pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     if limits.compacted_mirror {
         command += " --compacted-mirror";
     }
+    if limits.balancer {
+        command += " --balancer";
+    }
     if limits.mirror {
         command += " --mirror";
     }

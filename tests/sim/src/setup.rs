@@ -9,14 +9,14 @@ use broker_core::{group, share, transaction};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
 use ids::BrokerId;
-use metadata::config::{NodeConfig, NodeId, Role, TopicDefaults, TopicSettings};
+use metadata::config::{NodeConfig, TopicDefaults, TopicSettings};
 use metadata::feature::{MILLRACE_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::record::{ConfigResource, Endpoint, SecurityProtocol};
 
 use crate::client::HEARTBEAT_INTERVAL;
 use crate::message::{DEAD_LETTERS, LEDGER, MIRRORED};
-use crate::plan::{CompactionPlan, DisklessPlan, Plan, TieringMode, TopicKind};
+use crate::plan::{BalancerPlan, CompactionPlan, DisklessPlan, Plan, TieringMode, TopicKind};
 use crate::quorum::{ELECTION_TIMEOUT_MAX, ELECTION_TIMEOUT_MIN};
 
 /// The cluster ID of every run.
@@ -251,6 +251,7 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
         restart_isr_margin: 0,
         diskless_balance_delay: Duration::from_millis(300),
         disconnect_grace: Duration::from_millis(1000),
+        closed_port_grace: Duration::from_millis(if plan.has_fast_fencing { 0 } else { 1000 }),
         witness_silence_timeout: plan.witnesses.then_some(Duration::from_millis(2300)),
         heartbeat_interval: plan.heartbeat_interval,
         idle_interval: Some(IDLE_INTERVAL),
@@ -263,9 +264,23 @@ pub fn controller_settings(plan: &Plan) -> settings::Settings {
             auto_create: false,
             delete_enabled: true,
         },
-        node: Arc::new(NodeConfig::with_defaults(Role::Controller, NodeId(1))),
+        node: Arc::new(controller_config(plan)),
     }
 }
+
+fn controller_config(plan: &Plan) -> NodeConfig {
+    let keys = plan.balancer.map(BalancerPlan::keys).unwrap_or_default();
+    NodeConfig::resolve(Some(CONTROLLER_FILE), &[], &keys).expect("a run's controller config must be valid")
+}
+
+const CONTROLLER_FILE: &str = "
+process.roles=controller
+node.id=1
+log.dirs=/data
+listeners=CONTROLLER://controller:9093
+controller.listener.names=CONTROLLER
+controller.quorum.voters=1@controller:9093
+";
 
 /// Returns the timeouts of a broker's session.
 #[must_use]
@@ -313,6 +328,9 @@ pub fn node_config(plan: &Plan, broker: BrokerId) -> NodeConfig {
     ];
     if plan.flush_every_batch {
         keys.push(("log.flush.interval.messages", "1".to_owned()));
+    }
+    if let Some(rack) = plan.balancer.and_then(|balancer| balancer.rack(broker)) {
+        keys.push(("broker.rack", rack));
     }
     if plan.has_lazy_logs {
         keys.push(("log.lazy.creation.threshold", "0".to_owned()));

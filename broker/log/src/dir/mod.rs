@@ -74,6 +74,11 @@ const MAX_NAME_BYTES: usize = 255;
 const ID_DIGITS: usize = 32;
 
 impl LogDir {
+    /// Returns true if this is the name of a deleted log's directory, which waits for its removal.
+    pub fn is_deleted_name(name: &str) -> bool {
+        name.ends_with(DELETE_SUFFIX)
+    }
+
     /// Reads the identity of a directory without opening it. Returns `None` if it has none yet.
     ///
     /// # Errors

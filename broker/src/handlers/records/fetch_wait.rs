@@ -76,7 +76,7 @@ pub(super) async fn complete_fetch(
 fn record_traffic(reader: FetchClient, read: &Result<PartitionRead, PartitionFetchError>) {
     match (read, reader) {
         (Ok(read), FetchClient::Follower { .. }) => read.handle.traffic.replicated_out(read.size() as u64),
-        (Ok(read), FetchClient::Consumer { .. }) => read.handle.traffic.consumed(read.size() as u64),
+        (Ok(read), FetchClient::Consumer { .. }) => read.handle.record_consumed(read.size() as u64),
         (
             Err(PartitionFetchError {
                 failed_log: Some(handle),

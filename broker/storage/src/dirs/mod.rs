@@ -14,12 +14,13 @@ mod future_logs;
 mod identity;
 mod logs;
 mod stored_logs;
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::AtomicI64;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 
 use broker_core::log_ownership::LogOwners;
 use host::Clock;
@@ -77,6 +78,8 @@ pub struct LogDirs {
     recovery: Arc<RecoveryProgress>,
     /// The time at which recovery last checkpointed the recovery points.
     recovery_written_ms: AtomicI64,
+    /// A disk is above the balancer's limit.
+    is_over_limit: AtomicBool,
 }
 
 impl std::fmt::Debug for LogDirs {
@@ -137,6 +140,7 @@ impl LogDirs {
             clock,
             recovery: Arc::new(RecoveryProgress::new(to_recover)),
             recovery_written_ms: AtomicI64::new(0),
+            is_over_limit: AtomicBool::new(false),
             exhaustion: Mutex::new(vec![ExhaustionState::default(); dirs.len()]),
             incomplete: Mutex::default(),
             misplaced: Mutex::default(),

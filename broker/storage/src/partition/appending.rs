@@ -114,8 +114,7 @@ impl LocalPartition {
                 let records = appended.last_offset.next().0 - appended.first_offset.0;
                 let bytes = u64::from(appended.size_bytes);
                 self.handle
-                    .traffic
-                    .produced(u64::try_from(records).unwrap_or(0), bytes);
+                    .record_produced(u64::try_from(records).unwrap_or(0), bytes);
             }
             AppendOutcome::Duplicate => self.handle.traffic.produce_rejected(),
         }

@@ -228,6 +228,8 @@ fn new_handle(
         lag: AtomicU64::new(0),
         producers: 0.into(),
         lso_blocked_since_ms: i64::MAX.into(),
+        produced_bytes: 0.into(),
+        consumed_bytes: 0.into(),
         remote: Default::default(),
     })
 }

@@ -3,6 +3,7 @@
 //!
 //! This module has only the types, one file per subject. The logic is in each subject's folder.
 
+mod balancer;
 mod brokers;
 mod configs;
 mod features;
@@ -13,13 +14,18 @@ mod rollback;
 mod security;
 mod topics;
 
+use std::sync::Arc;
+
 use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
+use metadata::balancer::BalancerSettings;
+use metadata::load_report::LoadReport;
 use metadata::mirror::MirrorCommand;
 use metadata::remote::{RemoteChange, RemoteLog};
 use metadata::restart::ClusterNode;
 
 use crate::refusal::{PartitionName, Refusal};
 
+pub use balancer::{BalancerAction, BalancerStep};
 pub use brokers::{AssignDirectories, Heartbeat, HeartbeatReply, RegisterBroker};
 pub use configs::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOperation};
 pub use features::{FeatureUpdate, UpdateFeatures, UpgradeType};
@@ -134,6 +140,10 @@ pub enum Command {
     PlaceDisklessLeaders { balances: bool },
     /// Ends the handovers of these diskless partitions, because they have taken too long.
     ExpireHandovers(Vec<ids::PartitionId>),
+    /// Takes a broker's load report.
+    ReportLoad(Arc<LoadReport>),
+    /// Applies those of the balancer's steps that are still safe. No partition has two.
+    ApplyBalancerSteps(Vec<BalancerStep>),
     /// Commits what a broker has written to the object store.
     CommitRemote {
         broker: BrokerId,
@@ -204,6 +214,8 @@ pub enum Reply {
     RemoteCommitted(Vec<bool>),
     /// The topics that cannot follow their source.
     MirrorFollowed(Vec<(String, Refusal)>),
+    /// The settings by which the broker reports its load.
+    LoadReported(BalancerSettings),
     /// Success, with no data.
     Done,
 }

@@ -92,6 +92,7 @@ fn alter_one(
     if let ConfigResource::Topic(name) = resource {
         remote::drop_unfinalised_keys(context.image, &mut after)?;
         schema_registry::check_overrides(context.image, name, &mut after)?;
+        gate::check_leader_rack(context.image, &mut after)?;
     }
     let changed: BTreeMap<&String, Option<&String>> = before
         .keys()

@@ -7,21 +7,12 @@ use metadata::diskless::handover_records;
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 use metadata::wal::Handover;
+use planner::diskless::{LeaderPlacer, can_lead, plan};
 
 use super::handovers;
-use super::placement::{LeaderPlacer, can_lead, planned_leader};
 use crate::command::Reply;
 use crate::decision::{Atomicity, Decision};
 use crate::directories::DirectoryAssigner;
-
-/// Decides from the loads of two equally suitable brokers whether a partition moves from the first to the second.
-type BalanceRule = fn((usize, usize), (usize, usize)) -> bool;
-
-/// Each topic is spread first, because topics differ in traffic. The remainders then even out the totals.
-const BALANCE_RULES: [BalanceRule; 2] = [
-    |from, to| to.0 + 1 < from.0,
-    |from, to| to.0 < from.0 && to.1 + 1 < from.1,
-];
 
 /// Elects successors in the same decision that takes leaders away, so that clients see no leaderless partition. After an
 /// atomic decision, whose size is limited, [`place`] does that.
@@ -65,53 +56,6 @@ pub fn place(image: &Image, balances: bool) -> Decision {
     decision(records, "placement of diskless leaders")
 }
 
-/// Returns the next leader of each partition that needs one or should move, including the moves in progress.
-#[must_use]
-pub fn plan(image: &Image, balances: bool) -> BTreeMap<PartitionId, BrokerId> {
-    let mut placer = LeaderPlacer::new(image);
-    let mut moves = BTreeMap::new();
-    let mut led = Vec::new();
-    // A broker that follows the lost history may write to a WAL that the store does not show yet.
-    let awaits_brokers = image.brokers_yet_to_rejoin().next().is_some();
-    for id in image.diskless_partitions() {
-        let is_reassigned_to = |leader| {
-            let handover = image.wal.running_handover(id);
-            handover.is_some_and(|handover| handover.is_reassignment && handover.to == leader)
-        };
-        match valid_leader(image, id) {
-            Some(leader) if is_reassigned_to(leader) => {
-                moves.insert(id, leader);
-            }
-            Some(leader) => led.push((id, leader)),
-            None if awaits_brokers && image.has_lost_wals(id) => {}
-            None => moves.extend(placer.successor(id).map(|leader| (id, leader))),
-        }
-    }
-    let never: [BalanceRule; 1] = [|_, _| false];
-    for is_uneven in if balances { &BALANCE_RULES[..] } else { &never } {
-        for (id, leader) in &mut led {
-            let Some(other) = placer.alternative(id.topic, *leader) else {
-                continue;
-            };
-            let from = placer.penalty_as_leader(id.topic, *leader);
-            let to = placer.penalty(id.topic, other);
-            if to < from
-                || (to == from && is_uneven(placer.load(id.topic, *leader), placer.load(id.topic, other)))
-            {
-                placer.record_move(id.topic, Some(*leader), other);
-                *leader = other;
-            }
-        }
-    }
-    led.retain(|(id, leader)| {
-        image
-            .partition(*id)
-            .is_some_and(|state| state.leader != Some(*leader))
-    });
-    moves.extend(led);
-    moves
-}
-
 /// Ends handovers that have taken too long. The partitions move anyway, unless that would only even out the load: the new
 /// leader may be unable to read them.
 #[must_use]
@@ -130,9 +74,7 @@ pub fn expire_handovers(image: &Image, partitions: &[PartitionId]) -> Decision {
         let is_better = || {
             leader
                 .filter(|leader| can_lead(image, *leader))
-                .is_none_or(|leader| {
-                    placer.penalty(id.topic, to) < placer.penalty_as_leader(id.topic, leader)
-                })
+                .is_none_or(|leader| placer.is_more_suitable(id.topic, leader, to))
         };
         if can_lead(image, to) && (is_reassignment || is_better()) {
             elections.push((id, to));
@@ -150,12 +92,6 @@ fn decision(records: Vec<Record>, reason: &'static str) -> Decision {
         records,
         ..Decision::new(Reply::Done).splittable().with_reason(reason)
     }
-}
-
-/// The recovery from a rollback can add replicas.
-fn valid_leader(image: &Image, id: PartitionId) -> Option<BrokerId> {
-    let has_one_replica = image.partition(id)?.replicas.len() == 1;
-    planned_leader(image, id).filter(|leader| has_one_replica && can_lead(image, *leader))
 }
 
 /// A broker in controlled shutdown keeps its partitions only to hand them over.

@@ -3,5 +3,4 @@
 
 pub(crate) mod handovers;
 pub mod leaders;
-pub(crate) mod placement;
 pub(crate) mod wal;

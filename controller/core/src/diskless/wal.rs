@@ -10,9 +10,9 @@ use metadata::record::Record;
 use metadata::wal::{
     Handover, HandoverStage, LeaderRequest, StoreReport, Wal, WalChange, WalId, WalPosition, WalRequest,
 };
+use planner::diskless::{LeaderPlacer, can_lead};
 
 use super::leaders::election_records;
-use super::placement::{LeaderPlacer, can_lead};
 use crate::mutants::{self, Mutant};
 
 /// The accepted requests of one commit.

@@ -5,9 +5,7 @@ use std::time::Duration;
 
 use ids::{BrokerId, MetadataOffset, Moment, PartitionId, Term};
 use metadata::image::Image;
-
-use crate::diskless::leaders::plan;
-use crate::diskless::placement::ready_brokers;
+use planner::diskless::{plan, ready_brokers};
 
 /// A handover usually takes one or two seconds. A controlled shutdown waits this long at most.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);

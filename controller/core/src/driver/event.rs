@@ -11,6 +11,7 @@ use metadata::image::Image;
 use metadata::replay::{ReplayError, ReplayOutcome};
 use metadata::rollback::BrokerLineage;
 
+use crate::balancer::{FinishedRound, Round};
 use crate::command::{Command, Reply, UncleanElection};
 use crate::liveness::{ExpiredSession, StreamEnd, StreamId};
 use crate::refusal::Refusal;
@@ -78,6 +79,8 @@ pub enum Event {
     },
     /// A broker's session stream ended.
     StreamClosed { stream: StreamId, end: StreamEnd },
+    /// The result of [`Effect::RunBalancerRound`].
+    BalancerRoundFinished(Box<FinishedRound>),
     /// A timer tick. Due every [`TICK_INTERVAL_MS`], after all events that were already waiting.
     Tick,
 }
@@ -125,6 +128,8 @@ pub enum Effect {
     /// A history that was lost in a rollback has used this leader's term. The shell makes the quorum elect a leader in
     /// a term above this one; nothing is decided until then.
     RaiseTerm(Term),
+    /// Runs a round of the balancer on another thread, and reports [`Event::BalancerRoundFinished`] exactly once.
+    RunBalancerRound(Box<Round>),
     /// An unresponsive broker was fenced. The shell logs it.
     BrokerFenced(ExpiredSession),
     /// An unclean election was committed. The shell counts and logs the lost records.

@@ -46,6 +46,7 @@ impl Driver {
         pending_ids.extend(self.queued.drain(..).map(|request| request.id));
         pending_ids.extend(self.awaiting_log_reports.drain(..).map(|request| request.id));
         self.pending_elections = Default::default();
+        self.balancer.active = Default::default();
         for id in pending_ids {
             effects.push(self.reply(id, Err(Refusal::NotActive)));
         }
@@ -91,6 +92,7 @@ impl Driver {
             return;
         }
         self.role.finish_draining();
+        self.balancer.discard_rounds();
         self.pending_elections.is_stale = true;
         self.decided = self.committed.as_ref().clone();
         self.liveness.clear_shutdowns_past(self.committed.next_offset);

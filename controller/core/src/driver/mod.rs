@@ -12,6 +12,8 @@
 //! batch is never proposed twice; only the caller can have a command decided again, by retrying. This module must not
 //! touch a clock, a socket or the quorum: the driver receives events and returns effects.
 
+mod balancer;
+mod balancer_state;
 mod clock_jumps;
 mod commit;
 mod diskless_timers;
@@ -47,6 +49,7 @@ use crate::requester::Requester;
 use crate::rollback::reset::term_to_reach;
 use crate::settings::Settings;
 use crate::time::Now;
+use balancer_state::BalancerState;
 use clock_jumps::ClockBaseline;
 use diskless_timers::DisklessTimers;
 use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
@@ -99,6 +102,7 @@ pub struct Driver {
     deferred_tried_at: Moment,
     restarts_checked_at: Moment,
     diskless: DisklessTimers,
+    balancer: BalancerState,
     last_tick: Option<Moment>,
     clock_baseline: ClockBaseline,
     /// Set when the log cannot be replayed. Nothing is applied or decided after that.
@@ -175,6 +179,7 @@ impl Driver {
             deferred_tried_at: Moment::default(),
             restarts_checked_at: Moment::default(),
             diskless: DisklessTimers::default(),
+            balancer: BalancerState::default(),
             last_tick: None,
             clock_baseline: ClockBaseline::default(),
             quarantine: None,
@@ -224,6 +229,7 @@ impl Driver {
                 &mut effects,
             ),
             Event::StreamClosed { stream, end } => self.liveness.stream_closed(stream, end, now.at),
+            Event::BalancerRoundFinished(round) => self.finish_balancer_round(now, *round, &mut effects),
             Event::Tick => self.tick(now, &mut effects),
         }
         self.advance(now, &mut effects);
@@ -324,6 +330,7 @@ impl Driver {
     fn tick(&mut self, now: Now, effects: &mut Vec<Effect>) {
         self.account_for_own_delay(now.at);
         self.retry_cache.tick(now.at);
+        self.balancer.watch(&self.committed, now.at);
         self.demote_if_lease_expired(now.at, effects);
         if self.quarantine.is_some() || !self.role.can_decide(now.at, self.settings.quorum_lease) {
             return;
@@ -340,6 +347,7 @@ impl Driver {
         self.check_restarts(now, effects);
         self.place_diskless_leaders(now, effects);
         self.elect_preferred_leaders(now, effects);
+        self.start_balancer_round(now, effects);
         let is_idle = |interval| now.at.since(self.last_proposal) >= interval;
         if self.role.stage() == Some(Stage::Active) && self.settings.idle_interval.is_some_and(is_idle) {
             self.propose_no_op(now, effects);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use metadata::balancer;
 use metadata::batch::Provenance;
 use metadata::feature::bootstrap_records;
 use metadata::record::Record;
@@ -75,10 +76,13 @@ impl Driver {
         reason: String,
         effects: &mut Vec<Effect>,
     ) -> Option<usize> {
-        let provenance = Provenance {
+        let mut provenance = Provenance {
             reason,
             ..Self::provenance(now)
         };
+        if matches!(command, Command::ApplyBalancerSteps(_)) {
+            provenance.actor = balancer::ACTOR.to_owned();
+        }
         let decided = self.decide_safely(&self.decided, now, None, MutationQuota::default(), command);
         let proposed = decided.and_then(|result| {
             let decision = result.map_err(|refusal| refusal.to_string())?;

@@ -1,8 +1,6 @@
 //! Turns commands into proposals. Each is decided on all earlier proposals, replayed immediately, and proposed in
 //! order.
 
-use std::panic::{AssertUnwindSafe, catch_unwind};
-
 use bytes::Bytes;
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::codec::{BATCH_BYTES_MAX, BATCH_RECORDS_MAX};
@@ -16,7 +14,7 @@ use super::retries::is_atomic;
 use super::{CommandRequest, DeferredReply, Driver, InFlightRequest, Proposal, QUEUED_MAX};
 use crate::command::{Command, Reply, UncleanElection};
 use crate::decide::decide;
-use crate::decision::{Atomicity, Decision, DecisionContext};
+use crate::decision::{Atomicity, Decision, DecisionContext, catch_panic};
 use crate::leaders::startup_wait::StartupWait;
 use crate::leaders::unclean_election;
 use crate::losses;
@@ -37,6 +35,7 @@ impl Driver {
             return self.reply_when_committed(request.id, Err(refusal), effects);
         }
         self.observe_heartbeat(&request);
+        self.observe_load_report(&request);
         if self.reply_to_retry(now, &request, effects) {
             return;
         }
@@ -366,15 +365,6 @@ fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[Unclean
     }
 }
 
-/// Returns the result of `compute`, or its panic message.
-fn catch_panic<T>(compute: impl FnOnce() -> T) -> Result<T, String> {
-    catch_unwind(AssertUnwindSafe(compute)).map_err(|panic| {
-        let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-        text.or_else(|| panic.downcast_ref::<String>().cloned())
-            .unwrap_or_else(|| "panic without a message".to_owned())
-    })
-}
-
 /// Splits a decision into batches, and replays each on `after`.
 fn build_batches(
     template: &MetadataBatch,
@@ -439,17 +429,4 @@ fn too_large(records: &[Record]) -> Refusal {
          and {BATCH_BYTES_MAX} bytes",
         records.len()
     ))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn catch_panic_returns_the_panic_message() {
-        assert_eq!(catch_panic(|| 1), Ok(1));
-        let numbers: [u8; 0] = [];
-        let failed: Result<u8, String> = catch_panic(|| *numbers.first().expect("there is a number"));
-        assert_eq!(failed, Err("there is a number".to_owned()));
-    }
 }

@@ -22,6 +22,7 @@ fn settings() -> Settings {
         restart_isr_margin: 0,
         diskless_balance_delay: Duration::ZERO,
         disconnect_grace: Duration::from_secs(1),
+        closed_port_grace: Duration::ZERO,
         witness_silence_timeout: None,
         heartbeat_interval: Duration::from_secs(2),
         idle_interval: None,

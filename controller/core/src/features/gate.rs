@@ -1,5 +1,8 @@
 //! Prevents writing a record that the finalised feature levels do not allow.
 
+use std::collections::BTreeMap;
+
+use metadata::balancer::PREFERRED_LEADER_RACK;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::record::Record;
@@ -41,6 +44,23 @@ pub fn check_records(image: &Image, records: &[Record]) -> Result<(), Refusal> {
                 require_levels(image, &[*required])?;
             }
         }
+    }
+    Ok(())
+}
+
+/// Checks a topic's preferred leader rack, which an older release would not know. An empty value is dropped.
+///
+/// # Errors
+/// The feature level is too low.
+pub fn check_leader_rack(image: &Image, overrides: &mut BTreeMap<String, String>) -> Result<(), Refusal> {
+    if let Err(refusal) = require_levels(image, &[RequiredLevel::FOR_BALANCER])
+        && overrides
+            .remove(PREFERRED_LEADER_RACK)
+            .is_some_and(|rack| !rack.trim().is_empty())
+    {
+        return Err(Refusal::InvalidConfig(format!(
+            "{PREFERRED_LEADER_RACK}: {refusal}"
+        )));
     }
     Ok(())
 }

@@ -147,6 +147,17 @@ impl WitnessReports {
 }
 
 impl BrokerReports {
+    /// A crash closes the port and the connection together. A port that closed much earlier, for example because of a
+    /// firewall or a connection limit, belongs to a broker that may well reconnect.
+    fn grace(&self, broken_for: Duration, settings: &Settings) -> Duration {
+        let mut durations = self.suspicions.iter().map(|(_, suspicion)| suspicion.duration);
+        if durations.all(|duration| duration <= broken_for + HEARTBEAT_LATE_MAX) {
+            settings.closed_port_grace
+        } else {
+            settings.disconnect_grace
+        }
+    }
+
     /// Combines the suspicions with the controller's own view. Returns the cause and the witnesses if the broker should
     /// be fenced.
     fn evaluate(
@@ -162,17 +173,24 @@ impl BrokerReports {
         let since_contact = now
             .since(session.last_contact)
             .saturating_sub(session.excused_delay);
-        let grace = settings.disconnect_grace;
+
         let silence = settings.witness_silence_timeout?;
         let heartbeat_is_late =
             since_contact >= silence.max(settings.heartbeat_interval + HEARTBEAT_LATE_MAX);
         let (cause, is_overdue, min_duration) = match session.stream_state {
             StreamState::Broken { at, .. } | StreamState::BrokenPastGrace { at } if is_closed => {
-                (FenceCause::ClosedPort, now.since(at) >= grace, Duration::ZERO)
+                let broken_for = now.since(at);
+                (
+                    FenceCause::ClosedPort,
+                    broken_for >= self.grace(broken_for, settings),
+                    Duration::ZERO,
+                )
             }
-            StreamState::AwaitingReconnect if is_closed => {
-                (FenceCause::ClosedPort, since_contact >= RECONNECT_TIMEOUT, grace)
-            }
+            StreamState::AwaitingReconnect if is_closed => (
+                FenceCause::ClosedPort,
+                since_contact >= RECONNECT_TIMEOUT,
+                settings.closed_port_grace,
+            ),
             StreamState::AwaitingReconnect => {
                 (FenceCause::Silence, since_contact >= RECONNECT_TIMEOUT, silence)
             }

@@ -99,6 +99,10 @@ impl ReassignmentPlanner<'_> {
             }
         };
         self.add(changed.map(Record::PartitionChanged));
+        // An operator who repeats the balancer's target takes the move over.
+        if self.after.balancer_moves.contains_key(&id) {
+            self.add([Record::BalancerMoveSet(id, None)]);
+        }
         Ok(())
     }
 

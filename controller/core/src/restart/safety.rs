@@ -7,9 +7,9 @@ use metadata::feature::MIN_ISR_CONFIG;
 use metadata::image::{Image, Partition};
 use metadata::readiness::{can_use_store_instead, list_partitions};
 use metadata::record::ConfigResource;
+use planner::diskless::can_lead;
 
 use crate::command::VoterHealth;
-use crate::diskless::placement::can_lead;
 use crate::mutants::{self, Mutant};
 
 /// The stop of one broker, with the facts about it that the metadata does not have.

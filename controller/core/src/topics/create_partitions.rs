@@ -5,13 +5,13 @@ use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Topic};
 use metadata::record::{PartitionCreated, Record};
 use metadata::security::Operation;
+use planner::diskless::LeaderPlacer;
 
 use super::replicas::{initial_partition_state, place, place_diskless, validate_manual_assignment};
 use super::request::{split_duplicates, too_many_partitions};
 use crate::command::{CreatePartitions, CreatePartitionsOutcome, NewPartitions, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
-use crate::diskless::placement::LeaderPlacer;
 use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;

@@ -7,6 +7,7 @@ use metadata::image::Image;
 use metadata::record::{ConfigResource, PartitionCreated, Record};
 use metadata::security::Operation;
 use metadata::tiering::is_enabled;
+use planner::diskless::LeaderPlacer;
 
 use super::names::{NormalisedNames, validate_name};
 use super::placement::PlacementError;
@@ -17,7 +18,7 @@ use super::request::{split_duplicates, too_many_partitions};
 use crate::command::{CreateTopicResult, CreateTopics, CreatedTopic, NewTopic, ReplicaAssignment, Reply};
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
-use crate::diskless::placement::LeaderPlacer;
+use crate::features::gate;
 use crate::mutation_quota::QuotaUsage;
 use crate::refusal::Refusal;
 use crate::remote;
@@ -135,6 +136,7 @@ fn create_one<'a>(
     remote::check_available(image, &configs)?;
     remote::drop_unfinalised_keys(image, &mut configs)?;
     schema_registry::check_overrides(image, &topic.name, &mut configs)?;
+    gate::check_leader_rack(image, &mut configs)?;
     let diskless_id = is_enabled(&configs, DISKLESS_ENABLE).then(|| new_topic_id(image, rng));
     let replicas = if topic.assignments.is_empty() {
         let (partitions, factor) = requested_size(context, topic)?;

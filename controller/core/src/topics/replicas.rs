@@ -3,10 +3,10 @@
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
 use metadata::image::{Image, Partition};
 use metadata::record::LeaderRecovery;
+use planner::diskless::{LeaderPlacer, can_lead};
 
 use super::placement::ReplicaPlacer;
 use crate::directories::DirectoryAssigner;
-use crate::diskless::placement::{LeaderPlacer, can_lead};
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use controller_core::balancer::Round;
 use controller_core::command::{Command, Heartbeat, RegisterBroker, Reply};
 use controller_core::driver::Driver;
 use controller_core::driver::event::{CommandId, Effect, Entry, Event, LogPosition, TICK_INTERVAL_MS};
@@ -85,6 +86,8 @@ pub struct Fixture {
     pub committed: Vec<Record>,
     /// Effects other than proposals, replies and publications, since the last `take_other_effects`.
     pub other_effects: Vec<Effect>,
+    /// The balancer's round in progress. It ends only with [`Fixture::finish_round`].
+    pub round: Option<Box<Round>>,
     now: Duration,
     next_tick: Duration,
     position: u64,
@@ -125,6 +128,7 @@ impl Fixture {
             replies: BTreeMap::new(),
             committed: Vec::new(),
             other_effects: Vec::new(),
+            round: None,
             now: Duration::from_secs(1000),
             next_tick: Duration::from_secs(1000),
             position: 0,
@@ -171,6 +175,7 @@ impl Fixture {
                         self.committed.extend(published.batch.records.iter().cloned());
                     }
                 }
+                Effect::RunBalancerRound(round) => self.round = Some(round),
                 other => self.other_effects.push(other),
             }
         }
@@ -489,6 +494,12 @@ impl Fixture {
             // A plain heartbeat that does not change the broker's state.
             heartbeat.want_fence = self.image().brokers.get(&id).is_none_or(|broker| broker.fenced);
             self.queue_heartbeat(heartbeat);
+        }
+    }
+
+    pub fn finish_round(&mut self) {
+        if let Some(round) = self.round.take() {
+            self.step(Event::BalancerRoundFinished(Box::new(round.run())));
         }
     }
 

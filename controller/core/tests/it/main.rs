@@ -1,6 +1,7 @@
 //! Black-box tests of the controller core: transcripts, rule tables, and properties over random histories.
 
 mod authorization;
+mod balancer;
 mod directories;
 mod diskless;
 mod driver;

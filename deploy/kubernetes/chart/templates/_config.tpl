@@ -42,6 +42,21 @@ controller.quorum.auto.join.enable: "true"
 listener.security.protocol.map: CONTROLLER:SSL
 # A restarted broker gets its leaderships back within seconds instead of five minutes.
 leader.imbalance.check.interval.seconds: "10"
+{{- /* Defaults are left out, because an older image does not know these keys. YAML reads an unquoted `off` as false. */}}
+{{- with $values.balancer }}
+{{- if ne (toString .mode) "advise" }}
+balancer.mode: {{ .mode | default "off" | quote }}
+{{- end }}
+{{- if ne (int .repairDelaySeconds) 900 }}
+balancer.repair.delay.ms: {{ mul .repairDelaySeconds 1000 | quote }}
+{{- end }}
+{{- if ne (int .diskLimitPercent) 80 }}
+balancer.disk.limit.percent: {{ int .diskLimitPercent | quote }}
+{{- end }}
+{{- if ne (int .throttle) 50000000 }}
+balancer.throttle.bytes.per.second: {{ int .throttle | quote }}
+{{- end }}
+{{- end }}
 {{- if $values.diskless }}
 # The pods of one scale-up start some seconds apart, and should get their partitions in one step.
 diskless.balance.delay.ms: "10000"

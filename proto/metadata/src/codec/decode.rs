@@ -79,6 +79,7 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::ObjectStoreSet => Record::ObjectStoreSet(remote::decode_store(&decode_message(bytes)?)?),
         RecordType::WalChanged => Record::WalChanged(wal::decode_change(&decode_message(bytes)?)?),
         RecordType::MirrorChanged => mirror::decode_change(decode_message(bytes)?)?,
+        RecordType::BalancerMoveSet => super::balancer::decode(decode_message(bytes)?)?,
         RecordType::LossesChanged => super::loss::decode_changes(decode_message(bytes)?)?,
         RecordType::RollbackSet => rollback::decode_rollback(fields, &decode_message(bytes)?)?,
         RecordType::ElectionDeferred => rollback::decode_deferred(fields, &decode_message(bytes)?)?,

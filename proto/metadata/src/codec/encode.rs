@@ -44,9 +44,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             Type::ProducerIdsAllocated,
             &producer_ids_allocated(*broker, *broker_epoch, *next),
         ),
-        Record::EligibleReplicasCleared { topic } => {
-            typed(Type::EligibleReplicasCleared, &elr_cleared(*topic))
-        }
+        Record::EligibleReplicasCleared { topic } => elr_cleared(*topic),
         Record::AclAdded(acl) => typed(Type::AclAdded, &security::encode_acl(acl)),
         Record::AclRemoved(acl) => typed(Type::AclRemoved, &security::encode_acl(acl)),
         Record::QuotaSet { entity, key, rate } => {
@@ -76,6 +74,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
         Record::ObjectStoreSet(store) => typed(Type::ObjectStoreSet, &remote::encode_store(*store)),
         Record::WalChanged(change) => typed(Type::WalChanged, &wal::encode_change(change)),
         Record::MirrorChanged(name, it) => typed(Type::MirrorChanged, &mirror::encode_change(name, it)),
+        Record::BalancerMoveSet(partition, running) => super::balancer::encode(*partition, *running),
         Record::LossesChanged(changes) => typed(Type::LossesChanged, &super::loss::encode_changes(changes)),
         Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
         Record::ElectionDeferred { partition, logs } => typed(
@@ -89,10 +88,11 @@ fn typed(record_type: RecordType, message: &impl prost::Message) -> (RecordType,
     (record_type, to_bytes(message))
 }
 
-fn elr_cleared(topic: Option<TopicId>) -> messages::EligibleReplicasCleared {
-    messages::EligibleReplicasCleared {
+fn elr_cleared(topic: Option<TopicId>) -> (RecordType, Bytes) {
+    let message = messages::EligibleReplicasCleared {
         topic: topic.map(topic_id),
-    }
+    };
+    typed(RecordType::EligibleReplicasCleared, &message)
 }
 
 fn topic_deleted(topic: TopicId) -> messages::TopicDeleted {

@@ -40,10 +40,11 @@ pub(super) enum RecordType {
     WalChanged = 1009,
     MirrorChanged = 1010,
     LossesChanged = 1011,
+    BalancerMoveSet = 1012,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -72,6 +73,7 @@ impl RecordType {
         Self::WalChanged,
         Self::MirrorChanged,
         Self::LossesChanged,
+        Self::BalancerMoveSet,
     ];
 
     /// Returns the stored number of this type.

@@ -14,6 +14,7 @@
     )
 )]
 
+mod balancer;
 mod decode;
 mod encode;
 mod encoded;

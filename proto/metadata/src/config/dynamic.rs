@@ -8,6 +8,7 @@ use super::listener_keys::{
 };
 use super::per_ip_limits::{self, parse_per_ip_limits};
 use super::skip_offsets::SkipOffsets;
+use crate::balancer;
 use crate::record::ConfigResource;
 
 /// Keys that are dynamic in Kafka but that Millrace reads only at startup.
@@ -67,6 +68,9 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
     let reject = |allowed: &str| Err(key.error(text, ConfigErrorKind::OutOfRange, allowed));
     if key.update == UpdateMode::ReadOnly || STATIC_ONLY.contains(&name) {
         return reject(RESTART_REQUIRED);
+    }
+    if name.starts_with(balancer::KEY_PREFIX) && *resource != ConfigResource::ClusterDefault {
+        return reject("this key can be set only as a cluster-wide default, not for a single broker");
     }
     if key.update == UpdateMode::PerBroker && *resource == ConfigResource::ClusterDefault {
         return reject("this key can be set only for a single broker, not as a cluster-wide default");

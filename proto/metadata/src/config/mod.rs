@@ -7,6 +7,7 @@
 //! and `states.tsv` (the support state and description of each key). To support a key, add its line to `states.tsv` in
 //! the commit that starts to read it.
 
+mod balancer;
 mod broker;
 mod catalogue;
 mod cleaner;

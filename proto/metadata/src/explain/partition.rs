@@ -282,12 +282,8 @@ impl PartitionExplainer<'_> {
         explanation
             .causes
             .extend(missing.iter().map(|id| self.explain_out_of_isr(*id)));
-        if let Some(origin) = events.last_origin(&Event::UncleanElection(self.id)) {
-            explanation.causes.push(Finding::with_reason(
-                "the partition had an unclean leader election",
-                Some(origin),
-            ));
-        }
+        explanation.causes.extend(self.balancer_move());
+        explanation.causes.extend(self.unclean_election());
         let (unavailable, running): (Vec<BrokerId>, Vec<BrokerId>) = missing
             .iter()
             .partition(|id| self.replica_unavailability(**id).is_some());
@@ -310,6 +306,25 @@ impl PartitionExplainer<'_> {
             None
         };
         explanation
+    }
+
+    fn balancer_move(&self) -> Option<Finding> {
+        let running = self.image.balancer_moves.get(&self.id)?;
+        let target = running.target();
+        let reason = running.goal.reason(running.from, running.to);
+        let text = format!(
+            "the balancer is moving the replica on broker {} to {target}, {reason}",
+            running.from
+        );
+        Some(Finding::new(text, None))
+    }
+
+    fn unclean_election(&self) -> Option<Finding> {
+        let origin = self.events.last_origin(&Event::UncleanElection(self.id))?;
+        Some(Finding::with_reason(
+            "the partition had an unclean leader election",
+            Some(origin),
+        ))
     }
 
     fn preferred_election_hint(&self, preferred: BrokerId) -> String {

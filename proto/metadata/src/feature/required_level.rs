@@ -61,12 +61,17 @@ const SCHEMAS: RequiredLevel = required_level(
     MILLRACE_VERSION,
     13,
 );
+const BALANCER: RequiredLevel = required_level(
+    "moves of the balancer and preferred leader racks",
+    MILLRACE_VERSION,
+    14,
+);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -85,6 +90,7 @@ impl RequiredLevel {
         JOURNALS,
         LAZY_LOGS,
         SCHEMAS,
+        BALANCER,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -120,6 +126,8 @@ impl RequiredLevel {
     pub const FOR_LAZY_LOGS: Self = LAZY_LOGS;
     /// The requirement of the schema registry's topic configs. An older release would neither protect nor validate a topic.
     pub const FOR_SCHEMAS: Self = SCHEMAS;
+    /// The requirement of the balancer, its load reports and its topic config.
+    pub const FOR_BALANCER: Self = BALANCER;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -153,6 +161,7 @@ impl RequiredLevel {
             ) => &[MIRROR_HISTORY],
             Record::MirrorChanged(..) => &[MIRRORS],
             Record::LossesChanged(_) => &[LOSSES],
+            Record::BalancerMoveSet(..) => &[BALANCER],
             Record::NoOp
             | Record::TermsListed(_)
             | Record::DeletedTopicsListed(_)

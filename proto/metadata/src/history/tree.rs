@@ -119,25 +119,15 @@ impl<'a> LeafCollector<'a> {
             .for_each(|id| leaves.partition(id));
         delta.configs.keys().for_each(|resource| leaves.configs(resource));
         delta.remote_logs.keys().for_each(|id| leaves.remote_log(*id));
+        delta
+            .balancer_moves
+            .keys()
+            .for_each(|id| leaves.balancer_move(*id));
         if delta.security.is_some() {
             leaves.security(&image.security);
         }
         if delta.restarts.is_some() {
-            for (node, lease) in &image.restarts.leases {
-                let (role, id) = node.role_and_id();
-                leaves.put(
-                    root_path("restarts").join(format!("{role}-{id}")).join("lease"),
-                    lease.purpose(),
-                );
-            }
-            for id in &image.restarts.maintenance {
-                leaves.put(
-                    root_path("restarts")
-                        .join(format!("broker-{id}"))
-                        .join("maintenance"),
-                    true,
-                );
-            }
+            leaves.restarts();
         }
         if delta.losses.is_some() {
             for (scope, loss) in &image.losses {
@@ -169,6 +159,44 @@ impl<'a> LeafCollector<'a> {
         let items: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
         if !items.is_empty() {
             self.put(path, items.join(","));
+        }
+    }
+
+    fn restarts(&mut self) {
+        for (node, lease) in &self.image.restarts.leases {
+            let (role, id) = node.role_and_id();
+            self.put(
+                root_path("restarts").join(format!("{role}-{id}")).join("lease"),
+                lease.purpose(),
+            );
+        }
+        for id in &self.image.restarts.maintenance {
+            self.put(
+                root_path("restarts")
+                    .join(format!("broker-{id}"))
+                    .join("maintenance"),
+                true,
+            );
+        }
+    }
+
+    fn balancer_move(&mut self, id: PartitionId) {
+        if let (Some(topic), Some(running)) = (
+            self.image.topics.get(&id.topic),
+            self.image.balancer_moves.get(&id),
+        ) {
+            let path = root_path("topics")
+                .join(&topic.name)
+                .join("partitions")
+                .join(id.index);
+            let text = format!(
+                "{} from broker {} to {}, at {} bytes/s",
+                running.goal.name(),
+                running.from,
+                running.target(),
+                running.throttle
+            );
+            self.put(path.join("balancer"), text);
         }
     }
 

@@ -207,6 +207,7 @@ impl Image {
                 self.replay_losses(changes);
                 Ok(())
             }
+            Record::BalancerMoveSet(partition, running) => self.replay_balancer_move(*partition, *running),
             Record::RemoteLogsChanged(logs) => self.replay_remote_logs(logs),
             Record::WalChanged(change) => self.replay_wal_changed(change),
             Record::MirrorChanged(name, change) => self.replay_mirror_changed(name, change),

@@ -6,6 +6,7 @@ use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, To
 
 use super::ReplayErrorKind;
 use super::changed_keys::ChangedKeys;
+use crate::balancer::BalancerMove;
 use crate::image::{Image, Partition, Topic};
 use crate::loss::LossScope;
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
@@ -52,6 +53,7 @@ impl Image {
             self.rollback.deferred.remove(&partition_id);
             self.losses.remove(&LossScope::Partition(partition_id));
             self.remote.logs.remove(&partition_id);
+            self.balancer_moves.remove(&partition_id);
             self.wal.release(partition_id, self.next_offset);
             self.wal.released.remove(&partition_id);
             self.wal.handovers.remove(&partition_id);
@@ -111,6 +113,7 @@ impl Image {
 
     pub(super) fn replace_partition(&mut self, id: PartitionId, after: Partition, touched: &mut ChangedKeys) {
         self.close_wal_of_deposed_leader(id, &after);
+        self.end_balancer_move(id, &after);
         let topic = self
             .topics
             .get_mut(&id.topic)
@@ -121,6 +124,37 @@ impl Image {
             .insert(id.index, Arc::clone(&after));
         self.lookup.replace(id, before.as_deref(), Some(after.as_ref()));
         touched.partitions.insert(id);
+    }
+
+    pub(super) fn replay_balancer_move(
+        &mut self,
+        id: PartitionId,
+        running: Option<BalancerMove>,
+    ) -> Result<(), ReplayErrorKind> {
+        self.partition(id).ok_or(ReplayErrorKind::UnknownPartition(id))?;
+        match running {
+            Some(running) => self.balancer_moves.insert(id, running),
+            None => self.balancer_moves.remove(&id),
+        };
+        Ok(())
+    }
+
+    /// A move ends when it completes, is cancelled, or gets another target.
+    fn end_balancer_move(&mut self, id: PartitionId, after: &Partition) {
+        let Some(running) = self.balancer_moves.get(&id) else {
+            return;
+        };
+        let continues = if running.is_local() {
+            !after.is_reassigning()
+                && after
+                    .directory_on(running.to)
+                    .is_some_and(|directory| directory != running.directory)
+        } else {
+            after.adding_replicas == [running.to] && after.removing_replicas == [running.from]
+        };
+        if !continues {
+            self.balancer_moves.remove(&id);
+        }
     }
 
     pub(super) fn replay_remote_logs(

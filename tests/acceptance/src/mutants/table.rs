@@ -500,6 +500,16 @@ pub const ALL: &[Mutant] = &[
         "committed is durable",
     ),
     by_sim_with(
+        "balancer_ignores_racks",
+        "--balancer --only crash --without groups",
+        "the balancer weakens no partition",
+    ),
+    by_sim_with(
+        "balancer_trusts_its_plan",
+        "--balancer --only reassign,crash --without groups",
+        "the balancer weakens no partition",
+    ),
+    by_sim_with(
         "fences_on_one_witness",
         "--trouble",
         "no serving broker is fenced",

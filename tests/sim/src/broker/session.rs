@@ -135,7 +135,7 @@ impl Broker {
             incarnation: self.session.id,
             endpoints: self.node.endpoints.clone(),
             features: self.session.levels.clone(),
-            rack: None,
+            rack: self.node.settings.rack.clone(),
             directories: self.node.dirs.ids(),
             previous_epoch: clean_shutdown.as_ref().map(|marker| marker.epoch),
             unserved_incarnations: clean_shutdown.map(|marker| marker.unserved).unwrap_or_default(),

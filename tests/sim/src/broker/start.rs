@@ -89,8 +89,11 @@ impl Broker {
         );
         let (lanes, outbox) = Lanes::new(&node, &plan, &watcher, at.elapsed, config.rng("disks"));
         let (lifecycle_tx, inputs) = unbounded_channel();
-        let housekeeping =
+        let mut housekeeping =
             services.start_tasks(&lanes.handles(), outbox, &lifecycle_tx, plan.checkpoint_interval);
+        if plan.balancer.is_some() {
+            housekeeping.push(task::spawn_guarded(broker::balancer::run(Arc::clone(&node))));
+        }
         let (signal_tx, signals) = unbounded_channel();
         let lane_count = NonZeroUsize::new(LANES).expect("there are lanes");
         let loader = MetadataLoader::new(

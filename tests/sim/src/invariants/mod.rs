@@ -5,6 +5,7 @@ mod acknowledgements_are_true;
 mod active_is_caught_up;
 mod applied_by_every_lane;
 mod atomic_across_partitions;
+mod balancer_is_safe;
 mod best_log_elected;
 mod brokers_support_features;
 mod committed_is_readable;
@@ -101,6 +102,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<no_aborted_read::NoAbortedRead>::default(),
         Box::<atomic_across_partitions::AtomicAcrossPartitions>::default(),
         Box::<brokers_support_features::BrokersSupportFeatures>::default(),
+        Box::<balancer_is_safe::BalancerIsSafe>::default(),
         Box::<best_log_elected::BestLogElected>::default(),
         Box::<requests_get_responses::RequestsGetResponses>::default(),
         Box::<outages_are_named::OutagesAreNamed>::default(),

@@ -67,5 +67,9 @@ named_enum! {
         LazyLogs = "lazy-logs",
         /// Background syncs that take seconds.
         LateSyncs = "late-syncs",
+        /// A balancer that acts, and brokers in racks.
+        Balancer = "balancer",
+        /// No grace period for a broker whose port has closed.
+        FastFencing = "fast-fencing",
     }
 }

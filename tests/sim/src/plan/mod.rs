@@ -1,6 +1,7 @@
 //! The plan of a run, generated from its seed: topology, workload and fault schedule. Each run enables a random subset
 //! of the options (swarm testing), so that rare combinations come up.
 
+mod balancer;
 mod benign_faults;
 mod consumer_group;
 mod deletions;
@@ -14,6 +15,7 @@ mod share_group;
 mod streams_group;
 mod tiering;
 
+pub use self::balancer::BalancerPlan;
 pub use self::consumer_group::ConsumerGroupPlan;
 pub use self::deletions::DeletionPlan;
 pub use self::diskless::{DisklessPlan, TopicKind};
@@ -51,6 +53,8 @@ const FIRST_CRASH_ALL_SEED: u64 = 20_120_000;
 const FIRST_ACKS_ONE_SEED: u64 = 20_175_000;
 /// The first seed that may have lazily created logs or late syncs, or cut the power of all brokers.
 const FIRST_LAZY_LOGS_SEED: u64 = 20_207_100;
+/// The first seed that may have a balancer, or fence a killed broker at once.
+const FIRST_BALANCER_SEED: u64 = 20_226_000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -138,6 +142,8 @@ pub struct Constraints {
     pub mirror: bool,
     /// Give every run a mirror of a compacted topic.
     pub compacted_mirror: bool,
+    /// Give every run a balancer, and enough brokers for it.
+    pub balancer: bool,
 }
 
 impl Constraints {
@@ -200,6 +206,10 @@ pub struct Plan {
     pub tiering: Option<TieringPlan>,
     /// A mirror; some runs have one.
     pub mirror: Option<MirrorPlan>,
+    /// A balancer that acts; some runs have one.
+    pub balancer: Option<BalancerPlan>,
+    /// If set, a broker whose port has closed gets no grace period.
+    pub has_fast_fencing: bool,
     /// If set, brokers start on an older release.
     pub upgrades: bool,
     /// If set, unclean elections are allowed. Few runs set it.
@@ -225,11 +235,7 @@ impl Plan {
     #[must_use]
     pub fn generate(seed: u64, limits: &Constraints) -> Self {
         let mut rng = Rng::new(seed, "plan");
-        let generated = Topology {
-            controllers: *rng.pick(&[1, 3, 3, 3, 5]),
-            brokers: usize::try_from(*rng.pick(&[1_u64, 2, 3, 3, 3, 4, 5, 7])).expect("few"),
-        };
-        let topology = limits.topology.unwrap_or(generated);
+        let topology = topology(&mut rng, limits);
         let replication = topology.brokers.min(3);
         let count = |rng: &mut Rng, from, to| usize::try_from(rng.between(from, to)).expect("few");
         let millis = Duration::from_millis;
@@ -277,6 +283,8 @@ impl Plan {
             deletions: None,
             tiering: None,
             mirror: None,
+            balancer: None,
+            has_fast_fencing: false,
             witnesses: !limits.without.contains(&Extension::Witnesses),
             leases: !limits.without.contains(&Extension::Leases) && Rng::new(seed, "leases").per_mille(600),
             has_benign_faults: false,
@@ -318,6 +326,16 @@ impl Plan {
         self.add_object_store(limits);
         self.add_deletions(limits);
         self.add_mirror(limits);
+        self.add_balancer(limits);
+    }
+
+    fn add_balancer(&mut self, limits: &Constraints) {
+        let is_recent = FIRST_BALANCER_SEED <= self.seed;
+        self.has_fast_fencing =
+            (is_recent || limits.benign_faults) && !limits.without.contains(&Extension::FastFencing);
+        if limits.balancer || (is_recent && is_drawn(self.seed, limits, Extension::Balancer, 300)) {
+            self.balancer = Some(BalancerPlan::generate(self.seed));
+        }
     }
 
     /// Returns true if the log start offsets of the plain topics may move.
@@ -545,7 +563,7 @@ impl Plan {
             .map(|fault| format!("{}@{:.1}s", fault.kind.name(), fault.at.as_secs_f32()))
             .collect();
         format!(
-            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
+            "seed {}: {} controllers, {} brokers with {} disks each, topics {:?}, {} replicas, min {} in sync{}{}{}{}{}{}{}{}, {}+{} producers, {} readers, groups of {:?}{}, {:.1}s\n  faults: {}",
             self.seed,
             self.topology.controllers,
             self.topology.brokers,
@@ -568,6 +586,7 @@ impl Plan {
                 None => self.tiering.map_or("", |_| ", tiered"),
             },
             self.mirror.map_or("", |_| ", a mirror"),
+            self.balancer.map_or("", |_| ", a balancer"),
             self.idempotent,
             self.non_idempotent,
             self.consumers,
@@ -645,6 +664,19 @@ fn is_diskless(seed: u64, limits: &Constraints) -> bool {
     };
     let is_left_out = |extension: &Extension| matches!(extension, Extension::Tiering | Extension::Diskless);
     (limits.diskless || is_selected) && !limits.without.iter().any(is_left_out)
+}
+
+fn topology(rng: &mut Rng, limits: &Constraints) -> Topology {
+    let brokers: &[usize] = if limits.balancer {
+        &[4, 4, 5, 6]
+    } else {
+        &[1, 2, 3, 3, 3, 4, 5, 7]
+    };
+    let generated = Topology {
+        controllers: *rng.pick(&[1, 3, 3, 3, 5]),
+        brokers: *rng.pick(brokers),
+    };
+    limits.topology.unwrap_or(generated)
 }
 
 fn has_retention(seed: u64, limits: &Constraints) -> bool {

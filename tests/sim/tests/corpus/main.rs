@@ -5,6 +5,7 @@
     reason = "a failing seed is printed with its replay command"
 )]
 
+mod balancer;
 mod diskless;
 mod mirrors;
 mod recovery;

@@ -1,5 +1,6 @@
 //! `millrace explain`: explains why a resource is in its current state, and the cheapest next step.
 
+mod balancer;
 pub mod controllers;
 pub mod coordinators;
 pub mod group;
@@ -55,6 +56,7 @@ enum ExplainKind {
     Group,
     Feature,
     Controller,
+    Balancer,
 }
 
 /// An explanation in its output form.
@@ -154,6 +156,7 @@ pub async fn explain_cluster(
     mirrors::add_findings(&mut explanation, &probed, &image, &Subject::Cluster);
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, None);
     outages::add_findings(&mut explanation, &probed, &image, &Subject::Cluster);
+    balancer::add_findings(&mut explanation, &view, &Subject::Cluster);
     controllers::add_missing_leader(&mut explanation, &view);
     controllers::add_controller_problems(&mut explanation, &view);
     Ok(ExplanationView::new(explanation))
@@ -237,7 +240,7 @@ async fn explain_kind(
 ) -> Result<ExplanationView, CliError> {
     let view = quorum_status::summarize(set);
     let Some(name) = args.name.as_deref() else {
-        return Ok(ExplanationView::new(controllers::explain_quorum(&view)));
+        return Ok(explain_unnamed(kind, &view));
     };
     let invalid = |reason: String| CliError::Usage(vec![reason]);
     let node_id = |role: &str| {
@@ -246,18 +249,12 @@ async fn explain_kind(
     };
     let history = || load_history(quorum);
     let (mut explanation, image, broker) = match kind {
+        ExplainKind::Balancer => return Err(invalid("`explain balancer` takes no name".to_owned())),
         ExplainKind::Controller => {
             let explanation = controllers::explain_controller(&view, node_id("controller")?);
             return Ok(ExplanationView::new(explanation));
         }
-        ExplainKind::Feature => {
-            let (image, trail) = history().await?;
-            let unknown = || invalid(parse_level(name, "").err().unwrap_or_default());
-            let found = explain::feature(&image, &trail, &quorum.supported_features(), name);
-            let mut explanation = found.ok_or_else(unknown)?;
-            controllers::add_missing_leader(&mut explanation, &view);
-            return Ok(ExplanationView::new(explanation));
-        }
+        ExplainKind::Feature => return explain_feature(quorum, &view, name).await,
         ExplainKind::Broker => {
             let id = node_id("broker")?;
             let (image, trail) = history().await?;
@@ -287,6 +284,7 @@ async fn explain_kind(
     }
     if let Some(subject) = tiering_subject(kind, name) {
         add_subject_findings(&mut explanation, &probed, &image, &subject);
+        balancer::add_findings(&mut explanation, &view, &subject);
     }
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
     controllers::add_missing_leader(&mut explanation, &view);
@@ -294,6 +292,26 @@ async fn explain_kind(
         group: report,
         ..ExplanationView::new(explanation)
     })
+}
+
+fn explain_unnamed(kind: ExplainKind, view: &QuorumView) -> ExplanationView {
+    ExplanationView::new(match kind {
+        ExplainKind::Balancer => balancer::explain(view),
+        _ => controllers::explain_quorum(view),
+    })
+}
+
+async fn explain_feature(
+    quorum: &Quorum,
+    view: &QuorumView,
+    name: &str,
+) -> Result<ExplanationView, CliError> {
+    let (image, trail) = load_history(quorum).await?;
+    let unknown = || CliError::Usage(vec![parse_level(name, "").err().unwrap_or_default()]);
+    let found = explain::feature(&image, &trail, &quorum.supported_features(), name);
+    let mut explanation = found.ok_or_else(unknown)?;
+    controllers::add_missing_leader(&mut explanation, view);
+    Ok(ExplanationView::new(explanation))
 }
 
 /// Narrows an explanation to its broker, topic or partition, and adds what the brokers report about that.
@@ -319,7 +337,7 @@ fn tiering_subject(kind: ExplainKind, name: &str) -> Option<Subject> {
         ExplainKind::Partition => parse_partition(name)
             .ok()
             .map(|(topic, index)| Subject::Topic(topic, Some(index))),
-        ExplainKind::Group | ExplainKind::Feature | ExplainKind::Controller => None,
+        ExplainKind::Group | ExplainKind::Feature | ExplainKind::Controller | ExplainKind::Balancer => None,
     }
 }
 

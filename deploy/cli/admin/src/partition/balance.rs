@@ -32,7 +32,8 @@ pub struct BalanceArgs {
 /// Fails if the cluster does not respond or rejects a request.
 pub async fn run(args: &BalanceArgs, style: Style) -> Result<(), CliError> {
     let client = &mut Client::connect(&args.bootstrap.conn_config()?).await?;
-    let before = ClusterState::fetch(client).await?;
+    let mut before = ClusterState::fetch(client).await?;
+    before.fetch_leader_racks(client).await?;
     for (id, _) in before
         .brokers
         .iter()

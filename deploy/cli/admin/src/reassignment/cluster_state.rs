@@ -10,6 +10,7 @@ use cli_client::diskless;
 use cli_client::errors::check_error;
 use cli_io::error::CliError;
 use futures::future::join_all;
+use metadata::balancer::PREFERRED_LEADER_RACK;
 use wire::messages::describe_log_dirs::DescribeLogDirsResult;
 use wire::messages::list_partition_reassignments::OngoingTopicReassignment;
 use wire::messages::{DescribeLogDirsRequest, ListPartitionReassignmentsRequest};
@@ -36,6 +37,8 @@ pub struct ClusterState {
     pub hidden_topic: Option<String>,
     /// The cluster-wide configuration overrides, which include the markers.
     pub overrides: Overrides,
+    /// `preferred.leader.rack` by topic. Only [`ClusterState::fetch_leader_racks`] sets this.
+    pub leader_racks: BTreeMap<String, String>,
 }
 
 /// The state of one broker.
@@ -157,6 +160,32 @@ impl ClusterState {
             }
         }
         Ok(state)
+    }
+
+    /// Fetches the topics' preferred leader racks.
+    ///
+    /// # Errors
+    /// Fails if the broker does not respond.
+    pub async fn fetch_leader_racks(&mut self, client: &mut Client) -> Result<(), CliError> {
+        if self.brokers.values().all(|broker| broker.rack.is_none()) {
+            return Ok(());
+        }
+        let topics: Vec<String> = self
+            .select(|name, _| name.1 == 0)
+            .into_iter()
+            .map(|(topic, _)| topic)
+            .collect();
+        for (topic, mut values) in
+            describe::topic_configs(client, &topics, Some(&[PREFERRED_LEADER_RACK])).await?
+        {
+            if let Some(rack) = values
+                .remove(PREFERRED_LEADER_RACK)
+                .and_then(|config| config.value)
+            {
+                self.leader_racks.insert(topic, rack);
+            }
+        }
+        Ok(())
     }
 
     async fn mark_diskless(&mut self, client: &mut Client) -> Result<(), CliError> {

@@ -5,7 +5,6 @@
 //! starts reassignments for [`fixed_plan`], which applies one plan, and for [`drain`], which plans again in every
 //! round. [`throttles`] and `cordons` change the configuration, and use `markers` to undo only their own changes.
 
-mod balancer;
 pub mod cluster_state;
 mod configs;
 mod cordons;
@@ -15,6 +14,7 @@ pub mod election;
 pub mod executor;
 pub mod fixed_plan;
 mod markers;
+mod model;
 pub mod plan;
 pub mod proposal;
 pub mod requests;

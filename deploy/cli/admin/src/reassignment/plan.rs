@@ -1,12 +1,14 @@
 //! Computes target replica assignments. Pure logic: it does no I/O.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use cli_io::terminal::table::{format_ids, pluralize};
+use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
+use ids::BrokerId;
+use metadata::balancer::Goal;
+use planner::{Cause, Plan};
 
-use super::balancer::Balancer;
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
+use super::model;
 
 /// The target replicas of each partition that changes, with the preferred leader first.
 pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
@@ -25,7 +27,6 @@ pub enum PlanScope {
 /// # Errors
 /// Names the first partition that the other brokers cannot hold.
 pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, String> {
-    let mut balancer = Balancer::new(state, leaving);
     if !state
         .brokers
         .iter()
@@ -33,39 +34,26 @@ pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments,
     {
         return Err("no other broker accepts replicas; run `millrace status` to list the brokers".to_owned());
     }
-    let mut all = largest_first(state);
-    for (name, placement, replicas) in &mut all {
-        let (topic, index) = name;
-        while let Some(at) = replicas.iter().position(|id| leaving.contains(id)) {
-            require_leader(name, placement)?;
-            let to = balancer.best_broker(placement, replicas, at);
-            let to = to.ok_or_else(|| {
-                format!(
-                    "{topic}-{index} {}",
-                    balancer.no_placement_reason(placement, replicas)
-                )
-            })?;
-            balancer.move_replica(placement, replicas, at, to);
-        }
+    let mut planner = model::planner(state, leaving);
+    planner.pursue_goals(Goal::Repair);
+    let plan = planner.finish();
+    if let Some(obstacle) = plan.obstacles.first()
+        && let Some((name, placement)) = obstacle
+            .partition
+            .and_then(|index| state.partitions.iter().nth(index))
+    {
+        require_leader(name, placement)?;
+        let reason = no_placement_reason(obstacle.cause, placement, &model::open_brokers(state, leaving));
+        return Err(format!("{}-{} {reason}", name.0, name.1));
     }
-    Ok(changed(all))
+    Ok(changed(state, &plan))
 }
 
 /// Balances replicas, then leaders, across the brokers that accept replicas.
 pub fn balance(state: &ClusterState) -> TargetAssignments {
-    let mut balancer = Balancer::new(state, &[]);
-    let mut all = largest_first(state);
-    all.retain(|(_, placement, _)| placement.leader.is_some());
-    // Move one replica per partition in each pass, so that a new broker gets part of every topic. Each change narrows
-    // the gap between two brokers, so the loop terminates.
-    for improve in [Balancer::rebalance_replica, Balancer::rebalance_leader] {
-        while 0 < all
-            .iter_mut()
-            .filter_map(|(_, placement, replicas)| improve(&mut balancer, placement, replicas))
-            .count()
-        {}
-    }
-    changed(all)
+    let mut planner = model::planner(state, &[]);
+    planner.balance_without_traffic();
+    changed(state, &planner.finish())
 }
 
 /// Validates the move of one existing partition to `target`.
@@ -97,11 +85,13 @@ pub fn move_partition(
             target.len()
         ));
     }
-    let balancer = Balancer::new(state, &[]);
+    let planner = model::planner(state, &[]);
     for (at, id) in target.iter().enumerate() {
         let problem = match state.brokers.get(id) {
             _ if target[..at].contains(id) => return Err(format!("broker {id} is listed twice")),
-            _ if placement.target.contains(id) || balancer.has_space(*id, placement) => continue,
+            _ if placement.target.contains(id) || planner.has_space(BrokerId(*id), placement.size()) => {
+                continue;
+            }
             None => "is not registered",
             Some(_) if state.is_draining(*id) => "is being drained",
             Some(broker) if broker.is_cordoned => "is cordoned",
@@ -127,33 +117,29 @@ pub fn replication_factor(
     topic: &str,
     factor: usize,
 ) -> Result<TargetAssignments, String> {
-    let mut balancer = Balancer::new(state, &[]);
+    let mut planner = model::planner(state, &Vec::from_iter(state.draining()));
     let mut targets = TargetAssignments::new();
-    for (name, placement) in state.partitions.iter().filter(|(name, _)| name.0 == topic) {
+    let partitions = state.partitions.iter().enumerate();
+    for (index, (name, placement)) in partitions.filter(|(_, (name, _))| name.0 == topic) {
         if placement.is_diskless {
             return Err(format!(
                 "{topic} is diskless, so its records are in the object store and it needs no replicas"
             ));
         }
-        let mut replicas = placement.target.clone();
-        if replicas.len() != factor {
+        if placement.target.len() != factor {
             require_idle(name, placement)?;
             require_leader(name, placement)?;
         } else if !placement.is_reassigning() {
             continue;
         }
-        while factor < replicas.len() {
-            balancer.shrink(placement, &mut replicas);
-        }
-        while replicas.len() < factor {
-            balancer.grow(placement, &mut replicas).ok_or_else(|| {
-                format!(
-                    "{topic}-{} can have only {}, because no other broker accepts replicas and has \
+        let replicas = plain_ids(planner.resize(index, factor));
+        if replicas.len() < factor {
+            return Err(format!(
+                "{topic}-{} can have only {}, because no other broker accepts replicas and has \
                      enough disk space; start another broker, or run `millrace status` to list the brokers",
-                    name.1,
-                    pluralize(replicas.len(), "replica")
-                )
-            })?;
+                name.1,
+                pluralize(replicas.len(), "replica")
+            ));
         }
         targets.insert(name.clone(), replicas);
     }
@@ -181,25 +167,36 @@ fn require_idle((topic, index): &PartitionKey, placement: &Placement) -> Result<
     }
 }
 
-type Planned<'a> = Vec<(&'a PartitionKey, &'a Placement, Vec<i32>)>;
-
-fn largest_first(state: &ClusterState) -> Planned<'_> {
-    let idle = state
-        .partitions
-        .iter()
-        .filter(|(_, placement)| !placement.is_reassigning() && !placement.is_diskless);
-    let mut all: Planned<'_> = idle
-        .map(|(name, placement)| (name, placement, placement.target.clone()))
-        .collect();
-    all.sort_by_cached_key(|((_, index), placement, _)| (Reverse(placement.size()), *index));
-    all
+fn no_placement_reason(cause: Cause, placement: &Placement, candidates: &[i32]) -> String {
+    if candidates.is_empty() {
+        "is not diskless, but all remaining brokers are ephemeral; start a broker with a disk".to_owned()
+    } else if cause == Cause::NoBroker {
+        format!(
+            "has {} replicas, but the only remaining brokers are {}; start another broker, or \
+             reduce its replication factor",
+            placement.target.len(),
+            format_ids(candidates)
+        )
+    } else {
+        format!(
+            "needs {}, and no other broker has that much free disk space; start another broker, or \
+             free up disk space",
+            format_bytes(placement.size())
+        )
+    }
 }
 
-fn changed(all: Planned<'_>) -> TargetAssignments {
-    let changed = all
-        .into_iter()
-        .filter(|(_, placement, replicas)| placement.target != *replicas);
-    changed
-        .map(|(name, _, replicas)| (name.clone(), replicas))
-        .collect()
+fn changed(state: &ClusterState, plan: &Plan) -> TargetAssignments {
+    let mut targets = TargetAssignments::new();
+    for ((name, placement), planned) in state.partitions.iter().zip(&plan.partitions) {
+        let replicas = plain_ids(&planned.replicas);
+        if replicas != placement.target {
+            targets.insert(name.clone(), replicas);
+        }
+    }
+    targets
+}
+
+fn plain_ids(ids: &[BrokerId]) -> Vec<i32> {
+    ids.iter().map(|id| id.0).collect()
 }

@@ -113,6 +113,22 @@ fn plans_preserve_rack_diversity() {
 }
 
 #[test]
+fn balance_keeps_the_leaders_in_their_preferred_rack() {
+    let mut before = cluster(6, [100; 12]);
+    for (id, broker) in &mut before.brokers {
+        broker.rack = Some((id % 3).to_string());
+    }
+    before.leader_racks.insert("t".to_owned(), "2".to_owned());
+    let state = apply(&before, balance(&before));
+    let leaders: BTreeSet<i32> = state
+        .partitions
+        .values()
+        .map(|placement| placement.target[0])
+        .collect();
+    assert_eq!(leaders, [2, 5].into());
+}
+
+#[test]
 fn drain_fails_without_enough_brokers_disk_space_or_a_leader() {
     let rejected = |state: &ClusterState, leaving: &[i32], words: &str| {
         let reason = drain(state, leaving).unwrap_err();

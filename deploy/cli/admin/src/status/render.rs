@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use cli_client::describe::BrokerView;
-use cli_client::quorum_status::{ControllerView, QuorumView};
-use cli_io::terminal::table::{format_ids, table};
+use cli_client::quorum_status::{BalancerView, ControllerView, QuorumView};
+use cli_io::terminal::table::{format_bytes, format_ids, table};
 use metadata::feature::MIN_ISR_CONFIG;
 
 use super::certificates::CertificateView;
@@ -18,6 +18,7 @@ use crate::paused_retention::PausedRetention;
 
 /// The maximum number of partitions per table, so that they do not push the rest of the status off the screen.
 const SHOWN_MAX: usize = 20;
+const BALANCER_MOVES_MAX: usize = 10;
 
 /// Returns the status as text lines.
 pub fn lines(view: &StatusView) -> Vec<String> {
@@ -52,6 +53,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
         lines.extend(indented(&view.loss_lines()));
         lines.push(format!("  next: {}", loss::NEXT_STEP));
     }
+    lines.extend(view.balancer().into_iter().flat_map(balancer_lines));
     lines.extend(certificate_lines(&view.certificates));
     if !view.unknown.is_empty() {
         lines.push(String::new());
@@ -173,6 +175,39 @@ fn reassignment_lines(reassigning: &[ReassignmentView]) -> Vec<String> {
     };
     let columns = ["partition", "replicas", "adding", "removing"];
     bounded_table("being reassigned", &columns, reassigning, row)
+}
+
+fn balancer_lines(balancer: &BalancerView) -> Vec<String> {
+    let mut details = balancer.waits.clone();
+    details.extend(balancer.unmet_goals.iter().map(|unmet| unmet.line()));
+    let mut rows = Vec::new();
+    // The running moves must not hide the ones that come next.
+    let running = balancer
+        .moves()
+        .take(balancer.running.len().min(BALANCER_MOVES_MAX));
+    for (state, listed) in running.chain(
+        balancer
+            .moves()
+            .skip(balancer.running.len())
+            .take(BALANCER_MOVES_MAX),
+    ) {
+        rows.push(vec![
+            state.to_owned(),
+            listed.name(),
+            listed.change(),
+            format_bytes(listed.bytes_left),
+            listed.reason.clone(),
+        ]);
+    }
+    if !rows.is_empty() {
+        details.extend(table(&["state", "partition", "move", "to copy", "reason"], &rows));
+    }
+    if balancer.moves().any(|(state, _)| state == "advised") {
+        details.push("`millrace config set brokers balancer.mode=full` starts the advised moves".to_owned());
+    }
+    let mut lines = vec![String::new(), format!("balancer: {}", balancer.summary())];
+    lines.extend(indented(&details));
+    lines
 }
 
 fn certificate_lines(certificates: &[CertificateView]) -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use cli_client::describe::BrokerView;
 use cli_client::outages::LossView;
-use cli_client::quorum_status::{QuorumView, RejectedBroker};
+use cli_client::quorum_status::{BalancerView, QuorumView, RejectedBroker, UnmetGoalView};
 use cli_io::terminal::table::{format_ids, pluralize};
 use serde::Serialize;
 
@@ -95,7 +95,7 @@ impl StatusView {
         found
     }
 
-    /// Returns one line for each problem of a disk, a log, a transaction or a certificate.
+    /// Returns one line for each problem of a disk, a log, a transaction, a certificate or the balancer.
     pub fn resource_problems(&self) -> Vec<String> {
         let mut found = Vec::new();
         found.extend(self.log_dirs.iter().filter_map(LogDirView::problem));
@@ -112,7 +112,18 @@ impl StatusView {
             .filter(|paused| paused.keeps_expired_records());
         found.extend(paused.map(PausedRetention::describe));
         found.extend(self.certificates.iter().filter_map(CertificateView::problem));
+        found.extend(
+            self.balancer()
+                .into_iter()
+                .flat_map(BalancerView::problems)
+                .map(UnmetGoalView::line),
+        );
         found
+    }
+
+    /// Returns the balancer's latest plan.
+    pub fn balancer(&self) -> Option<&BalancerView> {
+        self.quorum.as_ref()?.balancer.as_ref()
     }
 
     /// Returns one line for each node that holds a restart lease or waits for one.
@@ -242,10 +253,12 @@ impl StatusView {
         struct WithProblems<'a> {
             #[serde(flatten)]
             view: &'a StatusView,
+            balancer: Option<&'a BalancerView>,
             problems: Vec<String>,
         }
         WithProblems {
             view: self,
+            balancer: self.balancer(),
             problems: self.problems(),
         }
     }

@@ -40,6 +40,9 @@ pub struct DrillArgs {
     /// Stop, restore all nodes and fail if a partition has no acknowledgement for this long.
     #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = parse_duration)]
     pub limit: Duration,
+    /// With broker-loss: fail if the repair, including balancer.repair.delay.ms, takes longer than this.
+    #[arg(long, value_name = "SECONDS", default_value = "3600", value_parser = parse_duration)]
+    pub repair_timeout: Duration,
     /// Run even if other topics would reject writes while the broker is down.
     #[arg(long)]
     pub allow_unavailable: bool,

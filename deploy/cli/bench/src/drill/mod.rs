@@ -13,6 +13,7 @@ mod health;
 mod load;
 mod observers;
 mod plan;
+mod repair;
 mod report;
 mod run_step;
 
@@ -38,7 +39,8 @@ use self::acks::RecordAudit;
 use self::args::DrillArgs;
 use self::context::DrillContext;
 use self::health::HealthyCluster;
-use self::plan::Drill;
+use self::plan::{Drill, DrillKind};
+use self::repair::RepairWatch;
 use self::report::{Baseline, DrillParams, HtmlOutput, Report, StepResult};
 
 const REPLICAS: i16 = 3;
@@ -83,7 +85,14 @@ async fn execute(args: &DrillArgs, style: Style) -> Result<(), CliError> {
         .as_deref()
         .map(|path| HtmlOutput::from_path(path, style))
         .transpose()?;
+    if args.kind == DrillKind::BrokerLoss && args.nodes.pods {
+        let reason = "broker-loss cannot use --pods, because Kubernetes restarts a killed container; use a --hook that keeps the pod down";
+        return Err(CliError::Usage(vec![reason.to_owned()]));
+    }
     let prepared = PreparedDrill::check(args, drill).await?;
+    if args.kind == DrillKind::BrokerLoss {
+        repair_watch(args).check(&prepared.conn_config).await?;
+    }
     if args.dry_run {
         temp_topic::validate(&prepared.conn_config, "drill", args.partitions.into(), REPLICAS).await?;
         print_dry_run(&format!("run the drill {drill}"), style);
@@ -94,6 +103,13 @@ async fn execute(args: &DrillArgs, style: Style) -> Result<(), CliError> {
         report.compare(&baseline, args.tolerance);
     }
     report.print(style, page)
+}
+
+fn repair_watch(args: &DrillArgs) -> RepairWatch<'_> {
+    RepairWatch {
+        at: &args.at,
+        timeout: args.repair_timeout,
+    }
 }
 
 impl<'a> PreparedDrill<'a> {
@@ -264,6 +280,10 @@ impl<'a> PreparedDrill<'a> {
                         leases.acquire(node, run_step::RECOVERY_TIMEOUT).await?;
                     }
                 }
+                if step.awaits_repair {
+                    // The balancer does not replace a broker that holds a lease.
+                    self.release_leases().await?;
+                }
                 let controllers = self.leases.as_ref().map(|leases| &leases.controllers);
                 results.push(
                     run_step::run(
@@ -272,6 +292,7 @@ impl<'a> PreparedDrill<'a> {
                         controllers,
                         (round, step),
                         &mut self.cluster,
+                        &repair_watch(self.args),
                     )
                     .await?,
                 );

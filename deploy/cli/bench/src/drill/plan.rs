@@ -22,6 +22,8 @@ pub enum DrillKind {
     ControllerKill,
     /// Kill a broker with SIGKILL.
     BrokerKill,
+    /// Kill a broker, and keep it down until the balancer has replaced all its replicas.
+    BrokerLoss,
     /// Kill the active controller and a broker with SIGKILL at the same time.
     NodeLoss,
     /// Pause the active controller and a broker, leaving their connections open.
@@ -57,6 +59,8 @@ pub struct DrillStep {
     pub broker: Option<i32>,
     /// The active controller to kill, and wait to be replaced, before the fault.
     pub replaced: Option<i32>,
+    /// The broker stays down until it has no replicas.
+    pub awaits_repair: bool,
 }
 
 /// A drill and its options.
@@ -82,6 +86,8 @@ impl Drill {
             format!("--broker: {self} does not target a single broker")
         } else if let Some(id) = self.broker.filter(|id| !topology.brokers.contains_key(id)) {
             format!("--broker: there is no broker {id}; run `millrace status` to list the brokers")
+        } else if self.kind == DrillKind::BrokerLoss && topology.brokers.len() < 4 {
+            "broker-loss needs a fourth broker, to which the balancer can copy".to_owned()
         } else if needs_successor && topology.controllers.len() < QUORUM_MIN {
             format!("{self} needs {QUORUM_MIN} controllers, so that another can take over")
         } else {
@@ -97,6 +103,7 @@ impl Drill {
             controller,
             broker,
             replaced: None,
+            awaits_repair: false,
         };
         let active = Some(topology.active);
         let round_robin = topology.brokers.keys().cycle().nth(round).copied();
@@ -106,6 +113,10 @@ impl Drill {
             DrillKind::ControllerKill => step(FaultKind::Kill, active, None),
             DrillKind::BrokerKill => DrillStep {
                 replaced: if self.after_failover { active } else { None },
+                ..step(FaultKind::Kill, None, single)
+            },
+            DrillKind::BrokerLoss => DrillStep {
+                awaits_repair: true,
                 ..step(FaultKind::Kill, None, single)
             },
             DrillKind::NodeLoss => step(FaultKind::Kill, active, colocated),
@@ -144,7 +155,7 @@ impl Drill {
     /// Returns Millrace's goal for the longest gap between acknowledgements, in ms.
     pub fn goal_ms(self) -> Option<u64> {
         match self.kind {
-            DrillKind::BrokerKill => Some(1500),
+            DrillKind::BrokerKill | DrillKind::BrokerLoss => Some(1500),
             DrillKind::NodeLoss => Some(2000),
             DrillKind::Silence => Some(3000),
             DrillKind::ControllerKill | DrillKind::BrokerTerm | DrillKind::Roll => None,
@@ -212,6 +223,7 @@ impl fmt::Display for DrillStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let nodes: Vec<String> = self.nodes().iter().map(ToString::to_string).collect();
         let how = match self.fault {
+            FaultKind::Kill if self.awaits_repair => "killed and kept down",
             FaultKind::Kill => "killed",
             FaultKind::Term => "shut down gracefully",
             FaultKind::Pause => "silent",

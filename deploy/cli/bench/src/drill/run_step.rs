@@ -23,6 +23,7 @@ use super::context::{DrillContext, REQUEST_TIMEOUT};
 use super::health::{self, HealthyCluster};
 use super::observers::{Observations, Observers};
 use super::plan::{DrillStep, QUORUM_MIN};
+use super::repair::RepairWatch;
 use super::report::{Phase, StepResult, ThroughputSample, TimelineEvent, millis};
 
 /// The quiet time before a fault, and the observation time after recovery.
@@ -52,6 +53,7 @@ pub async fn run(
     controllers: Option<&ConnectionConfig>,
     (round, step): (u16, DrillStep),
     cluster: &mut HealthyCluster,
+    repair: &RepairWatch<'_>,
 ) -> Result<StepResult, CliError> {
     let observers = match controllers {
         Some(named) => Observers::start(Quorum::discover(named, named.brokers.clone()).await?, ctx, step),
@@ -83,6 +85,14 @@ pub async fn run(
     let observed = observers.observations.lock().clone();
     let end = ctx.now();
     drop(observers);
+    let (mut phases_ms, events) = phases(&observed, &outcome, fault_at);
+    if step.awaits_repair
+        && let Some(lost) = step.broker
+    {
+        repair.wait(&ctx.conn_config_without(step.broker), lost).await?;
+        phases_ms.insert(Phase::Repaired, millis(ctx.now() - fault_at));
+    }
+    let restored_at = ctx.now();
     injector.restore(|_| true).await?;
     if step.fault != FaultKind::Pause
         && process.is_some()
@@ -94,26 +104,29 @@ pub async fn run(
     }
     *cluster = health::wait_healthy(&ctx.conn_config_without(None), RECOVERY_TIMEOUT).await?;
     restore_preferred_leaders(ctx).await?;
-    let (mut phases_ms, events) = phases(&observed, &outcome, fault_at);
-    let acks = ctx.acks.lock();
-    phases_ms.insert(Phase::Gap, millis(acks.longest_gap(fault_at, end).0));
-    phases_ms.insert(Phase::GapOnReturn, millis(acks.longest_gap(end, ctx.now()).0));
-    let starts = (0..).map(|count| fault_at - QUIET_PERIOD + SAMPLE_INTERVAL * count);
-    let point = |from: Duration| ThroughputSample {
-        at_ms: millis(from + QUIET_PERIOD - fault_at).cast_signed() - millis(QUIET_PERIOD).cast_signed(),
-        records: acks.records_between(from, from + SAMPLE_INTERVAL),
-    };
-    let timeline = starts
-        .take_while(|from| *from + SAMPLE_INTERVAL <= end)
-        .map(point)
-        .collect();
+    let gap = |from, to| millis(ctx.acks.lock().longest_gap(from, to).0);
+    phases_ms.insert(Phase::Gap, gap(fault_at, restored_at));
+    phases_ms.insert(Phase::GapOnReturn, gap(restored_at, ctx.now()));
     Ok(StepResult {
         round,
         what: step.to_string(),
         phases_ms,
         events,
-        timeline,
+        timeline: timeline(ctx, fault_at, end),
     })
+}
+
+fn timeline(ctx: &DrillContext, fault_at: Duration, end: Duration) -> Vec<ThroughputSample> {
+    let acks = ctx.acks.lock();
+    let starts = (0..).map(|count| fault_at - QUIET_PERIOD + SAMPLE_INTERVAL * count);
+    let point = |from: Duration| ThroughputSample {
+        at_ms: millis(from + QUIET_PERIOD - fault_at).cast_signed() - millis(QUIET_PERIOD).cast_signed(),
+        records: acks.records_between(from, from + SAMPLE_INTERVAL),
+    };
+    starts
+        .take_while(|from| *from + SAMPLE_INTERVAL <= end)
+        .map(point)
+        .collect()
 }
 
 /// Returns the incarnation of the step's controller, if it responds and reports one.

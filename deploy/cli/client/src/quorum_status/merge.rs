@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cli_io::address::Address;
 use millrace_proto::v1::{ObserverStatus, StatusReply, VoterStatus};
 
+use super::balancer::BalancerView;
 use super::restarts::RestartView;
 use super::view::{ControllerView, LEADER, QuorumView, RejectedBroker, unresponsive_state};
 use crate::controller_set::{AddressSource, ControllerSet};
@@ -58,6 +59,9 @@ pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
             .flat_map(|leader| &leader.restarts)
             .map(RestartView::new)
             .collect(),
+        balancer: leader
+            .and_then(|leader| leader.balancer.clone())
+            .map(BalancerView::new),
         maintenance_brokers: newest.map_or_else(Vec::new, |reply| reply.maintenance_brokers.clone()),
         cordoned_brokers: newest.map_or_else(Vec::new, |reply| reply.cordoned_brokers.clone()),
     }

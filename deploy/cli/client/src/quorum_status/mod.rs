@@ -1,5 +1,6 @@
 //! The state of the controller quorum, its problems and their remedy, for `status` and `explain`.
 
+mod balancer;
 mod describe_quorum;
 mod merge;
 mod remedy;
@@ -13,6 +14,7 @@ use std::time::Duration;
 use super::controller_set::ControllerSet;
 use super::retry::Retry;
 
+pub use balancer::{BalancerView, MoveView, UnmetGoalView};
 pub use describe_quorum::via_broker;
 pub use remedy::controller_remedy;
 pub use view::{ControllerView, QuorumView, RejectedBroker};

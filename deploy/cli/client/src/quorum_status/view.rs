@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::balancer::BalancerView;
 use super::restarts::RestartView;
 use crate::controller_set::ForeignController;
 
@@ -47,6 +48,9 @@ pub struct QuorumView {
     /// The nodes that hold a restart lease or wait for one.
     pub restarts: Vec<RestartView>,
     pub maintenance_brokers: Vec<i32>,
+    /// `None` until the active controller has made a plan. The status has it as a field of its own.
+    #[serde(skip)]
+    pub balancer: Option<BalancerView>,
 }
 
 /// The status of one controller.

@@ -1,5 +1,6 @@
 //! Golden bytes of every record type, and rejection of invalid bytes.
 
+mod balancer;
 mod losses;
 mod mirrors;
 
@@ -106,6 +107,7 @@ fn golden() -> Vec<(Record, &'static str)> {
         golden_rollback(),
         restart_records(),
         losses::records(),
+        balancer::records(),
         remote_records(),
         mirrors::records(),
         wal_records(),

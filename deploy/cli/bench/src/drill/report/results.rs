@@ -20,6 +20,8 @@ pub enum Phase {
     Gap,
     /// The same gap while the nodes are restored and regain leadership.
     GapOnReturn,
+    /// The time from the fault until a lost broker's replicas are replaced and in sync.
+    Repaired,
 }
 
 /// The drill and the cluster that it ran on.
@@ -82,7 +84,7 @@ pub struct Report {
 }
 
 impl Phase {
-    pub const ALL: [Self; 7] = [
+    pub const ALL: [Self; 8] = [
         Self::Noticed,
         Self::Elected,
         Self::Committed,
@@ -90,6 +92,7 @@ impl Phase {
         Self::Written,
         Self::Gap,
         Self::GapOnReturn,
+        Self::Repaired,
     ];
 
     /// Returns the phase's name in reports.
@@ -102,6 +105,7 @@ impl Phase {
             Self::Written => "written again",
             Self::Gap => "longest gap",
             Self::GapOnReturn => "longest gap on return",
+            Self::Repaired => "fully replicated again",
         }
     }
 }

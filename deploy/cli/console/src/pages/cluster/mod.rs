@@ -1,5 +1,6 @@
 //! The overview: one verdict, the problems with their causes, the traffic, and the nodes.
 
+mod balancer;
 mod consumers;
 mod nodes;
 mod problems;
@@ -65,7 +66,8 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             )
         }))
         .with([traffic(&view)])
-        .with(nodes::cards(&view, request)))
+        .with(nodes::cards(&view, request))
+        .with(balancer::card(&view, request)))
 }
 
 fn totals(view: &ClusterView<'_>) -> Markup {

@@ -72,6 +72,7 @@ impl Scope<'_> {
             restarts: delta.restarts.clone(),
             mirrors: delta.mirrors.clone(),
             losses: delta.losses.clone(),
+            balancer_moves: delta.balancer_moves.clone(),
             // The timeline omits remote logs and producer IDs.
             next_producer_id: None,
             ..Delta::between(&Image::default(), &Image::default())
@@ -200,6 +201,9 @@ fn describe(change: &Change) -> Option<String> {
         }
         ["topics", name, "partitions", _, key] if key.starts_with("mirror-") => {
             format!("{key} {verb} for topic {name}")
+        }
+        ["topics", _, "partitions", _, "balancer"] if change.after.is_some() => {
+            "move of the balancer".to_owned()
         }
         ["losses", name] if change.after.is_some() => format!("loss recorded for {name}"),
         ["losses", name] => format!("loss cleared for {name}"),

@@ -6,8 +6,10 @@ use ids::{BrokerId, PartitionId, TopicId};
 use metadata::diskless::LEADER_RACK;
 use metadata::image::Image;
 use metadata::readiness::can_use_store_instead;
-use metadata::reassignment_keys::drain_marker;
+
 use metadata::record::ConfigResource;
+
+use crate::spread::Counts;
 
 /// The reasons against a broker as the leader of a topic, most important first. The lowest value is best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,8 +26,8 @@ pub(super) struct Penalty {
 struct Candidate<'a> {
     rack: Option<&'a str>,
     penalty: Penalty,
-    total: usize,
-    by_topic: BTreeMap<TopicId, usize>,
+    total: u64,
+    by_topic: BTreeMap<TopicId, u64>,
 }
 
 /// Tracks the load of the brokers through the choices of one decision.
@@ -67,12 +69,6 @@ pub(super) fn planned_leader(image: &Image, id: PartitionId) -> Option<BrokerId>
         .or(image.partition(id)?.leader)
 }
 
-fn is_draining(image: &Image, id: BrokerId) -> bool {
-    image
-        .config(&ConfigResource::ClusterDefault, &drain_marker(id.0))
-        .is_some()
-}
-
 fn is_out_of_service(image: &Image, id: BrokerId) -> bool {
     image.restarts.maintenance.contains(&id) || image.is_cordoned(id)
 }
@@ -86,7 +82,7 @@ impl<'a> LeaderPlacer<'a> {
             let penalty = Penalty {
                 has_failing_store: image.wal.reports.get(id).is_some_and(|report| !report.is_working),
                 is_out_of_service: is_out_of_service(image, *id),
-                is_draining: is_draining(image, *id),
+                is_draining: image.is_draining(*id),
                 is_in_other_rack: false,
             };
             (
@@ -132,7 +128,7 @@ impl<'a> LeaderPlacer<'a> {
     }
 
     /// Chooses the next leader of a partition: another broker than its last one if possible, and in the same rack.
-    pub(super) fn successor(&mut self, id: PartitionId) -> Option<BrokerId> {
+    pub fn successor(&mut self, id: PartitionId) -> Option<BrokerId> {
         let state = self.image.partition(id)?;
         let last = state.replicas[0];
         let rack = self
@@ -166,6 +162,21 @@ impl<'a> LeaderPlacer<'a> {
         self.best(topic, |id| can_use_store_instead(self.image, *id, leader))
     }
 
+    /// Returns true if `to` suits a topic better than its running leader does, whatever their loads.
+    #[must_use]
+    pub fn is_more_suitable(&self, topic: TopicId, leader: BrokerId, to: BrokerId) -> bool {
+        self.penalty(topic, to) < self.penalty_as_leader(topic, leader)
+    }
+
+    /// Returns the brokers that suit a topic best. A partition may move between them for its traffic.
+    #[must_use]
+    pub fn suitable_brokers(&self, topic: TopicId) -> Vec<BrokerId> {
+        let lowest = self.candidates.keys().map(|id| self.penalty(topic, *id)).min();
+        let mut brokers = ready_brokers(self.image);
+        brokers.retain(|id| Some(self.penalty(topic, *id)) == lowest);
+        brokers
+    }
+
     fn best(&self, topic: TopicId, is_eligible: impl Fn(&BrokerId) -> bool) -> Option<BrokerId> {
         let eligible = self.candidates.keys().copied().filter(is_eligible);
         eligible.min_by_key(|id| (self.penalty(topic, *id), self.load(topic, *id)))
@@ -191,12 +202,12 @@ impl<'a> LeaderPlacer<'a> {
     }
 
     /// Returns the number of partitions that a broker leads in this topic, and in all topics.
-    pub(super) fn load(&self, topic: TopicId, broker: BrokerId) -> (usize, usize) {
+    pub(super) fn load(&self, topic: TopicId, broker: BrokerId) -> Counts {
         let candidate = &self.candidates[&broker];
-        (
-            candidate.by_topic.get(&topic).copied().unwrap_or(0),
-            candidate.total,
-        )
+        Counts {
+            in_topic: candidate.by_topic.get(&topic).copied().unwrap_or(0),
+            total: candidate.total,
+        }
     }
 
     pub(super) fn record_move(&mut self, topic: TopicId, from: Option<BrokerId>, to: BrokerId) {

@@ -1,0 +1,5 @@
+//! The balancer in the driver, with brokers that report a given load.
+
+mod cluster;
+mod evening;
+mod repair;

@@ -1,0 +1,150 @@
+//! Evens out bytes and replica counts by moving replicas.
+
+use std::cmp::Reverse;
+
+use metadata::balancer::Goal;
+
+use crate::cluster::Partition;
+use crate::evenness::{Band, Threshold};
+use crate::load::{BrokerLoad, Measure};
+use crate::plan::{Move, MoveKind};
+use crate::spread::SpreadRule;
+use crate::state::Planner;
+
+/// What stays the same through the moves of one goal.
+struct Search {
+    goal: Goal,
+    /// The indexes of the brokers that may get replicas, grouped by rack.
+    targets: Vec<Vec<usize>>,
+    bytes: Band,
+    traffic: Band,
+}
+
+impl Planner {
+    /// A broker is new while it has less than half of its share.
+    pub(crate) fn fill_new_brokers(&mut self) {
+        let bytes = self.band(Measure::Bytes).mean;
+        let replicas = self.band(Measure::Replicas).mean;
+        self.move_replicas(Goal::NewBroker, |broker| {
+            2 * broker.load(Measure::Bytes) <= bytes && 2 * broker.load(Measure::Replicas) < replicas
+        });
+    }
+
+    pub(crate) fn even_out_storage(&mut self) {
+        self.move_replicas(Goal::Storage, |_| true);
+    }
+
+    fn move_replicas(&mut self, goal: Goal, is_target: impl Fn(&BrokerLoad) -> bool) {
+        let mut targets: Vec<&BrokerLoad> = self.open_brokers().filter(|broker| is_target(broker)).collect();
+        if targets.is_empty() {
+            return;
+        }
+        targets.sort_by_key(|broker| broker.rack);
+        let racks = targets.chunk_by(|broker, next| broker.rack == next.rack);
+        let search = Search {
+            goal,
+            targets: racks
+                .map(|rack| rack.iter().map(|broker| broker.index).collect())
+                .collect(),
+            bytes: self.band(Measure::Bytes),
+            traffic: self.band(Measure::Traffic),
+        };
+        let (small, mut large): (Vec<usize>, Vec<usize>) = self
+            .by_size
+            .iter()
+            .partition(|index| self.is_small(&self.partitions[**index]));
+        self.even_out(goal, &large, |planner, index, threshold| {
+            planner.move_for_bytes(&search, index, threshold)
+        });
+        for rule in SpreadRule::ALL {
+            self.apply_until_stable(&small, |planner, index| {
+                planner.move_for_counts(&search, index, rule)
+            });
+        }
+        large.reverse();
+        self.apply_until_stable(&large, |planner, index| {
+            planner.move_for_counts(&search, index, SpreadRule::Topic)
+        });
+    }
+
+    fn move_for_bytes(&self, search: &Search, index: usize, threshold: Threshold) -> Option<Move> {
+        let partition = &self.partitions[index];
+        let in_topic = |broker: &BrokerLoad| self.counts(partition, broker).in_topic;
+        let bytes = |broker: &BrokerLoad| broker.load(Measure::Bytes);
+        self.best_move(search, index, bytes, |from, to| {
+            search
+                .bytes
+                .favours(threshold, partition.size_bytes, bytes(from), bytes(to))
+                && (threshold != Threshold::Direct || in_topic(to) < in_topic(from))
+        })
+    }
+
+    fn move_for_counts(&self, search: &Search, index: usize, rule: SpreadRule) -> Option<Move> {
+        let partition = &self.partitions[index];
+        let counts = |broker: &BrokerLoad| self.counts(partition, broker);
+        self.best_move(search, index, counts, |from, to| {
+            rule.applies(counts(from), counts(to), self.limits.imbalance_percent)
+                && (self.is_small(partition) || search.bytes.allows(partition.size_bytes, from, to))
+        })
+    }
+
+    /// Returns the useful and safe move from the broker with the highest `load` to the one with the lowest.
+    fn best_move<L: Ord + Copy>(
+        &self,
+        search: &Search,
+        index: usize,
+        load: impl Fn(&BrokerLoad) -> L,
+        is_useful: impl Fn(&BrokerLoad, &BrokerLoad) -> bool,
+    ) -> Option<Move> {
+        let partition = &self.partitions[index];
+        if !partition.is_settled() || partition.outruns_throttle {
+            return None;
+        }
+        let mut best: Option<((Reverse<L>, L), Move)> = None;
+        let sources = partition.replicas.iter().map(|id| self.broker(*id));
+        for from in sources.filter(|broker| broker.is_open()) {
+            let others = self.other_racks(partition, Some(from.id));
+            let racks = search
+                .targets
+                .iter()
+                .filter(|rack| others.shared_with(&self.brokers[rack[0]]) <= others.shared_with(from));
+            for to in racks.flatten().map(|target| &self.brokers[*target]) {
+                let rank = (Reverse(load(from)), load(to));
+                if is_useful(from, to)
+                    && best.is_none_or(|(best_rank, _)| rank < best_rank)
+                    && !partition.replicas.contains(&to.id)
+                    && self.keeps_leader_goals(search, partition, from, to)
+                    && let Some(directory) = to.directory_for(partition.size_bytes, self.limits.fill_percent)
+                {
+                    let kind = MoveKind::Replica(directory);
+                    best = Some((
+                        rank,
+                        Move {
+                            partition: index,
+                            goal: search.goal,
+                            kind,
+                            from: from.id,
+                            to: to.id,
+                        },
+                    ));
+                }
+            }
+        }
+        best.map(|(_, planned)| planned)
+    }
+
+    /// The leadership moves with the preferred leader's replica.
+    fn keeps_leader_goals(
+        &self,
+        search: &Search,
+        partition: &Partition,
+        from: &BrokerLoad,
+        to: &BrokerLoad,
+    ) -> bool {
+        if partition.replicas[0] != from.id {
+            return partition.leader != Some(from.id);
+        }
+        let keeps_traffic = search.goal < Goal::Traffic || search.traffic.allows(partition.traffic, from, to);
+        keeps_traffic && self.keeps_leader_rack(partition, from, to)
+    }
+}

@@ -1,0 +1,84 @@
+//! Explains the balancer, and adds its work to the explanations of other resources.
+
+use cli_client::quorum_status::{BalancerView, MoveView, QuorumView};
+use metadata::explain::{Explanation, Health};
+
+use super::group::finding;
+use super::tiering::Subject;
+
+const LISTED_MAX: usize = 5;
+
+/// Explains what the balancer is doing, what comes next, and which goals it cannot meet.
+pub fn explain(quorum: &QuorumView) -> Explanation {
+    let Some(balancer) = &quorum.balancer else {
+        return Explanation {
+            health: Health::Degraded,
+            state: finding("no active controller reports a plan of its balancer".to_owned()),
+            causes: Vec::new(),
+            next_step: Some(
+                "run `millrace status` to check that a controller of this release is active".to_owned(),
+            ),
+        };
+    };
+    let mut causes = balancer.waits.clone();
+    causes.extend(balancer.unmet_goals.iter().map(|unmet| unmet.describe()));
+    causes.extend(balancer.moves().map(describe_move));
+    Explanation {
+        health: balancer
+            .problems()
+            .next()
+            .map_or(Health::Healthy, |_| Health::Degraded),
+        state: finding(format!("the balancer is in {}", balancer.summary())),
+        causes: causes.into_iter().map(finding).collect(),
+        next_step: balancer.unmet_goals.first().map(|unmet| unmet.next.clone()),
+    }
+}
+
+/// Adds the moves that concern the subject. If it is not healthy, also adds why the balancer does not mend that.
+pub fn add_findings(explanation: &mut Explanation, quorum: &QuorumView, subject: &Subject) {
+    let Some(balancer) = quorum.balancer.as_ref().filter(|balancer| balancer.is_acting()) else {
+        return;
+    };
+    let concerns = |(state, listed): &(&str, &MoveView)| match subject {
+        Subject::Cluster => true,
+        Subject::Broker(id) => [listed.from, listed.to].contains(id),
+        Subject::Topic(name, None) => listed.topic == *name,
+        // The metadata explains a partition's running move.
+        Subject::Topic(name, Some(index)) => {
+            listed.topic == *name && listed.partition == *index && *state == "next"
+        }
+    };
+    let moves = balancer
+        .moves()
+        .filter(|(state, _)| *state != "advised")
+        .filter(concerns);
+    explanation
+        .causes
+        .extend(moves.take(LISTED_MAX).map(describe_move).map(finding));
+    if explanation.health != Health::Healthy || matches!(subject, Subject::Cluster) {
+        add_problems(explanation, balancer);
+    }
+}
+
+fn add_problems(explanation: &mut Explanation, balancer: &BalancerView) {
+    explanation.causes.extend(
+        balancer
+            .waits
+            .iter()
+            .map(|wait| finding(format!("balancer: {wait}"))),
+    );
+    for unmet in balancer.problems() {
+        explanation.causes.push(finding(unmet.describe()));
+        explanation.health = explanation.health.max(Health::Degraded);
+        explanation.next_step.get_or_insert_with(|| unmet.next.clone());
+    }
+}
+
+fn describe_move((state, listed): (&str, &MoveView)) -> String {
+    format!(
+        "{state} move of the balancer: {}, {}, {}",
+        listed.name(),
+        listed.change(),
+        listed.reason
+    )
+}

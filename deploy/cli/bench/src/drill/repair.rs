@@ -1,0 +1,90 @@
+//! The part of `broker-loss` that waits for the balancer.
+
+use std::time::Duration;
+
+use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
+use cli_client::describe;
+use cli_client::options::ControllerArgs;
+use cli_client::quorum_status::{self, BalancerView};
+use cli_client::retry::Retry;
+use cli_io::error::CliError;
+use cli_io::terminal::table::pluralize;
+use metadata::balancer::Goal;
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Follows the repair of a lost broker.
+pub struct RepairWatch<'a> {
+    pub at: &'a ControllerArgs,
+    pub timeout: Duration,
+}
+
+impl RepairWatch<'_> {
+    /// Checks that the cluster would repair itself.
+    pub async fn check(&self, conn_config: &ConnectionConfig) -> Result<(), CliError> {
+        // A new mode shows with the next plan.
+        let is_idle = |found: &Result<Option<BalancerView>, CliError>| !matches!(found, Ok(Some(balancer)) if balancer.is_acting());
+        let retry = Retry::every(POLL_INTERVAL).with_timeout(6 * POLL_INTERVAL);
+        let balancer = retry
+            .poll_while(async || self.balancer(conn_config).await, is_idle)
+            .await?;
+        if balancer.is_some_and(|balancer| balancer.is_acting()) {
+            return Ok(());
+        }
+        Err(CliError::Failed("the drill was not started: the balancer does not repair; run `millrace config set brokers balancer.mode=repair`".to_owned()))
+    }
+
+    /// Waits until no partition has a replica on the broker, and all are in sync.
+    ///
+    /// # Errors
+    /// Fails if the balancer reports that it cannot repair a partition, or after the timeout.
+    pub async fn wait(&self, conn_config: &ConnectionConfig, lost: i32) -> Result<(), CliError> {
+        let mut retry = Retry::every(POLL_INTERVAL).with_timeout(self.timeout);
+        loop {
+            let mut reason = match unrepaired(conn_config, lost).await {
+                Ok(0) => return Ok(()),
+                Ok(count) => format!(
+                    "{} not fully replicated without broker {lost}",
+                    pluralize(count, "partition")
+                ),
+                Err(error) => error.to_string(),
+            };
+            if let Ok(Some(balancer)) = self.balancer(conn_config).await {
+                if let Some(unmet) = balancer
+                    .problems()
+                    .find(|unmet| unmet.goal == Goal::Repair.name())
+                    && balancer.running.is_empty()
+                {
+                    return Err(CliError::Failed(unmet.line()));
+                }
+                reason = format!(
+                    "{reason}; balancer: {}; {}",
+                    balancer.summary(),
+                    balancer.waits.join("; ")
+                );
+            }
+            if retry.is_exhausted() {
+                return Err(CliError::Failed(format!(
+                    "--repair-timeout has passed with {reason}"
+                )));
+            }
+            retry.backoff_with_reason(async || reason).await;
+        }
+    }
+
+    async fn balancer(&self, conn_config: &ConnectionConfig) -> Result<Option<BalancerView>, CliError> {
+        let controllers = self.at.query(conn_config).await?.run().await;
+        Ok(quorum_status::summarize(&controllers).balancer)
+    }
+}
+
+async fn unrepaired(conn_config: &ConnectionConfig, lost: i32) -> Result<usize, CliError> {
+    let topics = describe::describe_all_topics(&mut Client::connect(conn_config).await?).await?;
+    let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    Ok(partitions
+        .filter(|partition| {
+            partition.replicas.contains(&lost) || partition.in_sync.len() < partition.replicas.len()
+        })
+        .count())
+}

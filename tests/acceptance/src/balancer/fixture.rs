@@ -1,0 +1,57 @@
+//! A cluster whose balancer plans every second, its load, and its metrics.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use interop::load::{Load, LoadConfig, under_load};
+use tests::cluster::{Cluster, ClusterBuilder, NodeId};
+use tests::fixtures::metrics::{scrape_all, sum};
+use tests::raw::requests::NewTopic;
+use tests::wait;
+
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const TOPIC: &str = "orders";
+pub(super) const PARTITIONS: i32 = 30;
+pub(super) const PRODUCED: &str = "kafka_server_brokertopicmetrics_bytesin_total{topic=\"orders\"}";
+pub(super) const REPLICATED: &str = "kafka_server_brokertopicmetrics_replicationbytesin_total";
+pub(super) const CHANGES: &str = "millrace_balancer_changes_total";
+pub(super) const ROUNDS: &str = "millrace_balancer_rounds_total";
+
+pub(super) fn builder(mode: &str) -> ClusterBuilder {
+    Cluster::builder()
+        .set("balancer.mode", mode)
+        .set("balancer.interval.ms", 1000)
+        .set("balancer.repair.delay.ms", 3000)
+}
+
+pub(super) fn start_load(bootstrap: &str, kilobytes_per_second: u32) -> Result<Load> {
+    Load::start(LoadConfig {
+        records_per_second: kilobytes_per_second,
+        payload_bytes: 1000,
+        ..LoadConfig::new(bootstrap, TOPIC, PARTITIONS).with_defaults()
+    })
+}
+
+pub(super) fn verify(bootstrap: &str, load: Load) -> Result<String> {
+    under_load::verify(&bootstrap.into(), TOPIC, PARTITIONS, load.finish()?)
+}
+
+pub(super) fn assigned_topic(replicas: impl Fn(i32) -> Vec<i32>) -> NewTopic {
+    let lists: Vec<Vec<i32>> = (0..PARTITIONS).map(replicas).collect();
+    NewTopic::new(TOPIC, PARTITIONS, 1).assigned(&Vec::from_iter((0..).zip(lists.iter().map(Vec::as_slice))))
+}
+
+pub(super) fn controller_metric(cluster: &Cluster, name: &str) -> Result<f64> {
+    Ok(sum(&scrape_all(cluster, &cluster.controllers())?, name))
+}
+
+pub(super) fn wait_for_rounds(cluster: &Cluster, count: u32) -> Result<()> {
+    let end = controller_metric(cluster, ROUNDS)? + f64::from(count);
+    wait::until_equal("further rounds", TIMEOUT, true, || {
+        Ok(end <= controller_metric(cluster, ROUNDS)?)
+    })
+}
+
+pub(super) fn produced_bytes(cluster: &Cluster, id: NodeId) -> Result<f64> {
+    Ok(tests::http_probe::value(&scrape_all(cluster, &[id])?, PRODUCED).unwrap_or(0.0))
+}
