@@ -69,13 +69,6 @@ impl Planner {
         }
     }
 
-    /// Returns the brokers over which a load is evened out.
-    pub(crate) fn sharing(&self, measure: Measure) -> impl Iterator<Item = &BrokerLoad> {
-        self.brokers
-            .iter()
-            .filter(move |broker| broker.is_open() || (measure == Measure::Traffic && broker.may_lead()))
-    }
-
     /// Evens out a load with the moves that `find` proposes, if one of them is reason enough to begin.
     pub(crate) fn even_out(
         &mut self,

@@ -75,6 +75,14 @@ impl Planner {
         let partition = &self.partitions[index];
         let weight = band.measure.weight(partition);
         let load = |id| self.broker(id).load(band.measure);
+        if !band.favours(
+            threshold,
+            weight,
+            load(partition.leader?),
+            self.lowest(band.measure),
+        ) {
+            return None;
+        }
         self.leader_moves(index)
             .filter(|planned| band.favours(threshold, weight, load(planned.from), load(planned.to)))
             .min_by_key(|planned| (planned.to != partition.replicas[0], load(planned.to)))

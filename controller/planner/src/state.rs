@@ -1,6 +1,6 @@
 //! The cluster as the moves so far leave it, and the rules that every move obeys.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use ids::{BrokerId, DirectoryId};
 use metadata::balancer::Goal;
@@ -25,7 +25,10 @@ pub struct Planner {
     pub(crate) by_size: Vec<usize>,
     /// Partitions up to this size are placed by count, because one that is empty today may be written tomorrow.
     small_bytes: u64,
-    broker_indexes: BTreeMap<BrokerId, usize>,
+    /// The IDs of `brokers`, sorted.
+    broker_ids: Vec<BrokerId>,
+    /// The lowest load of any broker that shares it, by [`Measure`]. It rules out most moves without a search.
+    lowest: [u64; 4],
     racks: Vec<String>,
     /// The replicas of each topic on each broker. Empty for a topic with one partition.
     topic_counts: Vec<Vec<u32>>,
@@ -56,21 +59,21 @@ impl Planner {
             moves: Vec::new(),
             by_size: Vec::new(),
             small_bytes: 0,
-            broker_indexes: BTreeMap::new(),
+            broker_ids: Vec::new(),
+            lowest: [0; 4],
             racks: Vec::new(),
             topic_counts: Vec::new(),
             obstacles: Vec::new(),
         };
-        for broker in cluster.brokers {
-            planner.add_broker(broker);
-        }
+        let mut brokers = cluster.brokers;
+        let mut known: BTreeSet<BrokerId> = brokers.iter().map(|broker| broker.id).collect();
         for id in cluster
             .partitions
             .iter()
             .flat_map(|partition| &partition.replicas)
         {
-            if !planner.broker_indexes.contains_key(id) {
-                planner.add_broker(Broker {
+            if known.insert(*id) {
+                brokers.push(Broker {
                     id: *id,
                     rack: None,
                     availability: Availability::Closed,
@@ -78,7 +81,12 @@ impl Planner {
                 });
             }
         }
+        brokers.sort_by_key(|broker| broker.id);
+        for broker in brokers {
+            planner.add_broker(broker);
+        }
         planner.add_partitions(cluster.partitions);
+        planner.update_lowest();
         planner
     }
 
@@ -105,11 +113,34 @@ impl Planner {
     }
 
     pub(crate) fn broker(&self, id: BrokerId) -> &BrokerLoad {
-        &self.brokers[self.broker_indexes[&id]]
+        &self.brokers[index_of(&self.broker_ids, id)]
+    }
+
+    pub(crate) fn lowest(&self, measure: Measure) -> u64 {
+        self.lowest[measure as usize]
+    }
+
+    /// Returns counts that no broker is below.
+    pub(crate) fn lowest_counts(&self, partition: &Partition) -> Counts {
+        let in_topic = self.topic_counts[partition.topic]
+            .iter()
+            .copied()
+            .reduce(u32::min);
+        Counts {
+            in_topic: in_topic.map_or(0, u64::from),
+            total: self.lowest(Measure::Replicas),
+        }
     }
 
     pub(crate) fn open_brokers(&self) -> impl Iterator<Item = &BrokerLoad> {
         self.brokers.iter().filter(|broker| broker.is_open())
+    }
+
+    /// Returns the brokers over which a load is evened out.
+    pub(crate) fn sharing(&self, measure: Measure) -> impl Iterator<Item = &BrokerLoad> {
+        self.brokers
+            .iter()
+            .filter(move |broker| broker.is_open() || (measure == Measure::Traffic && broker.may_lead()))
     }
 
     pub(crate) fn is_small(&self, partition: &Partition) -> bool {
@@ -172,6 +203,7 @@ impl Planner {
             }
         });
         self.moves.push(planned);
+        self.update_lowest();
     }
 
     /// Changes a partition, and the loads of its brokers with it.
@@ -182,7 +214,7 @@ impl Planner {
     }
 
     pub(crate) fn reserve(&mut self, broker: BrokerId, directory: DirectoryId, size_bytes: u64) {
-        if let Some(disk) = self.brokers[self.broker_indexes[&broker]].disk_mut(directory) {
+        if let Some(disk) = self.brokers[index_of(&self.broker_ids, broker)].disk_mut(directory) {
             disk.used_bytes += size_bytes;
         }
     }
@@ -193,11 +225,23 @@ impl Planner {
         let position = partition.position(planned.from);
         if let Some(directory) = position.and_then(|position| partition.directories.get_mut(position)) {
             let source = std::mem::replace(directory, target);
-            if let Some(disk) = self.brokers[self.broker_indexes[&planned.from]].disk_mut(source) {
+            if let Some(disk) = self.brokers[index_of(&self.broker_ids, planned.from)].disk_mut(source) {
                 disk.leaving_bytes += size_bytes;
             }
         }
         self.reserve(planned.to, target, size_bytes);
+    }
+
+    fn update_lowest(&mut self) {
+        for measure in [
+            Measure::Bytes,
+            Measure::Replicas,
+            Measure::Traffic,
+            Measure::Leaders,
+        ] {
+            let lowest = self.sharing(measure).map(|broker| broker.load(measure)).min();
+            self.lowest[measure as usize] = lowest.unwrap_or(0);
+        }
     }
 
     fn add_broker(&mut self, broker: Broker) {
@@ -207,7 +251,7 @@ impl Planner {
             self.racks.push(rack.clone());
         }
         let index = self.brokers.len();
-        self.broker_indexes.insert(broker.id, index);
+        self.broker_ids.push(broker.id);
         self.brokers.push(BrokerLoad {
             id: broker.id,
             index,
@@ -256,7 +300,7 @@ impl Planner {
         let partition = &self.partitions[index];
         let is_classic = self.topics[partition.topic].diskless_leaders.is_none();
         for id in &partition.replicas {
-            let broker = self.broker_indexes[id];
+            let broker = index_of(&self.broker_ids, *id);
             let measures: &[Measure] = match (is_classic, partition.leader == Some(*id)) {
                 (true, true) => &[
                     Measure::Bytes,
@@ -276,4 +320,9 @@ impl Planner {
             }
         }
     }
+}
+
+fn index_of(ids: &[BrokerId], id: BrokerId) -> usize {
+    ids.binary_search(&id)
+        .expect("a broker must be known, because the planner adds those of all replicas")
 }

@@ -49,13 +49,15 @@ impl Planner {
             bytes: self.band(Measure::Bytes),
             traffic: self.band(Measure::Traffic),
         };
-        let (small, mut large): (Vec<usize>, Vec<usize>) = self
+        let (mut small, mut large): (Vec<usize>, Vec<usize>) = self
             .by_size
             .iter()
             .partition(|index| self.is_small(&self.partitions[**index]));
         self.even_out(goal, &large, |planner, index, threshold| {
             planner.move_for_bytes(&search, index, threshold)
         });
+        // Their sizes hardly matter, and memory is read much faster in order.
+        small.sort_unstable();
         for rule in SpreadRule::ALL {
             self.apply_until_stable(&small, |planner, index| {
                 planner.move_for_counts(&search, index, rule)
@@ -71,21 +73,34 @@ impl Planner {
         let partition = &self.partitions[index];
         let in_topic = |broker: &BrokerLoad| self.counts(partition, broker).in_topic;
         let bytes = |broker: &BrokerLoad| broker.load(Measure::Bytes);
-        self.best_move(search, index, bytes, |from, to| {
-            search
-                .bytes
-                .favours(threshold, partition.size_bytes, bytes(from), bytes(to))
-                && (threshold != Threshold::Direct || in_topic(to) < in_topic(from))
-        })
+        let is_worth = |from, to| search.bytes.favours(threshold, partition.size_bytes, from, to);
+        self.best_move(
+            search,
+            index,
+            bytes,
+            |from| is_worth(from, self.lowest(Measure::Bytes)),
+            |from, to| {
+                is_worth(bytes(from), bytes(to))
+                    && (threshold != Threshold::Direct || in_topic(to) < in_topic(from))
+            },
+        )
     }
 
     fn move_for_counts(&self, search: &Search, index: usize, rule: SpreadRule) -> Option<Move> {
         let partition = &self.partitions[index];
         let counts = |broker: &BrokerLoad| self.counts(partition, broker);
-        self.best_move(search, index, counts, |from, to| {
-            rule.applies(counts(from), counts(to), self.limits.imbalance_percent)
-                && (self.is_small(partition) || search.bytes.allows(partition.size_bytes, from, to))
-        })
+        let is_worth = |from, to| rule.applies(from, to, self.limits.imbalance_percent);
+        let lowest = self.lowest_counts(partition);
+        self.best_move(
+            search,
+            index,
+            counts,
+            |from| is_worth(from, lowest),
+            |from, to| {
+                is_worth(counts(from), counts(to))
+                    && (self.is_small(partition) || search.bytes.allows(partition.size_bytes, from, to))
+            },
+        )
     }
 
     /// Returns the useful and safe move from the broker with the highest `load` to the one with the lowest.
@@ -94,6 +109,7 @@ impl Planner {
         search: &Search,
         index: usize,
         load: impl Fn(&BrokerLoad) -> L,
+        has_surplus: impl Fn(L) -> bool,
         is_useful: impl Fn(&BrokerLoad, &BrokerLoad) -> bool,
     ) -> Option<Move> {
         let partition = &self.partitions[index];
@@ -102,7 +118,7 @@ impl Planner {
         }
         let mut best: Option<((Reverse<L>, L), Move)> = None;
         let sources = partition.replicas.iter().map(|id| self.broker(*id));
-        for from in sources.filter(|broker| broker.is_open()) {
+        for from in sources.filter(|broker| broker.is_open() && has_surplus(load(broker))) {
             let others = self.other_racks(partition, Some(from.id));
             let racks = search
                 .targets
@@ -110,8 +126,8 @@ impl Planner {
                 .filter(|rack| others.shared_with(&self.brokers[rack[0]]) <= others.shared_with(from));
             for to in racks.flatten().map(|target| &self.brokers[*target]) {
                 let rank = (Reverse(load(from)), load(to));
-                if is_useful(from, to)
-                    && best.is_none_or(|(best_rank, _)| rank < best_rank)
+                if best.is_none_or(|(best_rank, _)| rank < best_rank)
+                    && is_useful(from, to)
                     && !partition.replicas.contains(&to.id)
                     && self.keeps_leader_goals(search, partition, from, to)
                     && let Some(directory) = to.directory_for(partition.size_bytes, self.limits.fill_percent)

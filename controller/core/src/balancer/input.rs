@@ -1,12 +1,13 @@
 //! What the active controller knows when a round begins.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, btree_map};
+use std::iter::Peekable;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ids::{BrokerId, Moment, PartitionId};
 use metadata::balancer::BalancerSettings;
-use metadata::image::{Image, Partition};
+use metadata::image::Image;
 use metadata::load_report::{LoadReport, LogLoad};
 
 /// A load report and the time of its arrival.
@@ -56,10 +57,33 @@ impl RoundInput {
     pub(super) fn log(&self, broker: BrokerId, id: PartitionId) -> Option<&LogLoad> {
         self.reports.get(&broker)?.report.logs.get(&id)
     }
+}
 
-    /// Returns the bytes that a new replica copies.
-    pub(super) fn size_bytes(&self, id: PartitionId, state: &Partition) -> u64 {
-        let logs = state.isr.iter().filter_map(|broker| self.log(*broker, id));
-        logs.map(|log| log.size_bytes).max().unwrap_or(0)
+/// Finds the reported logs of partitions in ascending order, which is many times faster than a search for each.
+pub(super) struct LogCursor<'a>(BTreeMap<BrokerId, Peekable<btree_map::Iter<'a, PartitionId, LogLoad>>>);
+
+impl<'a> LogCursor<'a> {
+    pub(super) fn new(input: &'a RoundInput) -> Self {
+        let reports = input.reports.iter();
+        Self(
+            reports
+                .map(|(id, received)| (*id, received.report.logs.iter().peekable()))
+                .collect(),
+        )
     }
+
+    pub(super) fn seek(&mut self, broker: BrokerId, id: PartitionId) -> Option<&'a LogLoad> {
+        let logs = self.0.get_mut(&broker)?;
+        while let Some((reported, log)) = logs.next_if(|(reported, _)| **reported <= id) {
+            if *reported == id {
+                return Some(log);
+            }
+        }
+        None
+    }
+}
+
+/// Returns the bytes that a new replica copies, from the logs of the existing ones.
+pub(super) fn size_bytes<'a>(logs: impl Iterator<Item = &'a LogLoad>) -> u64 {
+    logs.map(|log| log.size_bytes).max().unwrap_or(0)
 }

@@ -1,13 +1,14 @@
 //! What the balancer remembers between rounds, so that it neither follows noise nor moves a partition back and forth.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
-use ids::{Moment, PartitionId};
+use ids::{BrokerId, Moment, PartitionId};
 use metadata::balancer::{BalancerMove, Goal};
 use metadata::image::Image;
 use metadata::load_report::ByteRates;
 
-use super::input::RoundInput;
+use super::input::{LogCursor, RoundInput};
 
 /// The number of reports over which a partition's traffic is averaged.
 pub(super) const RATE_SAMPLES: u32 = 4;
@@ -66,13 +67,26 @@ impl Memory {
         for times in [&mut self.moved_at, &mut self.cancelled_at] {
             times.retain(|_, at| input.now.since(*at) < input.cooldown());
         }
-        for (id, state) in input.image.partitions() {
-            if self
+        for topic in input.image.topics.values() {
+            let changed = self
                 .previous_image
-                .partition(id)
-                .is_some_and(|before| before.replicas != state.replicas)
+                .topics
+                .get(&topic.id)
+                .filter(|before| !Arc::ptr_eq(before, topic));
+            for (before, (index, state)) in changed
+                .iter()
+                .flat_map(|before| before.partitions.values())
+                .zip(&topic.partitions)
             {
-                self.moved_at.insert(id, input.now);
+                if before.replicas != state.replicas {
+                    self.moved_at.insert(
+                        PartitionId {
+                            topic: topic.id,
+                            index: *index,
+                        },
+                        input.now,
+                    );
+                }
             }
         }
         for (id, running) in std::mem::take(&mut self.running) {
@@ -87,23 +101,27 @@ impl Memory {
     }
 
     fn observe_traffic(&mut self, input: &RoundInput) {
-        for (broker, received) in &input.reports {
-            if Some(received.at) <= self.previous_round_at {
-                continue;
+        let has_new_report = |broker: &BrokerId| {
+            input
+                .reports
+                .get(broker)
+                .is_some_and(|received| self.previous_round_at < Some(received.at))
+        };
+        let idle = ByteRates::default();
+        let mut logs = LogCursor::new(input);
+        let mut busy = Vec::new();
+        for (id, state) in input.image.partitions() {
+            let mut samples = self.samples.get_mut(&id).map(std::mem::take).unwrap_or_default();
+            if let Some(leader) = state.leader.filter(has_new_report)
+                && let Some(sample) = logs.seek(leader, id).map_or(Some(idle), |log| log.rates)
+            {
+                samples.truncate(RATE_SAMPLES as usize - 1);
+                samples.push_front(sample);
             }
-            for id in input.image.lookup().led_by(*broker) {
-                let idle = Some(ByteRates::default());
-                let sample = received.report.logs.get(&id).map_or(idle, |log| log.rates);
-                if sample != idle || self.samples.contains_key(&id) {
-                    let samples = self.samples.entry(id).or_default();
-                    samples.extend(sample);
-                    samples.drain(..samples.len().saturating_sub(RATE_SAMPLES as usize));
-                }
+            if samples.iter().any(|sample| *sample != idle) {
+                busy.push((id, samples));
             }
         }
-        self.samples.retain(|id, samples| {
-            input.image.partition(*id).is_some()
-                && samples.iter().any(|sample| *sample != ByteRates::default())
-        });
+        self.samples = busy.into_iter().collect();
     }
 }

@@ -8,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use ids::{BrokerId, DirectoryId, PartitionId};
 use metadata::balancer::PREFERRED_LEADER_RACK;
 use metadata::image::{Image, Partition, Topic};
+use metadata::load_report::LogLoad;
 use metadata::record::{ConfigResource, LeaderRecovery};
 use metadata::restart::ClusterNode;
 use planner::diskless::LeaderPlacer;
 use planner::{Availability, Broker, Cluster, Disk, Limits, Restriction};
 
-use super::input::RoundInput;
+use super::input::{LogCursor, RoundInput, size_bytes};
 use super::memory::Memory;
 use crate::diskless::handovers::can_hand_over;
 use crate::mutants::{self, Mutant};
@@ -50,6 +51,7 @@ pub(super) fn build(
     let placer = LeaderPlacer::new(image);
     let mut cluster = Cluster::default();
     let mut partition_ids = Vec::new();
+    let mut cursor = LogCursor::new(input);
     for topic in image.topics.values() {
         let described = describe_topic(image, &placer, topic);
         for (index, state) in &topic.partitions {
@@ -57,12 +59,17 @@ pub(super) fn build(
                 topic: topic.id,
                 index: *index,
             };
-            let mut partition = describe_partition(input, memory, id, state);
+            let logs: Vec<_> = state
+                .replicas
+                .iter()
+                .map(|broker| cursor.seek(*broker, id))
+                .collect();
+            let mut partition = describe_partition(input, memory, id, state, &logs);
             partition.topic = cluster.topics.len();
             if described.diskless_leaders.is_some() {
                 adapt_to_diskless(image, id, &mut partition);
             }
-            add_to_disks(input, id, &mut partition, &mut brokers);
+            add_to_disks(&logs, &mut partition, &mut brokers);
             cluster.partitions.push(partition);
             partition_ids.push(id);
         }
@@ -134,21 +141,23 @@ fn describe_topic(image: &Image, placer: &LeaderPlacer<'_>, topic: &Topic) -> pl
     planner::Topic::classic(image.config(&ConfigResource::Topic(topic.name.clone()), PREFERRED_LEADER_RACK))
 }
 
+/// `logs` has an entry for each replica.
 fn describe_partition(
     input: &RoundInput,
     memory: &Memory,
     id: PartitionId,
     state: &Partition,
+    logs: &[Option<&LogLoad>],
 ) -> planner::Partition {
     let rates = memory.rates(id);
     let running = input.image.balancer_moves.get(&id);
     let mut partition = planner::Partition {
         isr: state.isr.clone(),
         leader: state.leader,
-        size_bytes: input.size_bytes(id, state),
+        size_bytes: size_bytes(logs.iter().flatten().copied()),
         traffic: rates.produced + rates.consumed,
         outruns_throttle: input.settings.throttle <= rates.produced,
-        restriction: restriction(input, memory, id, state),
+        restriction: restriction(input, memory, id, state, logs),
         ..planner::Partition::default()
     };
     for (broker, directory) in state.replicas.iter().zip(&state.directories) {
@@ -174,10 +183,12 @@ fn restriction(
     memory: &Memory,
     id: PartitionId,
     state: &Partition,
+    logs: &[Option<&LogLoad>],
 ) -> Option<Restriction> {
-    let mut logs = state.replicas.iter().filter_map(|broker| input.log(*broker, id));
     let is_healthy = state.isr.len() == state.replicas.len() && state.recovery == LeaderRecovery::Recovered;
-    if state.is_reassigning() || input.image.balancer_moves.contains_key(&id) || logs.any(|log| log.is_moving)
+    if state.is_reassigning()
+        || input.image.balancer_moves.contains_key(&id)
+        || logs.iter().flatten().any(|log| log.is_moving)
     {
         Some(Restriction::Moving)
     } else if memory.cancelled_at.contains_key(&id) {
@@ -200,14 +211,18 @@ fn adapt_to_diskless(image: &Image, id: PartitionId, partition: &mut planner::Pa
     }
 }
 
+/// The replicas that are being removed come last, so `logs` starts with those of the planned replicas.
 fn add_to_disks(
-    input: &RoundInput,
-    id: PartitionId,
+    logs: &[Option<&LogLoad>],
     partition: &mut planner::Partition,
     brokers: &mut BTreeMap<BrokerId, Broker>,
 ) {
-    for (broker, directory) in partition.replicas.iter().zip(&mut partition.directories) {
-        let log = input.log(*broker, id);
+    for ((broker, directory), log) in partition
+        .replicas
+        .iter()
+        .zip(&mut partition.directories)
+        .zip(logs)
+    {
         if let Some(log) = log
             && [DirectoryId::UNASSIGNED, DirectoryId::MIGRATING].contains(directory)
         {

@@ -129,21 +129,20 @@ impl Pauses {
 
 /// Returns the brokers that are down and have replicas. Diskless partitions find other leaders by themselves.
 fn missing_brokers(input: &RoundInput) -> BTreeSet<BrokerId> {
+    let lookup = input.image.lookup();
+    let has_classic_replica = |broker: &BrokerId| {
+        lookup
+            .assigned_to(*broker)
+            .any(|id| !input.image.is_diskless(id.topic))
+    };
     let mut brokers = BTreeSet::new();
-    for topic in input
-        .image
-        .topics
-        .values()
-        .filter(|topic| !input.image.is_diskless(topic.id))
-    {
-        brokers.extend(
-            topic
-                .partitions
-                .values()
-                .flat_map(|state| state.replicas.iter().copied()),
-        );
+    for (_, state) in input.image.partitions() {
+        // A broker in an ISR with a leader is not fenced.
+        if state.leader.is_none() || state.isr.len() < state.replicas.len() {
+            brokers.extend(state.replicas.iter().copied());
+        }
     }
-    brokers.retain(|broker| input.is_down(*broker));
+    brokers.retain(|broker| input.is_down(*broker) && has_classic_replica(broker));
     brokers
 }
 

@@ -8,10 +8,10 @@ use metadata::balancer::{BalancerMode, BalancerMove, Goal};
 use metadata::feature::RequiredLevel;
 use metadata::image::Partition;
 use metadata::record::TopicPartition;
-use planner::{Cause, Move, MoveKind, Planner};
+use planner::{Cause, Move, MoveKind, Plan, Planner};
 
 use super::admission::{Admission, Transfer};
-use super::input::RoundInput;
+use super::input::{RoundInput, size_bytes};
 use super::memory::{Memory, RATE_SAMPLES};
 use super::obstacles::Obstacles;
 use super::pauses::Pauses;
@@ -167,7 +167,7 @@ impl<'a> RoundBuilder<'a> {
         let mut planner = Planner::new(cluster, model::limits(input, &self.memory));
         planner.pursue_goals(last_goal);
         let mut plan = planner.finish();
-        for obstacle in plan.obstacles {
+        for obstacle in &plan.obstacles {
             self.obstacles.add(
                 &input.image,
                 obstacle.goal,
@@ -177,31 +177,32 @@ impl<'a> RoundBuilder<'a> {
         }
         let repairs = plan.moves.partition_point(|planned| planned.goal == Goal::Repair);
         plan.moves[..repairs].sort_by_cached_key(|planned| self.state(ids[planned.partition]).isr.len());
-        self.start_moves(&plan.moves, &ids);
+        self.start_moves(&plan, &ids);
     }
 
     /// Starts the moves that may start now. Once one has to wait, so do those of all later goals.
-    fn start_moves(&mut self, moves: &[Move], ids: &[PartitionId]) {
-        let mut last_goal = self.last_confirmed_goal(moves);
+    fn start_moves(&mut self, plan: &Plan, ids: &[PartitionId]) {
+        let mut last_goal = self.last_confirmed_goal(&plan.moves);
         let mut begun = std::mem::take(&mut self.memory.unfinished);
         let mut waiting = BTreeSet::new();
-        for planned in moves {
+        for planned in &plan.moves {
             let id = ids[planned.partition];
-            let described = self.describe(id, planned);
-            self.status.bytes_left += described.bytes_left;
+            if planned.kind != MoveKind::Leader {
+                self.status.bytes_left += plan.partitions[planned.partition].size_bytes;
+            }
             if planned.goal <= last_goal
                 && let Some(action) = self.admit(id, planned)
             {
                 begun.insert(planned.goal);
                 self.add_step(planned.goal.reason(planned.from, planned.to), id, action);
-                self.status.running.push(described);
+                self.status.running.push(self.describe(id, planned));
                 continue;
             }
             last_goal = last_goal.min(planned.goal);
             waiting.insert(planned.goal);
             self.status.planned_moves += 1;
             if self.status.next.len() < LISTED_MAX {
-                self.status.next.push(described);
+                self.status.next.push(self.describe(id, planned));
             }
         }
         if !waiting.contains(&Goal::Traffic) {
@@ -272,7 +273,12 @@ impl<'a> RoundBuilder<'a> {
     }
 
     fn describe(&self, id: PartitionId, planned: &Move) -> MoveStatus {
-        let size_bytes = self.input.size_bytes(id, self.state(id));
+        let size_bytes = size_bytes(
+            self.state(id)
+                .replicas
+                .iter()
+                .filter_map(|broker| self.input.log(*broker, id)),
+        );
         let copied_bytes = self.input.log(planned.to, id).map_or(0, |log| log.size_bytes);
         let (kind, bytes_left) = match planned.kind {
             MoveKind::Replica(_) => ("replica", size_bytes.saturating_sub(copied_bytes)),
