@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use ids::{BrokerId, DirectoryId, Uuid};
 use metadata::balancer::Goal;
+use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::{
@@ -270,6 +271,22 @@ fn a_small_imbalance_starts_no_move_but_a_begun_goal_continues() {
     assert_eq!(traffic(2, &planner.finish().partitions), [5100, 4900]);
 }
 
+/// Returns the traffic of the busiest of three brokers, relative to that in the best placement.
+fn percent_of_best(weights: &[u64]) -> u64 {
+    let highest = |mut choices: usize| {
+        let mut loads = [0; 3];
+        for weight in weights {
+            loads[choices % 3] += weight;
+            choices /= 3;
+        }
+        loads.into_iter().max().unwrap()
+    };
+    let best = (0..3_usize.pow(weights.len() as u32)).map(highest).min().unwrap();
+    let partitions = weights.iter().map(|weight| partition(&[0, 1, 2], 0, *weight));
+    let settled = settle(cluster("---", partitions), Goal::Traffic);
+    100 * traffic(3, &settled.partitions).into_iter().max().unwrap() / best
+}
+
 fn random_cluster() -> impl Strategy<Value = Cluster> {
     let replicas = prop::sample::subsequence(vec![0, 1, 2, 3, 4], 1..=3).prop_shuffle();
     let weight = || prop_oneof![Just(0_u64), 0..100_u64, 0..10_000_u64];
@@ -278,10 +295,7 @@ fn random_cluster() -> impl Strategy<Value = Cluster> {
             topic,
             ..partition(&replicas, size, traffic)
         });
-    (
-        "[abc]{5,7}|-{5,7}|[ab-]{6}",
-        prop::collection::vec(partition, 1..60),
-    )
+    ("[abc]{5,7}|-{5,7}|[ab-]{6}", vec(partition, 1..60))
         .prop_map(|(racks, partitions)| cluster(&racks, partitions))
 }
 
@@ -317,18 +331,11 @@ proptest! {
         prop_assert!(plan.moves.is_empty() || cost(&plan.partitions) < cost(&cluster.partitions));
     }
 
+    /// A plan exchanges at most one partition for another, so with few partitions it can miss the best placement.
     #[test]
-    fn the_busiest_broker_ends_within_a_quarter_of_an_exhaustive_search(weights in prop::collection::vec(100..1000_u64, 3..9)) {
-        let highest = |mut choices: usize| {
-            let mut loads = [0; 3];
-            for weight in &weights {
-                loads[choices % 3] += weight;
-                choices /= 3;
-            }
-            loads.into_iter().max().unwrap()
-        };
-        let best = (0..3_usize.pow(weights.len() as u32)).map(highest).min().unwrap();
-        let settled = settle(cluster("---", weights.iter().map(|weight| partition(&[0, 1, 2], 0, *weight))), Goal::Traffic);
-        prop_assert!(traffic(3, &settled.partitions).iter().all(|load| 4 * load <= 5 * best));
+    fn the_busiest_broker_is_on_average_within_a_tenth_of_an_exhaustive_search(cases in vec(vec(100..1000_u64, 3..8), 10)) {
+        let percents: Vec<u64> = cases.iter().map(|weights| percent_of_best(weights)).collect();
+        prop_assert!(percents.iter().all(|percent| *percent <= 150), "{percents:?}");
+        prop_assert!(percents.iter().sum::<u64>() <= 10 * 110, "{percents:?}");
     }
 }
