@@ -50,6 +50,7 @@ fn a_repair_is_advised_and_then_runs_throttled_with_its_reason_in_every_view() -
         "explain balancer",
         "advised move of the balancer: big-0, replica from 2 to 3",
     )?;
+    wait_for_output(&bootstrap, "explain balancer", "balancer.mode=repair")?;
     wait_for_replicas(&bootstrap, &[1, 2])?;
 
     millrace(&bootstrap, "config set brokers balancer.mode=repair")?;
@@ -109,12 +110,23 @@ fn the_leaders_of_a_busy_broker_move() -> Result<()> {
 
 #[test]
 fn the_broker_loss_drill_needs_a_balancer_that_repairs_and_waits_for_it() -> Result<()> {
-    let mut cluster = builder(4).start()?;
+    let mut cluster = builder(4)
+        .set("initial.feature.levels", "millrace.version=13")
+        .start()?;
+    let bootstrap = cluster.bootstrap();
     let drill = "broker-loss --partitions 4 --json";
-    run_with_hook(&mut cluster, drill, signal_hook)?.expect_exit(1, "balancer.mode=repair")?;
+    let mut expect_rejection =
+        |reason| run_with_hook(&mut cluster, drill, signal_hook)?.expect_exit(1, reason);
+    expect_rejection("below millrace.version 14")?;
+    millrace(&bootstrap, "features upgrade --feature millrace.version=14")?;
+    wait_for_output(&bootstrap, "explain balancer", "mode advise")?;
+    expect_rejection("balancer.mode=repair")?;
+    queries::create_topic(&bootstrap, NewTopic::new("wide", 1, 4))?;
+    expect_rejection("topic wide cannot be repaired")?;
 
-    millrace(&cluster.bootstrap(), "config set brokers balancer.mode=repair")?;
-    wait_for_output(&cluster.bootstrap(), "explain balancer", "mode repair")?;
+    millrace(&bootstrap, "topic alter wide --replication-factor 3")?;
+    millrace(&bootstrap, "config set brokers balancer.mode=repair")?;
+    wait_for_output(&bootstrap, "explain balancer", "mode repair")?;
     let report = run_with_hook(&mut cluster, drill, signal_hook)?.passed()?;
     assert!(
         Some(1000) <= report["summary"]["repaired"]["median_ms"].as_u64(),

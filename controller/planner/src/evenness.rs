@@ -5,6 +5,7 @@
 
 use metadata::balancer::Goal;
 
+use crate::cluster::Partition;
 use crate::load::{BrokerLoad, Measure};
 use crate::plan::{Cause, Move};
 use crate::state::Planner;
@@ -118,8 +119,12 @@ impl Planner {
         let Some((load, broker)) = highest.filter(|(load, _)| limit < *load) else {
             return;
         };
+        let is_waiting =
+            |partition: &Partition| !partition.is_settled() && partition.replicas.contains(&broker);
         match (0..self.partitions.len()).max_by_key(weight) {
             Some(index) if limit < weight(&index) => self.report(goal, Cause::TooHeavy, Some(index)),
+            // A later plan may move what this one must leave alone.
+            _ if self.partitions.iter().any(is_waiting) => {}
             _ => self.report(
                 goal,
                 Cause::Overloaded(broker, load * 100 / band.mean.max(1)),

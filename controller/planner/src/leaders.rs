@@ -1,6 +1,5 @@
 //! Moves leaders, which copies nothing: into their preferred racks, and to even out the brokers' traffic.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use ids::BrokerId;
@@ -53,11 +52,7 @@ impl Planner {
 
     pub(crate) fn even_out_leaders(&mut self, measure: Measure) {
         let band = self.band(measure);
-        let weight = |index: &usize| measure.weight(&self.partitions[*index]);
-        let mut order: Vec<usize> = (0..self.partitions.len())
-            .filter(|index| 0 < weight(index))
-            .collect();
-        order.sort_by_cached_key(|index| Reverse(weight(index)));
+        let order = self.busy_partitions(&band);
         self.even_out(Goal::Traffic, &order, |planner, index, threshold| {
             planner.best_leader_move(&band, index, threshold)
         });
@@ -69,6 +64,25 @@ impl Planner {
                 self.apply(planned);
             }
         }
+    }
+
+    /// Returns the heaviest first. A broker's lightest partitions are left out if even all of them together hardly matter,
+    /// because they would gather on whichever broker has the least traffic.
+    fn busy_partitions(&self, band: &Band) -> Vec<usize> {
+        let mut weighed: Vec<_> = self
+            .partitions
+            .iter()
+            .enumerate()
+            .map(|(index, partition)| (band.measure.weight(partition), index, partition.leader))
+            .collect();
+        weighed.sort_unstable();
+        let mut sums: BTreeMap<Option<BrokerId>, u64> = BTreeMap::new();
+        weighed.retain(|(weight, _, leader)| {
+            let sum = sums.entry(*leader).or_default();
+            *sum += weight;
+            band.tolerance / 2 < *sum
+        });
+        weighed.into_iter().rev().map(|(_, index, _)| index).collect()
     }
 
     fn best_leader_move(&self, band: &Band, index: usize, threshold: Threshold) -> Option<Move> {

@@ -232,6 +232,24 @@ fn a_partition_that_outweighs_a_brokers_share_is_reported_and_stays() {
 }
 
 #[test]
+fn nearly_idle_partitions_do_not_gather_on_the_quietest_broker() {
+    let cluster = cluster(
+        "--",
+        [1000, 5, 5, 5].map(|traffic| partition(&[0, 1], 0, traffic)),
+    );
+    assert_eq!(moves(&plan(&cluster, Goal::Traffic)), []);
+}
+
+#[test]
+fn an_overload_is_not_reported_while_its_partitions_only_wait() {
+    let waiting = Partition {
+        restriction: Some(Restriction::Cancelled),
+        ..partition(&[0], 10, 0)
+    };
+    assert_eq!(causes(&plan(&cluster("--", vec![waiting; 4]), Goal::Storage)), []);
+}
+
+#[test]
 fn traffic_passes_through_a_broker_that_is_already_even() {
     let partitions =
         [[0, 1], [0, 1], [0, 1], [1, 2], [1, 2], [2, 1]].map(|replicas| partition(&replicas, 0, 100));

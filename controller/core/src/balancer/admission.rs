@@ -1,6 +1,6 @@
 //! Limits how many of the planned moves start.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ids::BrokerId;
 use metadata::balancer::{BalancerSettings, Goal};
@@ -21,6 +21,8 @@ pub(super) struct Transfer {
 /// The moves that are running or were admitted in this round.
 #[derive(Debug, Default)]
 pub(super) struct Admission {
+    /// The reasons why moves were not admitted.
+    pub waits: BTreeSet<&'static str>,
     elections: usize,
     repairs: u64,
     transfers: u64,
@@ -47,13 +49,17 @@ impl Admission {
         let fits = |others: Option<&u64>| {
             others.is_none_or(|others| *others == 0 || others + transfer.write_rate <= settings.throttle / 2)
         };
-        let is_admitted = competing < settings.moves_max
-            && fits(self.sent.get(&transfer.leader))
-            && fits(self.fetched.get(&transfer.to));
-        if is_admitted {
-            self.add(transfer);
+        if settings.moves_max <= competing {
+            self.waits
+                .insert("further moves wait for running ones, because of balancer.max.concurrent.moves");
+            return false;
         }
-        is_admitted
+        if !fits(self.sent.get(&transfer.leader)) || !fits(self.fetched.get(&transfer.to)) {
+            self.waits.insert("further moves wait, because new records take half of the throttle; raise balancer.throttle.bytes.per.second");
+            return false;
+        }
+        self.add(transfer);
+        true
     }
 
     pub(super) fn admit_election(&mut self) -> bool {

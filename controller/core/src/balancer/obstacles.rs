@@ -42,6 +42,10 @@ fn describe(goal: Goal, cause: Cause) -> String {
             "no broker in its preferred.leader.rack accepts replicas".to_owned()
         }
         Cause::NoBroker => "every broker that accepts replicas already has one".to_owned(),
+        Cause::NoSpace if goal != Goal::Repair => {
+            "no suitable broker has a disk that would stay 5 points below balancer.disk.limit.percent"
+                .to_owned()
+        }
         Cause::NoSpace => "no suitable broker has enough free disk space".to_owned(),
         Cause::FewerRacks => "its replicas would span fewer racks".to_owned(),
         Cause::TooHeavy => format!("it alone exceeds a broker's share of the {load}"),
@@ -71,7 +75,7 @@ fn next_step(goal: Goal, cause: Cause) -> &'static str {
         }
         Cause::TooHeavy => "spread the topic's records over more partitions",
         Cause::Overloaded(..) => {
-            "wait if partitions have just moved; otherwise add partitions, or give the racks equal numbers of brokers"
+            "add partitions or replicas, or give the racks equal numbers of brokers and enough disk space"
         }
     }
 }

@@ -94,7 +94,7 @@ impl Pauses {
         {
             self.add(Some(Goal::Repair), "an operator's reassignment is in progress");
         }
-        if let Some(broker) = image.restarts.maintenance.first() {
+        if let Some(broker) = image.restarts.maintenance.iter().find(|id| !input.is_down(**id)) {
             self.add(
                 Some(Goal::DiskUsage),
                 &format!("broker {broker} is in maintenance mode"),

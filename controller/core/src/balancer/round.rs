@@ -83,9 +83,10 @@ impl<'a> RoundBuilder<'a> {
     fn run(mut self) -> FinishedRound {
         let input = self.input;
         if !RequiredLevel::FOR_BALANCER.is_met(&input.image) {
+            self.status.mode = BalancerMode::Off;
             let RequiredLevel { feature, level, .. } = RequiredLevel::FOR_BALANCER;
             self.status.waits.push(format!(
-                "nothing moves below {feature} {level}; run `millrace features upgrade`"
+                "the balancer is off below {feature} {level}; run `millrace features upgrade`"
             ));
             return self.finish();
         }
@@ -100,6 +101,9 @@ impl<'a> RoundBuilder<'a> {
     }
 
     fn finish(mut self) -> FinishedRound {
+        self.status
+            .waits
+            .extend(self.admission.waits.into_iter().map(str::to_owned));
         self.status.unmet_goals = self.obstacles.into_unmet_goals();
         FinishedRound {
             memory: self.memory,

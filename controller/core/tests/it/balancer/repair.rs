@@ -176,7 +176,11 @@ fn moves_start_only_within_their_limit_and_as_fast_as_the_throttle_lets_them_fin
     cluster.stop(1);
     cluster.run(8);
     cluster.assert_waits("written faster than the throttle");
-    for (throttle, expected) in [(1001, 1), (4000, 2), (1_000_000, 3)] {
+    for (throttle, expected, wait) in [
+        (1001, 1, "throttle"),
+        (4000, 2, "throttle"),
+        (1_000_000, 3, "max.concurrent.moves"),
+    ] {
         cluster.set("balancer.throttle.bytes.per.second", &throttle.to_string());
         cluster.run(2);
         let throttles = cluster
@@ -186,5 +190,6 @@ fn moves_start_only_within_their_limit_and_as_fast_as_the_throttle_lets_them_fin
             .values()
             .map(|running| running.throttle);
         assert_eq!(Vec::from_iter(throttles), vec![throttle; expected]);
+        assert!(cluster.status().waits.iter().any(|reason| reason.contains(wait)));
     }
 }

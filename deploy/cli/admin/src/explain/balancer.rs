@@ -30,7 +30,11 @@ pub fn explain(quorum: &QuorumView) -> Explanation {
             .map_or(Health::Healthy, |_| Health::Degraded),
         state: finding(format!("the balancer is in {}", balancer.summary())),
         causes: causes.into_iter().map(finding).collect(),
-        next_step: balancer.unmet_goals.first().map(|unmet| unmet.next.clone()),
+        next_step: balancer
+            .problems()
+            .next()
+            .map(|unmet| unmet.next.clone())
+            .or_else(|| balancer.advice()),
     }
 }
 
@@ -48,29 +52,47 @@ pub fn add_findings(explanation: &mut Explanation, quorum: &QuorumView, subject:
             listed.topic == *name && listed.partition == *index && *state == "next"
         }
     };
-    let moves = balancer
+    let mut moves = balancer
         .moves()
         .filter(|(state, _)| *state != "advised")
         .filter(concerns);
     explanation
         .causes
-        .extend(moves.take(LISTED_MAX).map(describe_move).map(finding));
-    if explanation.health != Health::Healthy || matches!(subject, Subject::Cluster) {
-        add_problems(explanation, balancer);
+        .extend(moves.by_ref().take(LISTED_MAX).map(describe_move).map(finding));
+    if moves.next().is_some() {
+        explanation
+            .causes
+            .push(finding("`millrace explain balancer` lists more moves".to_owned()));
     }
+    add_obstacles(explanation, balancer, subject);
 }
 
-fn add_problems(explanation: &mut Explanation, balancer: &BalancerView) {
-    explanation.causes.extend(
-        balancer
-            .waits
-            .iter()
-            .map(|wait| finding(format!("balancer: {wait}"))),
-    );
-    for unmet in balancer.problems() {
-        explanation.causes.push(finding(unmet.describe()));
-        explanation.health = explanation.health.max(Health::Degraded);
-        explanation.next_step.get_or_insert_with(|| unmet.next.clone());
+fn add_obstacles(explanation: &mut Explanation, balancer: &BalancerView, subject: &Subject) {
+    let is_unhealthy = explanation.health != Health::Healthy;
+    if is_unhealthy {
+        explanation.causes.extend(
+            balancer
+                .waits
+                .iter()
+                .map(|wait| finding(format!("balancer: {wait}"))),
+        );
+    }
+    for unmet in &balancer.unmet_goals {
+        // Only the first of several partitions is named.
+        let may_concern = is_unhealthy && unmet.needs_operator && unmet.partitions != 1;
+        let concerns = match subject {
+            Subject::Cluster => unmet.needs_operator,
+            Subject::Broker(_) => is_unhealthy && unmet.needs_operator,
+            Subject::Topic(name, None) => unmet.topic() == Some(name),
+            Subject::Topic(name, Some(index)) => unmet.partition == Some(format!("{name}-{index}")),
+        };
+        if concerns || may_concern {
+            explanation.causes.push(finding(unmet.describe()));
+        }
+        if concerns && unmet.needs_operator {
+            explanation.health = explanation.health.max(Health::Degraded);
+            explanation.next_step.get_or_insert_with(|| unmet.next.clone());
+        }
     }
 }
 

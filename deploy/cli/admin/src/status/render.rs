@@ -179,7 +179,7 @@ fn reassignment_lines(reassigning: &[ReassignmentView]) -> Vec<String> {
 
 fn balancer_lines(balancer: &BalancerView) -> Vec<String> {
     let mut details = balancer.waits.clone();
-    details.extend(balancer.unmet_goals.iter().map(|unmet| unmet.line()));
+    details.extend(balancer.unmet_goals.iter().map(|unmet| unmet.describe()));
     let mut rows = Vec::new();
     // The running moves must not hide the ones that come next.
     let running = balancer
@@ -202,9 +202,7 @@ fn balancer_lines(balancer: &BalancerView) -> Vec<String> {
     if !rows.is_empty() {
         details.extend(table(&["state", "partition", "move", "to copy", "reason"], &rows));
     }
-    if balancer.moves().any(|(state, _)| state == "advised") {
-        details.push("`millrace config set brokers balancer.mode=full` starts the advised moves".to_owned());
-    }
+    details.extend(balancer.advice());
     let mut lines = vec![String::new(), format!("balancer: {}", balancer.summary())];
     lines.extend(indented(&details));
     lines

@@ -116,7 +116,7 @@ impl StatusView {
             self.balancer()
                 .into_iter()
                 .flat_map(BalancerView::problems)
-                .map(UnmetGoalView::line),
+                .map(UnmetGoalView::describe),
         );
         found
     }

@@ -31,7 +31,7 @@ pub struct HealthyCluster {
     /// The voters and their hosts.
     pub controllers: BTreeMap<i32, String>,
     pub active: i32,
-    topics: Vec<TopicView>,
+    pub topics: Vec<TopicView>,
 }
 
 /// Waits until the cluster is healthy.

@@ -91,7 +91,9 @@ async fn execute(args: &DrillArgs, style: Style) -> Result<(), CliError> {
     }
     let prepared = PreparedDrill::check(args, drill).await?;
     if args.kind == DrillKind::BrokerLoss {
-        repair_watch(args).check(&prepared.conn_config).await?;
+        repair_watch(args)
+            .check(&prepared.conn_config, &prepared.cluster, args.broker)
+            .await?;
     }
     if args.dry_run {
         temp_topic::validate(&prepared.conn_config, "drill", args.partitions.into(), REPLICAS).await?;

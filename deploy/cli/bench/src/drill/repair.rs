@@ -1,16 +1,19 @@
 //! The part of `broker-loss` that waits for the balancer.
 
+use super::health::HealthyCluster;
+
 use std::time::Duration;
 
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe;
+use cli_client::diskless::diskless_topics;
 use cli_client::options::ControllerArgs;
 use cli_client::quorum_status::{self, BalancerView};
 use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use metadata::balancer::Goal;
+use metadata::balancer::{BalancerMode, Goal};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -21,18 +24,34 @@ pub struct RepairWatch<'a> {
 }
 
 impl RepairWatch<'_> {
-    /// Checks that the cluster would repair itself.
-    pub async fn check(&self, conn_config: &ConnectionConfig) -> Result<(), CliError> {
+    /// Checks that the cluster would repair the loss of this broker, or of any one.
+    pub async fn check(
+        &self,
+        conn_config: &ConnectionConfig,
+        cluster: &HealthyCluster,
+        broker: Option<i32>,
+    ) -> Result<(), CliError> {
+        let reject = |reason: &str| Err(CliError::Failed(format!("the drill was not started: {reason}")));
+        if let Some(topic) = irreparable_topic(conn_config, cluster, broker).await? {
+            return reject(&format!(
+                "topic {topic} cannot be repaired, because it has one replica, or one on every broker; change its replication factor"
+            ));
+        }
         // A new mode shows with the next plan.
         let is_idle = |found: &Result<Option<BalancerView>, CliError>| !matches!(found, Ok(Some(balancer)) if balancer.is_acting());
         let retry = Retry::every(POLL_INTERVAL).with_timeout(6 * POLL_INTERVAL);
         let balancer = retry
             .poll_while(async || self.balancer(conn_config).await, is_idle)
             .await?;
-        if balancer.is_some_and(|balancer| balancer.is_acting()) {
-            return Ok(());
+        match balancer {
+            Some(balancer) if balancer.is_acting() => Ok(()),
+            Some(balancer) if balancer.mode == BalancerMode::Off.name() && !balancer.waits.is_empty() => {
+                reject(&balancer.waits.join("; "))
+            }
+            _ => {
+                reject("the balancer does not repair; run `millrace config set brokers balancer.mode=repair`")
+            }
         }
-        Err(CliError::Failed("the drill was not started: the balancer does not repair; run `millrace config set brokers balancer.mode=repair`".to_owned()))
     }
 
     /// Waits until no partition has a replica on the broker, and all are in sync.
@@ -56,7 +75,7 @@ impl RepairWatch<'_> {
                     .find(|unmet| unmet.goal == Goal::Repair.name())
                     && balancer.running.is_empty()
                 {
-                    return Err(CliError::Failed(unmet.line()));
+                    return Err(CliError::Failed(unmet.describe()));
                 }
                 reason = format!(
                     "{reason}; balancer: {}; {}",
@@ -77,6 +96,25 @@ impl RepairWatch<'_> {
         let controllers = self.at.query(conn_config).await?.run().await;
         Ok(quorum_status::summarize(&controllers).balancer)
     }
+}
+
+async fn irreparable_topic(
+    conn_config: &ConnectionConfig,
+    cluster: &HealthyCluster,
+    broker: Option<i32>,
+) -> Result<Option<String>, CliError> {
+    let is_irreparable = |replicas: &[i32]| {
+        broker.is_none_or(|id| replicas.contains(&id)) && [1, cluster.brokers.len()].contains(&replicas.len())
+    };
+    let topics = cluster.topics.iter().filter(|topic| {
+        topic
+            .partitions
+            .iter()
+            .any(|partition| is_irreparable(&partition.replicas))
+    });
+    let names: Vec<String> = topics.map(|topic| topic.name.clone()).collect();
+    let diskless = diskless_topics(&mut Client::connect(conn_config).await?, names.clone()).await?;
+    Ok(names.into_iter().find(|name| !diskless.contains(name)))
 }
 
 async fn unrepaired(conn_config: &ConnectionConfig, lost: i32) -> Result<usize, CliError> {

@@ -112,6 +112,20 @@ impl BalancerView {
         )
     }
 
+    /// Returns the command that starts the first advised move, if there is one.
+    pub fn advice(&self) -> Option<String> {
+        let advised = self.next.iter().find(|planned| self.only_advises(planned))?;
+        let is_repair = [Goal::Repair.name(), Goal::RackSpread.name()].contains(&advised.goal.as_str());
+        let (mode, moves) = if is_repair {
+            ("repair", "repairs")
+        } else {
+            ("full", "moves")
+        };
+        Some(format!(
+            "`millrace config set brokers balancer.mode={mode}` starts the advised {moves}"
+        ))
+    }
+
     /// Returns the unmet goals that put data at risk.
     pub fn problems(&self) -> impl Iterator<Item = &UnmetGoalView> {
         self.unmet_goals.iter().filter(|unmet| unmet.needs_operator)
@@ -148,7 +162,12 @@ impl MoveView {
 }
 
 impl UnmetGoalView {
-    /// Returns a sentence without the next step.
+    /// Returns the topic of `partition`.
+    pub fn topic(&self) -> Option<&str> {
+        self.partition.as_ref()?.rsplit_once('-').map(|(topic, _)| topic)
+    }
+
+    /// Returns a sentence with the cause and the next step.
     pub fn describe(&self) -> String {
         let subject = match (&self.partition, self.partitions) {
             (None, _) => String::new(),
@@ -156,13 +175,8 @@ impl UnmetGoalView {
             (Some(name), count) => format!(" for {name} and {} more", count - 1),
         };
         format!(
-            "the balancer cannot meet its {} goal{subject}: {}",
-            self.goal, self.cause
+            "the balancer cannot meet its {} goal{subject}: {}; {}",
+            self.goal, self.cause, self.next
         )
-    }
-
-    /// Returns a sentence with the next step.
-    pub fn line(&self) -> String {
-        format!("{}; {}", self.describe(), self.next)
     }
 }

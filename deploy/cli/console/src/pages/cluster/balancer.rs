@@ -44,11 +44,10 @@ pub fn card(view: &ClusterView<'_>, request: &PageRequest) -> Option<Markup> {
 }
 
 fn visible_line(view: &ClusterView<'_>, mut unmet: UnmetGoalView) -> String {
-    unmet.partition.take_if(|name| {
-        name.rsplit_once('-')
-            .is_none_or(|(topic, _)| !view.access.sees_topic(topic))
-    });
-    unmet.line()
+    if unmet.topic().is_some_and(|topic| !view.access.sees_topic(topic)) {
+        unmet.partition = None;
+    }
+    unmet.describe()
 }
 
 fn row(state: &str, listed: &MoveView) -> Vec<Markup> {
