@@ -84,7 +84,10 @@ impl Pauses {
             .restarting_at
             .is_some_and(|at| input.now.since(at) < 2 * input.settings.interval)
         {
-            self.add(Some(Goal::Repair), "a node is restarting, or has just restarted");
+            self.add(
+                Some(Goal::Repair),
+                "a graceful restart is in progress or has just ended",
+            );
         }
         if let Some(broker) = image.brokers.keys().find(|id| image.is_draining(**id)) {
             self.add(Some(Goal::Repair), &format!("broker {broker} is being drained"));

@@ -507,7 +507,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "balancer_trusts_its_plan",
         "--balancer --only reassign,crash --without groups",
-        "the balancer weakens no partition",
+        "no process raises an alarm",
     ),
     by_sim_with(
         "fences_on_one_witness",
