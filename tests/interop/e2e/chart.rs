@@ -372,6 +372,8 @@ fn different_value(keys: &[String], value: &Value) -> Value {
         ("tieredStorage.checksum", _) => json!("sha256"),
         ("tieredStorage.encryption", _) => json!("AES256"),
         ("tls.source", _) => json!("generated"),
+        ("balancer.mode", _) => json!("full"),
+        ("balancer.diskLimitPercent", _) => json!(70),
         (name, Value::Number(_)) => json!(if name.starts_with("config") { 1 } else { 7 }),
         (_, Value::Bool(truth)) => json!(!truth),
         (_, Value::Array(_)) => json!(["other"]),

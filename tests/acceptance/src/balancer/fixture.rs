@@ -15,7 +15,7 @@ pub(super) const PARTITIONS: i32 = 30;
 pub(super) const PRODUCED: &str = "kafka_server_brokertopicmetrics_bytesin_total{topic=\"orders\"}";
 pub(super) const REPLICATED: &str = "kafka_server_brokertopicmetrics_replicationbytesin_total";
 pub(super) const CHANGES: &str = "millrace_balancer_changes_total";
-pub(super) const ROUNDS: &str = "millrace_balancer_rounds_total";
+const ROUNDS: &str = "millrace_balancer_rounds_total";
 
 pub(super) fn builder(mode: &str) -> ClusterBuilder {
     Cluster::builder()

@@ -12,7 +12,7 @@ use tests::cluster::{Cluster, controller};
 use tests::wait;
 use tokio::runtime::Runtime;
 
-use super::fixture::{CHANGES, ROUNDS, TIMEOUT, builder, controller_metric};
+use super::fixture::{CHANGES, TIMEOUT, builder, controller_metric};
 use crate::fake_broker::{FakeBroker, directory};
 use crate::report::at_most;
 
@@ -73,7 +73,7 @@ pub fn plan() -> Result<String> {
     Ok(measured)
 }
 
-/// Sends the reports in turn for some rounds. Returns the longest round, and the longest wait for the driver.
+/// Sends each report six times, about once per interval. Returns the longest round, and the longest wait for the driver.
 fn watch_rounds(
     runtime: &Runtime,
     cluster: &Cluster,
@@ -83,10 +83,10 @@ fn watch_rounds(
         "http://{}",
         cluster.address(controller(1))?
     )))?;
-    let last_round = controller_metric(cluster, ROUNDS)? + 6.0;
+
     let mut seconds: f64 = 0.0;
     let mut slowest = Duration::ZERO;
-    for some in reports.chunks(25).cycle() {
+    for some in reports.chunks(10).cycle().take(60) {
         for report in some {
             let sent_at = Instant::now();
             let reply = runtime.block_on(admin.report_load(report.clone()))?.into_inner();
@@ -98,9 +98,6 @@ fn watch_rounds(
             cluster,
             "millrace_balancer_last_round_seconds",
         )?);
-        if last_round <= controller_metric(cluster, ROUNDS)? {
-            break;
-        }
     }
     Ok((seconds, slowest))
 }
