@@ -286,6 +286,7 @@ impl Components {
         let outputs = DriverOutputs {
             suspected_brokers: Arc::default(),
             lease_waiters: Arc::default(),
+            balancer: Default::default(),
             published: published.clone(),
             history: controller::history::History::default(),
             active,

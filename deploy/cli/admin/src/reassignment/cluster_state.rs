@@ -162,7 +162,7 @@ impl ClusterState {
         Ok(state)
     }
 
-    /// Fetches the topics' preferred leader racks.
+    /// Fetches the preferred leader racks of the topics whose configs the caller may describe.
     ///
     /// # Errors
     /// Fails if the broker does not respond.
@@ -175,9 +175,8 @@ impl ClusterState {
             .into_iter()
             .map(|(topic, _)| topic)
             .collect();
-        for (topic, mut values) in
-            describe::topic_configs(client, &topics, Some(&[PREFERRED_LEADER_RACK])).await?
-        {
+        let described = describe::each_topic_config(client, &topics, Some(&[PREFERRED_LEADER_RACK])).await?;
+        for (topic, mut values) in described.into_iter().flatten() {
             if let Some(rack) = values
                 .remove(PREFERRED_LEADER_RACK)
                 .and_then(|config| config.value)
