@@ -56,6 +56,7 @@ struct FaultInjector {
 /// Injects each fault in turn under load. Every second round runs with all CPUs saturated.
 pub fn on_processes(time: Duration) -> Result<String> {
     let mut cluster = Cluster::builder()
+        .production_timers()
         .controllers(HOSTS)
         .brokers(HOSTS)
         .partitionable()

@@ -38,7 +38,11 @@ pub fn checks(report: &mut Report) {
 
 /// Measures client gaps when a host with the active controller and a broker is lost for good.
 fn gaps(inject: InjectFault, id: u32, librdkafka: &[(&str, &str)], java: &[(&str, &str)]) -> Result<String> {
-    let mut cluster = Cluster::builder().controllers(3).brokers(3).start()?;
+    let mut cluster = Cluster::builder()
+        .production_timers()
+        .controllers(3)
+        .brokers(3)
+        .start()?;
     let client_config = ConnectionConfig::from(cluster.bootstrap().as_str());
     librdkafka::create_topic(&client_config, "librdkafka", PARTITIONS)?;
     librdkafka::create_topic(&client_config, "java", PARTITIONS)?;
