@@ -356,12 +356,14 @@ impl DriverTask {
     fn run_balancer_round(&mut self, round: Box<Round>) {
         let clock = self.clock.clone();
         let metrics = self.metrics.clone();
-        self.balancer_rounds.push(Box::pin(task::run_blocking(move || {
+        // Unlike a blocking task, this stays on one thread in the quorum's simulation, which must be deterministic.
+        let running = task::spawn(async move {
             let started = clock.now();
-            let finished = round.run();
+            let finished = task::block_in_place(|| round.run());
             metrics.balancer.record_round(clock.now().since(started));
             finished
-        })));
+        });
+        self.balancer_rounds.push(Box::pin(task::join(running)));
     }
 
     async fn propose(&mut self, term: Term, base_offset: MetadataOffset, batch: Bytes) {
