@@ -38,7 +38,7 @@ pub fn explain(quorum: &QuorumView) -> Explanation {
     }
 }
 
-/// Adds the moves that concern the subject. If it is not healthy, also adds why the balancer does not mend that.
+/// Adds the moves that concern the subject. If it is unhealthy, also adds why the balancer does not repair it.
 pub fn add_findings(explanation: &mut Explanation, quorum: &QuorumView, subject: &Subject) {
     let Some(balancer) = quorum.balancer.as_ref().filter(|balancer| balancer.is_acting()) else {
         return;
