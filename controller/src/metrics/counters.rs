@@ -107,7 +107,8 @@ impl ControllerMetrics {
                 "Brokers fenced because they were unresponsive, their session stream broke, or they \
                  exited without an approved shutdown.",
             ),
-            balancer: BalancerMetrics::new(&metrics), by_evidence: FenceCause::ALL.map(|cause| fenced_counter(&metrics, cause)),
+            balancer: BalancerMetrics::new(&metrics),
+            by_evidence: FenceCause::ALL.map(|cause| fenced_counter(&metrics, cause)),
             queue_time: times(
                 "eventqueuetimems",
                 "Time that a command waits in the controller's event queue, in milliseconds.",

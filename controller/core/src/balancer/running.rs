@@ -23,8 +23,8 @@ pub(super) fn cancellation_reason(
     }
     if input.is_down(to) {
         // A restart must not throw the copied bytes away.
-        let patience = input.settings.repair_delay.min(input.cooldown());
-        return (patience <= input.down_for(to)).then(|| format!("broker {to} is down"));
+        let timeout = input.settings.repair_delay.min(input.cooldown());
+        return (timeout <= input.down_for(to)).then(|| format!("broker {to} is down"));
     }
     let target = input.image.brokers.get(&to)?;
     if input.image.is_cordoned(to) || target.cordoned.contains(&running.directory) {

@@ -34,7 +34,7 @@ impl Driver {
                 report: Arc::clone(report),
             };
             let previous = self.balancer.active.reports.insert(report.broker, received);
-            self.balancer.active.has_news |= previous.is_none();
+            self.balancer.active.needs_early_round |= previous.is_none();
         }
     }
 
@@ -48,7 +48,7 @@ impl Driver {
         active.reports.retain(|id, received| {
             check_broker_epoch(image, *id, received.report.epoch).is_ok_and(|broker| !broker.fenced)
         });
-        active.has_news = false;
+        active.needs_early_round = false;
         active.last_round = Some(LastRound {
             image: image.clone(),
             started_at: now.at,
@@ -83,7 +83,7 @@ impl Driver {
             return;
         };
         last.duration = now.at.since(last.started_at);
-        self.balancer.active.has_news |= !round.steps.is_empty();
+        self.balancer.active.needs_early_round |= !round.steps.is_empty();
         if can_decide && has_same_conditions(&last.image, &self.decided) {
             self.balancer.active.status = Some(round.status);
             for (reason, steps) in round.steps {
@@ -103,7 +103,7 @@ impl Driver {
         };
         let elapsed = now.at.since(last.started_at);
         let has_changed = || {
-            self.balancer.active.has_news
+            self.balancer.active.needs_early_round
                 || last.image.balancer_moves.len() != self.decided.balancer_moves.len()
                 || !has_same_conditions(&last.image, &self.decided)
         };

@@ -26,7 +26,7 @@ pub(super) struct ActiveState {
     pub memory: Memory,
     pub last_round: Option<LastRound>,
     /// The next round need not wait for its interval.
-    pub has_news: bool,
+    pub needs_early_round: bool,
     pub status: Option<Arc<BalancerStatus>>,
 }
 

@@ -6,7 +6,6 @@ use ids::{BrokerId, PartitionId, TopicId};
 use metadata::diskless::LEADER_RACK;
 use metadata::image::Image;
 use metadata::readiness::can_use_store_instead;
-
 use metadata::record::ConfigResource;
 
 use crate::spread::Counts;

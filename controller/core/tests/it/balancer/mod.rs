@@ -1,5 +1,5 @@
 //! The balancer in the driver, with brokers that report a given load.
 
 mod cluster;
-mod evening;
+mod full_mode;
 mod repair;

@@ -36,20 +36,24 @@ pub fn planner(state: &ClusterState, leaving: &[i32]) -> Planner {
 /// Returns the brokers that accept classic replicas.
 pub fn open_brokers(state: &ClusterState, leaving: &[i32]) -> Vec<i32> {
     let ids = state.brokers.keys().copied();
-    ids.filter(|id| broker(state, *id, leaving).availability == Availability::Open)
+    ids.filter(|id| availability(state, *id, leaving) == Availability::Open)
         .collect()
 }
 
-/// The controller chooses a new replica's directory, so the free space of a broker counts as one empty disk.
-fn broker(state: &ClusterState, id: i32, leaving: &[i32]) -> Broker {
+fn availability(state: &ClusterState, id: i32, leaving: &[i32]) -> Availability {
     let known = state.brokers.get(&id);
-    let availability = if leaving.contains(&id) {
+    if leaving.contains(&id) {
         Availability::Leaving
     } else if known.is_some_and(|broker| broker.accepts_replicas && !broker.is_ephemeral) {
         Availability::Open
     } else {
         Availability::Closed
-    };
+    }
+}
+
+/// The controller chooses a new replica's directory, so the free space of a broker counts as one empty disk.
+fn broker(state: &ClusterState, id: i32, leaving: &[i32]) -> Broker {
+    let known = state.brokers.get(&id);
     let arriving = state
         .partitions
         .values()
@@ -64,7 +68,7 @@ fn broker(state: &ClusterState, id: i32, leaving: &[i32]) -> Broker {
     Broker {
         id: BrokerId(id),
         rack: known.and_then(|broker| broker.rack.clone()),
-        availability,
+        availability: availability(state, id, leaving),
         disks: vec![disk],
     }
 }

@@ -1,7 +1,5 @@
 //! The part of `broker-loss` that waits for the balancer.
 
-use super::health::HealthyCluster;
-
 use std::time::Duration;
 
 use cli_client::client::Client;
@@ -14,6 +12,8 @@ use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use metadata::balancer::{BalancerMode, Goal};
+
+use super::health::HealthyCluster;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
