@@ -31,6 +31,8 @@ pub struct AppendTimings {
     pub dispatched: Moment,
     /// The total time that the lanes spent on the batches.
     pub write_time: Duration,
+    /// The wait for the leader's sync, after the writes.
+    pub sync_time: Duration,
     /// The time at which all waits had ended.
     pub completed: Moment,
 }
@@ -52,12 +54,13 @@ impl ProduceTimings {
         let AppendTimings {
             dispatched: from,
             write_time,
+            sync_time,
             completed,
         } = self.append_timings;
         let appended = self.appended.min(completed);
         let lane_time = appended.since(from);
         // Lanes may have written concurrently.
-        let write_time = write_time.min(lane_time);
+        let write_time = (write_time + sync_time).min(lane_time);
         [
             self.received.since(self.first_byte),
             from.since(self.started),
@@ -142,6 +145,7 @@ mod tests {
             append_timings: AppendTimings {
                 dispatched: at(from),
                 write_time: Duration::from_millis(write_time),
+                sync_time: Duration::ZERO,
                 completed: at(completed),
             },
             appended: at(appended),

@@ -253,7 +253,11 @@ impl RequestMetrics {
         timings: &RequestTimings,
         sent: Option<&SentResponse<'_>>,
     ) {
-        let (started, local_done, ended) = timings.handler_instants();
+        let (started, mut local_done, ended) = timings.handler_instants();
+        if let Some(append_timings) = timings.append_timings {
+            // As in Kafka, the sync for `flush.messages` counts as local time.
+            local_done = local_done.after(append_timings.sync_time).min(ended);
+        }
         let (sending, sent) = sent.map_or((ended, ended), |sent| (sent.started, sent.finished));
         histograms.total.record(sent.since(timings.arrived));
         histograms.queue.record(started.since(timings.arrived));

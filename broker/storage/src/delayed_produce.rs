@@ -16,6 +16,8 @@ use tokio::sync::Notify;
 pub enum AppendState {
     /// Neither appended nor rejected yet.
     Queued,
+    /// Appended, and waiting for the leader's sync.
+    Syncing,
     /// Appended, and waiting for the ISR.
     Waiting { appended: AppendInfo, waiter: WaiterId },
     /// Appended, and no longer waiting.
@@ -43,7 +45,11 @@ pub enum AppendState {
 
 impl AppendState {
     fn is_complete(&self) -> bool {
-        !matches!(self, AppendState::Queued) && self.waiter().is_none()
+        !self.awaits_disk() && self.waiter().is_none()
+    }
+
+    fn awaits_disk(&self) -> bool {
+        matches!(self, AppendState::Queued | AppendState::Syncing)
     }
 
     fn waiter(&self) -> Option<WaiterId> {
@@ -89,7 +95,9 @@ struct Inner {
     states: Vec<(PartitionId, AppendState)>,
     /// The number of batches that are neither appended nor rejected.
     queued: usize,
-    /// The number of batches that are queued or waiting for the ISR.
+    /// The number of batches that are queued or waiting for a sync.
+    awaiting_disk: usize,
+    /// The number of batches without a final state.
     incomplete: usize,
     /// The total time that the lanes spent on the batches.
     write_time: Duration,
@@ -102,6 +110,7 @@ struct Inner {
 pub struct DelayedProduce {
     inner: Mutex<Inner>,
     appended: Notify,
+    synced: Notify,
     completion: Notify,
 }
 
@@ -114,6 +123,7 @@ impl DelayedProduce {
             .collect();
         let inner = Inner {
             queued: states.len(),
+            awaiting_disk: states.len(),
             incomplete: states.len(),
             write_time: Duration::ZERO,
             sync_time: Duration::ZERO,
@@ -122,6 +132,7 @@ impl DelayedProduce {
         DelayedProduce {
             inner: Mutex::new(inner),
             appended: Notify::new(),
+            synced: Notify::new(),
             completion: Notify::new(),
         }
     }
@@ -132,6 +143,7 @@ impl DelayedProduce {
         let Inner {
             states,
             queued,
+            awaiting_disk,
             incomplete,
             ..
         } = &mut *inner;
@@ -144,12 +156,18 @@ impl DelayedProduce {
         if matches!(current, AppendState::Queued) {
             *queued -= 1;
         }
+        if current.awaits_disk() && !state.awaits_disk() {
+            *awaiting_disk -= 1;
+        }
         if state.is_complete() {
             *incomplete -= 1;
         }
         *current = state;
         if *queued == 0 {
             self.appended.notify_one();
+        }
+        if *awaiting_disk == 0 {
+            self.synced.notify_one();
         }
         if *incomplete == 0 {
             self.completion.notify_one();
@@ -180,10 +198,14 @@ impl DelayedProduce {
         inner.sync_time = inner.sync_time.max(time);
     }
 
-    /// Returns the time spent on writing and syncing the batches.
+    /// Returns the time spent on writing the batches.
     pub fn write_time(&self) -> Duration {
-        let inner = self.inner.lock();
-        inner.write_time + inner.sync_time
+        self.inner.lock().write_time
+    }
+
+    /// Returns the longest time that a batch waited for a sync.
+    pub fn sync_time(&self) -> Duration {
+        self.inner.lock().sync_time
     }
 
     /// Returns true if every batch is appended or rejected.
@@ -201,7 +223,9 @@ impl DelayedProduce {
         let inner = self.inner.lock();
         let incomplete = inner.states.iter().filter(|(_, state)| !state.is_complete());
         let describe = |state: &AppendState| match state {
-            AppendState::Queued => "a write waits for the disk, or in the queue of the log",
+            AppendState::Queued | AppendState::Syncing => {
+                "a write waits for the disk, or in the queue of the log"
+            }
             _ => "a write waits to be committed",
         };
         incomplete
@@ -209,9 +233,14 @@ impl DelayedProduce {
             .collect()
     }
 
-    /// Waits until every batch is appended or rejected.
+    /// Waits until every batch is appended or rejected. The connection's next request may then start, and share a sync.
     pub async fn appended(&self) {
         wait_until(&self.appended, || self.is_appended()).await;
+    }
+
+    /// Waits until no batch is queued or waits for the leader's sync.
+    pub async fn synced(&self) {
+        wait_until(&self.synced, || self.inner.lock().awaiting_disk == 0).await;
     }
 
     /// Waits until every batch has its final state.

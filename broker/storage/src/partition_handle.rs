@@ -196,7 +196,7 @@ impl PartitionRegistry {
         let rest = async {
             // Appends can be slow and their outcome must be known, so only replication waits time out.
             let _ = task::timeout(timeout - usual, delayed.completion()).await;
-            delayed.appended().await;
+            delayed.synced().await;
         };
         outages.watch_appends(delayed, rest).await;
         for (partition, waiter) in delayed.expire() {

@@ -446,6 +446,7 @@ fn build_response(
     let timings = AppendTimings {
         dispatched: validated.dispatched_at,
         write_time: validated.delayed_produce.write_time(),
+        sync_time: validated.delayed_produce.sync_time(),
         completed: ctx.node.clock.now(),
     };
     let states = validated.delayed_produce.take();
@@ -555,15 +556,18 @@ fn to_result(
             None,
         ),
         // Not expected: results are only taken after every partition has completed.
-        Some(AppendState::Queued | AppendState::Waiting { .. } | AppendState::CheckingLeadership { .. }) => {
-            error_result(
-                index,
-                ProduceError::without_log_start(errors::TIMED_OUT),
-                None,
-                hints,
-                None,
-            )
-        }
+        Some(
+            AppendState::Queued
+            | AppendState::Syncing
+            | AppendState::Waiting { .. }
+            | AppendState::CheckingLeadership { .. },
+        ) => error_result(
+            index,
+            ProduceError::without_log_start(errors::TIMED_OUT),
+            None,
+            hints,
+            None,
+        ),
     }
 }
 

@@ -3,6 +3,7 @@
 mod checkpoints;
 mod failed_sync;
 mod full_disk;
+mod group_commit;
 mod inline_append;
 mod lag;
 mod missed_marker;

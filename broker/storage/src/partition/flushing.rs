@@ -21,6 +21,8 @@ impl LocalPartition {
     }
 
     pub(super) fn complete_after_sync(&mut self, shared: &LaneContext, append: PendingAppend) {
+        let (delayed, index) = &append.delayed_produce;
+        delayed.report(*index, AppendState::Syncing);
         self.unsynced.appends.push_back((append, shared.now()));
     }
 
