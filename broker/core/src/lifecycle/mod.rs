@@ -36,8 +36,12 @@ const CATCH_UP_INTERVAL: Duration = Duration::from_millis(10);
 /// The first retry delay during a controlled shutdown. It is short because leadership moves quickly (R1.27). It then
 /// doubles: other brokers report the moves as soon as they apply them, so the next retry is likely to be the last.
 const FIRST_SHUTDOWN_RETRY: Duration = Duration::from_millis(50);
-/// The maximum retry delay during a controlled shutdown (R1.27).
-const SHUTDOWN_RETRY_MAX: Duration = Duration::from_secs(2);
+/// The limit of that doubling. Moving thousands of leaders takes seconds, and a longer delay would add to that.
+const FAST_SHUTDOWN_RETRY_MAX: Duration = Duration::from_millis(200);
+/// The number of such retries, which cover about five seconds.
+const FAST_SHUTDOWN_RETRIES: u32 = 25;
+/// The delay of all later retries (R1.27).
+const SLOW_SHUTDOWN_RETRY: Duration = Duration::from_secs(2);
 /// The retry delay while another process has this broker ID. The ID is released when that process's stream breaks
 /// (R1.9).
 const DUPLICATE_REGISTRATION_BACKOFF: Duration = Duration::from_millis(500);
@@ -416,8 +420,11 @@ impl BrokerLifecycle {
                 ..
             } => {
                 *lease_denial = None;
-                let doubled = FIRST_SHUTDOWN_RETRY * (1 << (*retries).min(10));
-                interval = doubled.min(SHUTDOWN_RETRY_MAX);
+                interval = if *retries < FAST_SHUTDOWN_RETRIES {
+                    (FIRST_SHUTDOWN_RETRY * (1 << *retries)).min(FAST_SHUTDOWN_RETRY_MAX)
+                } else {
+                    SLOW_SHUTDOWN_RETRY
+                };
                 *retries += 1;
             }
             BrokerState::Registering { .. }
