@@ -2,6 +2,10 @@
 //!
 //! This module must not send.
 
+use std::os::fd::BorrowedFd;
+
+use rustix::fs::{Advice, fadvise};
+
 use super::response::FileSlice;
 
 /// `sendfile` has no option not to wait, so a slice is probed at both ends and at this distance. Readahead and
@@ -13,6 +17,12 @@ pub fn is_cached(slice: &FileSlice) -> bool {
     let mut probes = (0..slice.size).step_by(PROBE_INTERVAL).chain([slice.size - 1]);
     let is_readable = |at: usize| slice.file.read_at(&mut [0], slice.position + at as u64).is_ok();
     host::without_waiting(|| probes.all(is_readable)) == Some(true)
+}
+
+/// Doubles the readahead of a file. A consumer of a backlog then often finds its next slice in the page cache.
+pub fn increase_readahead(file: BorrowedFd<'_>) {
+    // The advice only affects speed.
+    let _ = fadvise(file, 0, None, Advice::Sequential);
 }
 
 /// Fills `into` with the slice if all of it is in the page cache. Returns true on success.

@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 
 use super::disk_read;
 use super::memory_pool::MemoryPool;
-use super::page_cache::{is_cached, read_if_cached};
+use super::page_cache::{increase_readahead, is_cached, read_if_cached};
 use super::response::{FileSlice, Response, ResponsePart};
 use super::socket::Socket;
 use super::tls_stream::{CHUNK_MAX, with_scratch_buffer};
@@ -192,6 +192,9 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()
         return send_copied(writer, slice).await;
     };
     let is_cached = is_cached(slice);
+    if !is_cached {
+        increase_readahead(file);
+    }
     let mut at = slice.position;
     let end = slice.position + slice.size as u64;
     while at < end {
