@@ -13,18 +13,19 @@ use super::Cluster;
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::errors::check_error;
+use super::offsets::{self, OffsetSpec};
 use super::retry::{RETRY_BACKOFF, Retry};
 
 /// Timeout for creating or deleting the topic.
 const TOPIC_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout for its replicas to join the ISR. Brokers apply metadata in order, so even a small topic can wait minutes
+/// Timeout for its replicas to become ready. Brokers apply metadata in order, so even a small topic can wait minutes
 /// behind one with thousands of partitions.
 const REPLICATION_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Creates a topic named after `command` and returns its name.
 ///
 /// # Errors
-/// Fails if the topic cannot be created or its replicas do not join the ISR in time.
+/// Fails if the topic cannot be created, or its leaders and replicas are not ready in time.
 pub async fn create(
     conn_config: &ConnectionConfig,
     command: &str,
@@ -90,16 +91,16 @@ pub async fn create_with_configs(
     let mut cluster = Cluster::connect(conn_config).await?;
     let mut progress = WaitReporter::start();
     let poll = async || {
-        progress.maybe_report(&format!("the replicas of {name} are not all in the ISR"));
-        is_fully_replicated(&mut cluster, &name, partitions).await
+        let readiness = check_ready(&mut cluster, &name, partitions).await;
+        if let Err(reason) = &readiness {
+            progress.maybe_report(reason);
+        }
+        readiness
     };
     let retry = Retry::every(RETRY_BACKOFF).with_timeout(REPLICATION_TIMEOUT);
-    if retry.poll_while(poll, |is_replicated| !is_replicated).await {
-        Ok(name)
-    } else {
-        Err(CliError::Failed(format!(
-            "timed out waiting for all replicas of topic {name} to join the ISR"
-        )))
+    match retry.poll_while(poll, Result::is_err).await {
+        Ok(()) => Ok(name),
+        Err(reason) => Err(CliError::Failed(format!("timed out: {reason}"))),
     }
 }
 
@@ -118,6 +119,23 @@ async fn request_creation(
         check_error(result.error_code, result.error_message.as_deref(), &result.name)?;
     }
     Ok(())
+}
+
+/// Returns the reason that a load cannot start yet. The metadata shows a full ISR before the leaders have created their logs.
+async fn check_ready(cluster: &mut Cluster, name: &str, partitions: i32) -> Result<(), String> {
+    if !is_fully_replicated(cluster, name, partitions).await {
+        return Err(format!("the replicas of {name} are not all in the ISR"));
+    }
+    let topic = cluster.topic(name).await.map_err(|error| error.to_string())?;
+    let all: Vec<i32> = (0..partitions).collect();
+    // An error that waiting does not fix is left to the load, which reports it and deletes the topic.
+    let results = offsets::try_resolve(cluster, &topic, &all, OffsetSpec::Latest)
+        .await
+        .unwrap_or_default();
+    match results.into_values().find_map(Result::err) {
+        Some(reason) => Err(format!("a leader is not ready: {reason}")),
+        None => Ok(()),
+    }
 }
 
 /// Returns true if every partition has a leader and a full ISR.

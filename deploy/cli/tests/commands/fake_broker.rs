@@ -196,7 +196,7 @@ fn handle_request(
 }
 
 /// The topic `late` is unknown to the first two requests for it, and the topic `missing` to all. The topic `slow` is
-/// unknown to the first request, and later ones get no response.
+/// unknown to the first request, and later ones get no response. A temporary topic has one partition with a full ISR.
 fn handle_metadata(
     header: &RequestHeader,
     reader: &mut Reader,
@@ -208,7 +208,16 @@ fn handle_metadata(
         .topics
         .into_iter()
         .flatten()
-        .filter_map(|topic| topic.name);
+        .filter_map(|topic| topic.name)
+        .peekable();
+    if let Some(name) = names.next_if(|name| name.starts_with("millrace-bench-")) {
+        let topic = &mut response.topics[0];
+        topic.name = Some(name);
+        topic
+            .partitions
+            .retain(|partition| partition.partition_index == 0);
+        topic.partitions[0].isr_nodes = vec![1, 2];
+    }
     if let Some(name) = names.find(|name| ["late", "missing", "slow"].contains(&name.as_str())) {
         let mut request_log = request_log.lock().unwrap();
         request_log.push(format!("Metadata {name}"));

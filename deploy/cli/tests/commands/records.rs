@@ -40,7 +40,7 @@ pub fn produce_failure(request: &ProduceRequest) -> ProduceResponse {
     }
 }
 
-/// Each partition begins at 0 and ends at 1.
+/// Each partition begins at 0 and ends at 1. The leader of a temporary topic is never ready.
 pub fn list_offsets(request: &ListOffsetsRequest) -> ListOffsetsResponse {
     let topics = request.topics.iter().map(|topic| ListOffsetsTopicResponse {
         name: topic.name.clone(),
@@ -50,6 +50,11 @@ pub fn list_offsets(request: &ListOffsetsRequest) -> ListOffsetsResponse {
             .map(|partition| ListOffsetsPartitionResponse {
                 partition_index: partition.partition_index,
                 offset: if partition.timestamp == -1 { 1 } else { 0 },
+                error_code: if topic.name.starts_with("millrace-bench-") {
+                    ErrorCode::NOT_LEADER_OR_FOLLOWER
+                } else {
+                    ErrorCode::NONE
+                },
                 ..Default::default()
             })
             .collect(),

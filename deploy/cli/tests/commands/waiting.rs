@@ -326,3 +326,21 @@ async fn a_timeout_during_the_wait_for_a_topic_says_that_it_does_not_exist() {
     assert!(produce.contains("the topic does not exist"), "{produce}");
     assert!(consume.contains("the topic slow does not exist"), "{consume}");
 }
+
+/// Regression: `bench compare` failed while Apache Kafka was still creating thousands of logs.
+#[tokio::test]
+async fn bench_waits_until_the_leaders_serve_its_new_topic() {
+    const APIS: &[ApiKey] = &[
+        ApiKey::ApiVersions,
+        ApiKey::Metadata,
+        ApiKey::CreateTopics,
+        ApiKey::ListOffsets,
+        ApiKey::Fetch,
+    ];
+    let broker = FakeBroker::serving(APIS).await;
+    let mut bench = Running::spawn(&broker, &["bench", "--partitions", "1"]);
+
+    let line = bench.stderr().await;
+    assert!(line.starts_with("waiting: a leader is not ready: "), "{line}");
+    assert_eq!(bench.child.try_wait().unwrap(), None, "it waits");
+}

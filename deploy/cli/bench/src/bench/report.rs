@@ -101,6 +101,9 @@ fn latency_measurements(names: [&'static str; 4], quantiles: Option<Quantiles>) 
 }
 
 fn cpu_measurements(names: [&'static str; 2], cost: &ResourceCost, records: u64) -> Vec<Measurement> {
+    if records == 0 {
+        return Vec::new();
+    }
     let millions = records as f64 / 1e6;
     let each = names.into_iter().zip([cost.brokers_cpu, cost.client_cpu]);
     each.filter_map(|(name, cpu)| Some(measurement(name, cpu? / millions, Better::Lower)))
@@ -222,6 +225,21 @@ pub fn format_number(value: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_run_without_records_has_no_cpu_time_per_record() {
+        let cost = ResourceCost {
+            brokers_cpu: Some(1.0),
+            brokers_rss: None,
+            client_cpu: None,
+        };
+
+        assert_eq!(
+            cpu_measurements(["brokers", "client"], &cost, 500_000)[0].value,
+            2.0
+        );
+        assert!(cpu_measurements(["brokers", "client"], &cost, 0).is_empty());
+    }
 
     #[test]
     fn numbers_are_rounded_and_grouped() {

@@ -8,8 +8,9 @@ use crate::bench::spec::{LoadSpec, Reads};
 
 /// The minimum warm-up and measurement of a sustained load. The warm-up uses up the dirty pages that the kernel allows.
 const SUSTAINED_SECONDS_MIN: u64 = 12;
-/// The minimum warm-up on many partitions, whose first records sync new directories.
-const WIDE_WARM_UP_MIN: u64 = 4;
+/// The minimum warm-up and measurement on many partitions. Their first records sync new directories, and a single request can
+/// take Apache Kafka seconds.
+const WIDE_SECONDS_MIN: u64 = 8;
 
 /// Returns a scenario's load. `half_rate` is half of Apache Kafka's maximum rate. The caller adds the directories of a backlog.
 pub fn load_of(scenario: &Scenario, shape: &LoadShapeArgs, half_rate: Option<u64>) -> LoadSpec {
@@ -40,7 +41,8 @@ pub fn load_of(scenario: &Scenario, shape: &LoadShapeArgs, half_rate: Option<u64
         }
         LoadMode::Wide => {
             load.shape.batch_size = 2 << 10;
-            load.shape.warm_up = shape.warm_up.max(WIDE_WARM_UP_MIN);
+            load.shape.warm_up = shape.warm_up.max(WIDE_SECONDS_MIN);
+            load.shape.seconds = shape.seconds.max(WIDE_SECONDS_MIN);
         }
         LoadMode::Half => load.rate = half_rate,
         LoadMode::Backlog => load.rate = Some(10_000),

@@ -29,6 +29,11 @@ const SYSTEMS: [System; 2] = [System::Kafka, System::Millrace];
 /// The minimum warm-up of a new Apache Kafka cluster. Its JVMs can look steady for some seconds long before they are warm.
 const JVM_WARM_UP_MIN: Duration = Duration::from_secs(120);
 
+/// Both systems write a backlog of the same size at this rate. Otherwise the faster one would use up more of a cloud disk's
+/// burst credit, and read more than the disk's own cache holds.
+const BACKLOG_RATE: u64 = 80_000;
+const BACKLOG_SECONDS: u64 = 5;
+
 /// A cluster that is ready for one scenario.
 struct Target<'a> {
     cluster: &'a RunningCluster,
@@ -294,9 +299,10 @@ async fn write_backlog(
     load: &LoadSpec,
 ) -> Result<Vec<PathBuf>, CliError> {
     let mut backlog = load.clone();
-    backlog.rate = None;
+    backlog.rate = Some(BACKLOG_RATE);
     backlog.reads = Reads::None;
     backlog.shape.warm_up = 0;
+    backlog.shape.seconds = BACKLOG_SECONDS;
     load::run(&cluster.conn_config, topic, &backlog, &cluster.monitors()).await?;
     rustix::fs::sync();
     let dirs = cluster.partition_dirs(topic)?;

@@ -47,7 +47,7 @@ impl WarmUp {
         let min = |values: &[f64]| values.iter().copied().fold(f64::INFINITY, f64::min);
         let (rate_before, rate_since) = self.records_per_second.split_at(earlier);
         let (cpu_before, cpu_since) = self.cpu_per_million.split_at(earlier);
-        0 < earlier
+        0.0 < max(rate_before)
             && max(rate_since) <= max(rate_before) * IMPROVEMENT_MIN
             && min(cpu_before) <= min(cpu_since) * IMPROVEMENT_MIN
     }
@@ -102,6 +102,7 @@ mod tests {
     #[test]
     fn a_system_is_steady_once_three_runs_improve_neither_measurement() {
         assert!(!is_steady(&[50.0; 3], &[9.0; 3]));
+        assert!(!is_steady(&[0.0; 5], &[0.0; 5]));
         assert!(is_steady(
             &[4.0, 50.0, 52.0, 41.0, 50.0],
             &[90.0, 9.0, 8.8, 12.0, 9.0]
