@@ -169,6 +169,7 @@ impl SeedSearch {
             let median = self.percentile(50, metric);
             format!("{name}: {quarter} at 25 %, {median} median")
         };
+        let without_faults = self.runs.iter().filter(|(_, stats)| stats.faults == 0).count();
         vec![
             format!(
                 "{} seeds, {} events in {:.1} s, {}/s",
@@ -179,6 +180,7 @@ impl SeedSearch {
             ),
             line("events", |stats| stats.events),
             line("faults", |stats| stats.faults),
+            format!("runs in which no fault took effect: {without_faults}"),
             line("acknowledged records", acknowledged),
         ]
     }
