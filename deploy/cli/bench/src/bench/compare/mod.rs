@@ -27,7 +27,7 @@ use outcome::Comparison;
 use round_runner::RoundRunner;
 use systems::{BenchEnv, KAFKA_VERSION};
 
-/// Runs the comparison and prints the results.
+/// Runs the comparison and prints the results. After a failure, it prints those of the earlier scenarios.
 ///
 /// # Errors
 /// Returns a usage error (exit code 2) if the Apache Kafka jars are missing. Also fails if a cluster does not start or
@@ -62,12 +62,13 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
         }
     }
     env.tls_keys().remove()?;
-    outcome?;
-    match style {
-        Style::Json => print_json(&comparison.json()),
-        Style::Text => comparison.lines().iter().for_each(|line| print(line)),
+    if let Some(measured) = comparison.into_measured() {
+        match style {
+            Style::Json => print_json(&measured.json()),
+            Style::Text => measured.lines().iter().for_each(|line| print(line)),
+        }
     }
-    Ok(())
+    outcome
 }
 
 /// Returns the directory with the Apache Kafka jars.

@@ -83,6 +83,16 @@ impl Comparison {
         }
     }
 
+    /// Drops the scenarios that a failure kept from running. Returns `None` if none is left.
+    pub fn into_measured(mut self) -> Option<Self> {
+        self.scenarios.retain(|result| !result.runs.0.is_empty());
+        if self.scenarios.is_empty() {
+            None
+        } else {
+            Some(self)
+        }
+    }
+
     /// Formats the results as text lines.
     pub fn lines(&self) -> Vec<String> {
         let mut lines = self.configuration_lines();
@@ -275,11 +285,28 @@ mod tests {
     use crate::bench::compare::cells::SCENARIOS;
     use crate::bench::report::Better;
 
-    #[test]
-    fn summary_names_the_worst_and_best_scenario() {
+    fn two_scenarios() -> Comparison {
         let matches = BenchArgs::augment_args(clap::Command::new("bench")).get_matches_from(["bench"]);
         let args = BenchArgs::from_arg_matches(&matches).unwrap();
-        let mut comparison = Comparison::new(&SCENARIOS[..2], &args.run.load.shape, 1);
+        Comparison::new(&SCENARIOS[..2], &args.run.load.shape, 1)
+    }
+
+    #[test]
+    fn only_the_scenarios_that_ran_are_reported() {
+        assert!(two_scenarios().into_measured().is_none());
+
+        let mut comparison = two_scenarios();
+        comparison.scenarios[0].runs =
+            ScenarioRuns::from_values(RECORDS_ACKNOWLEDGED, Better::Higher, [&[1.0], &[3.0], &[]]);
+        let report = comparison.into_measured().unwrap().lines().join("\n");
+
+        assert!(report.contains("rf1-100b-full: 12 partitions"), "{report}");
+        assert!(!report.contains("rf1-100b-half"), "{report}");
+    }
+
+    #[test]
+    fn summary_names_the_worst_and_best_scenario() {
+        let mut comparison = two_scenarios();
         comparison.scenarios[0].runs = ScenarioRuns::from_values(
             "records/s acknowledged",
             Better::Higher,

@@ -272,7 +272,15 @@ impl<'a> RoundRunner<'a> {
     ) -> Result<String, CliError> {
         let replicas = i16::from(scenario.setup.nodes);
         let configs = self.load(scenario).topic_configs();
-        temp_topic::create_with_configs(&cluster.conn_config, "bench", partitions, replicas, configs).await
+        let topic =
+            temp_topic::create_with_configs(&cluster.conn_config, "bench", partitions, replicas, configs)
+                .await?;
+        if cluster.system == System::Kafka {
+            // It creates the followers' logs after the leaders', and writes would time out meanwhile.
+            let logs = partitions as usize * usize::from(scenario.setup.nodes);
+            cluster.wait_for_partition_dirs(&topic, logs).await?;
+        }
+        Ok(topic)
     }
 
     fn record_run(&mut self, scenario: &Scenario, round: usize, run: ScenarioRun) {

@@ -344,14 +344,27 @@ impl RunningCluster {
     /// Fails if the cluster rejects the request or keeps the files.
     pub async fn delete_topic(&self, topic: &str) -> Result<(), CliError> {
         temp_topic::delete(&self.conn_config, topic).await?;
-        let removed = async {
-            while !self.partition_dirs(topic)?.is_empty() {
+        self.wait_for_partition_dirs(topic, 0).await
+    }
+
+    /// Waits until a topic has this number of directories on all brokers together.
+    ///
+    /// # Errors
+    /// Fails if that takes too long.
+    pub async fn wait_for_partition_dirs(&self, topic: &str, count: usize) -> Result<(), CliError> {
+        let reached = async {
+            while self.partition_dirs(topic)?.len() != count {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
             Ok(())
         };
-        let timed_out = |_| CliError::Failed(format!("{} keeps the files of {topic}", self.system.name()));
-        timeout(CLUSTER_TIMEOUT, removed).await.map_err(timed_out)?
+        let system = self.system.name();
+        let timed_out = |_| {
+            CliError::Failed(format!(
+                "timed out waiting for {system} to have {count} directories of {topic}"
+            ))
+        };
+        timeout(CLUSTER_TIMEOUT, reached).await.map_err(timed_out)?
     }
 
     /// Stops the last broker with `signal`.
