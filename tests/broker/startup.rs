@@ -172,8 +172,8 @@ fn second_sigterm_stops_waiting_and_still_shuts_down_cleanly() {
     let mut broker = Broker::start(&[]);
     broker.controller().deny_shutdowns();
     broker.send_sigterm();
-    // The backoffs before the fifth request are 50, 100, 200 and 400 ms.
-    broker.wait_for_shutdown_requests(5);
+    // The backoffs before the sixth request are 50, 100 and three times 200 ms.
+    broker.wait_for_shutdown_requests(6);
 
     broker.send_sigterm();
     let (status, log_text) = broker.wait_for_exit();
