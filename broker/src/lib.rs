@@ -34,6 +34,8 @@ pub mod node;
 // The tasks that work on it.
 mod auto_create;
 
+mod audit_topic;
+
 mod cleaner;
 
 pub mod log_mover;

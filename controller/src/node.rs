@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::AuditLog;
 use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
@@ -55,7 +56,7 @@ const DISK_FULL_BACKOFF: Duration = Duration::from_secs(5);
 /// The reason why a controller cannot start. It displays as one line.
 #[derive(Debug)]
 pub enum StartError {
-    /// The keys, certificates or SASL settings are invalid.
+    /// The keys, certificates, SASL settings or the audit log cannot be used.
     Security(String),
     /// A plaintext listener is reachable from other machines.
     InsecureListener(String),
@@ -122,6 +123,7 @@ pub struct ControllerServer {
     inbox: CommandQueue,
     restore: Arc<RestoreTarget>,
     restart_lease: RestartLeaseClient,
+    audit: AuditLog,
     addresses: Vec<SocketAddr>,
     stopping: watch::Sender<bool>,
     /// Receives a message when a critical task exits.
@@ -245,6 +247,8 @@ impl ControllerServer {
             // This is normal when all controllers stop together.
             tracing::info!("stopping as the leader: no other controller took over in time");
         }
+        // Brokers collect the events for the audit topic through the listeners.
+        self.audit.close().await;
         self.stopping.send_replace(true);
         let drain = futures::future::join_all(self.servers);
         if tokio::time::timeout(DRAIN_TIMEOUT, drain).await.is_err() {
@@ -257,6 +261,7 @@ impl ControllerServer {
     /// Stops the tasks after a failure, without a graceful shutdown.
     pub async fn abort(self) {
         abort_and_join(self.tasks).await;
+        self.audit.close().await;
     }
 }
 
@@ -289,6 +294,14 @@ fn start_monitoring(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Res
         clock,
         settings.idle_interval,
     ));
+    metrics
+        .audit
+        .start(
+            settings.audit.as_ref(),
+            format!("controller-{}", settings.node_id),
+            &metrics.metrics,
+        )
+        .map_err(StartError::Security)?;
     metrics.metrics.register_readiness(Arc::downgrade(&watch));
     let endpoint = match &settings.metrics {
         None => None,
@@ -413,6 +426,7 @@ impl Components<'_> {
             quorum,
             inbox,
             restore,
+            audit: context.audit.clone(),
             restart_lease: RestartLeaseClient::start(context),
             addresses,
             stopping,
@@ -447,6 +461,7 @@ impl Components<'_> {
             progress_interval: settings::progress_interval(self.settings),
             tls_configs: self.security.tls_configs.clone(),
             security: self.security.health(),
+            audit: self.monitoring.metrics.audit.clone(),
             denials: self.monitoring.metrics.denials.clone(),
             inventories: Default::default(),
             observers: Mutex::default(),

@@ -14,6 +14,16 @@ pub struct Caller {
     /// Present if the broker has an authorizer. A controller without one then applies the ACLs as the broker would.
     #[prost(message, optional, tag = "5")]
     pub authorizer: ::core::option::Option<BrokerAuthorizer>,
+    /// Present if the cluster has policies, which also limit the configs that a topic inherits.
+    #[prost(message, optional, tag = "6")]
+    pub topic_defaults: ::core::option::Option<TopicDefaults>,
+}
+/// The keys in a broker's static configuration that are defaults of topic configs.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TopicDefaults {
+    /// Each is KEY=VALUE.
+    #[prost(string, repeated, tag = "1")]
+    pub entries: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A broker's authorization settings, as far as they concern one client.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -195,6 +205,11 @@ pub enum RefusalKind {
     RolledBack = 46,
     /// The broker must register again, with a report of its logs.
     RejoinRequired = 47,
+    DelegationTokenAuthDisabled = 48,
+    DelegationTokenNotFound = 49,
+    DelegationTokenExpired = 50,
+    DelegationTokenOwnerMismatch = 51,
+    DelegationTokenAuthorizationFailed = 52,
 }
 impl RefusalKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -251,6 +266,13 @@ impl RefusalKind {
             Self::ControllerNotRegistered => "CONTROLLER_NOT_REGISTERED",
             Self::RolledBack => "ROLLED_BACK",
             Self::RejoinRequired => "REJOIN_REQUIRED",
+            Self::DelegationTokenAuthDisabled => "DELEGATION_TOKEN_AUTH_DISABLED",
+            Self::DelegationTokenNotFound => "DELEGATION_TOKEN_NOT_FOUND",
+            Self::DelegationTokenExpired => "DELEGATION_TOKEN_EXPIRED",
+            Self::DelegationTokenOwnerMismatch => "DELEGATION_TOKEN_OWNER_MISMATCH",
+            Self::DelegationTokenAuthorizationFailed => {
+                "DELEGATION_TOKEN_AUTHORIZATION_FAILED"
+            }
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -304,6 +326,13 @@ impl RefusalKind {
             "CONTROLLER_NOT_REGISTERED" => Some(Self::ControllerNotRegistered),
             "ROLLED_BACK" => Some(Self::RolledBack),
             "REJOIN_REQUIRED" => Some(Self::RejoinRequired),
+            "DELEGATION_TOKEN_AUTH_DISABLED" => Some(Self::DelegationTokenAuthDisabled),
+            "DELEGATION_TOKEN_NOT_FOUND" => Some(Self::DelegationTokenNotFound),
+            "DELEGATION_TOKEN_EXPIRED" => Some(Self::DelegationTokenExpired),
+            "DELEGATION_TOKEN_OWNER_MISMATCH" => Some(Self::DelegationTokenOwnerMismatch),
+            "DELEGATION_TOKEN_AUTHORIZATION_FAILED" => {
+                Some(Self::DelegationTokenAuthorizationFailed)
+            }
             _ => None,
         }
     }
@@ -1098,6 +1127,36 @@ pub struct BrokerReport {
     /// With the address that the registry is bound to.
     #[prost(string, optional, tag = "23")]
     pub schema_registry_url: ::core::option::Option<::prost::alloc::string::String>,
+    /// If they are requested, the report has only them and the release.
+    #[prost(message, repeated, tag = "24")]
+    pub policies: ::prost::alloc::vec::Vec<PolicyReport>,
+    /// Why audit events are delayed. The broker serves clients regardless.
+    #[prost(string, optional, tag = "25")]
+    pub audit_problem: ::core::option::Option<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PolicyReport {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// An encoded `metadata::topic_policy::Policy`.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub policy: ::prost::bytes::Bytes,
+    /// The partitions of all its topics.
+    #[prost(uint64, tag = "3")]
+    pub partitions: u64,
+    /// The number of topics that break it.
+    #[prost(uint64, tag = "4")]
+    pub violation_count: u64,
+    /// The first of those whose configs the client may describe.
+    #[prost(message, repeated, tag = "5")]
+    pub violations: ::prost::alloc::vec::Vec<PolicyViolation>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PolicyViolation {
+    #[prost(string, tag = "1")]
+    pub topic: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub rules: ::prost::alloc::string::String,
 }
 /// A connection that keeps reaching its limit of requests in flight, with small batches for a diskless topic.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3144,6 +3203,85 @@ pub struct AlterMirrorReply {
     #[prost(string, repeated, tag = "3")]
     pub failures: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlterPolicyRequest {
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    #[prost(string, tag = "2")]
+    pub name: ::prost::alloc::string::String,
+    /// An encoded `metadata::topic_policy::Policy`. Empty deletes the policy.
+    #[prost(bytes = "bytes", tag = "3")]
+    pub policy: ::prost::bytes::Bytes,
+    #[prost(bool, tag = "4")]
+    pub validate_only: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlterPolicyReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlterDelegationTokenRequest {
+    #[prost(message, optional, tag = "1")]
+    pub caller: ::core::option::Option<Caller>,
+    /// The hash of the token's HMAC.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub fingerprint: ::prost::bytes::Bytes,
+    /// The time of the request, so that a retry gets the same result.
+    #[prost(int64, tag = "3")]
+    pub now_ms: i64,
+    #[prost(oneof = "alter_delegation_token_request::Action", tags = "4, 5, 6")]
+    pub action: ::core::option::Option<alter_delegation_token_request::Action>,
+}
+/// Nested message and enum types in `AlterDelegationTokenRequest`.
+pub mod alter_delegation_token_request {
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Action {
+        #[prost(message, tag = "4")]
+        Create(super::NewDelegationToken),
+        #[prost(int64, tag = "5")]
+        RenewPeriodMs(i64),
+        #[prost(int64, tag = "6")]
+        ExpiryPeriodMs(i64),
+    }
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NewDelegationToken {
+    #[prost(string, tag = "1")]
+    pub id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub owner: ::prost::alloc::string::String,
+    #[prost(string, repeated, tag = "3")]
+    pub renewers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(int64, tag = "4")]
+    pub max_lifetime_ms: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct AlterDelegationTokenReply {
+    #[prost(message, optional, tag = "1")]
+    pub refusal: ::core::option::Option<Refusal>,
+    #[prost(int64, tag = "2")]
+    pub visible_at: i64,
+    #[prost(int64, tag = "3")]
+    pub expiry_ms: i64,
+    #[prost(int64, tag = "4")]
+    pub max_ms: i64,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadAuditLogRequest {
+    /// The batch that the broker has stored in the audit topic.
+    #[prost(uint64, optional, tag = "1")]
+    pub acknowledged: ::core::option::Option<u64>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ReadAuditLogReply {
+    #[prost(uint64, tag = "1")]
+    pub batch: u64,
+    #[prost(string, repeated, tag = "2")]
+    pub lines: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum ElectionKind {
@@ -3749,6 +3887,79 @@ pub mod admin_client {
                 .insert(GrpcMethod::new("millrace.v1.Admin", "AlterMirror"));
             self.inner.unary(req, path, codec).await
         }
+        pub async fn alter_policy(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AlterPolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AlterPolicyReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/AlterPolicy",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "AlterPolicy"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn alter_delegation_token(
+            &mut self,
+            request: impl tonic::IntoRequest<super::AlterDelegationTokenRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AlterDelegationTokenReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/AlterDelegationToken",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "AlterDelegationToken"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Every controller responds, with its own events.
+        pub async fn read_audit_log(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReadAuditLogRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ReadAuditLogReply>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/millrace.v1.Admin/ReadAuditLog",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("millrace.v1.Admin", "ReadAuditLog"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Returns the replica that an unclean election would choose, and how many records would be lost.
         pub async fn preview_election(
             &mut self,
@@ -3909,6 +4120,28 @@ pub mod admin_server {
             request: tonic::Request<super::AlterMirrorRequest>,
         ) -> std::result::Result<
             tonic::Response<super::AlterMirrorReply>,
+            tonic::Status,
+        >;
+        async fn alter_policy(
+            &self,
+            request: tonic::Request<super::AlterPolicyRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AlterPolicyReply>,
+            tonic::Status,
+        >;
+        async fn alter_delegation_token(
+            &self,
+            request: tonic::Request<super::AlterDelegationTokenRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::AlterDelegationTokenReply>,
+            tonic::Status,
+        >;
+        /// Every controller responds, with its own events.
+        async fn read_audit_log(
+            &self,
+            request: tonic::Request<super::ReadAuditLogRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ReadAuditLogReply>,
             tonic::Status,
         >;
         /// Returns the replica that an unclean election would choose, and how many records would be lost.
@@ -4830,6 +5063,139 @@ pub mod admin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AlterMirrorSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/AlterPolicy" => {
+                    #[allow(non_camel_case_types)]
+                    struct AlterPolicySvc<T: Admin>(pub Arc<T>);
+                    impl<T: Admin> tonic::server::UnaryService<super::AlterPolicyRequest>
+                    for AlterPolicySvc<T> {
+                        type Response = super::AlterPolicyReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AlterPolicyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::alter_policy(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AlterPolicySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/AlterDelegationToken" => {
+                    #[allow(non_camel_case_types)]
+                    struct AlterDelegationTokenSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::AlterDelegationTokenRequest>
+                    for AlterDelegationTokenSvc<T> {
+                        type Response = super::AlterDelegationTokenReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AlterDelegationTokenRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::alter_delegation_token(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AlterDelegationTokenSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/millrace.v1.Admin/ReadAuditLog" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReadAuditLogSvc<T: Admin>(pub Arc<T>);
+                    impl<
+                        T: Admin,
+                    > tonic::server::UnaryService<super::ReadAuditLogRequest>
+                    for ReadAuditLogSvc<T> {
+                        type Response = super::ReadAuditLogReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReadAuditLogRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Admin>::read_audit_log(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadAuditLogSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

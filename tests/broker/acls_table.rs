@@ -497,7 +497,7 @@ pub const CASES: &[AclCase] = &[
             call_debug(peer, 0, &request)
         },
     ),
-    // Delegation tokens are not supported, so these fail for every principal.
+    // Delegation tokens are disabled here, so these fail for every principal.
     case(ApiKey::CreateDelegationToken, &[], |peer, _| {
         call_debug(peer, 2, &CreateDelegationTokenRequest::default())
     }),

@@ -450,6 +450,27 @@ impl Admin for FakeController {
         Ok(Response::new(v1::AlterMirrorReply::default()))
     }
 
+    async fn alter_policy(
+        &self,
+        _: Request<v1::AlterPolicyRequest>,
+    ) -> Result<Response<v1::AlterPolicyReply>, Status> {
+        Ok(Response::new(v1::AlterPolicyReply::default()))
+    }
+
+    async fn alter_delegation_token(
+        &self,
+        _: Request<v1::AlterDelegationTokenRequest>,
+    ) -> Result<Response<v1::AlterDelegationTokenReply>, Status> {
+        Ok(Response::new(v1::AlterDelegationTokenReply::default()))
+    }
+
+    async fn read_audit_log(
+        &self,
+        _: Request<v1::ReadAuditLogRequest>,
+    ) -> Result<Response<v1::ReadAuditLogReply>, Status> {
+        Ok(Response::new(v1::ReadAuditLogReply::default()))
+    }
+
     async fn commit_remote(
         &self,
         _: Request<v1::CommitRemoteRequest>,

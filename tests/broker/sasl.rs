@@ -335,7 +335,7 @@ fn authenticate_scram(peer: &mut Connection, user: &str, secret: &str) -> ErrorC
         &fetch,
     );
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let (mut exchange, mut token) = runtime.block_on(sasl_client.start()).unwrap();
+    let (mut exchange, mut token) = runtime.block_on(sasl_client.start("localhost")).unwrap();
     peer.call(1, &handshake(sasl_client.mechanism()));
     loop {
         let response = peer.call(

@@ -39,6 +39,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "proto/ids/src",
     "proto/metadata/src",
     "proto/observe/src",
+    "proto/audit/src",
     "proto/server/src",
     "controller/src",
     "controller/core/src",

@@ -42,6 +42,7 @@ pub fn inventory_records(image: &Image) -> impl Iterator<Item = Record> + '_ {
         | Record::TopicCreated { .. }
         | Record::PartitionCreated(_)
         | Record::AclAdded(_)
+        | Record::PolicySet(..)
         | Record::QuotaSet { .. } => true,
         _ => false,
     })

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::{Client, Event, Resource};
 use broker_core::coordinator::CoordinatorType;
 use futures::future::{self, BoxFuture};
 use millrace_proto::v1;
@@ -130,9 +131,13 @@ fn send_command(
 
 async fn forward_creation(node: &Node, command: v1::CreateTopicsRequest) {
     let names: Vec<String> = command.topics.iter().map(|topic| topic.name.clone()).collect();
+    let caller = command.caller.clone();
     match forwarding::forward(&node.controllers, command, TIMEOUT).await {
         Ok(reply) => {
             record_results(node, &names, &reply);
+            if let Some(caller) = &caller {
+                record_for_client(node, caller, &reply);
+            }
             log_result(node, &names, &reply);
         }
         Err(error) => warn!(topics = %summarize_names(&names), %error, "cannot auto-create topics"),
@@ -186,6 +191,36 @@ fn record_results(node: &Node, requested: &[String], reply: &v1::CreateTopicsRep
             Some(reason) => node.auto_creations.record_failure(&topic.name, reason),
             None => node.auto_creations.record_success(&topic.name),
         }
+    }
+}
+
+/// Remembers the policy violations for the client's next request, and audits the creations that the client has caused.
+fn record_for_client(node: &Node, caller: &v1::Caller, reply: &v1::CreateTopicsReply) {
+    let (Ok(principal), Ok(host)) = (caller.principal.parse(), caller.client_host.parse()) else {
+        return;
+    };
+    let client = Client {
+        principal: &principal,
+        host,
+        client_id: &caller.client_id,
+        service: "broker",
+    };
+    for topic in &reply.topics {
+        if let Some(v1::new_topic_result::Result::Refused(refusal)) = &topic.result {
+            match refusal.kind() {
+                v1::RefusalKind::TopicExists => continue,
+                v1::RefusalKind::PolicyViolation => {
+                    node.auto_creations
+                        .record_policy_violation(&topic.name, &caller.principal, node.now())
+                }
+                _ => {}
+            }
+        }
+        node.metrics.audit.record(|| {
+            let resources = vec![Resource::new("TOPIC", &topic.name)];
+            Event::new(audit::Kind::Admin, client, "CreateTopics (automatic)", resources)
+                .with_failure(failure(topic))
+        });
     }
 }
 

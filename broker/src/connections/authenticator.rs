@@ -153,7 +153,7 @@ impl SaslAuthenticator {
                 self.auth_metrics.reauthentication.successful.inc();
                 Ok(Some(session))
             }
-            Err(AuthFailure { response, reason }) => {
+            Err(AuthFailure { response, reason, .. }) => {
                 self.record_failure(peer.client.host, &self.auth_metrics.reauthentication, &reason);
                 self.send_delayed_failure(peer.socket, response).await;
                 Ok(None)

@@ -26,6 +26,7 @@ use tracing::debug;
 use wire::{ApiKey, Reader, RequestHeader};
 
 use super::authenticator::SaslAuthenticator;
+use super::credentials::has_token_ended;
 use super::idle_timeout::IdleTimer;
 use super::request_timer::{StepReport, TimedStep, charge_cpu_time};
 use super::sasl_transport::UnauthenticatedPeer;
@@ -394,9 +395,14 @@ impl Connection {
         };
         let next = self.queued.front().and_then(|next| next.request.as_ref());
         let is_handshake = next.is_some_and(|(header, _)| header.api_key == ApiKey::SaslHandshake);
+        let is_revoked = self
+            .client
+            .session
+            .token_id()
+            .is_some_and(|id| has_token_ended(&self.node, id));
         match sasl_session.check_request(is_handshake, self.node.now()) {
-            SessionDecision::Serve => Ok(None),
-            SessionDecision::Expired => {
+            SessionDecision::Serve if !is_revoked => Ok(None),
+            SessionDecision::Serve | SessionDecision::Expired => {
                 authenticator.record_expired();
                 self.queued.pop_front();
                 Ok(Some(RequestOutcome::Close))

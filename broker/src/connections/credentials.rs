@@ -1,10 +1,10 @@
-//! Looks up SCRAM credentials in the latest metadata, so a deleted user cannot authenticate again.
+//! Looks up SCRAM credentials and delegation tokens in the latest metadata, so a deleted user cannot authenticate again.
 //!
 //! This module must not cache credentials.
 
 use std::sync::Arc;
 
-use metadata::security::{ScramCredential, ScramMechanism};
+use metadata::security::{DelegationToken, ScramCredential, ScramMechanism};
 use sasl::{CredentialProvider, FetchFn, SaslError, SaslServer};
 
 use super::authenticator::SaslAuthenticator;
@@ -17,6 +17,22 @@ impl CredentialProvider for MetadataCredentials {
         let published = self.0.published.load();
         published.image.security.scram.get(user, mechanism).cloned()
     }
+
+    fn delegation_token(&self, id: &str) -> Result<Arc<DelegationToken>, &'static str> {
+        let token = self.0.published.load().image.security.tokens.get(id).cloned();
+        token.ok_or("there is no such delegation token; it may have expired or been revoked")
+    }
+}
+
+/// Returns true if a delegation token has expired or was revoked, which ends its sessions.
+pub fn has_token_ended(node: &Node, id: &str) -> bool {
+    let published = node.published.load();
+    published
+        .image
+        .security
+        .tokens
+        .get(id)
+        .is_none_or(|token| token.is_expired(node.clock.wall().0))
 }
 
 /// Builds the SASL authenticator of each listener, in listener order.

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::Event;
 use net::{PendingHandshakes, TlsAcceptError};
 use tls::{Peer, Tls};
 use tokio::net::TcpStream;
@@ -96,6 +97,11 @@ impl ClientListener {
     ) -> Option<AcceptedConnection> {
         let (socket, peer) = self.accept_tls(stream, host).await?;
         let Some(authenticator) = &self.authenticator else {
+            if peer != Peer::anonymous() {
+                self.metrics
+                    .audit
+                    .record(|| Event::authenticated(&self.name, host, &peer.principal, "TLS"));
+            }
             return Some(AcceptedConnection::without_sasl(socket, peer));
         };
         // The SASL principal takes precedence over the certificate (S-9).
@@ -128,7 +134,11 @@ impl ClientListener {
                     ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset
                 ) => {}
             Err(TlsAcceptError::Failed(error)) => {
-                self.record_rejection(host, "handshake", &tls::describe_error(&error))
+                let reason = tls::describe_error(&error);
+                self.metrics
+                    .audit
+                    .record(|| Event::rejected(&self.name, host, None, &reason));
+                self.record_rejection(host, "handshake", &reason);
             }
             Err(TlsAcceptError::PlainText(stream)) => {
                 let protocol = if self.authenticator.is_some() {

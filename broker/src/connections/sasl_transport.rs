@@ -3,13 +3,13 @@
 use std::io;
 use std::sync::Arc;
 
+use audit::Event;
 use bytes::Bytes;
 use sasl::SaslServer;
 use server::cluster::api_versions;
 use server::sasl::{
     AuthFailure, AuthFailureReason, Authenticated, SaslExchange, SaslTransport, not_authenticated,
 };
-use tls::Peer;
 use wire::{Encoded, Reader, RequestHeader};
 
 use crate::handlers;
@@ -48,18 +48,34 @@ impl UnauthenticatedPeer<'_> {
         let previous = current.sasl_session().map(|session| Authenticated {
             principal: current.peer().principal.clone(),
             session: *session,
+            token_id: current.token_id().map(str::to_owned),
         });
         let exchange = SaslExchange::new(server, self.services.node.clock.as_ref(), previous);
         let result = exchange.run(self, first).await?;
-        Ok(result.map(|Authenticated { principal, session }| {
-            current.authenticated(
-                Peer {
-                    principal,
-                    node: None,
-                },
+        self.audit(&result);
+        Ok(result.map(|authenticated| current.authenticated(authenticated)))
+    }
+
+    fn audit(&self, result: &Result<Authenticated, AuthFailure>) {
+        let log = &self.services.node.metrics.audit;
+        let ConnectionContext { listener, host, .. } = self.client;
+        match result {
+            Ok(Authenticated {
+                principal,
                 session,
-            )
-        }))
+                token_id,
+            }) => log.record(|| {
+                let token = token_id.as_ref().map(|id| format!("with delegation token {id}"));
+                Event::authenticated(listener, *host, principal, session.mechanism.name())
+                    .with_detail(&token.unwrap_or_default())
+            }),
+            Err(AuthFailure {
+                reason: AuthFailureReason::Rejected(_, detail),
+                user,
+                ..
+            }) => log.record(|| Event::rejected(listener, *host, user.as_deref(), detail)),
+            Err(_) => {}
+        }
     }
 }
 

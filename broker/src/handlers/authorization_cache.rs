@@ -31,11 +31,15 @@ pub struct CacheVersion {
     /// The metadata offset of the last ACL change.
     pub acls_offset: MetadataOffset,
     pub peer: Arc<Peer>,
+    /// The audit log records an access again in each interval.
+    pub audit_interval: Option<u128>,
 }
 
 impl PartialEq for CacheVersion {
     fn eq(&self, other: &Self) -> bool {
-        self.acls_offset == other.acls_offset && Arc::ptr_eq(&self.peer, &other.peer)
+        self.acls_offset == other.acls_offset
+            && self.audit_interval == other.audit_interval
+            && Arc::ptr_eq(&self.peer, &other.peer)
     }
 }
 
@@ -82,6 +86,7 @@ mod tests {
         CacheVersion {
             acls_offset: MetadataOffset(acls_offset),
             peer: Arc::new(peer),
+            audit_interval: None,
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! This module must not know an API or the shape of its error response.
 
+use audit::{AuditLog, Client};
 use ids::BrokerId;
 use metadata::config::{NodeId, Role};
 use metadata::image::Image;
@@ -32,12 +33,22 @@ impl Authorize for RequestContext {
     fn denials(&self) -> &DenialLog {
         &self.node.metrics.denials
     }
+
+    fn audit(&self) -> (&AuditLog, Client<'_>) {
+        let client = Client {
+            principal: &self.peer.principal,
+            host: self.client_host,
+            client_id: self.client_id.as_deref().unwrap_or_default(),
+            service: &self.listener,
+        };
+        (&self.node.metrics.audit, client)
+    }
 }
 
 impl RequestContext {
     /// Like [`Self::authorize`], but cached, because most requests use the same few topics.
     pub fn authorize_topic(&self, operation: Operation, topic: &str) -> bool {
-        if self.node.settings.authorizer.is_none() {
+        if self.node.settings.authorizer.is_none() && !self.node.metrics.audit.is_enabled() {
             return true;
         }
         let version = self.cache_version();
@@ -45,7 +56,8 @@ impl RequestContext {
             return true;
         }
         let is_allowed = self.authorize(operation, ResourceType::Topic, topic);
-        if is_allowed {
+        // The first access to a topic that is created later must still reach the audit log.
+        if is_allowed && self.image.topic_names.contains_key(topic) {
             self.authorization_cache.insert(version, operation, topic);
         }
         is_allowed

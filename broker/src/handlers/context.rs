@@ -146,6 +146,7 @@ impl RequestContext {
         CacheVersion {
             acls_offset: self.published.acls_offset,
             peer: Arc::clone(&self.peer),
+            audit_interval: self.node.metrics.audit.access_interval(),
         }
     }
 
@@ -202,6 +203,10 @@ impl AdminContext for RequestContext {
 
     fn set_client_software(&self, name: &str, version: &str) {
         self.session.set_software(name, version);
+    }
+
+    fn is_token_authenticated(&self) -> bool {
+        self.session.token_id().is_some()
     }
 
     fn cluster_id(&self) -> &str {

@@ -21,6 +21,7 @@
 //!
 //! This module must not decide what an API returns.
 
+mod audited;
 mod authorization_cache;
 mod authorize;
 mod cluster;
@@ -54,9 +55,8 @@ use server::topics::{
     list_partition_reassignments,
 };
 use wire::messages::{
-    CreateDelegationTokenRequest, DeleteShareGroupStateRequest, DescribeDelegationTokenRequest,
-    ExpireDelegationTokenRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
-    ReadShareGroupStateSummaryRequest, RenewDelegationTokenRequest, WriteShareGroupStateRequest,
+    DeleteShareGroupStateRequest, InitializeShareGroupStateRequest, ReadShareGroupStateRequest,
+    ReadShareGroupStateSummaryRequest, WriteShareGroupStateRequest,
 };
 use wire::{ApiKey, ApiVersion, Reader, RequestHeader};
 
@@ -126,10 +126,10 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::DescribeLogDirs, |raw| raw.run_async(describe_log_dirs::handle)),
     (ApiKey::SaslAuthenticate, |raw| raw.run_sync(sasl_authenticate::handle)),
     (ApiKey::CreatePartitions, |raw| raw.run_async(create_partitions::handle)),
-    (ApiKey::CreateDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, CreateDelegationTokenRequest>)),
-    (ApiKey::RenewDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, RenewDelegationTokenRequest>)),
-    (ApiKey::ExpireDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, ExpireDelegationTokenRequest>)),
-    (ApiKey::DescribeDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, DescribeDelegationTokenRequest>)),
+    (ApiKey::CreateDelegationToken, |raw| raw.run_async(delegation_tokens::create)),
+    (ApiKey::RenewDelegationToken, |raw| raw.run_async(delegation_tokens::renew)),
+    (ApiKey::ExpireDelegationToken, |raw| raw.run_async(delegation_tokens::expire)),
+    (ApiKey::DescribeDelegationToken, |raw| raw.run_sync(delegation_tokens::describe)),
     (ApiKey::DeleteGroups, |raw| raw.run_async(delete_groups::handle)),
     (ApiKey::ElectLeaders, |raw| raw.run_async(elect_leaders::handle)),
     (ApiKey::IncrementalAlterConfigs, |raw| raw.run_async(alter_mirror::handle)),
@@ -246,11 +246,14 @@ pub fn start(
     }
     let handler = HANDLERS.iter().find(|(served, _)| *served == api);
     match handler {
-        Some((_, handler)) if has_version => handler(RawRequest {
-            ctx: RequestContext::new(services, client, header, meter),
-            header: header.clone(),
-            body,
-        }),
+        Some((_, handler)) if has_version => audited::run(
+            *handler,
+            RawRequest {
+                ctx: RequestContext::new(services, client, header, meter),
+                header: header.clone(),
+                body,
+            },
+        ),
         _ => HandlerState::Completed(HandlerResult::Close),
     }
 }

@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use server::sasl::SaslSession;
+use server::sasl::{Authenticated, SaslSession};
 use tls::Peer;
 
 use crate::node::clients::{Software, truncated};
@@ -14,6 +14,7 @@ use crate::node::clients::{Software, truncated};
 pub struct ClientSession {
     peer: Arc<Peer>,
     sasl_session: Option<SaslSession>,
+    token_id: Option<String>,
     software: OnceLock<Software>,
 }
 
@@ -23,15 +24,20 @@ impl ClientSession {
         ClientSession {
             peer: Arc::new(peer),
             sasl_session: None,
+            token_id: None,
             software: OnceLock::new(),
         }
     }
 
     /// Returns the session that replaces this one after the client authenticated with SASL.
-    pub fn authenticated(&self, peer: Peer, sasl_session: SaslSession) -> ClientSession {
+    pub fn authenticated(&self, result: Authenticated) -> ClientSession {
         ClientSession {
-            peer: Arc::new(peer),
-            sasl_session: Some(sasl_session),
+            peer: Arc::new(Peer {
+                principal: result.principal,
+                node: None,
+            }),
+            sasl_session: Some(result.session),
+            token_id: result.token_id,
             software: self.software.clone(),
         }
     }
@@ -44,6 +50,11 @@ impl ClientSession {
     /// Returns the SASL session, if the client authenticated with SASL.
     pub fn sasl_session(&self) -> Option<&SaslSession> {
         self.sasl_session.as_ref()
+    }
+
+    /// Returns the ID of the delegation token with which the client authenticated.
+    pub fn token_id(&self) -> Option<&str> {
+        self.token_id.as_deref()
     }
 
     /// Records the client's library. The first one that a connection names applies.

@@ -4,6 +4,7 @@
 
 use std::sync::{Arc, OnceLock};
 
+use audit::AuditLog;
 use broker_storage::metrics::StorageMetrics;
 use host::Clock;
 use observe::{Counter, DenialLog, Metrics, RejectedConnections};
@@ -36,6 +37,7 @@ pub struct BrokerMetrics {
     pub rejected_connections: RejectedConnections,
     /// Authorization denials.
     pub denials: DenialLog,
+    pub audit: AuditLog,
     /// The number of times the controller fenced this broker.
     pub fenced: Counter,
     /// Partitions that fetch requests read.
@@ -61,6 +63,7 @@ impl BrokerMetrics {
         let metrics = Metrics::new(Arc::clone(&clock));
         Arc::new(BrokerMetrics {
             rejected_connections: RejectedConnections::new(&metrics, Arc::clone(&clock)),
+audit: AuditLog::default(),
             denials: DenialLog::new(&metrics, Arc::clone(&clock)),
             cleaner: CleanerMetrics::new(&metrics, &clock),
             transactions: TransactionMetrics::new(&metrics),

@@ -3,6 +3,7 @@
 //! This module must not send the creation request. The handler sends that request.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use ids::Moment;
 use observe::log_limiter::KeyedLogLimiter;
@@ -13,6 +14,9 @@ use super::clients::truncated;
 /// The maximum number of auto-creations in flight, which is also the partition limit of one command (R2.2).
 const IN_FLIGHT_MAX: usize = 10_000;
 
+/// Clients ask again within this time. After it, the policy may have changed.
+const POLICY_VIOLATION_LIFETIME: Duration = Duration::from_secs(2);
+
 /// The auto-creations that this broker has requested.
 #[derive(Debug, Default)]
 #[doc(alias = "AutoTopicCreationManager")]
@@ -20,6 +24,8 @@ pub struct AutoTopicCreations {
     in_flight: Mutex<BTreeSet<String>>,
     /// Why the last creation of each topic failed. A streams group reports this to its members.
     failures: Mutex<BTreeMap<String, String>>,
+    /// When a policy last rejected the creation of a topic for a principal.
+    policy_violations: Mutex<BTreeMap<(String, String), Moment>>,
     /// Rate-limits the warnings by failure reason.
     log_failure: Mutex<KeyedLogLimiter<String>>,
 }
@@ -58,6 +64,23 @@ impl AutoTopicCreations {
             failures.clear();
         }
         failures.insert(name.to_owned(), truncated(reason).to_owned());
+    }
+
+    /// Remembers that a policy has rejected a creation.
+    pub fn record_policy_violation(&self, name: &str, principal: &str, now: Moment) {
+        let mut violations = self.policy_violations.lock();
+        if IN_FLIGHT_MAX <= violations.len() {
+            violations.clear();
+        }
+        violations.insert((name.to_owned(), principal.to_owned()), now);
+    }
+
+    /// Returns true if a policy has just rejected the principal's creation of a topic.
+    pub fn has_policy_violation(&self, name: &str, principal: String, now: Moment) -> bool {
+        let violations = self.policy_violations.lock();
+        violations
+            .get(&(name.to_owned(), principal))
+            .is_some_and(|at| now.since(*at) < POLICY_VIOLATION_LIFETIME)
     }
 
     /// Forgets the failure of a topic that has been created.

@@ -204,7 +204,7 @@ impl BrokerClient {
                 request.mechanism
             )));
         }
-        let (mut exchange, mut token) = sasl_client.start().await.map_err(denied)?;
+        let (mut exchange, mut token) = sasl_client.start(&self.address.host).await.map_err(denied)?;
         loop {
             let message = SaslAuthenticateRequest {
                 auth_bytes: token.into(),
@@ -349,6 +349,8 @@ mod tests {
     /// Runs a fake broker whose SASL sessions have this lifetime.
     async fn fake_broker(stream: TcpStream, session_lifetime_ms: i64) {
         let settings = SaslServerSettings {
+            kerberos: None,
+            token_secret: None,
             prefix: String::new(),
             mechanisms: vec![SaslMechanism::Plain],
             plain_users: BTreeMap::from([("broker".to_owned(), Secret::new("right"))]),

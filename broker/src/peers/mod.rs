@@ -5,6 +5,7 @@
 pub mod broker_client;
 mod connector;
 pub mod identity;
+pub mod produce;
 mod queues;
 pub mod transactions;
 

@@ -20,6 +20,7 @@ use super::addresses::ClientPorts;
 use super::exit;
 use super::security::Security;
 use super::start;
+use crate::audit_topic;
 use crate::balancer;
 use crate::cleaner;
 use crate::connections::accept;
@@ -163,6 +164,7 @@ impl RunningBroker {
         if let Some(bound) = bound.schema_registry {
             self.serve_schema_registry(bound)?;
         }
+        task::spawn(audit_topic::run(Arc::clone(&self.node)));
         self.node.health.set_listening();
         let epoch = self.node.epoch().map_or(-1, |epoch| epoch.0);
         info!(broker = %self.node.id, epoch, partitions = self.node.partitions.len(), listeners = addresses.join(","),
@@ -239,6 +241,7 @@ impl RunningBroker {
         {
             error!(%fault, "cannot record a clean shutdown");
         }
+        self.node.metrics.audit.close().await;
         // Measure from the shutdown request, which is the time that the operator waited.
         let now = self.node.clock.now();
         let took_ms = now

@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use audit::Event;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use host::WallMs;
@@ -18,6 +19,8 @@ use crate::node::Node;
 
 /// The name of the listener in logs and metrics.
 pub const LISTENER: &str = "schema.registry.listener";
+/// The name of the registry in audit events.
+pub const AUDIT_SERVICE: &str = "schema-registry";
 
 /// The passwords that are hashed at once.
 static PERMITS: Semaphore = Semaphore::const_new(2);
@@ -58,14 +61,20 @@ impl ProvedCredentials {
             check(&checking, &text, now)
         });
         match result.await {
-            Ok(user) => Ok(self
-                .0
-                .lock()
-                .insert((header.clone(), offset, user))
-                .2
-                .principal
-                .clone()),
+            Ok(user) => {
+                let previous = self.0.lock().replace((header.clone(), offset, user.clone()));
+                if previous.is_none_or(|(proved, ..)| proved != header) {
+                    node.metrics
+                        .audit
+                        .record(|| Event::authenticated(AUDIT_SERVICE, host, &user.principal, "HTTP"));
+                }
+                Ok(user.principal)
+            }
             Err(reason) => {
+                let user = basic_credentials(header.to_str().unwrap_or_default()).map(|(user, _)| user);
+                node.metrics
+                    .audit
+                    .record(|| Event::rejected(AUDIT_SERVICE, host, user.as_deref(), &reason));
                 node.metrics
                     .rejected_connections
                     .record(LISTENER, host, "login", &reason);
@@ -82,14 +91,17 @@ fn check(server: &SaslServer, header: &str, now: WallMs) -> Result<Authenticated
     if scheme.eq_ignore_ascii_case("bearer") {
         return server.check_token(credentials.trim(), now);
     }
-    let decoded = STANDARD
-        .decode(credentials.trim())
-        .ok()
-        .and_then(|bytes| String::from_utf8(bytes).ok());
-    match decoded.as_ref().and_then(|text| text.split_once(':')) {
-        Some((user, password)) if scheme.eq_ignore_ascii_case("basic") => {
-            server.check_password(user, password)
-        }
-        _ => Err("the Authorization header is neither Basic nor Bearer".to_owned()),
-    }
+    let (user, password) =
+        basic_credentials(header).ok_or("the Authorization header is neither Basic nor Bearer")?;
+    server.check_password(&user, &password)
+}
+
+/// Returns the user and the password of a `Basic` header.
+fn basic_credentials(header: &str) -> Option<(String, String)> {
+    let (_, encoded) = header
+        .split_once(' ')
+        .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))?;
+    let text = String::from_utf8(STANDARD.decode(encoded.trim()).ok()?).ok()?;
+    let (user, password) = text.split_once(':')?;
+    Some((user.to_owned(), password.to_owned()))
 }

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use audit::{AuditLog, Client};
 use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::security::{AuthContext, Authorizer, Operation, ResourceType};
@@ -9,6 +10,7 @@ use observe::DenialLog;
 use schema_registry::Permissions;
 use server::Authorize;
 
+use super::authentication::AUDIT_SERVICE;
 use crate::node::Node;
 
 /// An authenticated client.
@@ -16,6 +18,18 @@ use crate::node::Node;
 pub struct SchemaClient {
     pub principal: Principal,
     pub host: IpAddr,
+}
+
+impl SchemaClient {
+    /// Returns the client as it appears in the audit log.
+    pub fn for_audit(&self) -> Client<'_> {
+        Client {
+            principal: &self.principal,
+            host: self.host,
+            client_id: "",
+            service: AUDIT_SERVICE,
+        }
+    }
 }
 
 /// A client with the ACLs of one metadata image.
@@ -43,6 +57,10 @@ impl Authorize for ClientAcls<'_> {
 
     fn denials(&self) -> &DenialLog {
         &self.node.metrics.denials
+    }
+
+    fn audit(&self) -> (&AuditLog, Client<'_>) {
+        (&self.node.metrics.audit, self.client.for_audit())
     }
 }
 

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::Event;
 use bytes::Bytes;
 use host::FdHeadroom;
 use http_body_util::{BodyExt as _, Full, Limited};
@@ -26,7 +27,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tracing::debug;
 use wire::messages::describe_quorum::SchemaResponse;
 
-use super::authentication::{LISTENER, ProvedCredentials};
+use super::authentication::{AUDIT_SERVICE, LISTENER, ProvedCredentials};
 use super::client::SchemaClient;
 use super::service::{SchemaRegistry, to_response};
 
@@ -109,6 +110,13 @@ impl HttpListener {
         let Some((stream, peer)) = self.handshake(stream, host).await else {
             return;
         };
+        if self.sasl.is_none() && peer != Peer::anonymous() {
+            self.registry
+                .node
+                .metrics
+                .audit
+                .record(|| Event::authenticated(AUDIT_SERVICE, host, &peer.principal, "TLS"));
+        }
         let client = SchemaClient {
             principal: peer.principal,
             host,
@@ -149,7 +157,13 @@ impl HttpListener {
             Err(TlsAcceptError::Failed(error)) if matches!(error.kind(), UnexpectedEof | ConnectionReset) => {
             }
             Err(TlsAcceptError::Failed(error)) => {
-                self.record_rejection(host, "handshake", &tls::describe_error(&error))
+                let reason = tls::describe_error(&error);
+                self.registry
+                    .node
+                    .metrics
+                    .audit
+                    .record(|| Event::rejected(AUDIT_SERVICE, host, None, &reason));
+                self.record_rejection(host, "handshake", &reason);
             }
             Err(TlsAcceptError::PlainText(_)) => self.record_rejection(
                 host,

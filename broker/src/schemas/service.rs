@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use audit::{AdminRequest, Resource};
 use metadata::schema_registry::{SCHEMAS_TOPIC, is_protected};
 use observe::{Counter, LatencyHistogram};
 use schema_registry::api::{self, Request};
@@ -24,6 +25,8 @@ use crate::tiering::RemoteStorage;
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(3);
 /// No further attempt starts after this time.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// The type of resource in the audit log.
+const PATH: &str = "PATH";
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
 const PROTECTION_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -120,6 +123,13 @@ impl SchemaRegistry {
                 .await
                 .unwrap_or_else(|error| to_response(Err(error))),
         };
+        if response.status == 200 {
+            let path = request.target.split('?').next().unwrap_or_default();
+            self.node
+                .metrics
+                .audit
+                .record_access(client.for_audit(), &request.method, PATH, path);
+        }
         self.durations.record(self.node.now().since(began));
         self.responses[usize::from(400 <= response.status) + usize::from(500 <= response.status)].inc();
         response
@@ -153,6 +163,13 @@ impl SchemaRegistry {
         if reply.records.is_empty() {
             return Ok(to_response(Ok(reply.body)));
         }
+        let resources = vec![Resource::new(PATH, &request.target)];
+        let audited = AdminRequest::new(
+            &self.node.metrics.audit,
+            client.for_audit(),
+            &request.method,
+            resources,
+        );
         loop {
             let response = self
                 .submit(client, request)
@@ -163,6 +180,11 @@ impl SchemaRegistry {
             let is_in_doubt = is_code(ErrorKind::Timeout) || is_code(ErrorKind::Forwarding);
             let is_retriable = is_code(ErrorKind::NoLeader) || (is_in_doubt && request.method != "DELETE");
             if !is_retriable || deadline <= self.node.now() {
+                if !is_in_doubt {
+                    audited.finish_with(
+                        (400 <= response.status).then(|| format!("error code {}", response.code)),
+                    );
+                }
                 return Ok(response);
             }
             task::sleep(RETRY_BACKOFF).await;

@@ -1,24 +1,18 @@
-//! Builds the records of a dead-letter topic in Kafka's format, and the Produce request for them (H-14).
-
-use std::ops::RangeInclusive;
+//! Builds the records of a dead-letter topic in Kafka's format (H-14).
 
 use broker_core::group::GroupId;
 use broker_core::share::{DeadLetterCause, DeadLetters};
-use bytes::Bytes;
 use ids::Offset;
 use partition_log::{BatchList, FirstBatch, ListLimits, ListedBatch, TopicPartition};
 use wire::batch::{Batch, BatchBuilder};
 use wire::codec::Codec;
-use wire::messages::produce::{PartitionProduceData, ProduceRequest, ProduceResponse, TopicProduceData};
-use wire::{ApiKey, ErrorCode};
 
-use crate::peers::PeerRequest;
+use crate::peers::produce::ProduceBatch;
 
 /// The size of the copied keys and values after which a batch takes no more records.
 const COPIED_BYTES_MAX: usize = 512 << 10;
 /// Stored batches already passed a size limit on append. This limit only bounds the time spent on corrupt data.
 const DECODED_BYTES_MAX: usize = 1 << 30;
-const REPLICATION_TIMEOUT_MS: i32 = 5_000;
 const ONE_BATCH: ListLimits = ListLimits {
     offsets_max: 1,
     bytes_max: 0,
@@ -144,82 +138,37 @@ fn fill(
     Ok(letters.len())
 }
 
-/// A call that appends a batch to a partition of a dead-letter topic.
-pub struct DeadLetterBatch {
+/// Encodes the letters of one share partition.
+pub fn encode(
     destination: TopicPartition,
-    batch: Bytes,
-}
-
-impl DeadLetterBatch {
-    /// Encodes the letters of one share partition.
-    pub fn new(
-        destination: TopicPartition,
-        (group, source): (&GroupId, &TopicPartition),
-        letters: &[Letter],
-        wall_ms: i64,
-    ) -> Self {
-        let mut builder = BatchBuilder::new(Codec::None);
-        let partition = source.partition.to_string();
-        for letter in letters.iter().filter(|letter| letter.is_sent) {
-            let offset = letter.source.offsets.start.0.to_string();
-            let count = letter.source.delivery_count.to_string();
-            // Applications match these texts, so they are the ones that Kafka writes.
-            let message = match letter.source.cause {
-                DeadLetterCause::Rejected => "Offset rejected by client.",
-                DeadLetterCause::DeliveryCountExceeded => "Offset delivery count exceeded the threshold.",
-            };
-            let headers = [
-                ("__dlq.errors.topic", source.topic.as_str()),
-                ("__dlq.errors.partition", &partition),
-                ("__dlq.errors.offset", &offset),
-                ("__dlq.errors.group", group.as_str()),
-                ("__dlq.errors.delivery.count", &count),
-                ("__dlq.errors.message", message),
-            ];
-            let headers = headers.map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
-            builder.append(wall_ms, letter.key.as_deref(), letter.value.as_deref(), &headers);
-        }
-        Self {
-            destination,
-            batch: builder.build(),
-        }
+    (group, source): (&GroupId, &TopicPartition),
+    letters: &[Letter],
+    wall_ms: i64,
+) -> ProduceBatch {
+    let mut builder = BatchBuilder::new(Codec::None);
+    let partition = source.partition.to_string();
+    for letter in letters.iter().filter(|letter| letter.is_sent) {
+        let offset = letter.source.offsets.start.0.to_string();
+        let count = letter.source.delivery_count.to_string();
+        // Applications match these texts, so they are the ones that Kafka writes.
+        let message = match letter.source.cause {
+            DeadLetterCause::Rejected => "Offset rejected by client.",
+            DeadLetterCause::DeliveryCountExceeded => "Offset delivery count exceeded the threshold.",
+        };
+        let headers = [
+            ("__dlq.errors.topic", source.topic.as_str()),
+            ("__dlq.errors.partition", &partition),
+            ("__dlq.errors.offset", &offset),
+            ("__dlq.errors.group", group.as_str()),
+            ("__dlq.errors.delivery.count", &count),
+            ("__dlq.errors.message", message),
+        ];
+        let headers = headers.map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
+        builder.append(wall_ms, letter.key.as_deref(), letter.value.as_deref(), &headers);
     }
-}
-
-impl PeerRequest for DeadLetterBatch {
-    type Request = ProduceRequest;
-    type Output = ErrorCode;
-    const API: ApiKey = ApiKey::Produce;
-    const VERSIONS: RangeInclusive<i16> = 9..=12;
-
-    /// A request may name a partition only once.
-    fn can_join(&self, _: &Self) -> bool {
-        false
-    }
-
-    fn build_request(all: &[Self]) -> ProduceRequest {
-        let topics = all.iter().map(|call| TopicProduceData {
-            name: call.destination.topic.clone(),
-            partition_data: vec![PartitionProduceData {
-                index: call.destination.partition,
-                records: call.batch.clone().into(),
-            }],
-            ..Default::default()
-        });
-        ProduceRequest {
-            transactional_id: None,
-            acks: -1,
-            timeout_ms: REPLICATION_TIMEOUT_MS,
-            topic_data: topics.collect(),
-        }
-    }
-
-    fn parse_response(_: &[Self], response: ProduceResponse) -> Vec<ErrorCode> {
-        let partitions = response
-            .responses
-            .iter()
-            .flat_map(|topic| &topic.partition_responses);
-        partitions.map(|partition| partition.error_code).collect()
+    ProduceBatch {
+        destination,
+        batch: builder.build(),
     }
 }
 

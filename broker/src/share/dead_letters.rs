@@ -12,7 +12,7 @@ use partition_log::TopicPartition;
 use tracing::warn;
 use wire::ErrorCode;
 
-use super::dead_letter_batch::{self, DeadLetterBatch, Letter};
+use super::dead_letter_batch::{self, Letter};
 use super::handle::SharePartitionHandle;
 use super::registry::ShareRegistry;
 use crate::auto_create;
@@ -101,7 +101,8 @@ async fn attempt(
     let mut letters = read_letters(share, handle, due, config.copies_records).await?;
     while letters.iter().any(|letter| letter.is_sent) {
         let source = (&handle.key.group, &handle.replica.name);
-        let batch = DeadLetterBatch::new(destination.clone(), source, &letters, share.node.clock.wall().0);
+        let batch =
+            dead_letter_batch::encode(destination.clone(), source, &letters, share.node.clock.wall().0);
         let has_left =
             |image: &Image| leader_address(&share.node, image, &destination).as_ref() != Some(&address);
         let code = tokio::select! {

@@ -16,11 +16,11 @@ use observe::log_limiter::KeyedLogLimiter;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 
-use super::dead_letter_batch::DeadLetterBatch;
 use super::handle::{Session, SharePartitionHandle};
 use super::state_api::StateQueues;
 use crate::node::Node;
 use crate::peers::PeerQueues;
+use crate::peers::produce::ProduceBatch;
 use crate::tiering::RemoteStorage;
 use crate::tiering::reads::TieredLog;
 
@@ -40,7 +40,7 @@ pub struct ShareRegistry {
     pub state_timeout: Duration,
     pub sessions: Mutex<ShareSessions<Arc<Session>>>,
     pub(super) state_queues: StateQueues,
-    pub(super) dead_letter_queues: PeerQueues<DeadLetterBatch>,
+    pub(super) dead_letter_queues: PeerQueues<ProduceBatch>,
     partitions: RwLock<BTreeMap<GroupId, GroupPartitions>>,
     total_entries: Arc<AtomicUsize>,
     warnings: Mutex<KeyedLogLimiter<String>>,

@@ -11,12 +11,15 @@ use crate::leaders::{alter_partition, elect_leaders, preferred, unclean_election
 use crate::liveness::BrokerLiveness;
 use crate::losses;
 use crate::mirror;
+use crate::policies;
 use crate::reassignment;
 use crate::refusal::Refusal;
 use crate::remote;
 use crate::restart::{expiry, lease, maintenance, shutdown};
 use crate::rollback::{accept, deferred, rejoin, reset, retention};
-use crate::security::{alter_client_quotas, alter_user_scram_credentials, create_acls, delete_acls};
+use crate::security::{
+    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
+};
 use crate::topics::{create_partitions, create_topics, delete_topics};
 
 /// Decides one command.
@@ -65,6 +68,9 @@ fn dispatch(
         Command::AlterClientQuotas(command) => alter_client_quotas::alter(context, command),
         Command::AlterUserScramCredentials(command) => alter_user_scram_credentials::alter(context, command),
         Command::AlterPartitionReassignments(command) => reassignment::alter(context, command),
+        Command::AlterDelegationToken(command) => delegation_tokens::alter(context, command),
+        Command::RemoveExpiredTokens => Ok(delegation_tokens::remove_expired(context)),
+        Command::AlterPolicy(command) => policies::alter(context, command),
         Command::UpdateFeatures(command) => update_features::update(context, command),
         Command::ElectUncleanLeaders(ids) => Ok(unclean_election::elect(context, &liveness.log_reports, ids)),
         Command::PreviewElection(name) => unclean_election::preview(context, liveness, name),

@@ -23,7 +23,7 @@ pub struct DecisionContext<'a> {
     pub now: Moment,
     /// The term in which the decision is made.
     pub term: Term,
-    /// Milliseconds since 1970. Only mirrors and the recovery from a rollback read it.
+    /// Milliseconds since 1970. Only mirrors, the removal of expired tokens and the recovery from a rollback read it.
     pub wall_time_ms: i64,
     /// The client for which a broker forwards the command; `None` if a node sends it on its own behalf.
     pub requester: Option<&'a Requester>,

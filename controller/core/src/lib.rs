@@ -37,6 +37,7 @@ pub mod leaders;
 pub mod liveness;
 mod losses;
 mod mirror;
+mod policies;
 pub mod reassignment;
 mod remote;
 pub mod restart;

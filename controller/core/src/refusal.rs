@@ -136,7 +136,7 @@ pub enum Refusal {
     /// The request is inconsistent, or not valid for its sender.
     #[error("{0}")]
     InvalidRequest(String),
-    /// The request exceeds the size limit (R0.7, R2.2).
+    /// The request breaks a policy, or exceeds the size limit (R0.7, R2.2).
     #[error("{0}")]
     PolicyViolation(String),
     /// R2.40.
@@ -248,6 +248,19 @@ pub enum Refusal {
     /// R4.40.
     #[error("{0}")]
     DuplicateResource(String),
+    /// R4.60.
+    #[error(
+        "delegation tokens are disabled, because the active controller has no delegation.token.secret.key"
+    )]
+    TokenAuthDisabled,
+    #[error("there is no such delegation token")]
+    TokenNotFound,
+    #[error("the delegation token has expired")]
+    TokenExpired,
+    #[error("only the owner and the renewers may renew or expire a delegation token")]
+    TokenOwnerMismatch,
+    #[error("not authorized to create delegation tokens for {0}")]
+    TokenAuthorizationFailed(String),
     /// R3.64.
     #[error("{0} is not being reassigned")]
     NoReassignmentInProgress(PartitionName),

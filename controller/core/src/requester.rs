@@ -15,4 +15,6 @@ pub struct Requester {
     /// The broker's authorizer. It applies if the controller has none, so that a key that is missing on one node does
     /// not disable the ACLs.
     pub broker_authorizer: Option<Authorizer>,
+    /// The broker's static defaults for topic configs, if it has sent them.
+    pub topic_defaults: Option<Vec<(String, String)>>,
 }

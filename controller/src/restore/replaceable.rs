@@ -55,6 +55,7 @@ fn describe_contents(image: &Image, initial_users: &BTreeSet<String>) -> Option<
         ("ACLs", security.acls.len()),
         ("quotas", security.quotas.iter().count()),
         ("users", users.count()),
+        ("policies", security.policies.len()),
     ];
     let present = counts.iter().filter(|(_, count)| 0 < *count);
     let listed: Vec<String> = present.map(|(what, count)| format!("{what}: {count}")).collect();

@@ -19,7 +19,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::replaceable::check_replaceable;
 use super::seed::{Seed, read_restore_point};
-use crate::services::ServiceContext;
+use crate::services::{DirectCaller, ServiceContext};
 
 /// Returns the server of [`Restore`].
 pub fn server(target: Arc<RestoreTarget>) -> RestoreServer<impl Restore> {
@@ -151,9 +151,11 @@ impl Restore for RestoreService {
         &self,
         request: Request<Streaming<v1::SeedChunk>>,
     ) -> Result<Response<v1::SeedReply>, Status> {
+        let caller = DirectCaller::of(&request);
         let target = self.0.clone();
         let request = receive(request.into_inner()).await?;
         let rejection = task::run_blocking(move || target.accept(request)).await.err();
+        caller.audit(&self.0.context, "RestoreBackup", None, rejection.as_deref());
         Ok(Response::new(v1::SeedReply { rejection }))
     }
 }

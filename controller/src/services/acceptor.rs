@@ -4,10 +4,11 @@
 //! which principals are nodes. [`net::NodeAuthenticator`] decides that.
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::Event;
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use host::FdHeadroom;
@@ -18,7 +19,7 @@ use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::context::ServiceContext;
+use super::context::{AUDIT_SERVICE, ServiceContext};
 use super::kafka::{self, KafkaSettings, Rejection};
 
 /// The maximum number of accepted connections that wait to be served.
@@ -108,8 +109,28 @@ struct Handshaker {
 }
 
 impl Handshaker {
+    fn audit(&self, result: &Result<InboundConnection, NodeAuthError>, host: IpAddr) {
+        let log = &self.services.audit;
+        let connection = match result {
+            Ok(connection) => connection,
+            Err(NodeAuthError::Disconnected) => return,
+            Err(reason) => return log.record(|| Event::rejected(AUDIT_SERVICE, host, None, reason)),
+        };
+        let mechanism = match (self.authenticator.sasl_server(), connection.protocol) {
+            (None, _) => "TLS",
+            (Some(_), Protocol::Grpc) => "SASL",
+            // The exchange of a Kafka client is still to come.
+            (Some(_), Protocol::Kafka) => return,
+        };
+        if let Some(peer) = &connection.caller.peer {
+            log.record(|| Event::authenticated(AUDIT_SERVICE, host, &peer.principal, mechanism));
+        }
+    }
+
     async fn handshake(self: Arc<Self>, stream: TcpStream, address: SocketAddr) {
-        match self.authenticator.authenticate(stream, address).await {
+        let result = self.authenticator.authenticate(stream, address).await;
+        self.audit(&result, address.ip());
+        match result {
             Ok(connection) if connection.protocol == Protocol::Kafka => {
                 let served = kafka::serve(
                     connection,

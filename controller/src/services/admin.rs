@@ -63,7 +63,7 @@ impl AdminService {
         let requester = origin.requester.clone();
         let result = inbox.submit(command, origin, None, arrived).await.wait().await;
         if let Some(requester) = requester {
-            denials::record_denials(&self.0.denials, &requester, &result.result);
+            denials::record_denials(&self.0, &requester, &result.result);
         }
         result
     }
@@ -552,6 +552,35 @@ impl v1::admin_server::Admin for AdminService {
         Ok(Response::new(
             self.handle_alter_mirror(request.into_inner()).await,
         ))
+    }
+
+    async fn alter_policy(
+        &self,
+        request: Request<v1::AlterPolicyRequest>,
+    ) -> Result<Response<v1::AlterPolicyReply>, Status> {
+        Ok(Response::new(
+            self.handle_alter_policy(request.into_inner()).await,
+        ))
+    }
+
+    async fn alter_delegation_token(
+        &self,
+        request: Request<v1::AlterDelegationTokenRequest>,
+    ) -> Result<Response<v1::AlterDelegationTokenReply>, Status> {
+        Ok(Response::new(
+            self.handle_alter_delegation_token(request.into_inner()).await,
+        ))
+    }
+
+    async fn read_audit_log(
+        &self,
+        request: Request<v1::ReadAuditLogRequest>,
+    ) -> Result<Response<v1::ReadAuditLogReply>, Status> {
+        let batch = self.0.audit.next_for_topic(request.get_ref().acknowledged);
+        Ok(Response::new(v1::ReadAuditLogReply {
+            batch: batch.id,
+            lines: batch.lines,
+        }))
     }
 
     async fn change_voter(

@@ -1,12 +1,14 @@
 //! Builds the origin of a command: the provenance for the log, and the principal to authorize.
 
+use audit::{Client, Event, Kind, Resource};
 use controller_core::requester::Requester;
 use metadata::batch::Provenance;
 use metadata::principal::Principal;
 use metadata::rollback::BrokerLineage;
-use metadata::security::Authorizer;
+use metadata::security::{Authorizer, CLUSTER_NAME};
 use millrace_proto::v1;
 
+use super::context::{AUDIT_SERVICE, ServiceContext};
 use crate::inbox::CommandOrigin;
 
 /// Returns the origin of a forwarded command. A client with an invalid principal is anonymous. Without a client, the
@@ -35,6 +37,12 @@ pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
             allow_if_no_acl_found: authorizer.allow_if_no_acl_found,
         }),
         principal,
+        topic_defaults: caller.topic_defaults.map(|defaults| {
+            let pairs = defaults.entries.iter().filter_map(|entry| entry.split_once('='));
+            pairs
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .collect()
+        }),
         host: caller.client_host.parse().unwrap_or(UNKNOWN_HOST),
         client_id: caller.client_id.clone(),
     };
@@ -65,14 +73,42 @@ pub fn broker_origin(broker: i32, lineage: Option<BrokerLineage>) -> CommandOrig
     }
 }
 
-/// Returns the principal of a tool that calls the controller directly.
-pub(super) fn actor<T>(request: &tonic::Request<T>) -> String {
-    let peer = request
-        .extensions()
-        .get::<net::Caller>()
-        .and_then(|caller| caller.peer.clone());
-    peer.map_or_else(Principal::anonymous, |peer| peer.principal)
-        .to_string()
+/// A tool or a node that calls the controller directly.
+pub struct DirectCaller {
+    pub principal: Principal,
+    host: std::net::IpAddr,
+}
+
+impl DirectCaller {
+    /// Returns the sender of a request.
+    pub fn of<T>(request: &tonic::Request<T>) -> Self {
+        let caller = request.extensions().get::<net::Caller>();
+        let peer = caller.and_then(|caller| caller.peer.clone());
+        Self {
+            principal: peer.map_or_else(Principal::anonymous, |peer| peer.principal),
+            host: caller.map_or(UNKNOWN_HOST, |caller| caller.address.ip()),
+        }
+    }
+
+    /// Adds the caller's change to the audit log. It concerns the cluster unless it names a resource.
+    pub fn audit(
+        &self,
+        context: &ServiceContext,
+        operation: &str,
+        resource: Option<Resource>,
+        failure: Option<&str>,
+    ) {
+        let client = Client {
+            principal: &self.principal,
+            host: self.host,
+            client_id: "",
+            service: AUDIT_SERVICE,
+        };
+        let resource = resource.unwrap_or_else(|| Resource::new("CLUSTER", &CLUSTER_NAME));
+        context
+            .audit
+            .record(|| Event::new(Kind::Admin, client, operation, vec![resource]).with_failure(failure));
+    }
 }
 
 #[cfg(test)]

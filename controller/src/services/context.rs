@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::AuditLog;
 use controller_core::balancer::BalancerStatus;
 use controller_core::command::LeaseDenial;
 use host::{Clock, Entropy};
@@ -20,6 +21,9 @@ use crate::history::History;
 use crate::inbox::CommandQueue;
 use crate::published::PublishedMetadata;
 use crate::quorum::RaftNode;
+
+/// The service in the audit events of requests.
+pub const AUDIT_SERVICE: &str = "controller";
 
 /// The resources available to a service.
 pub struct ServiceContext {
@@ -53,6 +57,7 @@ pub struct ServiceContext {
     pub security: SecurityHealth,
     /// Denied client requests.
     pub denials: Arc<DenialLog>,
+    pub audit: AuditLog,
     /// Brokers that follow the metadata.
     pub observers: Mutex<Observers>,
     /// The brokers that are rejected because they followed a lost history, with the latest rejection.

@@ -2,31 +2,32 @@
 //!
 //! This module must not decide.
 
+use audit::Client;
 use controller_core::command::Reply;
 use controller_core::refusal::Refusal;
 use controller_core::requester::Requester;
 use metadata::security::{CLUSTER_NAME, Operation, ResourceType};
-use observe::{Denial, DenialLog};
+
+use super::context::{AUDIT_SERVICE, ServiceContext};
 
 /// Records every authorization failure in a command's result.
-pub(super) fn record_denials(denials: &DenialLog, requester: &Requester, result: &Result<Reply, Refusal>) {
+pub(super) fn record_denials(
+    context: &ServiceContext,
+    requester: &Requester,
+    result: &Result<Reply, Refusal>,
+) {
     let refusals = match result {
         Ok(reply) => refusals(reply),
         Err(refusal) => vec![refusal],
     };
-    let denied: Vec<_> = refusals.into_iter().filter_map(denied).collect();
-    if denied.is_empty() {
-        return;
-    }
-    let principal = requester.principal.to_string();
-    for (operation, resource_type, name) in denied {
-        denials.record(Denial {
-            principal: &principal,
-            from: requester.host,
-            operation: operation.name(),
-            resource_type: resource_type.name(),
-            name,
-        });
+    let client = Client {
+        principal: &requester.principal,
+        host: requester.host,
+        client_id: &requester.client_id,
+        service: AUDIT_SERVICE,
+    };
+    for denial in refusals.into_iter().filter_map(denied) {
+        server::record_denial(&context.denials, &context.audit, client, denial);
     }
 }
 
@@ -53,6 +54,9 @@ fn denied(refusal: &Refusal) -> Option<(Operation, ResourceType, &str)> {
         }
         Refusal::GroupAuthorizationFailed { operation, name } => {
             Some((*operation, ResourceType::Group, name.as_str()))
+        }
+        Refusal::TokenAuthorizationFailed(owner) => {
+            Some((Operation::CreateTokens, ResourceType::User, owner))
         }
         _ => None,
     }

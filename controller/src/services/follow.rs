@@ -90,6 +90,7 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
     );
     let security_problem = context
         .security_problem()
+        .or_else(|| context.audit.problem())
         .map(|why| format!("controller {}: {why}", peers.controller_id()));
     v1::StatusReply {
         cluster_id: peers.cluster_id().unwrap_or_default(),

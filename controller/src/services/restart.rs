@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use audit::Resource;
 use controller_core::command::{AcquireRestartLease, Command, Reply};
 use ids::BrokerId;
 use metadata::batch::Provenance;
@@ -9,7 +10,7 @@ use metadata::restart::ClusterNode;
 use millrace_proto::v1::{self, LeaseRequest, MaintenanceRequest, RefusalKind, RestartReply};
 use tonic::{Request, Response, Status};
 
-use super::caller::actor;
+use super::caller::DirectCaller;
 use super::context::ServiceContext;
 use super::refusal::new_refusal;
 use crate::inbox::CommandOrigin;
@@ -27,14 +28,14 @@ pub enum LeaseAction {
 #[tonic::async_trait]
 impl v1::restart_server::Restart for RestartService {
     async fn acquire_lease(&self, request: Request<LeaseRequest>) -> Result<Response<RestartReply>, Status> {
-        let actor = actor(&request);
+        let actor = DirectCaller::of(&request).principal.to_string();
         Ok(Response::new(
             decide_lease(&self.0, LeaseAction::Acquire, request.into_inner(), actor).await,
         ))
     }
 
     async fn release_lease(&self, request: Request<LeaseRequest>) -> Result<Response<RestartReply>, Status> {
-        let actor = actor(&request);
+        let actor = DirectCaller::of(&request).principal.to_string();
         Ok(Response::new(
             decide_lease(&self.0, LeaseAction::Release, request.into_inner(), actor).await,
         ))
@@ -49,7 +50,16 @@ impl v1::restart_server::Restart for RestartService {
             broker: BrokerId(broker),
             is_on,
         };
-        Ok(Response::new(execute(&self.0, command, actor(&request)).await))
+        let caller = DirectCaller::of(&request);
+        let reply = execute(&self.0, command, caller.principal.to_string()).await;
+        let node = Resource::new("NODE", &broker).with_change(if is_on { "on" } else { "off" });
+        caller.audit(
+            &self.0,
+            "SetMaintenance",
+            Some(node),
+            reply.refusal.as_ref().map(|refusal| &*refusal.message),
+        );
+        Ok(Response::new(reply))
     }
 }
 

@@ -13,7 +13,7 @@ use metadata::remote::RemoteChange;
 use millrace_proto::v1;
 use tonic::{Request, Response, Status};
 
-use super::caller::actor;
+use super::caller::DirectCaller;
 use super::context::ServiceContext;
 use crate::caller_identity::CallerIdentity;
 use crate::inbox::CommandOrigin;
@@ -48,50 +48,75 @@ impl v1::rollback_server::Rollback for RollbackService {
     }
 
     async fn accept(&self, request: Request<v1::AcceptRequest>) -> Result<Response<v1::AcceptReply>, Status> {
-        Ok(self.reply(self.execute_accept(request.into_inner()).await))
+        let caller = DirectCaller::of(&request);
+        Ok(self.reply(
+            &caller,
+            "AcceptRollback",
+            self.execute_accept(request.into_inner()).await,
+        ))
     }
 
     async fn resume_retention(
         &self,
-        _: Request<v1::ResumeRetentionRequest>,
+        request: Request<v1::ResumeRetentionRequest>,
     ) -> Result<Response<v1::AcceptReply>, Status> {
         let result = self.submit(Command::ResumeRetention, "millrace metadata resume-retention");
-        Ok(self.reply(result.await))
+        Ok(self.reply(&DirectCaller::of(&request), "ResumeRetention", result.await))
     }
 
     async fn acknowledge_losses(
         &self,
         request: Request<v1::AcknowledgeLossesRequest>,
     ) -> Result<Response<v1::AcceptReply>, Status> {
-        let actor = actor(&request);
+        let caller = DirectCaller::of(&request);
         let request = request.into_inner();
         let command = Command::AcknowledgeLosses(AcknowledgeLosses {
             names: request.names.into_iter().collect(),
             seen_end: ids::MetadataOffset(request.seen_end),
         });
-        Ok(self.reply(self.submit(command, &actor).await))
+        Ok(self.reply(
+            &caller,
+            "AcknowledgeLosses",
+            self.submit(command, &caller.principal.to_string()).await,
+        ))
     }
 
     async fn replace_remote_log(
         &self,
         request: Request<v1::ReplaceRemoteLogRequest>,
     ) -> Result<Response<v1::AcceptReply>, Status> {
+        let caller = DirectCaller::of(&request);
         let Ok(RemoteChange::Log { partition, log, .. }) = RemoteChange::decode(&request.into_inner().change)
         else {
             return Err(Status::invalid_argument("the request has no valid pointer"));
         };
         let command = Command::ReplaceRemoteLog { partition, log };
-        Ok(self.reply(self.submit(command, "millrace store rebuild-manifest").await))
+        Ok(self.reply(
+            &caller,
+            "ReplaceRemoteLog",
+            self.submit(command, "millrace store rebuild-manifest").await,
+        ))
     }
 }
 
 impl RollbackService {
-    fn reply(&self, result: Result<i64, Refusal>) -> Response<v1::AcceptReply> {
+    fn reply(
+        &self,
+        caller: &DirectCaller,
+        operation: &str,
+        result: Result<i64, Refusal>,
+    ) -> Response<v1::AcceptReply> {
         let mut reply = v1::AcceptReply::default();
         match result {
             Ok(visible_at) => reply.visible_at = visible_at,
             Err(refusal) => reply.refusal = Some(self.0.encode_refusal(&refusal)),
         }
+        caller.audit(
+            &self.0,
+            operation,
+            None,
+            reply.refusal.as_ref().map(|refusal| &*refusal.message),
+        );
         Response::new(reply)
     }
 

@@ -53,6 +53,7 @@ pub async fn test_context(
         suspected_brokers: Arc::default(),
         lease_waiters: Arc::default(),
         balancer: Arc::default(),
+        audit: audit::AuditLog::default(),
         denials: Arc::new(DenialLog::new(&Metrics::new(clock.clone()), clock.clone())),
         inbox: CommandQueue::new(clock.clone(), active, space).0,
         published: Arc::new(PublishedMetadata::new(Image::default())),

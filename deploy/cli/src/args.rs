@@ -3,6 +3,7 @@
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use cli_admin::acl::AclCommand;
+use cli_admin::audit::AuditArgs;
 use cli_admin::clients::ClientsArgs;
 use cli_admin::cluster_file::ApplyArgs;
 use cli_admin::config::ConfigCommand;
@@ -22,6 +23,7 @@ use cli_admin::schema::SchemaCommand;
 use cli_admin::status::args::StatusArgs;
 use cli_admin::store::StoreCommand;
 use cli_admin::topic::TopicCommand;
+use cli_admin::topic_policy::PolicyCommand;
 use cli_admin::transaction::TransactionCommand;
 use cli_admin::user::UserCommand;
 use cli_bench::bench::args::BenchArgs;
@@ -145,9 +147,17 @@ pub enum Command {
         #[command(subcommand)]
         command: QuotaCommand,
     },
-    /// Make the topics, subjects, users, ACLs and quotas match a YAML file. The difference is shown first.
+    /// Set, list and delete the policies that limit topics.
+    Policy {
+        /// The subcommand to run.
+        #[command(subcommand)]
+        command: PolicyCommand,
+    },
+    /// Search the audit log in its topic or in files. With --json, one event per line.
+    Audit(AuditArgs),
+    /// Make the policies, topics, subjects, users, ACLs and quotas match a YAML file. The difference is shown first.
     Apply(ApplyArgs),
-    /// Print the topics, subjects, users, ACLs and quotas as a file for `millrace apply`.
+    /// Print the policies, topics, subjects, users, ACLs and quotas as a file for `millrace apply`.
     Export(BootstrapArgs),
     /// List, describe and delete consumer groups, and reset their offsets.
     Group {

@@ -6,7 +6,7 @@ use crate::args::Cli;
 use crate::leading_options::move_behind_subcommand;
 
 /// A command whose last word is one of these changes nothing, apart from temporary objects of its own.
-const READING_VERBS: &str = "blame check clients compare completion describe diff dump explain export floor get keys list log plan \
+const READING_VERBS: &str = "audit blame check clients compare completion describe diff dump explain export floor get keys list log plan \
     ready reassignments show sink status truncated verify";
 
 /// These run nodes or clients, and make no single change that could be previewed.

@@ -5,8 +5,9 @@ use std::process::ExitCode;
 
 use cli_admin::log_dump::LogCommand;
 use cli_admin::{
-    acl, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, loss, metadata,
-    mirror, partition, profile, quota, ready, schema, status, store, topic, transaction, user,
+    acl, audit, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, loss,
+    metadata, mirror, partition, profile, quota, ready, schema, status, store, topic, topic_policy,
+    transaction, user,
 };
 use cli_bench::{bench, drill};
 use cli_io::error::CliError;
@@ -75,6 +76,8 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Acl { command } => acl::run(command, style).await,
         Command::User { command } => user::run(command, style).await,
         Command::Quota { command } => quota::run(command, style).await,
+        Command::Policy { command } => topic_policy::run(command, style).await,
+        Command::Audit(args) => audit::run(args, style).await,
         Command::Apply(args) => cluster_file::apply(args, style).await,
         Command::Export(at) => cluster_file::export(at, style).await,
         Command::Group { command } => group::run(command, style).await,

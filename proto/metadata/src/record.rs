@@ -2,6 +2,8 @@
 //!
 //! This module has only the types. [`crate::codec`] encodes records, and [`crate::replay`] applies them.
 
+use std::sync::Arc;
+
 use crate::balancer::BalancerMove;
 use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorChange;
@@ -9,8 +11,9 @@ use crate::partition::Partition;
 use crate::remote::{AttachedStore, COMMIT_CHANGES_MAX, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
-use crate::security::{Acl, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
+use crate::security::{Acl, DelegationToken, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};
 pub use crate::security_protocol::SecurityProtocol;
+use crate::topic_policy::Policy;
 use crate::wal::WalChange;
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
@@ -136,6 +139,10 @@ pub enum Record {
     LossesChanged(Vec<(LossScope, Option<Loss>)>),
     /// The balancer started a move or changed its throttle, or else no longer owns it.
     BalancerMoveSet(PartitionId, Option<BalancerMove>),
+    /// The delegation token with this ID was created or got another expiry time, or else was removed.
+    DelegationTokenSet(String, Option<Arc<DelegationToken>>),
+    /// The policy with this name was set or removed.
+    PolicySet(String, Option<Arc<Policy>>),
 }
 
 /// A network address under a listener name.

@@ -198,7 +198,19 @@ fn security_records(security: &SecurityImage) -> impl Iterator<Item = Record> + 
                 })
         });
     let bootstrapped = security.is_bootstrapped.then_some(Record::AccessBegun);
-    acls.chain(quotas).chain(credentials).chain(bootstrapped)
+    let tokens = security
+        .tokens
+        .iter()
+        .map(|(id, token)| Record::DelegationTokenSet(id.clone(), Some(token.clone())));
+    let policies = security
+        .policies
+        .iter()
+        .map(|(name, policy)| Record::PolicySet(name.clone(), Some(policy.clone())));
+    acls.chain(quotas)
+        .chain(credentials)
+        .chain(bootstrapped)
+        .chain(tokens)
+        .chain(policies)
 }
 
 fn registration_record(id: BrokerId, broker: &Broker) -> Record {

@@ -4,7 +4,7 @@ use std::io;
 use std::slice;
 use std::sync::{Arc, OnceLock};
 
-use metadata::config::{SaslClientSettings, SaslCredentials, TlsSettings};
+use metadata::config::{SaslClientSettings, TlsSettings};
 use metadata::principal::Principal;
 use rustls::pki_types::CertificateDer;
 use sasl::{FetchFn, SaslClient, SaslServer};
@@ -52,13 +52,10 @@ impl NodeSecurity {
     /// Makes this node authenticate with SASL. Certificates then no longer determine the principal.
     #[must_use]
     pub fn with_sasl_client(self, settings: &SaslClientSettings, fetch: &FetchFn) -> NodeSecurity {
-        let own_user = match &settings.credentials {
-            SaslCredentials::Password { user, .. } => Some(Principal::user(user)),
-            SaslCredentials::Token(_) => None,
-        };
+        let client = SaslClient::open(settings, fetch);
         NodeSecurity {
-            sasl_client: Some(SaslClient::open(settings, fetch)),
-            own_user,
+            own_user: client.principal(),
+            sasl_client: Some(client),
             ..self
         }
     }
@@ -189,7 +186,7 @@ impl NodeSecurity {
     pub async fn handshake(&self, stream: TcpStream, host: &str) -> io::Result<Stream> {
         let (mut stream, _) = self.connect_tls(stream, host).await?;
         if let Some(sasl_client) = &self.sasl_client {
-            authenticate_client(&mut stream, sasl_client).await?;
+            authenticate_client(&mut stream, sasl_client, host).await?;
         }
         Ok(stream)
     }

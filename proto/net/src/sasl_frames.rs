@@ -94,8 +94,9 @@ pub struct AuthenticatedPeer {
 pub async fn authenticate_client(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     sasl_client: &SaslClient,
+    host: &str,
 ) -> io::Result<()> {
-    let (mut exchange, mut token) = sasl_client.start().await.map_err(denied)?;
+    let (mut exchange, mut token) = sasl_client.start(host).await.map_err(denied)?;
     let mut output = encode_frame(sasl_client.mechanism().as_bytes());
     loop {
         output.extend(encode_frame(&token));
@@ -135,8 +136,9 @@ pub async fn authenticate_client(
 pub async fn try_authenticate_client(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     sasl_client: &SaslClient,
+    host: &str,
 ) -> io::Result<bool> {
-    match authenticate_client(stream, sasl_client).await {
+    match authenticate_client(stream, sasl_client, host).await {
         Ok(()) => Ok(true),
         Err(error)
             if error.kind() == io::ErrorKind::PermissionDenied && error.to_string() != NO_SASL_RESPONSE =>
@@ -236,6 +238,7 @@ async fn run_exchange(
                 AuthenticatedUser {
                     principal,
                     expires_at,
+                    ..
                 },
             ) => {
                 let remaining = |expires_at: WallMs| {

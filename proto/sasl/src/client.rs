@@ -5,8 +5,10 @@ use std::sync::Arc;
 
 use host::{OsClock, OsEntropy};
 use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
+use metadata::principal::Principal;
 
 use crate::fetch::FetchFn;
+use crate::gssapi::{GssError, Initiator, InitiatorExchange};
 use crate::scram::{SaltedPasswordCache, ScramClient};
 use crate::scram_keys::random_string;
 use crate::token_source::TokenProvider;
@@ -27,7 +29,9 @@ enum ClientCredentials {
     Scram {
         user: String,
         password: Arc<SaltedPasswordCache>,
+        is_delegation_token: bool,
     },
+    Kerberos(Result<Arc<Initiator>, GssError>),
     Token {
         tokens: Box<TokenProvider>,
         extensions: Vec<(String, String)>,
@@ -46,10 +50,19 @@ impl SaslClient {
     /// Creates a client from its settings.
     pub fn open(settings: &SaslClientSettings, fetch: &FetchFn) -> Arc<SaslClient> {
         let credentials = match settings.credentials.clone() {
-            SaslCredentials::Password { user, password } => match settings.mechanism {
+            SaslCredentials::Kerberos(kerberos) => ClientCredentials::Kerberos(Initiator::open(&kerberos)),
+            SaslCredentials::Password { user, password }
+            | SaslCredentials::DelegationToken {
+                id: user,
+                hmac: password,
+            } => match settings.mechanism {
                 SaslMechanism::Scram(mechanism) => ClientCredentials::Scram {
                     user,
                     password: SaltedPasswordCache::new(mechanism, &password),
+                    is_delegation_token: matches!(
+                        settings.credentials,
+                        SaslCredentials::DelegationToken { .. }
+                    ),
                 },
                 _ => ClientCredentials::Plain { user, password },
             },
@@ -72,18 +85,46 @@ impl SaslClient {
         self.mechanism.name()
     }
 
-    /// Starts an exchange, and returns it with the first token to send.
+    /// Returns the principal as which the client authenticates, if its settings show that.
+    pub fn principal(&self) -> Option<Principal> {
+        match &self.credentials {
+            ClientCredentials::Plain { user, .. }
+            | ClientCredentials::Scram {
+                user,
+                is_delegation_token: false,
+                ..
+            } => Some(Principal::user(user)),
+            ClientCredentials::Kerberos(initiator) => initiator.as_ref().ok()?.user(),
+            _ => None,
+        }
+    }
+
+    /// Starts an exchange with a host, and returns it with the first token to send.
     ///
     /// # Errors
     /// The first token cannot be built, for example because no OAuth token can be fetched.
-    pub async fn start(&self) -> Result<(ClientExchange, Vec<u8>), SaslError> {
+    pub async fn start(&self, host: &str) -> Result<(ClientExchange, Vec<u8>), SaslError> {
         match (&self.credentials, self.mechanism) {
             (ClientCredentials::Plain { user, password }, SaslMechanism::Plain) => {
                 let first = plain::encode(user, password.reveal());
                 Ok((ClientExchange(ExchangeState::PasswordSent), first))
             }
-            (ClientCredentials::Scram { user, password }, SaslMechanism::Scram(_)) => {
-                let scram = ScramClient::new(user, password, random_string(&OsEntropy));
+            (ClientCredentials::Kerberos(initiator), SaslMechanism::Gssapi) => {
+                let (exchange, first) = initiator.clone()?.start(host).await?;
+                Ok((ClientExchange(ExchangeState::Kerberos(Box::new(exchange))), first))
+            }
+            (
+                ClientCredentials::Scram {
+                    user,
+                    password,
+                    is_delegation_token,
+                },
+                SaslMechanism::Scram(_),
+            ) => {
+                let mut scram = ScramClient::new(user, password, random_string(&OsEntropy));
+                if *is_delegation_token {
+                    scram.use_delegation_token();
+                }
                 let first = scram.client_first();
                 Ok((ClientExchange(ExchangeState::Scram(Box::new(scram))), first))
             }
@@ -109,6 +150,7 @@ pub struct ClientExchange(ExchangeState);
 enum ExchangeState {
     PasswordSent,
     Scram(Box<ScramClient>),
+    Kerberos(Box<InitiatorExchange>),
     TokenSent,
     /// The server rejected the token for this reason.
     Rejected(String),
@@ -129,6 +171,7 @@ impl ClientExchange {
     pub fn evaluate_challenge(&mut self, challenge: &[u8]) -> Result<Option<Vec<u8>>, SaslError> {
         match &mut self.0 {
             ExchangeState::PasswordSent => Ok(None),
+            ExchangeState::Kerberos(exchange) => Ok(exchange.evaluate(challenge)?),
             ExchangeState::Scram(scram) => scram.evaluate_challenge(challenge).map_err(SaslError),
             ExchangeState::TokenSent if challenge.is_empty() => Ok(None),
             // The server sends the reason first, and the failure only after the client acknowledges it.

@@ -4,11 +4,14 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use host::{Entropy as _, OsEntropy, WallMs};
 use metadata::config::{JwtSettings, SaslMechanism, SaslServerSettings};
-use metadata::security::{ScramCredential, ScramMechanism};
+use metadata::security::{DelegationToken, ScramCredential, ScramMechanism, TOKEN_SECRET_KEY};
 
+use crate::delegation_token::{TokenCredentials, token_fingerprint, token_hmac};
 use crate::fetch::FetchFn;
+use crate::gssapi::Acceptor;
 use crate::jwks_refresh::JwksRefresher;
 use crate::jwt::{TokenError, ValidatedToken};
 use crate::{SaslError, jwt, scram_keys};
@@ -17,6 +20,14 @@ use crate::{SaslError, jwt, scram_keys};
 pub trait CredentialProvider: Send + Sync {
     /// Returns the current credential of a user.
     fn scram(&self, user: &str, mechanism: ScramMechanism) -> Option<ScramCredential>;
+
+    /// Returns the delegation token with this ID.
+    ///
+    /// # Errors
+    /// The reason why there is none.
+    fn delegation_token(&self, _id: &str) -> Result<Arc<DelegationToken>, &'static str> {
+        Err("only brokers accept delegation tokens")
+    }
 }
 
 /// All credentials of one listener.
@@ -27,6 +38,8 @@ pub(crate) struct CredentialStore {
     /// The secret from which decoy credentials for unknown users are derived.
     decoy_secret: [u8; 32],
     oauth: Option<(JwtSettings, JwksRefresher)>,
+    pub(crate) kerberos: Option<Acceptor>,
+    token_credentials: TokenCredentials,
 }
 
 impl CredentialStore {
@@ -52,6 +65,8 @@ impl CredentialStore {
             settings: settings.clone(),
             credentials,
             decoy_secret: secret,
+            kerberos: settings.kerberos.as_ref().map(Acceptor::open).transpose()?,
+            token_credentials: TokenCredentials::default(),
             oauth: tokens.map(|tokens| (tokens.clone(), JwksRefresher::new(tokens, fetch))),
         })
     }
@@ -65,6 +80,49 @@ impl CredentialStore {
                 false,
             ),
         }
+    }
+
+    /// Like [`Self::scram`], for the ID of a delegation token.
+    pub(crate) fn token_scram(
+        &self,
+        id: &str,
+        mechanism: ScramMechanism,
+        now: WallMs,
+    ) -> (ScramCredential, bool) {
+        match self.delegation_token(id, now) {
+            Ok((_, hmac)) => (self.token_credentials.get(hmac, mechanism), true),
+            // With the decoy of a user of this name, equal salts would show that there is no such user.
+            Err(_) => (
+                scram_keys::decoy_credential(mechanism, &token_fingerprint(&self.decoy_secret), id),
+                false,
+            ),
+        }
+    }
+
+    /// Returns a valid delegation token with its HMAC.
+    ///
+    /// # Errors
+    /// The reason why it is not valid.
+    pub(crate) fn delegation_token(
+        &self,
+        id: &str,
+        now: WallMs,
+    ) -> Result<(Arc<DelegationToken>, Bytes), String> {
+        let secret = self.settings.token_secret.as_ref();
+        let secret = secret.ok_or_else(|| {
+            format!("delegation tokens are disabled, because {TOKEN_SECRET_KEY} is not set")
+        })?;
+        let token = self.credentials.delegation_token(id)?;
+        if token.is_expired(now.0) {
+            return Err("the delegation token has expired".to_owned());
+        }
+        let hmac = token_hmac(secret, id);
+        if token_fingerprint(&hmac) != token.fingerprint {
+            return Err(format!(
+                "the delegation token was created with another {TOKEN_SECRET_KEY}"
+            ));
+        }
+        Ok((token, hmac))
     }
 
     /// Returns the reason why no token can be validated, while OAUTHBEARER is enabled and has had no keys.

@@ -1,4 +1,4 @@
-//! SASL authentication with PLAIN, SCRAM and OAUTHBEARER, for both sides.
+//! SASL authentication with PLAIN, SCRAM, OAUTHBEARER and GSSAPI, for both sides.
 //!
 //! `server` and `client` are the two sides, and `fetch` is the interface through which they get keys and tokens.
 //!
@@ -7,7 +7,9 @@
 
 mod client;
 mod credential_store;
+mod delegation_token;
 mod fetch;
+mod gssapi;
 mod jwks;
 mod jwks_refresh;
 mod jwt;
@@ -22,6 +24,7 @@ mod token_source;
 
 pub use client::{ClientExchange, SaslClient};
 pub use credential_store::CredentialProvider;
+pub use delegation_token::{token_fingerprint, token_hmac};
 pub use fetch::{FetchFn, FetchResult, FetchTarget};
 pub use outcome::{AuthenticatedUser, Refusal, SaslStep};
 pub use scram_keys::{derive_credential, generate_salt, salted_password, scram_keys};
@@ -32,3 +35,9 @@ pub use server_exchange::ServerExchange;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct SaslError(pub String);
+
+impl From<gssapi::GssError> for SaslError {
+    fn from(error: gssapi::GssError) -> Self {
+        Self(error.to_string())
+    }
+}

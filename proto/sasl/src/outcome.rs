@@ -11,6 +11,18 @@ pub struct AuthenticatedUser {
     pub principal: Principal,
     /// The expiry time of the user's token, if it has one.
     pub expires_at: Option<WallMs>,
+    /// The ID of the delegation token with which the user authenticated.
+    pub token_id: Option<String>,
+}
+
+impl AuthenticatedUser {
+    pub(crate) fn new(principal: Principal, expires_at: Option<WallMs>) -> Self {
+        Self {
+            principal,
+            expires_at,
+            token_id: None,
+        }
+    }
 }
 
 /// A failed authentication.

@@ -32,7 +32,7 @@ impl SaslServer {
     /// authentication fails until the JWKS arrives.
     ///
     /// # Errors
-    /// OAUTHBEARER is enabled without token validation settings.
+    /// OAUTHBEARER is enabled without token validation settings, or GSSAPI without its library or keys.
     pub fn open(
         settings: &SaslServerSettings,
         credentials: Arc<dyn CredentialProvider>,
@@ -68,15 +68,12 @@ impl SaslServer {
                 let derived = derive_credential(password, &stored.salt, stored.iterations, *mechanism);
                 constant_time_eq(&derived.stored_key, &stored.stored_key) && user_exists
             }
-            SaslMechanism::OauthBearer => false,
+            SaslMechanism::OauthBearer | SaslMechanism::Gssapi => false,
         };
         if !self.0.settings.mechanisms.iter().any(accepts) {
             return Err(format!("wrong password, or no user {}", user.escape_debug()));
         }
-        Ok(AuthenticatedUser {
-            principal: Principal::user(user),
-            expires_at: None,
-        })
+        Ok(AuthenticatedUser::new(Principal::user(user), None))
     }
 
     /// Checks a bearer token as OAUTHBEARER does.
@@ -85,10 +82,10 @@ impl SaslServer {
     /// The reason for the server's log.
     pub fn check_token(&self, token: &str, now: WallMs) -> Result<AuthenticatedUser, String> {
         let bearer = self.0.validate_token(token, now).map_err(|error| error.reason)?;
-        Ok(AuthenticatedUser {
-            principal: Principal::user(bearer.user),
-            expires_at: Some(bearer.expires_at),
-        })
+        Ok(AuthenticatedUser::new(
+            Principal::user(bearer.user),
+            Some(bearer.expires_at),
+        ))
     }
 
     /// Starts an exchange for a mechanism. Returns `None` if the mechanism is not enabled.

@@ -11,6 +11,7 @@ use metadata::principal::Principal;
 use metadata::security::ScramMechanism;
 
 use crate::credential_store::CredentialStore;
+use crate::gssapi::{AcceptStep, AcceptorExchange, GssError};
 use crate::outcome::{AuthenticatedUser, Refusal, SaslStep};
 use crate::scram::{ScramServer, parse_client_first};
 use crate::scram_keys::{constant_time_eq, random_string};
@@ -40,6 +41,7 @@ enum ExchangeState {
     },
     /// The error challenge was sent. The exchange fails when the client acknowledges it.
     TokenRejected(Box<Refusal>),
+    Kerberos(Box<AcceptorExchange>),
     Done,
 }
 
@@ -84,9 +86,20 @@ impl ServerExchange {
         let response = match (state, self.mechanism) {
             (ExchangeState::Initial, SaslMechanism::Plain) => self.handle_plain(token),
             (ExchangeState::Initial, SaslMechanism::Scram(mechanism)) => {
-                self.handle_scram_first(mechanism, token)
+                self.handle_scram_first(mechanism, token, now)
             }
             (ExchangeState::Initial, SaslMechanism::OauthBearer) => self.handle_oauthbearer(token, now),
+            (ExchangeState::Initial, SaslMechanism::Gssapi) => self.handle_ticket(token),
+            (ExchangeState::Kerberos(exchange), _) => self.continue_kerberos(exchange.evaluate(token)),
+            (
+                ExchangeState::Scram {
+                    challenge,
+                    user_exists,
+                },
+                _,
+            ) if challenge.is_token_auth() => {
+                self.handle_delegation_token(&challenge, user_exists, token, now)
+            }
             (ExchangeState::TokenRejected(refusal), _) => Err(*refusal),
             (
                 ExchangeState::Scram {
@@ -119,14 +132,20 @@ impl ServerExchange {
         Ok(authenticated_step(Vec::new(), message.user))
     }
 
-    fn handle_scram_first(&mut self, mechanism: ScramMechanism, token: &[u8]) -> Result<SaslStep, Refusal> {
+    fn handle_scram_first(
+        &mut self,
+        mechanism: ScramMechanism,
+        token: &[u8],
+        now: WallMs,
+    ) -> Result<SaslStep, Refusal> {
         let first = parse_client_first(token).map_err(|reason| self.malformed(reason))?;
         // Check this before any lookup, so that the error reveals nothing about which users exist.
         check_authzid(&first.authzid, &first.user)?;
-        if first.is_token_auth {
-            return Err(self.invalid_credentials("delegation tokens are not supported", Some(&first.user)));
-        }
-        let (credential, user_exists) = self.store.scram(&first.user, mechanism);
+        let (credential, user_exists) = if first.is_token_auth {
+            self.store.token_scram(&first.user, mechanism, now)
+        } else {
+            self.store.scram(&first.user, mechanism)
+        };
         let challenge = ScramServer::new(mechanism, credential, first, &random_string(&OsEntropy));
         let text = challenge.server_first().to_owned();
         self.state = ExchangeState::Scram {
@@ -153,15 +172,67 @@ impl ServerExchange {
         }
     }
 
+    fn handle_delegation_token(
+        &self,
+        challenge: &ScramServer,
+        was_valid: bool,
+        message: &[u8],
+        now: WallMs,
+    ) -> Result<SaslStep, Refusal> {
+        let id = challenge.user();
+        let reject = |reason: &str| self.invalid_credentials(reason, Some(id));
+        // The token may have been revoked since the first message.
+        let (token, _) = self
+            .store
+            .delegation_token(id, now)
+            .map_err(|reason| reject(&reason))?;
+        if !was_valid {
+            return Err(reject("the delegation token was not known yet"));
+        }
+        let proof = challenge.verify_client_final(message).map_err(reject)?;
+        let user = AuthenticatedUser {
+            principal: token.owner.clone(),
+            expires_at: Some(WallMs(token.expiry_ms)),
+            token_id: Some(id.to_owned()),
+        };
+        Ok(SaslStep::Authenticated(proof.into_bytes(), user))
+    }
+
+    fn handle_ticket(&mut self, token: &[u8]) -> Result<SaslStep, Refusal> {
+        let acceptor = self
+            .store
+            .kerberos
+            .as_ref()
+            .ok_or_else(|| self.malformed("GSSAPI has no keytab"))?;
+        // The keytab and the replay cache are files.
+        let step = task::block_in_place(|| acceptor.accept(token));
+        self.continue_kerberos(step)
+    }
+
+    fn continue_kerberos(&mut self, step: Result<AcceptStep, GssError>) -> Result<SaslStep, Refusal> {
+        match step {
+            Ok(AcceptStep::Challenge(challenge, exchange)) => {
+                self.state = ExchangeState::Kerberos(Box::new(exchange));
+                Ok(SaslStep::Challenge(challenge))
+            }
+            Ok(AcceptStep::Authenticated(user)) => Ok(authenticated_step(Vec::new(), &user.name)),
+            Err(error) => {
+                let mut refusal = self.malformed(&error.to_string());
+                if let Some(advice) = error.advice {
+                    refusal.client_message += &format!(": {advice}");
+                }
+                Err(refusal)
+            }
+        }
+    }
+
     fn handle_oauthbearer(&mut self, message: &[u8], now: WallMs) -> Result<SaslStep, Refusal> {
         let parsed = oauthbearer::parse(message).map_err(|reason| self.malformed(reason))?;
         match self.store.validate_token(parsed.token, now) {
             Ok(bearer) => {
                 check_token_authzid(parsed.authzid, &bearer.user)?;
-                let authenticated = AuthenticatedUser {
-                    principal: Principal::user(bearer.user),
-                    expires_at: Some(bearer.expires_at),
-                };
+                let authenticated =
+                    AuthenticatedUser::new(Principal::user(bearer.user), Some(bearer.expires_at));
                 Ok(SaslStep::Authenticated(Vec::new(), authenticated))
             }
             Err(error) => {
@@ -219,9 +290,6 @@ fn check_token_authzid(authzid: &str, user: &str) -> Result<(), Refusal> {
 }
 
 fn authenticated_step(final_message: Vec<u8>, user: &str) -> SaslStep {
-    let authenticated = AuthenticatedUser {
-        principal: Principal::user(user),
-        expires_at: None,
-    };
+    let authenticated = AuthenticatedUser::new(Principal::user(user), None);
     SaslStep::Authenticated(final_message, authenticated)
 }

@@ -2,6 +2,7 @@
 //!
 //! This module must not know an API or the shape of its error response.
 
+use audit::{AuditLog, Client, Event, Kind, Resource};
 use metadata::image::Image;
 use metadata::security::{AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
 use observe::{Denial, DenialLog};
@@ -21,16 +22,21 @@ pub trait Authorize {
     /// Returns the log of denied requests.
     fn denials(&self) -> &DenialLog;
 
+    /// Returns the audit log, and the client as it appears there.
+    fn audit(&self) -> (&AuditLog, Client<'_>);
+
     /// Returns true if the client may perform `operation` on the resource. A denial is counted and logged.
     fn authorize(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let is_allowed = self.authorize_quietly(operation, resource_type, name);
-        if !is_allowed {
+        if is_allowed {
+            self.record_access(operation, resource_type, name);
+        } else {
             self.record_denial(operation, resource_type, name);
         }
         is_allowed
     }
 
-    /// Like [`Self::authorize`], but a denial is not logged or counted. Use it to filter a response, or when another
+    /// Like [`Self::authorize`], but nothing is logged or counted. Use it to filter a response, or when another
     /// ACL may still allow the request.
     fn authorize_quietly(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         self.authorizer().is_none_or(|authorizer| {
@@ -50,15 +56,43 @@ pub trait Authorize {
         self.authorize_quietly(operation, ResourceType::Cluster, CLUSTER_NAME)
     }
 
+    /// Adds an allowed operation to the audit log, unless its topic does not exist.
+    fn record_access(&self, operation: Operation, resource_type: ResourceType, name: &str) {
+        let (log, client) = self.audit();
+        if log.is_enabled()
+            && (resource_type != ResourceType::Topic || self.image().topic_names.contains_key(name))
+        {
+            log.record_access(client, operation.name(), resource_type.name(), name);
+        }
+    }
+
     /// Counts and logs a denial.
     fn record_denial(&self, operation: Operation, resource_type: ResourceType, name: &str) {
-        let client = self.client();
-        self.denials().record(Denial {
-            principal: &client.principal.to_string(),
-            from: client.host,
-            operation: operation.name(),
-            resource_type: resource_type.name(),
-            name,
-        });
+        let (log, client) = self.audit();
+        record_denial(self.denials(), log, client, (operation, resource_type, name));
     }
+}
+
+/// Adds a denial to the metrics, the node's log and the audit log.
+pub fn record_denial(
+    denials: &DenialLog,
+    log: &AuditLog,
+    client: Client<'_>,
+    (operation, resource_type, name): (Operation, ResourceType, &str),
+) {
+    denials.record(Denial {
+        principal: &client.principal.to_string(),
+        from: client.host,
+        operation: operation.name(),
+        resource_type: resource_type.name(),
+        name,
+    });
+    log.record(|| {
+        Event::new(
+            Kind::Denial,
+            client,
+            operation.name(),
+            vec![Resource::new(resource_type.name(), &name)],
+        )
+    });
 }

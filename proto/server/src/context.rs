@@ -54,6 +54,11 @@ pub trait AdminContext: Authorize + Send + Sync + 'static {
     /// Records the name and the version of the client's library, from its ApiVersions request.
     fn set_client_software(&self, _name: &str, _version: &str) {}
 
+    /// Returns true if the client authenticated with a delegation token.
+    fn is_token_authenticated(&self) -> bool {
+        false
+    }
+
     /// Returns the cluster ID.
     fn cluster_id(&self) -> &str;
 
@@ -98,9 +103,18 @@ pub trait AdminContext: Authorize + Send + Sync + 'static {
 
     /// Returns the caller identity that the controller records with its decision, with a new request ID.
     fn caller(&self) -> v1::Caller {
-        let LocalNode { id, entropy, .. } = self.node();
+        let LocalNode {
+            id, entropy, config, ..
+        } = self.node();
         let client = self.client();
+        let has_policies = !self.image().security.policies.is_empty();
         v1::Caller {
+            topic_defaults: has_policies.then(|| v1::TopicDefaults {
+                entries: config
+                    .topic_defaults()
+                    .map(|(key, value)| format!("{key}={value}"))
+                    .collect(),
+            }),
             principal: client.principal.to_string(),
             client_id: self.client_id().to_owned(),
             client_host: client.host.to_string(),

@@ -5,8 +5,9 @@ use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::admin_server::Admin;
 use millrace_proto::v1::{
     AllocateProducerIdsReply, AllocateProducerIdsRequest, AlterClientQuotasReply, AlterClientQuotasRequest,
-    AlterConfigsReply, AlterConfigsRequest, AlterMirrorReply, AlterMirrorRequest, AlterPartitionReply,
-    AlterPartitionRequest, AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest,
+    AlterConfigsReply, AlterConfigsRequest, AlterDelegationTokenReply, AlterDelegationTokenRequest,
+    AlterMirrorReply, AlterMirrorRequest, AlterPartitionReply, AlterPartitionRequest, AlterPolicyReply,
+    AlterPolicyRequest, AlterUserScramCredentialsReply, AlterUserScramCredentialsRequest,
     AssignDirectoriesReply, AssignDirectoriesRequest, ChangeVoterReply, ChangeVoterRequest,
     CommitRemoteReply, CommitRemoteRequest, CreateAclsReply, CreateAclsRequest, CreatePartitionsReply,
     CreatePartitionsRequest, CreateTopicsReply, CreateTopicsRequest, DeleteAclsReply, DeleteAclsRequest,
@@ -120,6 +121,12 @@ command!(
 command!(AlterPartitionRequest, AlterPartitionReply, alter_partition);
 command!(ReportLoadRequest, ReportLoadReply, report_load);
 command!(AlterMirrorRequest, AlterMirrorReply, alter_mirror);
+command!(AlterPolicyRequest, AlterPolicyReply, alter_policy);
+command!(
+    AlterDelegationTokenRequest,
+    AlterDelegationTokenReply,
+    alter_delegation_token
+);
 command!(CommitRemoteRequest, CommitRemoteReply, commit_remote);
 command!(
     AllocateProducerIdsRequest,

@@ -20,5 +20,5 @@ pub mod security;
 pub mod topic_names;
 pub mod topics;
 
-pub use authorize::Authorize;
+pub use authorize::{Authorize, record_denial};
 pub use context::{AdminContext, ErrorResponse, LocalNode, NodeRole, wait_until_applied};

@@ -18,6 +18,7 @@ mod diskless;
 mod groups;
 mod image;
 mod installed_tools;
+mod kerberos;
 mod kills;
 mod membership;
 mod metrics;

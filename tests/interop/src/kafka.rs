@@ -66,6 +66,10 @@ const TOOLS: &[(&str, &str)] = &[
     ("kafka-cluster", "org.apache.kafka.tools.ClusterTool"),
     ("kafka-dump-log", "org.apache.kafka.tools.DumpLogSegments"),
     ("kafka-configs", "org.apache.kafka.tools.ConfigCommand"),
+    (
+        "kafka-delegation-tokens",
+        "org.apache.kafka.tools.DelegationTokenCommand",
+    ),
     ("kafka-acls", "org.apache.kafka.tools.AclCommand"),
     ("kafka-transactions", "org.apache.kafka.tools.TransactionsCommand"),
     ("kafka-features", "org.apache.kafka.tools.FeatureCommand"),

@@ -12,6 +12,7 @@ pub mod consumers;
 pub mod gcs;
 pub mod kafka;
 pub mod kcat;
+pub mod kdc;
 pub mod librdkafka;
 pub mod load;
 pub mod minio;

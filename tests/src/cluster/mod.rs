@@ -124,6 +124,15 @@ impl ClusterBuilder {
         self
     }
 
+    /// Gives every broker a `SASL_PLAINTEXT` listener, in a cluster without TLS.
+    pub fn sasl_plaintext(mut self) -> ClusterBuilder {
+        self.defaults.listeners.push("SASL_PLAINTEXT");
+        self.set(
+            "listener.security.protocol.map",
+            "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
+        )
+    }
+
     /// Starts all nodes and waits until every broker knows every broker.
     pub fn start(self) -> Result<Cluster> {
         let mut cluster = self.prepare()?;
@@ -314,7 +323,8 @@ impl Cluster {
         [plain, over_tls].map(|client_config| client_config.with_sasl(credentials))
     }
 
-    fn listener_addresses(&self, listener: &str) -> String {
+    /// Returns the addresses of an additional listener on all brokers.
+    pub fn listener_addresses(&self, listener: &str) -> String {
         let ports = self.nodes.values().flat_map(|node| &node.listener_ports);
         let ports = ports.filter(|(name, _)| *name == listener);
         let ports: Vec<String> = ports.map(|(_, port)| format!("127.0.0.1:{port}")).collect();

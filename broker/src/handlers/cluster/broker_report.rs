@@ -6,7 +6,7 @@ use server::cluster::describe_quorum;
 use server::{AdminContext as _, Authorize as _};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
-use super::{client_report, schema_calls};
+use super::{client_report, policy_report, schema_calls};
 use crate::handlers::context::RequestContext;
 use crate::mirror::report::{self, Detail};
 use crate::mirror::sync::{self, Trigger};
@@ -27,8 +27,20 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
     if !request.include_broker_report || !ctx.authorize_cluster_quietly(Operation::Describe) {
         return describe_quorum::handle(ctx, request).await;
     }
+    let report = if request.include_policies {
+        let policies =
+            task::run_blocking(move || policy_report::describe(&ctx, &request.proposed_policy)).await;
+        // An empty report would look like none.
+        v1::BrokerReport {
+            policies,
+            release: millrace_proto::RELEASE.to_owned(),
+            ..Default::default()
+        }
+    } else {
+        broker_report(&ctx, &request).await
+    };
     DescribeQuorumResponse {
-        broker_report: broker_report(&ctx, &request).await.encode_to_vec().into(),
+        broker_report: report.encode_to_vec().into(),
         ..Default::default()
     }
 }
@@ -42,6 +54,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
     v1::BrokerReport {
         outages,
         outage_count,
+        policies: Vec::new(),
         unusable_replicas: ctx.node.unusable_replicas().into_iter().map(Into::into).collect(),
         shortfall: ctx.node.health.shortfall(),
         losses: millrace_proto::convert::losses(&ctx.image)
@@ -60,6 +73,7 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         release: millrace_proto::RELEASE.to_owned(),
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
+        audit_problem: ctx.node.metrics.audit.problem(),
         tiering_problems: tiering_problems(ctx).await,
         paused_retention: paused_retention(ctx),
         coordinator_problems: ctx.node.health.damaged_records.problems(),

@@ -5,4 +5,5 @@ pub mod broker_report;
 mod client_report;
 pub mod describe_cluster;
 pub mod describe_log_dirs;
+mod policy_report;
 mod schema_calls;

@@ -107,7 +107,9 @@ fn resolve_session(
         SessionRequest::Create { .. } => ctx.node.entropy.below(1 << 31) as i32,
         SessionRequest::Sessionless { .. } | SessionRequest::Incremental { .. } => 0,
     };
-    let CacheVersion { acls_offset, peer } = ctx.cache_version();
+    let CacheVersion {
+        acls_offset, peer, ..
+    } = ctx.cache_version();
     let rack = request.rack_id.clone();
     let is_valid = validate_params(request).is_none();
     let scope = ReadScope {

@@ -15,6 +15,7 @@ use broker_storage::partition_handle::PartitionUnavailable;
 use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
 use metadata::image::Topic;
+use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::schema_registry::protection_message;
 use metadata::security::{Operation, ResourceType};
 use partition_log::{AppendOrigin, ProduceVersionLimits, TxnAppend, VerificationGuard, check_payload};
@@ -280,13 +281,20 @@ fn authorize_transactional(ctx: &RequestContext, request: &ProduceRequest) -> bo
 }
 
 /// Returns true if the client may write to the topic. An unknown topic ID has no name to authorize, so it passes.
-/// Brokers write to dead-letter topics.
+/// Brokers write to dead-letter topics, and no one else writes to the audit topic.
 fn authorize_write(ctx: &RequestContext, topic: &TopicProduceData) -> bool {
     let name = match resolve_topic(ctx, topic) {
         Some(found) => &found.name,
         None if TOPIC_IDS_MIN_VERSION <= ctx.version.0 => return true,
         None => &topic.name,
     };
+    if name == AUDIT_TOPIC {
+        let is_broker = ctx.is_broker_client() && *ctx.listener == *ctx.node.settings.inter_broker_listener;
+        if !is_broker {
+            ctx.record_denial(Operation::Write, ResourceType::Topic, name);
+        }
+        return is_broker;
+    }
     (ctx.is_broker_client() && is_dead_letter_topic(&ctx.image, name))
         || ctx.authorize_topic(Operation::Write, name)
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use ids::{TopicId, Uuid};
 use metadata::image::{Partition, Topic};
+use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::security::{Operation, ResourceType};
 use server::{AdminContext as _, Authorize as _, ErrorResponse, authorized_operations, topic_names};
 use wire::ErrorCode;
@@ -160,14 +161,29 @@ fn by_name(
         let valid = creatable
             .iter()
             .copied()
-            .filter(|name| topic_names::is_valid(name));
+            .filter(|name| topic_names::is_valid(name) && *name != AUDIT_TOPIC);
         auto_create::create_topics(&ctx.node, ctx.caller(), valid, ctx.find_reserved());
         missing = creatable;
         unauthorized.extend(not_creatable);
     }
-    responses.extend(missing.into_iter().map(|name| unknown_topic(ctx, request, name)));
+    for name in missing {
+        let mut response = unknown_topic(ctx, request, name);
+        if create && breaks_policy(ctx, name) {
+            response.error_code = ErrorCode::POLICY_VIOLATION;
+        }
+        responses.push(response);
+    }
     responses.extend(unauthorized.into_iter().map(unauthorized_topic));
     responses
+}
+
+/// No client waits for an automatic creation, so it learns of the rejection with its next request.
+fn breaks_policy(ctx: &RequestContext, name: &str) -> bool {
+    !ctx.image.security.policies.is_empty()
+        && ctx
+            .node
+            .auto_creations
+            .has_policy_violation(name, ctx.peer.principal.to_string(), ctx.node.now())
 }
 
 fn unknown_topic(ctx: &RequestContext, request: &MetadataRequest, name: &str) -> MetadataResponseTopic {

@@ -37,8 +37,9 @@ pub use reassignment::{AlterPartitionReassignments, Reassignment};
 pub use restart::{AcquireRestartLease, LeaseDenial, VoterHealth};
 pub use rollback::{AcceptRollback, AcknowledgeLosses, AdoptionPolicy, RejoinBroker};
 pub use security::{
-    AclDeletion, AlterClientQuotas, AlterUserScramCredentials, CreateAcls, DeleteAcls, QuotaAlteration,
-    QuotaOp, QuotaOutcome, RawAcl, RawQuotaEntity, ScramOutcome, ScramUpsertion,
+    AclDeletion, AlterClientQuotas, AlterDelegationToken, AlterPolicy, AlterUserScramCredentials, CreateAcls,
+    DeleteAcls, NewToken, QuotaAlteration, QuotaOp, QuotaOutcome, RawAcl, RawQuotaEntity, ScramOutcome,
+    ScramUpsertion, TokenAction,
 };
 pub use topics::{
     CreatePartitions, CreatePartitionsOutcome, CreateTopicResult, CreateTopics, CreatedTopic,
@@ -102,6 +103,12 @@ pub enum Command {
     AlterClientQuotas(AlterClientQuotas),
     /// Changes SCRAM credentials (R4.40).
     AlterUserScramCredentials(AlterUserScramCredentials),
+    /// Creates, renews or expires a delegation token (R4.60).
+    AlterDelegationToken(AlterDelegationToken),
+    /// Removes expired delegation tokens.
+    RemoveExpiredTokens,
+    /// Sets or deletes a policy.
+    AlterPolicy(AlterPolicy),
     /// Starts or cancels partition reassignments (R3.60).
     AlterPartitionReassignments(AlterPartitionReassignments),
     /// Unregisters a broker (R1.40).
@@ -216,6 +223,11 @@ pub enum Reply {
     MirrorFollowed(Vec<(String, Refusal)>),
     /// The settings by which the broker reports its load.
     LoadReported(BalancerSettings),
+    /// The times of a delegation token after the change.
+    TokenAltered {
+        expiry_ms: i64,
+        max_ms: i64,
+    },
     /// Success, with no data.
     Done,
 }

@@ -1,6 +1,10 @@
-//! Commands that change ACLs, quotas and credentials.
+//! Commands that change ACLs, quotas, credentials and policies.
 
+use std::sync::Arc;
+
+use metadata::principal::Principal;
 use metadata::security::{Acl, AclFilter, Rate, ScramCredential};
+use metadata::topic_policy::Policy;
 
 use crate::refusal::Refusal;
 
@@ -94,4 +98,47 @@ pub struct ScramUpsertion {
 pub struct ScramOutcome {
     pub user: String,
     pub refusal: Option<Refusal>,
+}
+
+/// A request to set or delete a policy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlterPolicy {
+    pub name: String,
+    /// `None` deletes it.
+    pub policy: Option<Arc<Policy>>,
+    pub validate_only: bool,
+}
+
+/// A request for a delegation token (R4.60).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct AlterDelegationToken {
+    /// The hash of the token's HMAC.
+    pub fingerprint: Vec<u8>,
+    /// The time of the request, so that a retry gets the same result.
+    pub now_ms: i64,
+    pub action: TokenAction,
+}
+
+/// A change to a delegation token.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TokenAction {
+    Create(NewToken),
+    /// A period that is not positive stands for the longest one.
+    Renew {
+        period_ms: i64,
+    },
+    /// A negative period removes the token.
+    Expire {
+        period_ms: i64,
+    },
+}
+
+/// A delegation token to create.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NewToken {
+    pub id: String,
+    pub owner: Principal,
+    pub renewers: Vec<Principal>,
+    /// A lifetime that is not positive stands for the longest one.
+    pub max_lifetime_ms: i64,
 }

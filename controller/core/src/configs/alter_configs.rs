@@ -21,6 +21,7 @@ use crate::decision::{Decision, DecisionContext};
 use crate::election_config::{UNCLEAN_LEADER_ELECTION_ENABLE, is_elr_enabled};
 use crate::features::gate;
 use crate::leaders::broker_changes;
+use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
 use crate::remote;
 use crate::schema_registry;
@@ -38,13 +39,14 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterConfigs) -> Result<De
     let duplicates = duplicate_resources(&command.resources);
     let mut records = Vec::new();
     let mut refusals = Vec::new();
+    let mut policies = PolicyEnforcer::new(context);
     for alteration in &command.resources {
         let result = if duplicates.contains(&alteration.resource) {
             Err(Refusal::InvalidRequest(
                 "the resource appears twice in the request".to_owned(),
             ))
         } else {
-            alter_one(context, command, alteration)
+            alter_one(context, command, alteration, &mut policies)
         };
         refusals.push(match result {
             Ok(new) => {
@@ -75,6 +77,7 @@ fn alter_one(
     context: &DecisionContext<'_>,
     command: &AlterConfigs,
     alteration: &ConfigAlteration,
+    policies: &mut PolicyEnforcer<'_>,
 ) -> Result<Vec<Record>, Refusal> {
     let resource = &alteration.resource;
     authorize(context, resource)?;
@@ -122,6 +125,7 @@ fn alter_one(
     if changed.keys().any(|key| *key == MIN_ISR_CONFIG) {
         records.extend(clear_elr_record(context.image, resource));
     }
+    policies.admit_configs(resource, after)?;
     Ok(records)
 }
 

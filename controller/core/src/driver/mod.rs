@@ -101,6 +101,7 @@ pub struct Driver {
     deferred_changed_at: Moment,
     deferred_tried_at: Moment,
     restarts_checked_at: Moment,
+    tokens_checked_at: Moment,
     diskless: DisklessTimers,
     balancer: BalancerState,
     last_tick: Option<Moment>,
@@ -178,6 +179,7 @@ impl Driver {
             deferred_changed_at: Moment::default(),
             deferred_tried_at: Moment::default(),
             restarts_checked_at: Moment::default(),
+            tokens_checked_at: Moment::default(),
             diskless: DisklessTimers::default(),
             balancer: BalancerState::default(),
             last_tick: None,
@@ -345,6 +347,7 @@ impl Driver {
             self.elect_unclean_leaders(now, effects);
         }
         self.check_restarts(now, effects);
+        self.remove_expired_tokens(now, effects);
         self.place_diskless_leaders(now, effects);
         self.elect_preferred_leaders(now, effects);
         self.start_balancer_round(now, effects);

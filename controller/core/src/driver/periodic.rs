@@ -121,6 +121,21 @@ impl Driver {
         }
     }
 
+    pub(super) fn remove_expired_tokens(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        if self.decided.security.tokens.is_empty() {
+            return;
+        }
+        if self
+            .settings
+            .node
+            .millis("delegation.token.expiry.check.interval.ms")
+            <= now.at.since(self.tokens_checked_at)
+        {
+            self.tokens_checked_at = now.at;
+            self.run_internal_command(now, &Command::RemoveExpiredTokens, String::new(), effects);
+        }
+    }
+
     /// Places diskless leaders after each change of the metadata, and balances them after brokers have joined.
     pub(super) fn place_diskless_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let image = &self.decided;

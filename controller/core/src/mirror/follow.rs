@@ -222,8 +222,17 @@ impl Follower<'_> {
             strict_quota: false,
             entropy: self.entropy,
         };
+        // The topics of this batch count towards the total partitions of a policy.
+        let mut image = self.context.image.clone();
+        image
+            .replay_all(&self.records)
+            .map_err(|error| Refusal::DecisionFailed(error.to_string()))?;
+        let context = DecisionContext {
+            image: &image,
+            ..*self.context
+        };
         if let Reply::PartitionsCreated(results) =
-            self.take_reply(create_partitions::create(self.context, &request)?)
+            self.take_reply(create_partitions::create(&context, &request)?)
         {
             self.failures.extend(
                 results

@@ -11,6 +11,7 @@ use metadata::security::Operation;
 
 use crate::decision::{Decision, DecisionContext};
 use crate::features::gate;
+use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
 
 pub use admin::pause_all;
@@ -27,6 +28,9 @@ pub fn alter(
     // A mirror creates topics and ACLs on its own, so it needs the permission that changes ACLs.
     context.authorize_cluster(Operation::Alter)?;
     gate::require_levels(context.image, &[RequiredLevel::FOR_MIRRORS])?;
+    if matches!(command.action, MirrorAction::Create(_) | MirrorAction::Update(_)) {
+        PolicyEnforcer::new(context).check_mirror()?;
+    }
     let name = command.mirror.as_str();
     if let MirrorAction::Create(settings) = &command.action {
         return admin::create(context, command, settings);

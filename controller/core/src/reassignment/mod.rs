@@ -19,6 +19,7 @@ use crate::election_config::{
     ElectionConfig, ElectionConfigCache, UNCLEAN_LEADER_ELECTION_ENABLE, UncleanPolicy, is_elr_enabled,
 };
 use crate::leaders::election::PartitionChangeBuilder;
+use crate::policies::PolicyEnforcer;
 use crate::refusal::{PartitionName, Refusal};
 use crate::time::check_timeout;
 use crate::topics::replicas::{diskless_leader, invalid_replicas_reason};
@@ -39,6 +40,7 @@ pub fn alter(
         rules: ElectionConfigCache::new(context.image, context.settings),
         directories: DirectoryAssigner::new(context.image),
         keep_replication_factor: command.keep_replication_factor,
+        policies: PolicyEnforcer::new(context),
         records: Vec::new(),
     };
     let refusals = command
@@ -59,6 +61,7 @@ struct ReassignmentPlanner<'a> {
     rules: ElectionConfigCache<'a>,
     directories: DirectoryAssigner<'a>,
     keep_replication_factor: bool,
+    policies: PolicyEnforcer<'a>,
     records: Vec<Record>,
 }
 
@@ -93,9 +96,18 @@ impl ReassignmentPlanner<'_> {
                 self.validate_target(current, target)?;
                 // An empty replica must not be elected just because it was added.
                 let unclean = UncleanPolicy::Forbidden;
-                PartitionChangeBuilder::new(id, current, &self.after, ElectionConfig { unclean, ..config })
-                    .with_target_replicas(target, |broker| self.directories.assign(broker))
-                    .build()
+                let change = PartitionChangeBuilder::new(
+                    id,
+                    current,
+                    &self.after,
+                    ElectionConfig { unclean, ..config },
+                )
+                .with_target_replicas(target, |broker| self.directories.assign(broker))
+                .build();
+                if let Some(change) = &change {
+                    self.check_policies(&topic.name, current, change)?;
+                }
+                change
             }
         };
         self.add(changed.map(Record::PartitionChanged));
@@ -157,6 +169,32 @@ impl ReassignmentPlanner<'_> {
                 .unwrap_or(requested)
         };
         Ok(handover_records([(id, Some(handover))]))
+    }
+
+    /// Checks the number of replicas after the reassignment completes, and after it is cancelled.
+    fn check_policies(
+        &self,
+        topic: &str,
+        current: &Partition,
+        change: &PartitionChanged,
+    ) -> Result<(), Refusal> {
+        let before = [&current.removing_replicas, &current.adding_replicas]
+            .map(|dropped| current.replicas.len() - dropped.len());
+        let replicas = change.replicas.as_ref().unwrap_or(&current.replicas);
+        let removing = change
+            .removing_replicas
+            .as_ref()
+            .unwrap_or(&current.removing_replicas);
+        let adding = change
+            .adding_replicas
+            .as_ref()
+            .unwrap_or(&current.adding_replicas);
+        for factor in [replicas.len() - removing.len(), replicas.len() - adding.len()] {
+            if !before.contains(&factor) {
+                self.policies.check_replication_factor(topic, factor)?;
+            }
+        }
+        Ok(())
     }
 
     fn validate_target(&self, current: &Partition, target: &[BrokerId]) -> Result<(), Refusal> {

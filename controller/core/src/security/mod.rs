@@ -5,6 +5,7 @@
 pub mod alter_client_quotas;
 pub mod alter_user_scram_credentials;
 pub mod create_acls;
+pub mod delegation_tokens;
 pub mod delete_acls;
 
 use metadata::security::Operation;

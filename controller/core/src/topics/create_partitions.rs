@@ -13,6 +13,7 @@ use crate::command::{CreatePartitions, CreatePartitionsOutcome, NewPartitions, R
 use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
 use crate::mutation_quota::QuotaUsage;
+use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;
 use crate::schema_registry;
@@ -50,11 +51,19 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
     };
     let mut outcomes: Vec<CreatePartitionsOutcome> = repeated.iter().map(duplicate_outcome).collect();
     let mut records = Vec::new();
+    let mut policies = PolicyEnforcer::new(context);
     for topic in unique {
         let result = match (authorize(topic), &too_many) {
             (Err(refusal), _) => Err(refusal),
             (_, Some(refusal)) => Err(refusal.clone()),
-            (Ok(()), None) => add_partitions(image, topic, &mut rng, &mut directories, &mut usage),
+            (Ok(()), None) => add_partitions(
+                image,
+                topic,
+                &mut rng,
+                &mut directories,
+                &mut usage,
+                &mut policies,
+            ),
         };
         let error = match result {
             Ok(new_records) => {
@@ -111,6 +120,7 @@ fn add_partitions(
     rng: &mut SeededRng,
     directories: &mut DirectoryAssigner<'_>,
     usage: &mut QuotaUsage,
+    policies: &mut PolicyEnforcer<'_>,
 ) -> Result<Vec<Record>, Refusal> {
     let topic = image
         .topic_by_name(&requested.name)
@@ -134,8 +144,11 @@ fn add_partitions(
         None => place(image, additional, replication_factor(topic), rng)?,
         Some(manual) => manual_assignment(image, manual, current, additional, topic)?,
     };
+    let factor = (!image.is_diskless(topic.id)).then_some(replicas[0].len());
+    policies.check_growth(&topic.name, topic.partitions.len(), additional, factor)?;
     // Acquire the quota last, so that only logged changes are charged and a retry gets the same result.
     usage.acquire(additional)?;
+    policies.add_partitions(&topic.name, additional);
     let created = replicas.into_iter().zip(current..).map(|(replicas, index)| {
         let partition = PartitionId {
             topic: topic.id,

@@ -20,6 +20,7 @@ use crate::decision::{Decision, DecisionContext};
 use crate::directories::DirectoryAssigner;
 use crate::features::gate;
 use crate::mutation_quota::QuotaUsage;
+use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
 use crate::remote;
 use crate::rng::SeededRng;
@@ -38,6 +39,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
     let mut rng = SeededRng::from_seed(command.entropy);
     let mut directories = DirectoryAssigner::new(context.image);
     let mut placer = None;
+    let mut policies = PolicyEnforcer::new(context);
     let normalised = NormalisedNames::from_image(context.image);
     let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
     let can_create_any = context.authorize_cluster(Operation::Create).is_ok();
@@ -56,16 +58,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
         .collect();
     let too_many = check_total_partitions(context, &allowed);
     let mut usage = context.mutation_quota.start(command.strict_quota);
-    let mut results: Vec<CreateTopicResult> = repeated
-        .into_iter()
-        .map(|topic| CreateTopicResult {
-            name: topic.name.clone(),
-            result: Err(Refusal::InvalidRequest(format!(
-                "topic {:?} appears twice in the request",
-                topic.name
-            ))),
-        })
-        .collect();
+    let mut results: Vec<CreateTopicResult> = repeated.into_iter().map(duplicate_result).collect();
     let mut records = Vec::new();
     for topic in unique {
         let created = match (authorize(topic), &too_many) {
@@ -81,6 +74,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
                 &mut rng,
                 (&mut directories, &mut placer),
                 &mut usage,
+                &mut policies,
             ),
         };
         let result = created.map(|(created, new_records)| {
@@ -102,6 +96,16 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
     Ok(decision.with_quota_usage(&usage))
 }
 
+fn duplicate_result(topic: &NewTopic) -> CreateTopicResult {
+    CreateTopicResult {
+        name: topic.name.clone(),
+        result: Err(Refusal::InvalidRequest(format!(
+            "topic {:?} appears twice in the request",
+            topic.name
+        ))),
+    }
+}
+
 /// Checks the partition limit per request (R2.2), which takes precedence over per-topic checks.
 fn check_total_partitions(context: &DecisionContext<'_>, topics: &[&NewTopic]) -> Option<Refusal> {
     let default = i64::from(context.settings.topics.partitions);
@@ -121,6 +125,7 @@ fn create_one<'a>(
     rng: &mut SeededRng,
     (directories, placer): (&mut DirectoryAssigner<'_>, &mut Option<LeaderPlacer<'a>>),
     usage: &mut QuotaUsage,
+    policies: &mut PolicyEnforcer<'_>,
 ) -> Result<(CreatedTopic, Vec<Record>), Refusal> {
     let image = context.image;
     if image.topic_names.contains_key(&topic.name) {
@@ -151,7 +156,10 @@ fn create_one<'a>(
     } else {
         manual_assignment(image, topic, diskless_id.is_some())?
     };
+    let factor = diskless_id.is_none().then_some(replicas[0].len());
+    policies.check_creation(&topic.name, replicas.len(), factor, &configs)?;
     usage.acquire(replicas.len())?;
+    policies.add_partitions(&topic.name, replicas.len());
     let id = diskless_id.unwrap_or_else(|| new_topic_id(image, rng));
     let result = CreatedTopic {
         topic: id,

@@ -24,12 +24,13 @@ const KEYS: &[(&str, &str)] = &[
     ("super.users", "User:root"),
 ];
 
-fn user(name: &str) -> Requester {
+pub fn user(name: &str) -> Requester {
     Requester {
         principal: Principal::user(name),
         host: [127, 0, 0, 1].into(),
         client_id: String::new(),
         broker_authorizer: None,
+        topic_defaults: None,
     }
 }
 

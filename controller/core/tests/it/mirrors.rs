@@ -1,6 +1,6 @@
 //! The decisions about mirrors that their end-to-end tests cannot reach.
 
-use controller_core::command::{Command, Reply};
+use controller_core::command::{AlterPolicy, Command, Reply};
 use controller_core::refusal::Refusal;
 use ids::{LeaderEpoch, TopicId, Uuid};
 use metadata::config::Secret;
@@ -9,8 +9,11 @@ use metadata::mirror::{
     MirrorAction, MirrorCommand, MirrorSettings, MirrorState, Promotion, SourceChanges, SourceTopic,
     StopCause,
 };
+use metadata::principal::Principal;
 use metadata::snapshot::{SnapshotHeader, snapshot_records};
+use metadata::topic_policy::{ConfigLimit, Policy};
 
+use crate::authorization::user;
 use crate::fixture::{Fixture, settings};
 use crate::remote::downgrade;
 use crate::rollback::{create, first_partition, state};
@@ -136,7 +139,7 @@ fn a_promotion_drops_the_secrets_and_a_mirror_blocks_even_an_unsafe_downgrade() 
     };
     assert!(has_password(&cluster) && !format!("{:?}", cluster.image()).contains("horse"));
     assert!(format!("{:?}", downgrade(&mut cluster)).contains("mirror"));
-    assert_eq!(cluster.image().features["millrace.version"], 14);
+    assert_eq!(cluster.image().features["millrace.version"], 15);
 
     alter(&mut cluster, MirrorAction::SetState(MirrorState::Promoted)).unwrap();
 
@@ -189,4 +192,59 @@ fn a_stale_partition_blocks_a_promotion_without_force_until_it_is_copied_again()
     );
     assert!(epoch < mirrors.recopies[&id].leader_epoch);
     assert_eq!(mirrors.promotions["m"].offsets[&id.topic], [Some(ids::Offset(8))]);
+}
+
+#[test]
+fn policy_of_a_tenant_limits_all_changes_of_one_batch_together() {
+    let mut cluster = cluster();
+    let policy = Policy {
+        principals: vec![Principal::user("ann")],
+        names: Some("orders.*".to_owned()),
+        total_partitions: Some(4),
+        configs: [(
+            "cleanup.policy".to_owned(),
+            ConfigLimit::OneOf(vec!["delete".to_owned()]),
+        )]
+        .into(),
+        ..Policy::default()
+    };
+    let set = AlterPolicy {
+        name: "tenant".to_owned(),
+        policy: Some(policy.into()),
+        validate_only: false,
+    };
+    cluster.call(Command::AlterPolicy(set)).unwrap();
+    let topics =
+        [("orders", 70, "compact"), ("orders-2", 71, "delete")].map(|(name, id, cleanup)| SourceTopic {
+            name: name.to_owned(),
+            id: Some(TopicId(Uuid(id))),
+            partitions: 3,
+            replication_factor: 3,
+            configs: vec![("cleanup.policy".to_owned(), Some(cleanup.to_owned()))],
+        });
+
+    let reply = alter(
+        &mut cluster,
+        MirrorAction::Follow(SourceChanges {
+            topics: topics.into(),
+            ..SourceChanges::default()
+        }),
+    );
+
+    let reply = format!("{reply:?}");
+    assert!(
+        reply.contains("4 are in use") && reply.contains("must be delete"),
+        "{reply}"
+    );
+    assert_eq!(
+        ["orders", "orders-2"].map(|topic| partition_count(&cluster, topic)),
+        [1, 3]
+    );
+    let command = Box::new(MirrorCommand {
+        mirror: "m".to_owned(),
+        source_cluster_id: String::new(),
+        action: MirrorAction::Update(MirrorSettings::default()),
+    });
+    let updated = cluster.call_as(&user("ann"), Command::AlterMirror { command, entropy: 0 });
+    assert!(matches!(updated, Err(Refusal::PolicyViolation(_))));
 }

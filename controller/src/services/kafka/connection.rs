@@ -3,6 +3,7 @@
 use std::io;
 use std::sync::Arc;
 
+use audit::Event;
 use bytes::Bytes;
 use metadata::principal::Principal;
 use metadata::security::Authorizer;
@@ -18,7 +19,7 @@ use wire::{ApiKey, Encoded, Reader, RequestHeader, frame};
 
 use super::context::{KafkaSettings, RequestContext};
 use super::dispatch;
-use crate::services::context::ServiceContext;
+use crate::services::context::{AUDIT_SERVICE, ServiceContext};
 
 /// The maximum number of authenticated Kafka clients per listener, so that tools cannot take the file descriptors and
 /// the memory that the quorum needs.
@@ -143,11 +144,18 @@ impl Connection<'_> {
         let previous = self.session.map(|session| Authenticated {
             principal: self.principal.clone(),
             session,
+            token_id: None,
         });
+        let host = self.stream.caller.address.ip();
         let exchange = SaslExchange::new(server, self.services.clock.as_ref(), previous);
         let handshakes = self.authenticator.pending_handshakes();
         match handshakes.run(exchange.run(self, first)).await?? {
-            Ok(Authenticated { principal, session }) => {
+            Ok(Authenticated {
+                principal, session, ..
+            }) => {
+                self.services.audit.record(|| {
+                    Event::authenticated(AUDIT_SERVICE, host, &principal, session.mechanism.name())
+                });
                 self.principal = principal;
                 self.session = Some(session);
                 Ok(())
@@ -155,7 +163,11 @@ impl Connection<'_> {
             Err(AuthFailure {
                 response,
                 reason: AuthFailureReason::Rejected(kind, detail),
+                user,
             }) => {
+                self.services
+                    .audit
+                    .record(|| Event::rejected(AUDIT_SERVICE, host, user.as_deref(), &detail));
                 // The delay slows down password guessing (S-3). The client may disconnect meanwhile.
                 let delayed = async {
                     tokio::time::sleep(server.settings().failure_delay).await;

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::{AuditLog, Client};
 use ids::{BrokerId, MetadataOffset};
 use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::image::Image;
@@ -17,7 +18,7 @@ use tokio::sync::watch;
 use wire::{ApiVersion, RequestHeader};
 
 use crate::services::admin::AdminService;
-use crate::services::context::ServiceContext;
+use crate::services::context::{AUDIT_SERVICE, ServiceContext};
 use crate::services::follow;
 
 /// The settings that the Kafka APIs need.
@@ -79,6 +80,16 @@ impl Authorize for RequestContext {
 
     fn denials(&self) -> &DenialLog {
         &self.services.denials
+    }
+
+    fn audit(&self) -> (&AuditLog, Client<'_>) {
+        let client = Client {
+            principal: &self.principal,
+            host: self.host,
+            client_id: self.client_id(),
+            service: AUDIT_SERVICE,
+        };
+        (&self.services.audit, client)
     }
 }
 

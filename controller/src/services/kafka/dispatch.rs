@@ -3,6 +3,7 @@
 use std::future::ready;
 use std::panic::AssertUnwindSafe;
 
+use audit::AdminRequest;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use server::cluster::{api_versions, describe_quorum, unregister_broker, update_features, voters};
@@ -17,11 +18,7 @@ use server::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics, elect_leaders,
     list_partition_reassignments,
 };
-use server::{ErrorResponse, errors};
-use wire::messages::{
-    CreateDelegationTokenRequest, DescribeDelegationTokenRequest, ExpireDelegationTokenRequest,
-    RenewDelegationTokenRequest,
-};
+use server::{Authorize as _, ErrorResponse, errors};
 use wire::{ApiKey, Encoded, Reader};
 
 use super::context::RequestContext;
@@ -45,10 +42,10 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::AlterConfigs, |raw| raw.run_async(alter_configs::handle)),
     (ApiKey::SaslAuthenticate, |raw| raw.run_sync(sasl_authenticate::handle)),
     (ApiKey::CreatePartitions, |raw| raw.run_async(create_partitions::handle)),
-    (ApiKey::CreateDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, CreateDelegationTokenRequest>)),
-    (ApiKey::RenewDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, RenewDelegationTokenRequest>)),
-    (ApiKey::ExpireDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, ExpireDelegationTokenRequest>)),
-    (ApiKey::DescribeDelegationToken, |raw| raw.run_sync(delegation_tokens::handle::<_, DescribeDelegationTokenRequest>)),
+    (ApiKey::CreateDelegationToken, |raw| raw.run_async(delegation_tokens::create)),
+    (ApiKey::RenewDelegationToken, |raw| raw.run_async(delegation_tokens::renew)),
+    (ApiKey::ExpireDelegationToken, |raw| raw.run_async(delegation_tokens::expire)),
+    (ApiKey::DescribeDelegationToken, |raw| raw.run_sync(delegation_tokens::describe)),
     (ApiKey::ElectLeaders, |raw| raw.run_async(elect_leaders::handle)),
     (ApiKey::IncrementalAlterConfigs, |raw| raw.run_async(incremental_alter_configs::handle)),
     (ApiKey::AlterPartitionReassignments, |raw| raw.run_async(alter_partition_reassignments::handle)),
@@ -70,7 +67,17 @@ pub fn start(ctx: RequestContext, body: Reader) -> Option<PendingResponse> {
     let api = ctx.header.api_key;
     let (_, handler) = HANDLERS.iter().find(|(served, _)| *served == api)?;
     let has_version = api == ApiKey::ApiVersions || api.stable_versions().contains(&ctx.header.api_version);
-    has_version.then(|| handler(RawRequest { ctx, body }))
+    if !has_version {
+        return None;
+    }
+    let (log, client) = ctx.audit();
+    let audited = AdminRequest::begin(log, client, &ctx.header, &body);
+    let response = handler(RawRequest { ctx, body }).inspect(|response| {
+        if let Some((audited, response)) = audited.zip(response.as_ref()) {
+            audited.finish(response.errors());
+        }
+    });
+    Some(response.boxed())
 }
 
 /// Responds to ApiVersions, which a client may send before it authenticates.

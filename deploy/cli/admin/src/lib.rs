@@ -3,6 +3,7 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod acl;
+pub mod audit;
 pub mod broker_list;
 pub mod clients;
 pub mod cluster_file;
@@ -28,5 +29,6 @@ pub mod schema;
 pub mod status;
 pub mod store;
 pub mod topic;
+pub mod topic_policy;
 pub mod transaction;
 pub mod user;

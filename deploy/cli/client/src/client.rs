@@ -168,7 +168,7 @@ impl Client {
         if response.error_code == wire::ErrorCode::ILLEGAL_SASL_STATE && self.is_controller() {
             return Ok(());
         }
-        let mut auth = sasl_client::start(&sasl, &response)
+        let mut auth = sasl_client::start(&sasl, &self.address().host, &response)
             .await
             .map_err(ConnectError::AuthFailed)?;
         let lifetime = loop {

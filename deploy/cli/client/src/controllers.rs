@@ -159,7 +159,11 @@ async fn dial_controller(
     let Some(sasl) = &config.sasl else {
         return Ok(stream);
     };
-    let authenticated = timeout(max_wait, net::try_authenticate_client(&mut stream, sasl)).await;
+    let authenticated = timeout(
+        max_wait,
+        net::try_authenticate_client(&mut stream, sasl, &address.host),
+    )
+    .await;
     match authenticated.map_err(|_| "SASL authentication timed out")? {
         Ok(true) => Ok(stream),
         Ok(false) => config.dial(address, max_wait).await,

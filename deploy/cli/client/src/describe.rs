@@ -55,6 +55,9 @@ pub struct BrokerView {
     pub not_following: Option<String>,
     /// The reason, if it was probed and reports that clients cannot authenticate or other brokers cannot connect.
     pub security_problem: Option<String>,
+    /// Why its audit events are delayed, if it was probed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub audit_problem: Option<String>,
     /// What it reports about tiered storage, if it was probed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub tiering_problems: Vec<TieringProblem>,

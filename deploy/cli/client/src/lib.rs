@@ -39,6 +39,7 @@ pub mod offsets;
 pub mod options;
 pub mod outages;
 pub mod permissions;
+pub mod policies;
 pub mod position_lags;
 pub mod producer_id;
 pub mod profiles;

@@ -48,6 +48,7 @@ pub fn handshake_request(sasl: &SaslClient) -> SaslHandshakeRequest {
 /// available.
 pub async fn start(
     sasl: &SaslClient,
+    host: &str,
     response: &SaslHandshakeResponse,
 ) -> Result<SaslAuthentication, String> {
     let mechanism = sasl.mechanism();
@@ -68,7 +69,7 @@ pub async fn start(
         }
         code => return Err(format!("the broker rejected SaslHandshake: {code}")),
     }
-    let started = sasl.start().await;
+    let started = sasl.start(host).await;
     let (exchange, token) = started.map_err(|error| format!("cannot obtain SASL credentials: {error}"))?;
     Ok(SaslAuthentication {
         exchange,

@@ -102,7 +102,7 @@ impl Access {
                 self.allows_on_cluster(Operation::DescribeConfigs)
             }
             [
-                "brokers" | "features" | "restarts" | "acls" | "users" | "mirrors",
+                "brokers" | "features" | "restarts" | "acls" | "users" | "mirrors" | "policies",
                 ..,
             ] => self.sees_cluster(),
             _ => self.0.is_none(),

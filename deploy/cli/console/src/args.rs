@@ -46,6 +46,9 @@ pub struct ConsoleArgs {
     /// The cluster's name in the header of the pages. By default it is the profile's name, or else the cluster ID.
     #[arg(long, value_name = "NAME", env = "MILLRACE_CLUSTER_NAME")]
     cluster_name: Option<String>,
+    /// Append sign-ins, changes and the pages that users open to this file, as the nodes do with audit.log.file.
+    #[arg(long, value_name = "FILE")]
+    pub audit_log: Option<PathBuf>,
     /// Turn off all changes.
     #[arg(long)]
     read_only: bool,

@@ -38,6 +38,21 @@ pub struct CommandLine {
 }
 
 impl CommandLine {
+    /// Returns the subcommand and the topic or group that it names, without any value of a config or a record.
+    pub fn subject(&self) -> (&'static str, &str) {
+        let operands = self
+            .operands
+            .iter()
+            .map(String::as_str)
+            .filter(|operand| !operand.contains('='));
+        let topics = self
+            .options
+            .windows(2)
+            .filter(|pair| pair[0] == "--topic")
+            .map(|pair| pair[1].as_str());
+        (self.subcommand, operands.chain(topics).next().unwrap_or_default())
+    }
+
     /// Starts a command such as `topic create`.
     pub fn new(subcommand: &'static str, operands: impl IntoIterator<Item = impl ToString>) -> Self {
         Self {

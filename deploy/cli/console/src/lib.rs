@@ -8,6 +8,7 @@
 
 mod access;
 pub mod args;
+mod audit_events;
 mod command_line;
 mod http;
 mod monitor;
@@ -54,12 +55,18 @@ async fn execute(args: &ConsoleArgs, style: Style) -> Result<(), CliError> {
         .addresses()
         .iter()
         .all(|address| address.ip().is_loopback());
-    let url = start(args.settings(is_loopback)?, sockets)?;
+    let settings = args.settings(is_loopback)?;
+    let log = settings.audit.clone();
+    if let Some(path) = &args.audit_log {
+        audit_events::start(&log, path).map_err(CliError::Failed)?;
+    }
+    let url = start(settings, sockets)?;
     match style {
         Style::Json => print_json_line(&json!({ "url": url })),
         Style::Text => print(&format!("The console is at {url}")),
     }
     interrupt.recv().await;
+    log.close().await;
     Ok(())
 }
 

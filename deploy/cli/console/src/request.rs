@@ -1,5 +1,6 @@
 //! What a page gets: the console, the user's session, and the parameters.
 
+use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -119,6 +120,8 @@ impl Params {
 pub struct PageRequest {
     pub console: Arc<Console>,
     pub session: Arc<Session>,
+    /// The address of the browser.
+    pub host: IpAddr,
     pub path: String,
     pub params: Params,
     pub is_post: bool,

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use audit::AuditLog;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cli_client::connection_config::ConnectionConfig;
@@ -45,6 +46,7 @@ pub struct ConsoleSettings {
     /// The name in the header, instead of the cluster's ID.
     pub cluster_name: Option<String>,
     pub is_read_only: bool,
+    pub audit: AuditLog,
     pub interval: Duration,
 }
 
@@ -67,6 +69,7 @@ impl ConsoleSettings {
             hosts: Vec::new(),
             cluster_name: None,
             is_read_only: false,
+            audit: AuditLog::default(),
             interval: DEFAULT_INTERVAL,
         }
     }

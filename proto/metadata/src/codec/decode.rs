@@ -71,6 +71,8 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::QuotaSet => security::decode_quota(fields, decode_message(bytes)?)?,
         RecordType::ScramCredentialSet => security::decode_credential(fields, decode_message(bytes)?)?,
         RecordType::DirectoriesCordoned => fields.directories_cordoned(&decode_message(bytes)?)?,
+        RecordType::DelegationTokenSet => super::token::decode(fields, decode_message(bytes)?)?,
+        RecordType::PolicySet => super::topic_policy::decode(decode_message(bytes)?)?,
         RecordType::AccessBegun => decode_message(bytes).map(|messages::Empty {}| Record::AccessBegun)?,
         RecordType::EpochsRaised => rollback::decode_epochs_raised(fields, decode_message(bytes)?)?,
         RecordType::RestartLeaseSet => restart::decode_lease(decode_message(bytes)?),

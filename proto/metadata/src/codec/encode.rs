@@ -5,8 +5,8 @@ use prost::Message;
 
 use super::encoded::RecordType;
 use super::messages;
-use super::rollback::encode_epochs_raised;
-use super::{mirror, remote, restart, rollback, security, wal};
+use super::rollback::{encode_deferred, encode_epochs_raised};
+use super::{mirror, remote, restart, rollback, security, token, topic_policy, wal};
 use crate::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, LeaderChange, LeaderRecovery,
     PartitionChanged, PartitionCreated, Record, SecurityProtocol,
@@ -58,6 +58,8 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             let message = security::encode_credential(user, *mechanism, credential.as_ref());
             typed(Type::ScramCredentialSet, &message)
         }
+        Record::DelegationTokenSet(id, new) => token::encode(id, new.as_deref()),
+        Record::PolicySet(name, new) => typed(Type::PolicySet, &topic_policy::encode(name, new.as_deref())),
         Record::AccessBegun => typed(Type::AccessBegun, &messages::Empty {}),
         Record::DirectoriesCordoned { broker, directories } => typed(
             Type::DirectoriesCordoned,
@@ -77,10 +79,9 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
         Record::BalancerMoveSet(partition, running) => super::balancer::encode(*partition, *running),
         Record::LossesChanged(changes) => typed(Type::LossesChanged, &super::loss::encode_changes(changes)),
         Record::RollbackSet(last) => typed(Type::RollbackSet, &rollback::encode_rollback(last.as_ref())),
-        Record::ElectionDeferred { partition, logs } => typed(
-            Type::ElectionDeferred,
-            &rollback::encode_deferred(*partition, logs),
-        ),
+        Record::ElectionDeferred { partition, logs } => {
+            typed(Type::ElectionDeferred, &encode_deferred(*partition, logs))
+        }
     }
 }
 

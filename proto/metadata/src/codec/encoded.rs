@@ -15,6 +15,7 @@ pub(super) enum RecordType {
     ConfigChanged = 4,
     PartitionChanged = 5,
     TopicDeleted = 9,
+    DelegationTokenSet = 10,
     ScramCredentialSet = 11,
     FeatureLevelSet = 12,
     QuotaSet = 14,
@@ -41,10 +42,11 @@ pub(super) enum RecordType {
     MirrorChanged = 1010,
     LossesChanged = 1011,
     BalancerMoveSet = 1012,
+    PolicySet = 1013,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 31] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -74,6 +76,8 @@ impl RecordType {
         Self::MirrorChanged,
         Self::LossesChanged,
         Self::BalancerMoveSet,
+        Self::DelegationTokenSet,
+        Self::PolicySet,
     ];
 
     /// Returns the stored number of this type.

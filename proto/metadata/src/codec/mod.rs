@@ -30,6 +30,8 @@ mod rollback;
 mod security;
 #[cfg(test)]
 mod tests;
+mod token;
+mod topic_policy;
 mod wal;
 
 use bytes::Bytes;

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::audit::AuditSettings;
 use super::catalogue::{Scope, catalogue};
 use super::error::{ConfigError, ConfigErrorKind};
 use super::listeners::{
@@ -45,6 +46,8 @@ pub struct BrokerSettings {
     pub controller_tls: Option<TlsSettings>,
     /// SASL for connections to controllers, if they require it.
     pub controller_sasl: Option<SaslClientSettings>,
+    /// `None` if the audit log is off.
+    pub audit: Option<AuditSettings>,
     /// SASL for connections to other brokers, if they require it.
     pub inter_broker_sasl: Option<SaslClientSettings>,
     /// `super.users`: principals that may act as nodes and that bypass ACLs.
@@ -185,6 +188,7 @@ impl BrokerSettings {
             inter_broker_sasl,
             super_users: super_users(config, &mut errors),
             authorizer: authorizer(config, &mut errors),
+            audit: AuditSettings::parse(config, &mut errors),
             log_dirs: cordonable_log_dirs(config, &mut errors),
             heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
             session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),

@@ -11,7 +11,7 @@ use super::host_port::{is_valid_host, split_host_port};
 use super::key_errors::{is_safe_value, unsupported_error};
 use super::properties::Properties;
 use super::providers::{ConfigSources, PROVIDERS, Providers};
-use super::sasl::{SaslClientSettings, SaslCredentials};
+use super::sasl::{KerberosKeys, SaslClientSettings, SaslCredentials};
 use super::sasl_parser::parse_client_sasl;
 use super::tls::{Store, TlsConfigReader, TlsSettings};
 use super::value::{Value, ValueType};
@@ -97,11 +97,25 @@ impl ClientSettings {
         }
     }
 
-    /// Returns true if a client with these settings reads a store or a token from a file.
+    /// Returns the keys of a client that uses GSSAPI.
+    pub fn kerberos_keys(&self) -> Option<&KerberosKeys> {
+        match &self.sasl.as_ref()?.credentials {
+            SaslCredentials::Kerberos(kerberos) => Some(&kerberos.keys),
+            _ => None,
+        }
+    }
+
+    /// Returns true if a client with these settings reads a store, a token or Kerberos keys from a file.
     pub fn reads_files(&self) -> bool {
+        if self
+            .kerberos_keys()
+            .is_some_and(|keys| !matches!(keys, KerberosKeys::EmbeddedKeytab(_)))
+        {
+            return true;
+        }
         let token = self.sasl.as_ref().and_then(|sasl| match &sasl.credentials {
             SaslCredentials::Token(endpoint) => Some(endpoint),
-            SaslCredentials::Password { .. } => None,
+            _ => None,
         });
         let all_tls = self.tls.iter().chain(token.and_then(|token| token.tls.as_ref()));
         let mut stores = all_tls.flat_map(|tls| tls.key_store.iter().chain(&tls.trust_store));
@@ -209,7 +223,6 @@ fn parse_sasl(
     for (name, text) in properties.iter().filter(|(name, _)| name.starts_with("sasl.")) {
         match catalogue().find(Scope::Node, name) {
             Some(key) if key.state == KeyState::Rejected => {
-                // Kerberos keys matter only for GSSAPI, which is rejected as a mechanism.
                 let uses_tokens = properties
                     .get(MECHANISM)
                     .is_some_and(|name| name.trim() == "OAUTHBEARER");

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use super::audit::AuditSettings;
 use super::broker::{
     TopicDefaults, authorizer, check_less_than, check_role, cluster_id, log_dirs, positive_millis,
     super_users,
@@ -38,6 +39,8 @@ pub struct ControllerSettings {
     pub trusts_network: bool,
     /// SASL for connections to other controllers, if they require it.
     pub controller_sasl: Option<SaslClientSettings>,
+    /// `None` if the audit log is off.
+    pub audit: Option<AuditSettings>,
     /// The authorizer settings. `None` allows every request.
     pub authorizer: Option<Authorizer>,
     /// `initial.scram.credentials`: the users that a new cluster starts with.
@@ -134,6 +137,7 @@ impl ControllerSettings {
             controller_tls: controller_tls_settings(config, &mut errors),
             trusts_network: config.boolean("controller.listener.trusted.network"),
             authorizer: authorizer(config, &mut errors),
+            audit: AuditSettings::parse(config, &mut errors),
             initial_credentials: initial_credentials(config, &mut errors),
             super_users: super_users(config, &mut errors),
             voters,

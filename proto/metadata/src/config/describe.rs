@@ -236,7 +236,7 @@ fn describe_topic_key(key: &Key, layers: &ConfigLayers<'_>) -> ConfigDescription
 
 /// Returns the effective value of a topic key: the topic's override, else the first broker synonym that is set,
 /// converted to the topic key's unit, else the default (R4.20).
-pub(super) fn topic_value(key: &Key, layers: &ConfigLayers<'_>) -> Value {
+pub fn topic_value(key: &Key, layers: &ConfigLayers<'_>) -> Value {
     if let Some(value) = layers
         .topic
         .raw_value(key.name)

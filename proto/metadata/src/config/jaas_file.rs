@@ -20,7 +20,11 @@ pub(super) fn jaas_file_keys(
     let invalid = |reason: String| ConfigError::new(JAAS_FILE, None, ConfigErrorKind::Syntax, reason);
     let sections = parse_sections(text).map_err(invalid)?;
     let missing = missing_jaas_keys(properties);
-    if !missing.is_empty() && !sections.keys().any(|name| name.ends_with(SECTION)) {
+    if missing
+        .iter()
+        .any(|(_, mechanism)| *mechanism != SaslMechanism::Gssapi)
+        && !sections.keys().any(|name| name.ends_with(SECTION))
+    {
         return Err(invalid(format!("the file has no {SECTION} section")));
     }
     let mut keys = Vec::new();
@@ -49,8 +53,16 @@ pub(super) fn missing_jaas_keys(properties: &Properties) -> Vec<(String, SaslMec
         let mut controller_listeners = properties.list("controller.listener.names");
         let is_controller_listener = controller_listeners.any(|name| name.eq_ignore_ascii_case(&listener));
         let mut names: Vec<&str> = properties.list(enabled).collect();
+        let default = SaslMechanism::Gssapi.name();
+        if names.is_empty() {
+            names.push(default);
+        }
         if is_controller_listener {
-            names.extend(properties.get("sasl.mechanism.controller.protocol"));
+            names.push(
+                properties
+                    .get("sasl.mechanism.controller.protocol")
+                    .unwrap_or(default),
+            );
         }
         for mechanism in names.into_iter().filter_map(SaslMechanism::from_name) {
             let entry = (prefix.clone(), mechanism);

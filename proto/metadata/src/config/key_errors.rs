@@ -29,7 +29,6 @@ pub(super) fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError 
                 key.name
             ),
         ),
-        None if name.contains(".gssapi.") => (ConfigErrorKind::Unsupported, KERBEROS_UNSUPPORTED.to_owned()),
         None => (
             ConfigErrorKind::UnknownKey,
             format!("per-listener SASL keys have the form {LISTENER_PREFIX}NAME.MECHANISM.{JAAS}"),
@@ -38,16 +37,12 @@ pub(super) fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError 
     ConfigError::new(name, None, problem, allowed)
 }
 
-const KERBEROS_UNSUPPORTED: &str = "GSSAPI (Kerberos) is not supported; remove the key, and authenticate users with SCRAM-SHA-512, \
- OAUTHBEARER or PLAIN";
-
 /// Explains why a key is rejected and what to do instead.
 pub(super) fn unsupported_hint(key: &str) -> &'static str {
     match key {
-        "delegation.token.secret.key" => {
-            "delegation tokens are not supported; remove the key, and give each client its own SCRAM user"
+        "create.topic.policy.class.name" | "alter.config.policy.class.name" => {
+            "Java policy classes cannot run here; remove the key, and declare their rules with `millrace policy set`"
         }
-        _ if key.starts_with("sasl.kerberos.") => KERBEROS_UNSUPPORTED,
         _ if key.starts_with("sasl.oauthbearer.assertion.") => {
             "requesting tokens with an assertion is not supported; remove the key, and set \
              sasl.oauthbearer.client.credentials.client.id"

@@ -26,7 +26,7 @@ impl MirrorSettings {
         }
         if settings.reads_files() {
             return Err(
-                "brokers read no files for a mirror: give key stores and trust stores as PEM text, and \
+                "brokers read no files for a mirror: give key stores and trust stores as PEM text, a keytab for Kerberos, and \
                  an http or https URL for OAuth tokens"
                     .to_owned(),
             );

@@ -7,6 +7,7 @@
 //! and `states.tsv` (the support state and description of each key). To support a key, add its line to `states.tsv` in
 //! the commit that starts to read it.
 
+mod audit;
 mod balancer;
 mod broker;
 mod catalogue;
@@ -26,6 +27,7 @@ mod initial_credentials;
 mod iso_duration;
 mod jaas;
 mod jaas_file;
+mod kerberos;
 mod key_errors;
 mod listener_keys;
 mod listeners;
@@ -57,6 +59,7 @@ mod variables;
 mod voters;
 
 pub use crate::secret::Secret;
+pub use audit::{AuditDestination, AuditSettings};
 pub use broker::{BrokerSettings, ConnectionLimits, ReplicaFetchSettings, ReplicaSelector, TopicDefaults};
 pub use catalogue::{
     Catalogue, IGNORED_KEY_DOC, Key, KeyState, NodeRoles, Scope, UpdateMode, catalogue, env_var_name,
@@ -68,7 +71,7 @@ pub use cordon::cordoned_indexes;
 pub use decimal::Decimal;
 pub use describe::{
     ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, Synonym, broker_value, describe_broker,
-    describe_cluster_default, describe_topic, listener_value,
+    describe_cluster_default, describe_topic, listener_value, topic_value,
 };
 pub use dynamic::{is_secret, validate_override};
 pub use error::{ConfigError, ConfigErrorKind, ConfigWarning};
@@ -85,6 +88,7 @@ pub use ineffective::{OverriddenKeys, startup_warnings};
 pub use initial_credentials::{InitialCredential, InitialSecret};
 pub use iso_duration::parse_iso_duration;
 pub use jaas::JaasConfig;
+pub use kerberos::embed_keytab;
 pub use listeners::{AdvertisedAddress, BrokerListener, ControllerListener, ListenerAddress};
 pub use metrics_listener::MetricsListener;
 pub use node::{NodeConfig, NodeId, Role};
@@ -97,7 +101,8 @@ pub use properties::ValueOrigin;
 pub use providers::ConfigSources;
 pub use reference_page::render_reference_page;
 pub use sasl::{
-    JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
+    JwtSettings, KerberosKeys, KerberosSettings, SaslClientSettings, SaslCredentials, SaslMechanism,
+    SaslServerSettings, TokenEndpoint,
 };
 pub use skip_offsets::SkipOffsets;
 pub use tiering::{CopyLag, TieringSettings, validate_tiering_defaults};

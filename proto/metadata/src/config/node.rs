@@ -110,6 +110,22 @@ impl NodeConfig {
         if errors.is_empty() { Ok(node) } else { Err(errors) }
     }
 
+    /// Returns the keys that this node sets and that are defaults of topic configs.
+    pub fn topic_defaults(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let synonyms = catalogue().keys(Scope::Topic).flat_map(|key| &key.synonyms);
+        synonyms.filter_map(|(name, _)| Some((*name, self.raw_value(name)?)))
+    }
+
+    /// Builds a configuration from the [`Self::topic_defaults`] of a broker.
+    pub fn from_topic_defaults(defaults: &[(String, String)]) -> Self {
+        let mut config = Self::with_defaults(Role::Broker, NodeId(0));
+        for (key, value) in defaults {
+            // A broker of a later release may have keys that are unknown here.
+            let _ = config.set(key, value.clone(), ValueOrigin::File);
+        }
+        config
+    }
+
     /// Validates and stores one key.
     pub(super) fn set(&mut self, name: &str, text: String, origin: ValueOrigin) -> Result<(), ConfigError> {
         let Some(key) = catalogue().find(Scope::Node, name) else {
@@ -166,7 +182,8 @@ impl NodeConfig {
                     allowed,
                 ));
             }
-            if inner.split('.').any(|part| part == "sasl") {
+            let is_ticket_renewal = key.is_some_and(|key| key.name.starts_with("sasl.kerberos."));
+            if inner.split('.').any(|part| part == "sasl") && !is_ticket_renewal {
                 return Err(misplaced_key_error(name, key));
             }
             if key.is_some() {
@@ -175,7 +192,7 @@ impl NodeConfig {
             }
         }
         if name == "delegation.token.master.key" {
-            let allowed = unsupported_hint("delegation.token.secret.key");
+            let allowed = "this is the former name of delegation.token.secret.key; rename it";
             return Err(ConfigError::new(
                 name,
                 None,

@@ -25,15 +25,18 @@ pub enum SaslMechanism {
     Scram(ScramMechanism),
     /// A token signed by an issuer.
     OauthBearer,
+    /// A Kerberos ticket.
+    Gssapi,
 }
 
 impl SaslMechanism {
     /// All supported mechanisms.
-    pub const ALL: [Self; 4] = [
+    pub const ALL: [Self; 5] = [
         Self::Plain,
         Self::Scram(ScramMechanism::Sha256),
         Self::Scram(ScramMechanism::Sha512),
         Self::OauthBearer,
+        Self::Gssapi,
     ];
 
     /// Returns the mechanism's SASL name.
@@ -42,6 +45,7 @@ impl SaslMechanism {
             Self::Plain => "PLAIN",
             Self::Scram(scram) => scram.name(),
             Self::OauthBearer => "OAUTHBEARER",
+            Self::Gssapi => "GSSAPI",
         }
     }
 
@@ -62,6 +66,10 @@ pub struct SaslServerSettings {
     pub plain_users: BTreeMap<String, Secret>,
     /// The token validation settings. Set if OAUTHBEARER is enabled.
     pub oauth: Option<JwtSettings>,
+    /// Set if GSSAPI is enabled.
+    pub kerberos: Option<KerberosSettings>,
+    /// `delegation.token.secret.key`.
+    pub token_secret: Option<Secret>,
     /// `connections.max.reauth.ms` for each mechanism that sets it.
     pub session_lifetimes: BTreeMap<SaslMechanism, Duration>,
     /// `sasl.server.max.receive.size`.
@@ -107,9 +115,39 @@ pub struct SaslClientSettings {
 #[allow(clippy::large_enum_variant, reason = "a node holds only one or two of these")]
 pub enum SaslCredentials {
     /// `username` and `password` of a `sasl.jaas.config`.
-    Password { user: String, password: Secret },
+    Password {
+        user: String,
+        password: Secret,
+    },
     /// A token from `sasl.oauthbearer.token.endpoint.url`.
     Token(TokenEndpoint),
+    /// `username` and `password` with `tokenauth=true`.
+    DelegationToken {
+        id: String,
+        hmac: Secret,
+    },
+    Kerberos(KerberosSettings),
+}
+
+/// The Kerberos identity of a listener or a client.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KerberosSettings {
+    /// `None` is the first principal of the keytab or the ticket cache.
+    pub principal: Option<String>,
+    pub keys: KerberosKeys,
+    /// The first part of the servers' principals. Only clients use it.
+    pub service_name: String,
+    /// `sasl.kerberos.principal.to.local.rules`.
+    pub rules: Vec<String>,
+}
+
+/// The proof of a Kerberos identity. `None` is the system's default location.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum KerberosKeys {
+    Keytab(Option<String>),
+    /// The contents of a keytab in Base64.
+    EmbeddedKeytab(Secret),
+    TicketCache(Option<String>),
 }
 
 /// The source of OAuth tokens.

@@ -7,15 +7,17 @@ use std::time::Duration;
 
 use super::error::{ConfigError, ConfigErrorKind};
 use super::jaas::JaasConfig;
+use super::kerberos;
 use super::node::NodeConfig;
 use super::oauthbearer::{parse_jwt_settings, parse_token_endpoint};
 use super::sasl::{
     ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslClientSettings, SaslCredentials, SaslMechanism,
     SaslServerSettings,
 };
-use super::sasl_scope::{SaslScope, push_once};
+use super::sasl_scope::{SaslScope, login_module, push_once};
 use super::value::Value;
 use crate::secret::Secret;
+use crate::security::TOKEN_SECRET_KEY;
 
 const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
 const FAILURE_DELAY: &str = "connection.failed.authentication.delay.ms";
@@ -32,6 +34,8 @@ pub(super) fn parse_server_sasl(
         mechanisms: mechanisms.clone(),
         plain_users: BTreeMap::new(),
         oauth: None,
+        kerberos: None,
+        token_secret: config.text(TOKEN_SECRET_KEY).map(Secret::new),
         session_lifetimes: BTreeMap::new(),
         receive_bytes_max: max_receive_size(config, listener, errors),
         failure_delay: failure_delay(config, errors),
@@ -50,7 +54,10 @@ pub(super) fn parse_server_sasl(
             SaslMechanism::Plain if errors.len() == before => {
                 settings.plain_users = plain_users(&scope, jaas.as_ref(), errors);
             }
-            SaslMechanism::Plain | SaslMechanism::Scram(_) => {}
+            SaslMechanism::Gssapi if errors.len() == before => {
+                settings.kerberos = kerberos::parse_acceptor(&scope, jaas.as_ref(), errors);
+            }
+            SaslMechanism::Plain | SaslMechanism::Scram(_) | SaslMechanism::Gssapi => {}
             SaslMechanism::OauthBearer => settings.oauth = parse_jwt_settings(&scope, jaas.as_ref(), errors),
         }
         let session_ms = provided(MAX_REAUTH_MS).and_then(|(_, value)| u64::try_from(value.integer()?).ok());
@@ -63,13 +70,30 @@ pub(super) fn parse_server_sasl(
     settings
 }
 
-/// Parses a listener's mechanisms. They are required, because Kafka's default, GSSAPI, is not supported.
+/// Returns Kafka's default mechanism if Kerberos is configured. Otherwise the operator has forgotten to choose one.
+fn default_mechanism(lookup: &dyn Fn(&str) -> Option<(String, Value)>) -> Option<&'static str> {
+    let text = |key| lookup(key).and_then(|(_, value)| value.text());
+    let is_configured = match text(JAAS) {
+        Some(jaas) => jaas.contains(login_module(SaslMechanism::Gssapi)),
+        None => text(kerberos::SERVICE_NAME).is_some(),
+    };
+    is_configured.then_some(SaslMechanism::Gssapi.name())
+}
+
+fn default_of_listener(config: &NodeConfig, listener: &str) -> Option<&'static str> {
+    default_mechanism(&|key| config.scoped_value(listener, Some(SaslMechanism::Gssapi), key))
+}
+
+/// Parses a listener's mechanisms.
 fn enabled_mechanisms(
     config: &NodeConfig,
     listener: &str,
     errors: &mut Vec<ConfigError>,
 ) -> Vec<SaslMechanism> {
     let Some((name, Value::List(names))) = config.scoped_value(listener, None, ENABLED_MECHANISMS) else {
+        if default_of_listener(config, listener).is_some() {
+            return vec![SaslMechanism::Gssapi];
+        }
         let allowed = format!("listener {listener} uses SASL; {}", supported_mechanisms_hint());
         push_once(errors, ConfigError::missing(ENABLED_MECHANISMS, allowed));
         return Vec::new();
@@ -97,7 +121,7 @@ fn enabled_mechanisms(
 
 fn supported_mechanisms_hint() -> String {
     let names = SaslMechanism::ALL.map(SaslMechanism::name).join(", ");
-    format!("use one of {names}; Kafka's default, GSSAPI (Kerberos), is not supported")
+    format!("use one of {names}")
 }
 
 fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<ConfigError>) -> u32 {
@@ -172,7 +196,10 @@ pub(super) fn parse_node_sasl(
     key: &str,
     errors: &mut Vec<ConfigError>,
 ) -> Option<SaslClientSettings> {
-    let Some(name) = config.raw_value(key) else {
+    let Some(name) = config
+        .raw_value(key)
+        .or_else(|| default_of_listener(config, listener))
+    else {
         let allowed = format!(
             "nodes authenticate with SASL on listener {listener}; {}",
             supported_mechanisms_hint()
@@ -228,7 +255,7 @@ pub(super) fn parse_client_sasl(
     errors: &mut Vec<ConfigError>,
 ) -> Option<SaslClientSettings> {
     const KEY: &str = "sasl.mechanism";
-    let Some(name) = name else {
+    let Some(name) = name.or_else(|| default_mechanism(provided)) else {
         errors.push(ConfigError::missing(KEY, supported_mechanisms_hint()));
         return None;
     };
@@ -260,6 +287,9 @@ fn parse_sasl_credentials(
         return None;
     }
     let credentials = match scope.mechanism {
+        SaslMechanism::Gssapi => {
+            SaslCredentials::Kerberos(kerberos::parse_initiator(scope, jaas.as_ref(), errors)?)
+        }
         SaslMechanism::OauthBearer => {
             SaslCredentials::Token(parse_token_endpoint(scope, jaas.as_ref(), errors)?)
         }
@@ -276,9 +306,19 @@ fn parse_sasl_credentials(
                 errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
                 return None;
             };
-            SaslCredentials::Password {
-                user: user.to_owned(),
-                password: Secret::new(password),
+            if jaas
+                .option("tokenauth")
+                .is_some_and(|text| text.eq_ignore_ascii_case("true"))
+            {
+                SaslCredentials::DelegationToken {
+                    id: user.to_owned(),
+                    hmac: Secret::new(password),
+                }
+            } else {
+                SaslCredentials::Password {
+                    user: user.to_owned(),
+                    password: Secret::new(password),
+                }
             }
         }
     };
@@ -296,6 +336,7 @@ const CLASSES: [(&str, &[&str]); 6] = [
             "oauthbearer.OAuthBearerValidatorCallbackHandler",
             "plain.internals.PlainServerCallbackHandler",
             "scram.internals.ScramServerCallbackHandler",
+            "authenticator.SaslServerCallbackHandler",
         ],
     ),
     (
@@ -309,6 +350,7 @@ const CLASSES: [(&str, &[&str]); 6] = [
         "sasl.login.class",
         &[
             "authenticator.DefaultLogin",
+            "kerberos.KerberosLogin",
             "oauthbearer.internals.OAuthBearerRefreshingLogin",
         ],
     ),
@@ -316,6 +358,7 @@ const CLASSES: [(&str, &[&str]); 6] = [
         "sasl.client.callback.handler.class",
         &[
             "authenticator.SaslClientCallbackHandler",
+            "kerberos.KerberosClientCallbackHandler",
             "oauthbearer.internals.OAuthBearerSaslClientCallbackHandler",
         ],
     ),

@@ -40,15 +40,6 @@ impl SaslScope<'_> {
                 let allowed = format!("the login module for {} must be {module}", self.mechanism.name());
                 errors.push(reject(ConfigErrorKind::OutOfRange, allowed));
             }
-            Ok(jaas)
-                if jaas
-                    .option("tokenauth")
-                    .is_some_and(|text| text.eq_ignore_ascii_case("true")) =>
-            {
-                let allowed =
-                    "tokenauth is for delegation tokens, which are not supported: authenticate as a user";
-                errors.push(reject(ConfigErrorKind::Unsupported, allowed.to_owned()));
-            }
             Ok(jaas) => return Some(jaas),
         }
         None
@@ -63,6 +54,7 @@ impl SaslScope<'_> {
 
 pub(super) const fn login_module(mechanism: SaslMechanism) -> &'static str {
     match mechanism {
+        SaslMechanism::Gssapi => "com.sun.security.auth.module.Krb5LoginModule",
         SaslMechanism::Plain => "org.apache.kafka.common.security.plain.PlainLoginModule",
         SaslMechanism::Scram(_) => "org.apache.kafka.common.security.scram.ScramLoginModule",
         SaslMechanism::OauthBearer => "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule",

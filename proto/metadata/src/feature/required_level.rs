@@ -66,12 +66,14 @@ const BALANCER: RequiredLevel = required_level(
     MILLRACE_VERSION,
     14,
 );
+const TOKENS: RequiredLevel = required_level("delegation tokens", MILLRACE_VERSION, 15);
+const POLICIES: RequiredLevel = required_level("policies", MILLRACE_VERSION, 15);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 23] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -91,6 +93,8 @@ impl RequiredLevel {
         LAZY_LOGS,
         SCHEMAS,
         BALANCER,
+        TOKENS,
+        POLICIES,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -128,6 +132,10 @@ impl RequiredLevel {
     pub const FOR_SCHEMAS: Self = SCHEMAS;
     /// The requirement of the balancer, its load reports and its topic config.
     pub const FOR_BALANCER: Self = BALANCER;
+    /// The requirement of delegation tokens.
+    pub const FOR_TOKENS: Self = TOKENS;
+    /// The requirement of policies.
+    pub const FOR_POLICIES: Self = POLICIES;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -162,6 +170,8 @@ impl RequiredLevel {
             Record::MirrorChanged(..) => &[MIRRORS],
             Record::LossesChanged(_) => &[LOSSES],
             Record::BalancerMoveSet(..) => &[BALANCER],
+            Record::DelegationTokenSet(..) => &[TOKENS],
+            Record::PolicySet(..) => &[POLICIES],
             Record::NoOp
             | Record::TermsListed(_)
             | Record::DeletedTopicsListed(_)

@@ -364,6 +364,15 @@ impl<'a> LeafCollector<'a> {
                 self.put(quota_path(entity).join(key.name()), rate.get());
             }
         }
+        for (name, policy) in &security.policies {
+            for (key, value) in policy.settings() {
+                self.put(root_path("policies").join(name).join(key), value);
+            }
+        }
+        for (id, token) in &security.tokens {
+            let display = format!("of {}, expires at {}", token.owner, token.expiry_ms);
+            self.put(root_path("delegation-tokens").join(id), display);
+        }
         for (user, credentials) in security.scram.iter() {
             for (mechanism, it) in credentials {
                 let display = format!("(secret, {} iterations)", it.iterations);

@@ -72,6 +72,19 @@ impl Image {
         Ok(())
     }
 
+    pub(super) fn replay_broker_unregistered(
+        &mut self,
+        broker: BrokerId,
+        epoch: BrokerEpoch,
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        self.registration_with_epoch(broker, epoch)?;
+        self.brokers.remove(&broker);
+        self.end_wal_session(broker);
+        touched.brokers.insert(broker);
+        Ok(())
+    }
+
     pub(super) fn replay_directories_cordoned(
         &mut self,
         id: BrokerId,

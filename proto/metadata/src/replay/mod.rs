@@ -160,11 +160,7 @@ impl Image {
             Record::BrokerRegistered(it) => self.replay_broker_registered(it, touched),
             Record::BrokerRegistrationChanged(it) => self.replay_registration_changed(it, touched),
             Record::BrokerUnregistered { broker, epoch } => {
-                self.registration_with_epoch(*broker, *epoch)?;
-                self.brokers.remove(broker);
-                self.end_wal_session(*broker);
-                touched.brokers.insert(*broker);
-                Ok(())
+                self.replay_broker_unregistered(*broker, *epoch, touched)
             }
             Record::DirectoriesCordoned { broker, directories } => {
                 self.replay_directories_cordoned(*broker, directories, touched)
@@ -220,6 +216,8 @@ impl Image {
             | Record::AclRemoved(_)
             | Record::QuotaSet { .. }
             | Record::ScramCredentialSet { .. }
+            | Record::DelegationTokenSet(..)
+            | Record::PolicySet(..)
             | Record::AccessBegun => self.replay_security(record, touched),
         }
     }

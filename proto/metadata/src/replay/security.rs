@@ -1,4 +1,4 @@
-//! Replay of ACL, quota and SCRAM credential records.
+//! Replay of ACL, quota, credential and policy records.
 
 use super::changed_keys::ChangedKeys;
 use super::error::ReplayErrorKind;
@@ -6,7 +6,7 @@ use crate::image::Image;
 use crate::record::Record;
 
 impl Image {
-    /// Applies an ACL, quota or credential record.
+    /// Applies an ACL, quota, credential or policy record.
     pub(super) fn replay_security(
         &mut self,
         record: &Record,
@@ -24,6 +24,14 @@ impl Image {
                 mechanism,
                 credential,
             } => security.scram.set(user, *mechanism, credential.clone()),
+            Record::DelegationTokenSet(id, Some(token)) => {
+                drop(security.tokens.insert(id.clone(), token.clone()))
+            }
+            Record::DelegationTokenSet(id, None) => drop(security.tokens.remove(id)),
+            Record::PolicySet(name, Some(policy)) => {
+                drop(security.policies.insert(name.clone(), policy.clone()))
+            }
+            Record::PolicySet(name, None) => drop(security.policies.remove(name)),
             Record::AccessBegun => security.is_bootstrapped = true,
             _ => {}
         }

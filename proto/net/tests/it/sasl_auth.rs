@@ -42,6 +42,8 @@ fn authenticator_with_sessions(sessions: BTreeMap<SaslMechanism, Duration>) -> N
     let password = || Secret::new("secret");
     let users = ["node", "own", "shop"].map(|name| (name.to_owned(), password()));
     let settings = SaslServerSettings {
+        kerberos: None,
+        token_secret: None,
         prefix: String::new(),
         mechanisms: vec![SaslMechanism::Plain, SCRAM],
         plain_users: BTreeMap::from(users),

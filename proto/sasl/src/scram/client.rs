@@ -32,6 +32,11 @@ impl ScramClient {
         }
     }
 
+    /// Marks the user name as the ID of a delegation token.
+    pub(crate) fn use_delegation_token(&mut self) {
+        self.client_first_bare += ",tokenauth=true";
+    }
+
     /// Returns the client-first message.
     pub(crate) fn client_first(&self) -> Vec<u8> {
         format!("{GS2_HEADER}{}", self.client_first_bare).into_bytes()

@@ -43,6 +43,11 @@ impl ScramServer {
         &self.server_first
     }
 
+    /// Returns true if the user name is the ID of a delegation token.
+    pub(crate) fn is_token_auth(&self) -> bool {
+        self.client_first.is_token_auth
+    }
+
     /// Returns the user name that the client claims.
     pub(crate) fn user(&self) -> &str {
         &self.client_first.user

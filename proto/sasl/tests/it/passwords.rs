@@ -30,6 +30,8 @@ fn no_fetch() -> FetchFn {
 /// Returns a server with the user alice for PLAIN and SCRAM-SHA-256.
 fn server() -> Arc<SaslServer> {
     let settings = SaslServerSettings {
+        kerberos: None,
+        token_secret: None,
         prefix: String::new(),
         mechanisms: vec![PLAIN, SCRAM_256, SCRAM_512],
         plain_users: BTreeMap::from([("alice".to_owned(), Secret::new("wonder"))]),
@@ -62,7 +64,7 @@ fn new_client(mechanism: SaslMechanism, user: &str, password: &str) -> Arc<SaslC
 fn run_exchange(mechanism: SaslMechanism, user: &str, password: &str) -> (SaslStep, usize) {
     let sasl_client = new_client(mechanism, user, password);
     let mut server = server().start(sasl_client.mechanism()).unwrap();
-    let (mut client, mut token) = sasl_client.start().now_or_never().unwrap().unwrap();
+    let (mut client, mut token) = sasl_client.start("localhost").now_or_never().unwrap().unwrap();
     let mut count = 1;
     loop {
         match server.evaluate_response(&token, NOW) {
@@ -179,12 +181,14 @@ fn authorization_id_must_match_the_user() {
 }
 
 #[test]
-fn delegation_tokens_are_rejected_with_a_reason() {
-    let rejected = expect_refusal(send_token(
-        server().start("SCRAM-SHA-256"),
-        b"n,,n=id,r=abc,tokenauth=true",
-    ));
-    assert_eq!(rejected.reason, "delegation tokens are not supported");
+fn delegation_tokens_are_rejected_without_a_secret_key() {
+    let mut exchange = server().start("SCRAM-SHA-256").unwrap();
+    exchange.evaluate_response(b"n,,n=id,r=abc,tokenauth=true", NOW);
+    let rejected = expect_refusal(exchange.evaluate_response(b"c=biws,r=abc,p=", NOW));
+    assert_eq!(
+        rejected.reason,
+        "delegation tokens are disabled, because delegation.token.secret.key is not set"
+    );
 }
 
 #[test]
@@ -218,7 +222,7 @@ fn malformed_messages_are_rejected() {
 fn secrets_are_not_shown() {
     let server = server();
     let sasl_client = new_client(SCRAM_256, "alice", "wonder");
-    let (exchange, _) = sasl_client.start().now_or_never().unwrap().unwrap();
+    let (exchange, _) = sasl_client.start("localhost").now_or_never().unwrap().unwrap();
     let message = format!(
         "{server:?} {sasl_client:?} {exchange:?} {:?}",
         server.start("PLAIN")

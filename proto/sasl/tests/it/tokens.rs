@@ -92,6 +92,8 @@ fn valid_claims() -> Value {
 
 async fn server(tokens: JwtSettings, fetch: &FetchFn) -> Arc<SaslServer> {
     let settings = SaslServerSettings {
+        kerberos: None,
+        token_secret: None,
         prefix: String::new(),
         mechanisms: vec![SaslMechanism::OauthBearer],
         plain_users: BTreeMap::new(),
@@ -158,7 +160,7 @@ async fn valid_token_authenticates_until_it_expires() {
     let fetch = issuer.fetch(valid_claims());
     let server = server(settings(), &fetch).await;
     let (mut client, first) = SaslClient::open(&oauth_client_settings(), &fetch)
-        .start()
+        .start("localhost")
         .await
         .unwrap();
     let response = server
@@ -301,7 +303,7 @@ async fn client_gets_the_error_challenge_before_the_rejection() {
     let fetch = issuer.fetch(late);
     let server = server(settings(), &fetch).await;
     let (mut client, first) = SaslClient::open(&oauth_client_settings(), &fetch)
-        .start()
+        .start("localhost")
         .await
         .unwrap();
     let mut exchange = server.start("OAUTHBEARER").unwrap();

@@ -10,6 +10,7 @@ use wire::messages::incremental_alter_configs::{
 
 use super::resources::{self, AlterConfigOp, ConfigChange, RequestedResource, ResourceError};
 use crate::context::{AdminContext, ErrorResponse};
+use crate::security::alter_policy;
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -21,6 +22,9 @@ pub async fn handle(
     ctx: impl AdminContext,
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
+    if !request.policy_name.is_empty() {
+        return alter_policy::handle(&ctx, request).await;
+    }
     let requested = request.resources.iter().map(|resource| RequestedResource {
         kind: resource.resource_type,
         name: &resource.resource_name,

@@ -51,6 +51,8 @@ pub trait SaslTransport {
 pub struct Authenticated {
     pub principal: Principal,
     pub session: SaslSession,
+    /// The ID of the client's delegation token, if it has used one.
+    pub token_id: Option<String>,
 }
 
 /// A SASL exchange in progress.
@@ -214,6 +216,7 @@ impl<'a> SaslExchange<'a> {
                 AuthenticatedUser {
                     principal,
                     expires_at,
+                    token_id,
                 },
             ) => {
                 self.check_same_principal(header, &principal)?;
@@ -230,12 +233,16 @@ impl<'a> SaslExchange<'a> {
                 let session = Authenticated {
                     principal,
                     session: sasl_session,
+                    token_id,
                 };
                 Ok((authenticate_response(header, last, lasts)?, Some(session)))
             }
             sasl::SaslStep::Rejected(refusal) => {
                 let reason = format_refusal(&refusal, mechanism);
-                Err(authentication_failed(header, refusal.client_message, reason))
+                Err(AuthFailure {
+                    user: refusal.user,
+                    ..authentication_failed(header, refusal.client_message, reason)
+                })
             }
         }
     }

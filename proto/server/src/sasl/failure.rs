@@ -15,6 +15,8 @@ pub struct AuthFailure {
     /// The response for the client, if any.
     pub response: Option<Box<Encoded>>,
     pub reason: AuthFailureReason,
+    /// The user name that the client claimed.
+    pub user: Option<String>,
 }
 
 /// The reason an authentication failed.
@@ -33,6 +35,7 @@ impl AuthFailure {
     pub fn without_response(reason: AuthFailureReason) -> AuthFailure {
         AuthFailure {
             response: None,
+            user: None,
             reason,
         }
     }
@@ -41,6 +44,7 @@ impl AuthFailure {
     pub fn rejected(response: Option<Encoded>, reason: &'static str, detail: String) -> AuthFailure {
         AuthFailure {
             response: response.map(Box::new),
+            user: None,
             reason: AuthFailureReason::Rejected(reason, detail),
         }
     }

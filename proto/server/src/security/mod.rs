@@ -1,9 +1,10 @@
-//! Security APIs: ACLs, quotas and credentials. Changes are forwarded to the controller; queries use this node's
+//! Security APIs: ACLs, quotas, credentials and policies. Changes are forwarded to the controller; queries use this node's
 //! metadata image.
 //!
 //! This module must not decide on a change.
 
 pub mod alter_client_quotas;
+pub mod alter_policy;
 pub mod alter_user_scram_credentials;
 pub mod create_acls;
 pub mod delegation_tokens;

@@ -1,4 +1,4 @@
-//! The performance cost of ACLs and authentication.
+//! The performance cost of ACLs, authentication and the audit log.
 
 use std::collections::BTreeMap;
 use std::process::Command;
@@ -31,6 +31,7 @@ const AUTHENTICATION_DURATION: Duration = Duration::from_secs(5);
 /// Runs the checks that need no SASL cluster.
 pub fn checks(report: &mut Report) {
     report.check("cost of 10,000 rules", acl_overhead);
+    report.check("cost of the audit log", audit_overhead);
     report.check("cost of a snapshot with 100,000 rules", snapshot);
 }
 
@@ -74,6 +75,46 @@ fn acl_overhead() -> Result<String> {
     let (rate, cost) = (share(rates), share(costs));
     let output = format!("{rate:.3} of the records/s, {cost:.3} of the brokers' CPU a record");
     ensure!(0.97 <= rate || cost <= 1.03, "{output}; at most 3 % is allowed");
+    Ok(output)
+}
+
+/// Compares the same load with and without the audit log. Each round has new clusters, because two processes with the same
+/// settings can differ by more than the limit.
+fn audit_overhead() -> Result<String> {
+    let mut ratios = Measurements::default();
+    for round in 0..3 * ROUNDS {
+        let mut results = BTreeMap::new();
+        for is_audited in [round % 2 == 0, round % 2 == 1] {
+            let cluster = Cluster::builder()
+                .set("audit.log.topic.enable", is_audited)
+                .start()?;
+            tests::clients::millrace(
+                &cluster.bootstrap(),
+                &format!("topic create {TOPIC} --partitions 12 --replication-factor 1"),
+            )?;
+            results.insert(is_audited, load(&cluster.bootstrap())?);
+            if is_audited {
+                tests::fixtures::audit::wait_for_event(
+                    &cluster,
+                    &format!("--operation write --resource {TOPIC}"),
+                );
+            }
+        }
+        ratios
+            .entry("rate")
+            .or_default()
+            .push(results[&true].0 / results[&false].0);
+        ratios
+            .entry("cost")
+            .or_default()
+            .push(results[&true].1 / results[&false].1);
+    }
+    let [rate, cost] = ["rate", "cost"].map(|name| median(&mut ratios, name));
+    let output = format!(
+        "{rate:.3} of the records/s (median of {:.2?}), {cost:.3} of the brokers' CPU a record",
+        ratios["rate"]
+    );
+    ensure!(0.98 <= rate, "{output}; at most 2 % is allowed");
     Ok(output)
 }
 
@@ -195,7 +236,7 @@ fn authenticate(sasl_client: &sasl::SaslClient, broker: &str) -> Result<()> {
     const HANDSHAKE: i16 = 17;
     const AUTHENTICATE: i16 = 36;
     let begun = sasl_client
-        .start()
+        .start(broker)
         .now_or_never()
         .context("a password is at hand")?;
     let (mut exchange, first) = begun?;

@@ -3,8 +3,11 @@
 
 mod clients;
 mod costs;
+mod denials;
+mod kerberos;
 mod rejected;
 mod sasl_cluster;
+mod tokens;
 mod tools;
 
 use crate::report::Report;
@@ -23,5 +26,8 @@ pub fn run_suite(report: &mut Report) {
         }
     }
     tools::checks(report);
+    report.check("kerberos", kerberos::renewal_and_rotation);
+    report.check("delegation tokens", tokens::compare_tool);
+    report.check("audit of denials", denials::compare_logs);
     costs::checks(report);
 }

@@ -1,4 +1,4 @@
-//! `millrace apply` and `millrace export`: topics, subjects, users, ACLs and quotas, declared in one YAML file.
+//! `millrace apply` and `millrace export`: policies, topics, subjects, users, ACLs and quotas, declared in one YAML file.
 //!
 //! From the top layer down: the commands; `requests`, `subjects` and `effects` talk to the cluster; `plan` computes the difference; `read`,
 //! `read_acls` and `write` convert between text and `model`; `fields` and `yaml` know the syntax.
@@ -7,6 +7,7 @@ mod effects;
 mod fields;
 mod model;
 mod plan;
+mod policies;
 mod read;
 mod read_acls;
 mod requests;
@@ -29,6 +30,7 @@ use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{self, Style, eprint, print, print_json};
 use metadata::config::Secret;
+use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC};
 use metadata::tiering::{INTERNAL_TOPICS, is_enabled};
 use serde_json::json;
@@ -107,6 +109,7 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
     if current.acls.is_none() && wanted.acls.is_some_and(|acls| !acls.is_empty()) {
         conflicts.push("the file has ACLs, but the cluster does not enforce any; set authorizer.class.name on every node".to_owned());
     }
+    conflicts.extend(policies::conflicts(&changes));
     let passwords = read_passwords(&changes, &args.file, &mut conflicts);
     if !conflicts.is_empty() {
         return Err(CliError::Usage(conflicts));
@@ -119,7 +122,8 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
         [&changes, &kept].map(|list| list.iter().flat_map(Change::lines).collect::<Vec<_>>());
     lines.splice(..0, subjects.changes.iter().map(|(_, line)| line.clone()));
     kept.extend(subjects.kept.iter().cloned());
-    let effects = effects::deletion_lines(client.conn_config(), &changes).await;
+    let mut effects = effects::deletion_lines(client.conn_config(), &changes).await;
+    effects.extend(policies::existing_violations(&mut client, &changes).await?);
     if style == Style::Json && !args.dry_run {
         effects
             .iter()
@@ -190,7 +194,9 @@ fn read_file(path: &Path) -> Result<ClusterSpec, CliError> {
         .for_each(|warning| eprint(&format!("warning: {}", locate(warning))));
     // Pruning the configs of such a topic would delete committed offsets.
     if let Some(topics) = &mut spec.topics {
-        for (name, _) in topics.extract_if(.., |name, _| INTERNAL_TOPICS.contains(&name.as_str())) {
+        for (name, _) in topics.extract_if(.., |name, _| {
+            INTERNAL_TOPICS.contains(&name.as_str()) || name == AUDIT_TOPIC
+        }) {
             eprint(&format!(
                 "warning: topic {name} is left out, because the brokers manage it; change it with `millrace config set`"
             ));
@@ -224,6 +230,7 @@ async fn validate_all(client: &mut Client, changes: &[Change]) -> Result<(), Cli
     for (done, change) in changes.iter().enumerate() {
         progress.maybe_report(&format!("validating step {} of {}", done + 1, changes.len()));
         match requests::validate(client, change).await {
+            Err(CliError::Failed(reason)) if policies::is_outdated_rejection(changes, &reason) => {}
             Err(CliError::Failed(reason)) => rejections.push(reason),
             result => result?,
         }

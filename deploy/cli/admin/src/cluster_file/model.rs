@@ -7,11 +7,13 @@ use cli_client::quotas::Limits;
 use cli_client::schemas::Reference;
 use cli_client::users::Credentials;
 use metadata::security::{Acl, QuotaEntity};
+use metadata::topic_policy::Policy;
 use schema_formats::SchemaType;
 
 /// A section is `None` if the file omits it. Such a section is neither read from the cluster nor pruned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterSpec {
+    pub policies: Option<BTreeMap<String, Policy>>,
     pub topics: Option<BTreeMap<String, TopicSpec>>,
     pub subjects: Option<BTreeMap<String, SubjectSpec>>,
     pub users: Option<BTreeMap<String, UserSpec>>,

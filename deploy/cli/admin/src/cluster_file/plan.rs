@@ -9,14 +9,20 @@ use metadata::config::{Scope, catalogue};
 use metadata::diskless::DISKLESS_ENABLE;
 use metadata::security::{Acl, ITERATIONS_MIN, QuotaEntity, QuotaKey, Rate, ScramMechanism};
 use metadata::tiering::is_enabled;
+use metadata::topic_policy::Policy;
 
 use super::model::{ClusterSpec, PasswordSource, TopicSpec, UserSpec};
 use crate::acl::format::summaries;
 use crate::user::mechanism_names;
 
-/// One change. A value of `None` deletes a config or a quota.
+/// One change. A value of `None` deletes a policy, a config or a quota.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
+    AlterPolicy {
+        name: String,
+        from: Option<Box<Policy>>,
+        to: Option<Box<Policy>>,
+    },
     CreateTopic(String, TopicSpec),
     AddPartitions {
         topic: String,
@@ -50,9 +56,25 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Compares the sections that the file has. ACLs come last, because they may restrict the operator.
+    /// Compares the sections that the file has. Policies come first, so that they apply to the file's topics. ACLs come
+    /// last, because they may restrict the operator.
     pub fn new(current: &ClusterSpec, wanted: &ClusterSpec, reset_passwords: bool) -> Self {
         let mut plan = Self::default();
+        for (name, current, wanted) in
+            pairs(&current.policies, &wanted.policies).filter(|(_, current, wanted)| current != wanted)
+        {
+            let [from, to] = [current, wanted].map(|policy| policy.cloned().map(Box::new));
+            let list = if to.is_some() {
+                &mut plan.changes
+            } else {
+                &mut plan.deletions
+            };
+            list.push(Change::AlterPolicy {
+                name: name.clone(),
+                from,
+                to,
+            });
+        }
         for (name, current, wanted) in pairs(&current.topics, &wanted.topics) {
             match (current, wanted) {
                 (Some(current), Some(wanted)) => plan.compare_topic(name, current, wanted),
@@ -105,6 +127,8 @@ impl Plan {
                 self.changes.push(deletion);
             }
         }
+        self.changes
+            .sort_by_key(|change| !matches!(change, Change::AlterPolicy { .. }));
     }
 
     /// The cluster validates each new topic on its own, so it does not see these collisions before one is created.
@@ -242,6 +266,7 @@ impl Change {
                 .collect()
         };
         let line = match self {
+            Self::AlterPolicy { name, from, to } => policy_line(name, from.as_deref(), to.as_deref()),
             Self::CreateTopic(name, topic) => {
                 let partitions = topic.partitions.map(|count| pluralize(count, "partition"));
                 let factor = topic
@@ -298,6 +323,14 @@ impl Change {
             Self::DeleteAcls(acls) => return of_acls('-', acls),
         };
         vec![line]
+    }
+}
+
+fn policy_line(name: &str, from: Option<&Policy>, to: Option<&Policy>) -> String {
+    match (from, to) {
+        (Some(from), Some(to)) => format!("~ policy {name}: {from} -> {to}"),
+        (None, Some(to)) => format!("+ policy {name}: {to}"),
+        (_, None) => format!("- policy {name}"),
     }
 }
 

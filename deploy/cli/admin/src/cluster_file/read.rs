@@ -11,6 +11,7 @@ use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, QuotaEntity, QuotaKey};
 
 use super::fields::{Fields, comma_list, integer, parse_boolean};
 use super::model::{ClusterSpec, PasswordSource, SchemaSource, SubjectSpec, TopicSpec, UserSpec};
+use super::policies::read_policy;
 use super::read_acls::read_acls;
 use super::yaml::{Mistake, Node, Value, parse_documents};
 use crate::quota::{EntityArgs, parse_rate};
@@ -30,8 +31,11 @@ pub fn read(text: &str) -> Result<(ClusterSpec, Vec<Mistake>), Vec<Mistake>> {
     let mut warnings = Vec::new();
     let mut acl_entries: Option<Vec<Node>> = None;
     for document in parse_documents(text).map_err(|mistake| vec![mistake])? {
-        let sections = Fields::read(&document, &["topics", "subjects", "users", "acls", "quotas"])
-            .map_err(|mistake| vec![mistake])?;
+        let sections = Fields::read(
+            &document,
+            &["topics", "subjects", "users", "acls", "quotas", "policies"],
+        )
+        .map_err(|mistake| vec![mistake])?;
         read_section(
             sections.get("topics"),
             &mut spec.topics,
@@ -42,6 +46,12 @@ pub fn read(text: &str) -> Result<(ClusterSpec, Vec<Mistake>), Vec<Mistake>> {
             sections.get("subjects"),
             &mut spec.subjects,
             read_subject,
+            &mut mistakes,
+        );
+        read_section(
+            sections.get("policies"),
+            &mut spec.policies,
+            read_policy,
             &mut mistakes,
         );
         read_section(sections.get("users"), &mut spec.users, read_user, &mut mistakes);
@@ -60,7 +70,7 @@ pub fn read(text: &str) -> Result<(ClusterSpec, Vec<Mistake>), Vec<Mistake>> {
     if spec == ClusterSpec::default() && mistakes.is_empty() {
         mistakes.push(Mistake {
             line: 1,
-            message: "the file has no topics, subjects, users, acls or quotas section".to_owned(),
+            message: "the file has no topics, subjects, users, acls, quotas or policies section".to_owned(),
         });
     }
     mistakes.sort();

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use cli_client::client::Client;
 use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
 use cli_client::errors::{check_write_error, collect_errors};
-use cli_client::{acls, permissions, quotas, users};
+use cli_client::{acls, permissions, policies, quotas, users};
 use cli_io::error::CliError;
 use host::OsEntropy;
 use metadata::config::Secret;
+use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::security::AclFilter;
 use metadata::security::Operation;
 use wire::messages::create_partitions::CreatePartitionsTopic;
@@ -33,6 +34,18 @@ const ITEMS_PER_REQUEST: usize = 500;
 /// The broker does not respond or returns an error.
 pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Result<ClusterSpec, CliError> {
     let mut state = ClusterSpec::default();
+    if wanted.is_none_or(|file| file.policies.is_some()) {
+        let views = policies::describe(client).await?;
+        if views.is_none() && wanted.is_some() {
+            return Err(CliError::Failed(policies::NOT_REPORTED.to_owned()));
+        }
+        state.policies = views.map(|views| {
+            views
+                .into_iter()
+                .map(|(name, view)| (name, view.policy))
+                .collect()
+        });
+    }
     if wanted.is_none_or(|file| file.topics.is_some()) {
         state.topics = Some(read_topics(client).await?);
     }
@@ -63,7 +76,7 @@ pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Re
 
 async fn read_topics(client: &mut Client) -> Result<BTreeMap<String, TopicSpec>, CliError> {
     let mut topics = describe::describe_all_topics(client).await?;
-    topics.retain(|topic| !topic.internal);
+    topics.retain(|topic| !topic.internal && topic.name != AUDIT_TOPIC);
     let mut found = BTreeMap::new();
     for chunk in topics.chunks(ITEMS_PER_REQUEST) {
         let names: Vec<String> = chunk.iter().map(|topic| topic.name.clone()).collect();
@@ -93,7 +106,7 @@ async fn read_topics(client: &mut Client) -> Result<BTreeMap<String, TopicSpec>,
     Ok(found)
 }
 
-/// Asks the cluster whether it would accept a change to a topic. The file's parser has validated the other changes.
+/// Asks the cluster whether it would accept a change to a topic or a policy. The file's parser has validated the other changes.
 ///
 /// # Errors
 /// The broker does not respond, or would reject the change.
@@ -102,6 +115,7 @@ pub async fn validate(client: &mut Client, change: &Change) -> Result<(), CliErr
         Change::CreateTopic(name, topic) => create_topic(client, name, topic, true).await,
         Change::AddPartitions { topic, to, .. } => add_partitions(client, topic, *to, true).await,
         Change::AlterConfigs(name, configs) => alter_configs(client, name, configs, true).await,
+        Change::AlterPolicy { name, to, .. } => policies::alter(client, name, to.as_deref(), true).await,
         _ => Ok(()),
     }
 }
@@ -112,7 +126,10 @@ pub async fn validate(client: &mut Client, change: &Change) -> Result<(), CliErr
 /// The broker does not respond, or the permission is missing.
 pub async fn check_permission(client: &mut Client, change: &Change) -> Result<(), CliError> {
     match change {
-        Change::CreateTopic(..) | Change::AddPartitions { .. } | Change::AlterConfigs(..) => Ok(()),
+        Change::CreateTopic(..)
+        | Change::AddPartitions { .. }
+        | Change::AlterConfigs(..)
+        | Change::AlterPolicy { .. } => Ok(()),
         Change::DeleteTopic(name) => permissions::check_topic_deletion(client, name).await,
         Change::AlterQuota { entity, key, to, .. } => {
             quotas::alter(client, entity, &[(*key, *to)], true).await
@@ -136,6 +153,7 @@ pub async fn execute(
         Change::CreateTopic(name, topic) => create_topic(client, name, topic, false).await,
         Change::AddPartitions { topic, to, .. } => add_partitions(client, topic, *to, false).await,
         Change::AlterConfigs(name, configs) => alter_configs(client, name, configs, false).await,
+        Change::AlterPolicy { name, to, .. } => policies::alter(client, name, to.as_deref(), false).await,
         Change::DeleteTopic(name) => delete_topic(client, name).await,
         Change::SetUser(name, credentials, _) => {
             let random = || Secret::new(String::from_utf8_lossy(&sasl::generate_salt(&OsEntropy)));

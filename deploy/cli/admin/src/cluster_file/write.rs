@@ -7,6 +7,7 @@ use cli_client::schemas::Reference;
 use metadata::security::{ITERATIONS_MIN, Operation, QuotaEntity, ResourceType, WILDCARD};
 
 use super::model::{ClusterSpec, SchemaSource, SubjectSpec, TopicSpec, UserSpec};
+use super::policies::write_policy;
 use super::yaml::scalar;
 use crate::acl::args::format_operations;
 use crate::acl::format::{AclGroupKey, group_operations, permission_name};
@@ -15,6 +16,10 @@ use crate::acl::pattern::type_name;
 /// Returns the text of the file.
 pub fn write(spec: &ClusterSpec) -> String {
     [
+        spec.policies
+            .as_ref()
+            .filter(|all| !all.is_empty())
+            .map(|all| section("policies", all.iter().map(write_policy))),
         spec.topics
             .as_ref()
             .map(|all| section("topics", all.iter().map(topic))),

@@ -28,14 +28,16 @@ use point::{HistoryPoint, HistorySeek};
 const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
 
 /// The top-level directories of the metadata tree.
-const ROOT_DIRS: [&str; 12] = [
+const ROOT_DIRS: [&str; 14] = [
     "acls",
     "brokers",
     "client-metrics",
+    "delegation-tokens",
     "features",
     "groups",
     "losses",
     "mirrors",
+    "policies",
     "producer-ids",
     "quotas",
     "restarts",

@@ -10,11 +10,14 @@ use cli_client::options::config_from_file;
 use cli_io::config_files::local_sources;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
-use metadata::config::{ClientSettings, Secret};
+use metadata::config::{ClientSettings, JaasConfig, KerberosKeys, Secret, embed_keytab};
 
 use super::args::SourceArgs;
 
 const BOOTSTRAP: &str = "bootstrap.servers";
+const JAAS: &str = "sasl.jaas.config";
+/// Far above the size of one principal's keys.
+const KEYTAB_BYTES_MAX: u64 = 32 << 10;
 /// The keys that the inline stores replace.
 const STORE_PREFIXES: [&str; 3] = ["ssl.keystore.", "ssl.truststore.", "ssl.key.password"];
 
@@ -44,6 +47,11 @@ impl SourceArgs {
                     .filter(|(key, _)| is_kept(key))
                     .map(|(key, value)| (key, Secret::new(value))),
             );
+            if let (Some(KerberosKeys::Keytab(Some(keytab))), Some(jaas)) =
+                (settings.kerberos_keys(), keys.get_mut(JAAS))
+            {
+                *jaas = with_keytab(jaas, keytab).map_err(|error| self.invalid([error]))?;
+            }
             let stores = settings
                 .tls
                 .as_ref()
@@ -101,6 +109,14 @@ impl SourceArgs {
                 .collect(),
         )
     }
+}
+
+fn with_keytab(jaas: &Secret, path: &str) -> Result<Secret, String> {
+    let (keytab, _) = host::read_with_stamp(path.as_ref(), KEYTAB_BYTES_MAX)
+        .map_err(|error| format!("cannot read the keytab {path}: {error}"))?;
+    let mut jaas = JaasConfig::parse(jaas.reveal())?;
+    embed_keytab(&mut jaas, &keytab);
+    Ok(Secret::new(jaas.render()))
 }
 
 /// Says which of the two clusters an error is about.

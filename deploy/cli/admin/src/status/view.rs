@@ -217,6 +217,13 @@ impl StatusView {
             let problems = broker.coordinator_problems.iter();
             problems.map(|problem| format!("{}; {}", problem.describe(broker.id), problem.next))
         });
+        let audit = self.brokers.iter().flatten().filter_map(|broker| {
+            Some(format!(
+                "broker {}: {}",
+                broker.id,
+                broker.audit_problem.as_ref()?
+            ))
+        });
         let registries = self.brokers.iter().flatten().flat_map(|broker| {
             let problems = broker.schema_registry_problems.iter();
             problems.map(|problem| format!("the schema registry of broker {}: {problem}", broker.id))
@@ -227,6 +234,7 @@ impl StatusView {
             .chain(coordinators)
             .chain(tiering)
             .chain(registries)
+            .chain(audit)
             .chain(self.mirror_problems())
             .chain(self.outages())
             .collect()

@@ -74,13 +74,18 @@ impl Connector {
             stream: responses,
             buffer: Vec::new(),
         };
-        self.authenticate(&mut requests, &mut responses)?;
+        self.authenticate(&address.host, &mut requests, &mut responses)?;
         Ok((requests, responses))
     }
 
     /// Authenticates once if SASL is configured. There is no re-authentication: a load should end before the session
     /// expires.
-    fn authenticate(&self, requests: &mut RequestWriter, responses: &mut ResponseReader) -> io::Result<()> {
+    fn authenticate(
+        &self,
+        host: &str,
+        requests: &mut RequestWriter,
+        responses: &mut ResponseReader,
+    ) -> io::Result<()> {
         let Some(sasl) = &self.conn_config.sasl else {
             return Ok(());
         };
@@ -91,7 +96,7 @@ impl Connector {
         )?;
         let (response, _) =
             responses.read_response::<SaslHandshakeRequest>(sasl_client::HANDSHAKE_VERSION)?;
-        let started = self.runtime.block_on(sasl_client::start(sasl, &response));
+        let started = self.runtime.block_on(sasl_client::start(sasl, host, &response));
         let mut auth = started.map_err(io::Error::other)?;
         loop {
             requests.send(sasl_client::AUTHENTICATE_VERSION, 0, &auth.next_request)?;

@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 
 use super::guard::header;
 use super::response;
+use crate::audit_events;
 use crate::request::{Console, PageRequest, Params, within};
 use crate::sessions::User;
 use crate::settings::Authentication;
@@ -69,6 +70,7 @@ pub async fn authenticate(console: Arc<Console>, request: Request) -> Result<Pag
     Ok(PageRequest {
         console,
         session,
+        host: audit_events::host(&parts),
         path,
         params,
         is_post,
@@ -105,7 +107,10 @@ pub async fn sign_in(console: Arc<Console>, request: Request) -> Response {
     };
     match within(SIGN_IN_TIMEOUT, attempt).await {
         Ok(user) => open_session(&console, &parts, Some(user), form.get("next")),
-        Err(error) => sign_in_page(&console, form.get("next"), &form, Some(&error.message)),
+        Err(error) => {
+            audit_events::rejected(&console, &parts, Some(form.get("user")), &error.message);
+            sign_in_page(&console, form.get("next"), &form, Some(&error.message))
+        }
     }
 }
 
@@ -137,17 +142,21 @@ fn open_with_token(console: &Console, parts: &Parts, given: &str, next: &str) ->
         Authentication::Token { token, .. } if is_equal(given, token.reveal()) => {
             open_session(console, parts, None, next)
         }
-        _ => sign_in_page(
-            console,
-            next,
-            &Params::default(),
-            Some("The token is wrong. The console may have restarted."),
-        ),
+        _ => {
+            audit_events::rejected(console, parts, None, "wrong token");
+            sign_in_page(
+                console,
+                next,
+                &Params::default(),
+                Some("The token is wrong. The console may have restarted."),
+            )
+        }
     }
 }
 
 /// Redirects, so that the token leaves the address bar and a reload does not post the password again.
 fn open_session(console: &Console, parts: &Parts, user: Option<User>, next: &str) -> Response {
+    audit_events::signed_in(console, parts, user.as_ref());
     let session = console
         .sessions
         .open(user, console.monitor.state.lock().security.version);

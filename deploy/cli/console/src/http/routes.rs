@@ -10,6 +10,7 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::{MethodFilter, MethodRouter, get, on};
 
 use super::{authentication, guard, response};
+use crate::audit_events;
 use crate::pages::{
     changes, clients, cluster, config, download, group, groups, history, mirrors, records, schemas, security,
     topic, topics, transactions,
@@ -104,6 +105,7 @@ fn page(
                 ..error.into()
             }
         });
+        audit_events::responded(&request, page.status);
         // Back and reload work only for a page that a GET has returned.
         if request.is_post && is_browser {
             return Redirect::to(&format!("/result?id={}", request.session.results.add(page)))
@@ -115,9 +117,13 @@ fn page(
 
 async fn serve_download(console: Arc<Console>, request: Request) -> Response {
     match authentication::authenticate(console, request).await {
-        Ok(request) => download::send(&request)
-            .await
-            .unwrap_or_else(|error| response::for_session(&error.into(), &request.console, &request.session)),
+        Ok(request) => {
+            let response = download::send(&request).await.unwrap_or_else(|error| {
+                response::for_session(&error.into(), &request.console, &request.session)
+            });
+            audit_events::responded(&request, response.status());
+            response
+        }
         Err(response) => *response,
     }
 }

@@ -35,7 +35,7 @@ pub async fn serve(console: Arc<Console>, mut listener: Listener) {
     let handshakes = Rc::new(PendingHandshakes::default());
     let mut connections = Vec::<AbortHandle>::new();
     loop {
-        let Ok((socket, _)) = listener.accept().await else {
+        let Ok((socket, peer)) = listener.accept().await else {
             tokio::time::sleep(ACCEPT_BACKOFF).await;
             continue;
         };
@@ -43,7 +43,8 @@ pub async fn serve(console: Arc<Console>, mut listener: Listener) {
         if connections.len() == CONNECTIONS_MAX {
             connections.remove(0).abort();
         }
-        let connection = serve_connection(socket, tls.clone(), Rc::clone(&handshakes), router.clone());
+        let router = router.clone().layer(axum::Extension(peer.ip()));
+        let connection = serve_connection(socket, tls.clone(), Rc::clone(&handshakes), router);
         connections.push(task::spawn_local_isolated(connection).abort_handle());
     }
 }

@@ -10,6 +10,7 @@ use cli_admin::status::view::StatusView;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::TopicView;
 use cli_client::mirrors::MirrorView;
+use cli_client::policies::PolicyView;
 use cli_client::quotas::Limits;
 use cli_client::sizes::TopicSizes;
 use cli_client::users::Credentials;
@@ -90,13 +91,14 @@ pub struct Authorization {
     pub acls: Acls,
 }
 
-/// The ACLs, users and quotas, as the brokers report them.
+/// The ACLs, users, quotas and policies, as the brokers report them.
 #[derive(Debug, Default)]
 pub struct SecurityState {
     /// The value is `None` if the cluster has no authorizer.
     pub authorization: Sampled<Option<Authorization>>,
     pub users: Sampled<BTreeMap<String, Credentials>>,
     pub quotas: Sampled<BTreeMap<QuotaEntity, Limits>>,
+    pub policies: Sampled<BTreeMap<String, PolicyView>>,
     /// Counts the changes that the metadata has shown.
     pub version: u64,
 }

@@ -7,7 +7,7 @@ use cli_admin::config::get;
 use cli_admin::config::target::ConfigTarget;
 use cli_admin::status::gather::collect_unexplained;
 use cli_client::fan_out::BrokerFanOut;
-use cli_client::{Cluster, acls, mirrors, quotas, sizes, users};
+use cli_client::{Cluster, acls, mirrors, policies, quotas, sizes, users};
 use cli_io::error::CliError;
 use metadata::security::{AclFilter, Acls};
 use tokio::sync::Notify;
@@ -116,7 +116,7 @@ pub async fn collect_mirrors(monitor: &Monitor) {
     }
 }
 
-/// Collects the ACLs, users and quotas forever.
+/// Collects the ACLs, users, quotas and policies forever.
 pub async fn collect_security(monitor: &Monitor) {
     loop {
         match Cluster::connect(&monitor.brokers()).await {
@@ -125,16 +125,19 @@ pub async fn collect_security(monitor: &Monitor) {
                 let authorization = authorization(&mut cluster).await;
                 let users = users::describe(cluster.any()).await;
                 let quotas = quotas::describe(cluster.any()).await;
+                let policies = policies::describe(cluster.any()).await;
                 let security = &mut monitor.state.lock().security;
                 security.authorization.update(authorization);
                 security.users.update(users);
                 security.quotas.update(quotas);
+                security.policies.update(policies.map(Option::unwrap_or_default));
             }
             Err(error) => {
                 let security = &mut monitor.state.lock().security;
                 security.authorization.update(Err(&error));
                 security.users.update(Err(&error));
                 security.quotas.update(Err(&error));
+                security.policies.update(Err(&error));
             }
         }
         pause(monitor.interval, &monitor.security_changed).await;

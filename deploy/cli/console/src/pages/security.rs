@@ -1,4 +1,4 @@
-//! Users, ACLs and quotas, and `millrace acl explain`.
+//! Users, ACLs, quotas and policies, and `millrace acl explain`.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -77,6 +77,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             section("users", "SCRAM users", Operation::Describe, users),
             section("quotas", "Quotas", Operation::DescribeConfigs, quotas),
         ]),
+        section("policies", "Policies", Operation::Describe, policies),
     ]))
 }
 
@@ -188,6 +189,42 @@ fn quotas(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
         .into_iter()
         .chain(table)
         .collect()
+}
+
+fn policies(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
+    let sampled = &view.state.security.policies;
+    let mut blocks = Vec::from_iter(freshness("the policies", sampled));
+    let Some(all) = &sampled.value else {
+        return blocks;
+    };
+    let policies = Vec::from_iter(
+        all.iter()
+            .filter(|(name, found)| is_searched(request, &format!("{name} {}", found.policy))),
+    );
+    let table = Table::new(&["policy", "settings"], text("No policies."));
+    blocks.push(
+        table.page(request.position("policies"), &policies, |(name, found)| {
+            vec![text(name), text(found.policy.to_string())]
+        }),
+    );
+    let violations = all.iter().flat_map(|(name, found)| {
+        found
+            .violations
+            .iter()
+            .map(move |(topic, rules)| [topic, name, rules])
+    });
+    let violations = Vec::from_iter(violations.filter(|[topic, name, _]| {
+        view.access
+            .allows(Operation::DescribeConfigs, ResourceType::Topic, topic)
+            && (is_searched(request, topic) || is_searched(request, name))
+    }));
+    if !violations.is_empty() {
+        let table = Table::new(&["topic", "breaks policy", "rules"], text(""));
+        blocks.push(table.page(request.position("violations"), &violations, |cells| {
+            cells.map(text).into()
+        }));
+    }
+    blocks
 }
 
 /// Runs `millrace acl explain` with the user's credentials.

@@ -56,7 +56,7 @@ fn password_from_user_file(plan: &ClusterPlan) -> Option<Secret> {
     let text = read_text(plan.user_properties()?)?;
     match ClientSettings::parse(&text).ok()?.sasl?.credentials {
         SaslCredentials::Password { password, .. } => Some(password),
-        SaslCredentials::Token(_) => None,
+        _ => None,
     }
 }
 

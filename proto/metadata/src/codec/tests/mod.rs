@@ -3,6 +3,7 @@
 mod balancer;
 mod losses;
 mod mirrors;
+mod tokens_and_policies;
 
 use super::*;
 use crate::image::Partition;
@@ -108,6 +109,7 @@ fn golden() -> Vec<(Record, &'static str)> {
         restart_records(),
         losses::records(),
         balancer::records(),
+        tokens_and_policies::records(),
         remote_records(),
         mirrors::records(),
         wal_records(),

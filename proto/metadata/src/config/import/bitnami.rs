@@ -232,7 +232,7 @@ impl<'a> Users<'a> {
                 let as_option = |(user, password): Login<'_>| (format!("user_{user}"), Secret::new(password));
                 options.extend(accepted.into_iter().map(as_option));
             }
-            if !options.is_empty() && mechanism != SaslMechanism::OauthBearer {
+            if !options.is_empty() && matches!(mechanism, SaslMechanism::Plain | SaslMechanism::Scram(_)) {
                 let module = login_module(mechanism).to_owned();
                 kafka.insert_default(
                     &jaas_key(&prefix, mechanism),

@@ -131,6 +131,16 @@ impl<'a> Variables<'a> {
     fn insert_keys(&self, properties: &mut Properties, listeners: &[String]) -> Vec<ImportedKey> {
         let mut reported = Vec::new();
         for (name, value) in &self.values {
+            if value.contains("-Djava.security.krb5.conf=") {
+                let note =
+                    "the system's Kerberos library reads /etc/krb5.conf; set KRB5_CONFIG for another file"
+                        .to_owned();
+                reported.push(ImportedKey::new(
+                    "java.security.krb5.conf",
+                    ImportStatus::WithoutEffect,
+                    note,
+                ));
+            }
             let meaning = match self.problem(name, value) {
                 Some(reason) => Meaning::Unsupported(reason),
                 None => meaning(name, value, listeners),

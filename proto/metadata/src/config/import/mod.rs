@@ -140,6 +140,7 @@ impl Import {
             bitnami::insert_defaults(&mut self.properties, variables, exists, &mut self.notes)?;
         }
         status::replace_zookeeper_authorizer(&mut self.properties, &mut self.notes);
+        status::rename_token_secret(&mut self.properties, &mut self.notes);
         Ok(())
     }
 

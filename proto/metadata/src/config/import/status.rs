@@ -9,6 +9,7 @@ use crate::config::object_store::{SYSTEM_ENABLE, URL};
 use crate::config::properties::{Properties, ValueOrigin};
 use crate::config::providers::{PROVIDER_PREFIX, ProviderKind, split_at_placeholder};
 use crate::config::sasl_parser::is_custom_class;
+use crate::security::TOKEN_SECRET_KEY;
 
 /// What becomes of a key in Millrace.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -165,10 +166,7 @@ fn unsupported_value(name: &str, text: &str) -> Option<&'static str> {
         }
         _ => is_custom_class(key, text),
     };
-    let uses_kerberos = key.starts_with("sasl.") && key.contains("mechanism") && text.contains("GSSAPI");
-    is_custom
-        .then_some(CUSTOM_CLASS)
-        .or(uses_kerberos.then_some("GSSAPI (Kerberos) is not supported"))
+    is_custom.then_some(CUSTOM_CLASS)
 }
 
 fn unknown_status(name: &str) -> (ImportStatus, String) {
@@ -209,6 +207,15 @@ pub(super) fn replace_zookeeper_authorizer(properties: &mut Properties, notes: &
             "{AUTHORIZER} is now {STANDARD_AUTHORIZER}, the successor of {class}"
         ));
         properties.insert(AUTHORIZER, STANDARD_AUTHORIZER, ValueOrigin::File);
+    }
+}
+
+/// Kafka 4.0 removed the former name of the key.
+pub(super) fn rename_token_secret(properties: &mut Properties, notes: &mut Vec<String>) {
+    const FORMER: &str = "delegation.token.master.key";
+    if let Some(secret) = properties.0.remove(FORMER) {
+        properties.0.entry(TOKEN_SECRET_KEY.to_owned()).or_insert(secret);
+        notes.push(format!("{FORMER} is now {TOKEN_SECRET_KEY}"));
     }
 }
 

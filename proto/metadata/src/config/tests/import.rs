@@ -21,9 +21,12 @@ fn with_sources(
     let env: Vec<_> = pairs
         .map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect();
-    let read_file = |path: &Path| match path.to_str() {
+    let read_file = |path: &Path| {
+        match path.to_str() {
         Some("/run/password") => Ok("from-file\n".to_owned()),
+Some("/jaas") => Ok("KafkaServer { com.sun.security.auth.module.Krb5LoginModule required useKeyTab=true keyTab=\"/k\" principal=\"kafka/a@B\"; };".to_owned()),
         _ => Err("no such file".to_owned()),
+    }
     };
     let sources = ConfigSources {
         env: &env,
@@ -296,4 +299,24 @@ proptest! {
             prop_assert!(!imported.files.is_empty());
         }
     }
+}
+
+#[test]
+fn kerberos_and_tokens_are_converted_and_a_policy_class_is_not() {
+    let file = "listeners=SASL_PLAINTEXT://a:9092\nsecurity.inter.broker.protocol=SASL_PLAINTEXT\nsasl.kerberos.service.name=kafka\n\
+        delegation.token.master.key=s\nsasl.kerberos.kinit.cmd=/bin/kinit\n";
+    let variables = "KAFKA_OPTS=-Djava.security.auth.login.config=/jaas";
+    let imported = import(file, variables);
+    assert_has(
+        &imported,
+        Role::Broker,
+        &[
+            "sasl.kerberos.service.name=kafka",
+            "delegation.token.secret.key=s",
+        ],
+    );
+    assert_has(&imported, Role::Controller, &["delegation.token.secret.key=s"]);
+    assert_eq!(unsupported(&imported.unwrap()), [""; 0]);
+    let with_class = import(&format!("{file}create.topic.policy.class.name=a.B"), variables).unwrap();
+    assert_eq!(unsupported(&with_class), ["create.topic.policy.class.name"]);
 }

@@ -243,8 +243,8 @@ fn every_rejected_key_is_accepted_only_at_its_safe_value() {
 #[test]
 fn no_secret_is_shown_in_an_error() {
     let errors = broker(&[
-        ("sasl.kerberos.service.name", "x"),
-        ("delegation.token.secret.key", "hunter2"),
+        ("create.topic.policy.class.name", "x"),
+        ("delegation.token.master.key", "hunter2"),
     ])
     .unwrap_err();
     let text: String = errors.iter().map(ToString::to_string).collect();
@@ -280,7 +280,7 @@ fn listener_keys_are_ignored_or_rejected_like_the_base_key() {
     );
     for rejected_key in [
         "listener.name.x.ssl.engine.factory.class",
-        "listener.name.x.sasl.kerberos.service.name",
+        "listener.name.x.sasl.oauthbearer.assertion.file",
     ] {
         assert_eq!(
             broker(&[(rejected_key, "v")]).unwrap_err()[0].kind,

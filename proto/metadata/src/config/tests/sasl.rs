@@ -123,20 +123,19 @@ fn listener_sasl_keys_can_be_set_by_environment_variables() {
 
 #[test]
 fn sasl_errors_name_the_key_and_the_fix() {
-    let ours = "use one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER; Kafka's default, GSSAPI (Kerberos), \
-     is not supported";
+    let ours = "use one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER, GSSAPI";
     for (extra, line) in [
         (
-            ("sasl.enabled.mechanisms", "GSSAPI,PLAIN"),
-            format!("sasl.enabled.mechanisms=GSSAPI: refused; {ours}"),
+            ("sasl.enabled.mechanisms", "NTLM,PLAIN"),
+            format!("sasl.enabled.mechanisms=NTLM: refused; {ours}"),
         ),
         (
             ("sasl.enabled.mechanisms", ""),
             format!("sasl.enabled.mechanisms: missing; {ours}"),
         ),
         (
-            ("sasl.mechanism.inter.broker.protocol", "GSSAPI"),
-            format!("sasl.mechanism.inter.broker.protocol=GSSAPI: refused; {ours}"),
+            ("sasl.mechanism.inter.broker.protocol", "NTLM"),
+            format!("sasl.mechanism.inter.broker.protocol=NTLM: refused; {ours}"),
         ),
         (
             ("connection.failed.authentication.delay.ms", "600000"),
@@ -228,8 +227,6 @@ fn inter_broker_mechanism_must_be_enabled_on_the_listener() {
              listener.name.inside.sasl.enabled.mechanisms, otherwise no node could authenticate"
         ]
     );
-    let token = [with_scram[0], (scram, &jaas.replace(';', " tokenauth=true;"))];
-    assert!(lines(&token)[0].contains("delegation tokens, which are not supported"));
 }
 
 #[test]
@@ -424,19 +421,8 @@ fn only_kafkas_builtin_classes_are_accepted() {
 #[test]
 fn unsupported_sasl_features_are_rejected_with_a_reason() {
     for (key, reason) in [
-        ("sasl.kerberos.service.name", "GSSAPI (Kerberos) is not supported"),
-        (
-            "listener.name.inside.gssapi.sasl.jaas.config",
-            "GSSAPI (Kerberos) is not supported",
-        ),
-        (
-            "delegation.token.secret.key",
-            "delegation tokens are not supported",
-        ),
-        (
-            "delegation.token.master.key",
-            "delegation tokens are not supported",
-        ),
+        ("create.topic.policy.class.name", "`millrace policy set`"),
+        ("delegation.token.master.key", "the former name"),
         (
             "sasl.oauthbearer.assertion.file",
             "requesting tokens with an assertion is not supported",
@@ -507,8 +493,8 @@ fn missing_client_sasl_keys_are_reported() {
     for (text, expected_text) in [
         ("", "sasl.mechanism: missing; use one of PLAIN"),
         (
-            "sasl.mechanism=GSSAPI",
-            "sasl.mechanism=GSSAPI: refused; use one of PLAIN",
+            "sasl.mechanism=NTLM",
+            "sasl.mechanism=NTLM: refused; use one of PLAIN",
         ),
         (
             "sasl.mechanism=SCRAM-SHA-256",
@@ -529,5 +515,47 @@ fn missing_client_sasl_keys_are_reported() {
     ] {
         let errors = client(&format!("{sasl}{text}")).unwrap_err();
         assert!(errors[0].starts_with(expected_text), "{errors:?}");
+    }
+}
+
+#[test]
+fn kerberos_settings_are_checked_before_the_start() {
+    let with = |options: &str, extra: (&str, &str)| {
+        let jaas = format!("com.sun.security.auth.module.Krb5LoginModule required {options};");
+        let mechanisms = [
+            ("sasl.enabled.mechanisms", "GSSAPI"),
+            ("sasl.mechanism.inter.broker.protocol", "GSSAPI"),
+        ];
+        let result = settings(&[
+            mechanisms[0],
+            mechanisms[1],
+            ("listener.name.inside.gssapi.sasl.jaas.config", &jaas),
+            extra,
+        ]);
+        result.map(drop).map_err(|errors| errors[0].to_string())
+    };
+    let keytab = "useKeyTab=true keyTab=\"/k\" principal=\"kafka/a@B\"";
+    let service = ("sasl.kerberos.service.name", "kafka");
+    assert_eq!(with(keytab, service), Ok(()));
+    for (options, extra, reason) in [
+        ("useTicketCache=true", service, "useKeyTab=true"),
+        (
+            &format!("{keytab} serviceName=other"),
+            service,
+            "another serviceName",
+        ),
+        (
+            keytab,
+            ("listener.name.inside.sasl.kerberos.kinit.cmd", "kinit"),
+            "sasl.kerberos.service.name: missing",
+        ),
+        (
+            keytab,
+            ("sasl.kerberos.principal.to.local.rules", "RULE:[1"),
+            "a rule is DEFAULT or",
+        ),
+    ] {
+        let error = with(options, extra).unwrap_err();
+        assert!(error.contains(reason), "{error}");
     }
 }

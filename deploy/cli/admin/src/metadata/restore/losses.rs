@@ -188,6 +188,7 @@ fn unknown_topics(image: &Image, inventories: &[Inventory], lost: Option<&Image>
 fn lost_changes(image: &Image, lost: &Image) -> Vec<String> {
     let mut before = image.clone();
     before.security.scram = Default::default();
+    before.security.tokens.clear();
     for (resource, values) in &image.configs {
         let visible = values.iter().filter(|(key, _)| !is_secret(resource, key));
         let visible = visible.map(|(key, value)| (key.clone(), value.clone()));

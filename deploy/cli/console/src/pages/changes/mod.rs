@@ -13,6 +13,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use cli_admin::group::GroupCommand;
 
+use crate::audit_events;
 use crate::command_line::{CommandLine, FormCommand};
 use crate::request::{PageRequest, Params, within};
 use crate::sessions::Preview;
@@ -169,8 +170,10 @@ pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
     } else {
         CHANGE_TIMEOUT
     };
+    let audited = audit_events::change(request, &line);
     match within(timeout, execute(&request.conn_config(), command)).await {
         Ok(outcome) => {
+            audited.finish_with(None);
             let subject = paragraph(link(outcome.subject.label, outcome.subject.href));
             let body = outcome
                 .blocks
@@ -184,6 +187,8 @@ pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
         Err(mut error) => {
             if error.status == StatusCode::GATEWAY_TIMEOUT {
                 error.message += " The change may still be applied, so check before you retry.";
+            } else {
+                audited.finish_with(Some(error.status.to_string()));
             }
             Ok(page.with_error(&error).with([request.command(&line)]))
         }

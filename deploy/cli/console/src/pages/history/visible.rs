@@ -237,6 +237,8 @@ fn describe(change: &Change) -> Option<String> {
                 "removed"
             }
         ),
+        ["policies", name, ..] => format!("policy {name} changed"),
+        ["delegation-tokens", ..] => format!("delegation token {verb}"),
         ["quotas", ..] => format!("quota {verb}"),
         _ => return None,
     })

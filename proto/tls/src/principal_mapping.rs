@@ -1,13 +1,9 @@
 //! `ssl.principal.mapping.rules`, which map a certificate subject to a user name. Rules behave exactly as in Kafka and
 //! Java, including replacement when a pattern matches twice.
 
-mod pattern;
-mod replacement;
-
-use regex::Regex;
+use metadata::java_regex::{Case, FullMatch, Substitution};
 
 use crate::error::TlsError;
-use replacement::Replacement;
 
 /// A list of mapping rules. The first that matches applies.
 #[derive(Debug)]
@@ -22,17 +18,9 @@ enum MappingRule {
 
 #[derive(Debug)]
 struct Mapping {
-    full_match: Regex,
-    pattern: Regex,
-    replacement: Replacement,
+    full_match: FullMatch,
+    substitution: Substitution,
     case: Case,
-}
-
-#[derive(Debug, Clone, Copy)]
-enum Case {
-    Unchanged,
-    Lower,
-    Upper,
 }
 
 impl PrincipalMapper {
@@ -72,19 +60,11 @@ fn parse_rule(text: &str) -> Result<(Option<MappingRule>, &str), String> {
     };
     let (pattern, rest) = up_to_slash(rest).ok_or_else(invalid)?;
     let (replacement, rest) = up_to_slash(rest).ok_or_else(invalid)?;
-    let (case, rest) = match rest.as_bytes().first() {
-        Some(b'L') => (Case::Lower, &rest[1..]),
-        Some(b'U') => (Case::Upper, &rest[1..]),
-        _ => (Case::Unchanged, rest),
-    };
+    let (case, rest) = Case::split(rest);
     let rest = after_comma(rest).ok_or_else(invalid)?;
-    let pattern = pattern::translate_java_regex(pattern)?;
-    let compiled = |pattern: &str| Regex::new(pattern).map_err(|error| unsupported_pattern(&error));
-    let part = compiled(&pattern)?;
     let mapping = Mapping {
-        full_match: compiled(&format!(r"\A(?:{pattern})\z"))?,
-        replacement: Replacement::parse(replacement, &part)?,
-        pattern: part,
+        full_match: FullMatch::parse(pattern)?,
+        substitution: Substitution::parse(pattern, replacement)?,
         case,
     };
     Ok((Some(MappingRule::Mapping(Box::new(mapping))), rest))
@@ -110,49 +90,12 @@ fn after_comma(text: &str) -> Option<&str> {
     text.strip_prefix(',').map(str::trim_start)
 }
 
-fn unsupported_pattern(error: &regex::Error) -> String {
-    // The last line of a regex error has the message; the others mark the position.
-    let text = error.to_string();
-    let last = text.lines().last().unwrap_or_default();
-    let what = last.trim_start_matches("error: ");
-    format!("invalid or unsupported pattern ({what})")
-}
-
 impl Mapping {
     fn apply(&self, subject: &str) -> Option<String> {
         if !self.full_match.is_match(subject) {
             return None;
         }
-        let name = self.replace_all(subject);
-        Some(match self.case {
-            Case::Unchanged => name,
-            Case::Lower => name.to_lowercase(),
-            Case::Upper => name.to_uppercase(),
-        })
-    }
-
-    /// Replaces every match as Java does, which also counts an empty match directly after another match.
-    fn replace_all(&self, subject: &str) -> String {
-        let mut text = String::new();
-        let mut from = 0;
-        let mut copied = 0;
-        while let Some(found) = (from <= subject.len())
-            .then(|| self.pattern.captures_at(subject, from))
-            .flatten()
-        {
-            let matched = found.get_match();
-            text.push_str(&subject[copied..matched.start()]);
-            self.replacement.expand(&found, &mut text);
-            copied = matched.end();
-            let step = subject[matched.end()..].chars().next().map_or(1, char::len_utf8);
-            from = if matched.is_empty() {
-                matched.end() + step
-            } else {
-                matched.end()
-            };
-        }
-        text.push_str(&subject[copied..]);
-        text
+        Some(self.case.apply(self.substitution.replace(subject, usize::MAX)))
     }
 }
 

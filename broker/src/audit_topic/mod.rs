@@ -1,0 +1,166 @@
+//! Writes audit events to their topic: this broker's own and, while it leads the topic, those of the controllers, which
+//! have no credentials for brokers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use audit::WRITE_INTERVAL;
+use futures::future::{join, join_all};
+use ids::{BrokerId, PartitionIndex};
+use metadata::image::Image;
+use metadata::internal_topics::AUDIT_TOPIC;
+use millrace_proto::v1;
+use millrace_proto::v1::admin_client::AdminClient;
+use partition_log::TopicPartition;
+use wire::ErrorCode;
+use wire::batch::BatchBuilder;
+use wire::codec::Codec;
+
+use crate::auto_create;
+use crate::node::Node;
+use crate::peers::PeerQueues;
+use crate::peers::broker_client::BrokerAddress;
+use crate::peers::produce::ProduceBatch;
+
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// A controller that hangs delays the events of the others by this much.
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The topic has no size limit, because a flood would then push out earlier events.
+const TOPIC_CONFIGS: [(&str, &str); 5] = [
+    ("cleanup.policy", "delete"),
+    ("max.message.bytes", "2097152"),
+    ("retention.bytes", "-1"),
+    ("retention.ms", "7776000000"),
+    ("unclean.leader.election.enable", "false"),
+];
+
+struct TopicWriter {
+    node: Arc<Node>,
+    leaders: PeerQueues<ProduceBatch>,
+}
+
+/// Writes events until the process exits.
+pub async fn run(node: Arc<Node>) {
+    if node.metrics.audit.uses_topic() {
+        let writer = TopicWriter {
+            leaders: PeerQueues::new(&node.connector),
+            node,
+        };
+        join(writer.write_own_events(), writer.collect_from_controllers()).await;
+    }
+}
+
+fn leader(image: &Image) -> Option<BrokerId> {
+    image
+        .topic_by_name(AUDIT_TOPIC)?
+        .partitions
+        .get(&PartitionIndex(0))?
+        .leader
+}
+
+impl TopicWriter {
+    async fn write_own_events(&self) {
+        let log = &self.node.metrics.audit;
+        loop {
+            let mut batch = log.next_for_topic(None);
+            while !batch.lines.is_empty() {
+                if let Err(reason) = self.write(&batch.lines).await {
+                    log.report_error(format!("cannot write to the topic {AUDIT_TOPIC}: {reason}"));
+                    break;
+                }
+                batch = log.next_for_topic(Some(batch.id));
+            }
+            task::sleep(WRITE_INTERVAL).await;
+        }
+    }
+
+    async fn collect_from_controllers(&self) {
+        loop {
+            task::sleep(WRITE_INTERVAL).await;
+            if leader(&self.node.published.load().image) == Some(self.node.id) {
+                let addresses = self.node.controllers.known_addresses();
+                join_all(addresses.iter().map(|address| self.collect_from(address))).await;
+            }
+        }
+    }
+
+    /// After a failure, the controller keeps the events and reports their delay.
+    async fn collect_from(&self, address: &str) {
+        let mut acknowledged = None;
+        while let Some(reply) = self.read_controller(address, acknowledged).await
+            && !reply.lines.is_empty()
+            && self.write(&reply.lines).await.is_ok()
+        {
+            acknowledged = Some(reply.batch);
+        }
+    }
+
+    /// Acknowledges a batch of a controller's events, and returns its next one.
+    async fn read_controller(
+        &self,
+        address: &str,
+        acknowledged: Option<u64>,
+    ) -> Option<v1::ReadAuditLogReply> {
+        let controllers = &self.node.controllers;
+        let request = controllers
+            .identity()
+            .await
+            .request(v1::ReadAuditLogRequest { acknowledged });
+        let mut client = AdminClient::new(controllers.channel(address));
+        let reply = task::timeout(CONTROLLER_TIMEOUT, client.read_audit_log(request)).await;
+        Some(reply.ok()?.ok()?.into_inner())
+    }
+
+    async fn write(&self, lines: &[String]) -> Result<(), String> {
+        let node = &self.node;
+        let mut image = Arc::clone(&node.published.load().image);
+        if image.topic_by_name(AUDIT_TOPIC).is_none() {
+            self.create_topic().await?;
+            task::sleep(WRITE_INTERVAL).await;
+            image = Arc::clone(&node.published.load().image);
+        }
+        let address = leader(&image).and_then(|leader| {
+            BrokerAddress::from_image(&image, leader, &node.settings.inter_broker_listener)
+        });
+        let address = address.ok_or("it has no leader")?;
+        let mut builder = BatchBuilder::new(Codec::None);
+        let now_ms = node.clock.wall().0;
+        for line in lines {
+            builder.append(now_ms, None, Some(line.as_bytes()), &[]);
+        }
+        let call = ProduceBatch {
+            destination: TopicPartition {
+                topic: AUDIT_TOPIC.to_owned(),
+                partition: 0,
+            },
+            batch: builder.build(),
+        };
+        match self.leaders.call(address, call, TIMEOUT).await {
+            Ok(ErrorCode::NONE) => Ok(()),
+            Ok(code) => Err(code.to_string()),
+            Err(_) => Err("its leader does not respond".to_owned()),
+        }
+    }
+
+    async fn create_topic(&self) -> Result<(), String> {
+        let configs = TOPIC_CONFIGS.map(|(key, value)| v1::ConfigEntry {
+            key: key.to_owned(),
+            value: Some(value.to_owned()),
+        });
+        let topic = v1::NewTopic {
+            name: AUDIT_TOPIC.to_owned(),
+            partitions: Some(1),
+            replication_factor: self
+                .node
+                .config
+                .integer("offsets.topic.replication.factor")
+                .try_into()
+                .ok(),
+            configs: configs.into(),
+            ..Default::default()
+        };
+        let created = auto_create::create_topic(&self.node, topic, TIMEOUT).await;
+        created.map_err(|reason| format!("it needs offsets.topic.replication.factor brokers: {reason}"))
+    }
+}

@@ -1,0 +1,209 @@
+//! The audit log of brokers, controllers, the schema registry and the console.
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::ensure;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use tests::cluster::{Cluster, broker, controller};
+use tests::console::{Console, hidden_field};
+use tests::fixtures::audit::{search, wait_for_event};
+use tests::fixtures::session::{run, run_with_input};
+use tests::fixtures::users::{PASSWORD, addresses, authenticate, builder, connect, properties, run_as};
+use tests::schemas::RegistryCluster;
+use tests::{http_probe, queries, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const TOPIC: &str = "__millrace_audit";
+
+/// Nodes run in the cluster's directory, and all append to this file.
+fn file(cluster: &Cluster) -> String {
+    cluster.dir().join("audit.log").display().to_string()
+}
+
+#[test]
+fn topic_has_the_events_of_brokers_and_controllers_and_no_secret() {
+    let mut cluster = builder(2)
+        .set("audit.log.topic.enable", true)
+        .set("offsets.topic.replication.factor", 2)
+        .start()
+        .unwrap();
+    run(&cluster, "topic create orders --config retention.ms=5000000").success();
+    run(&cluster, "acl create --allow User:ann --producer --topic orders").success();
+    run_with_input(&cluster, "user set carl --password-file /dev/stdin", "hush-1").success();
+    let changes = [("custom.password", tests::raw::admin::ConfigOp::Set("hush-2"))];
+    connect(&cluster, "eve").alter_config(4, "", &changes).unwrap();
+    assert!(authenticate(&addresses(&cluster)[1], &properties("bob", "hush-3")).is_err());
+    let failed = wait_for_event(&cluster, "--kind authentication --principal bob --failed");
+    assert_eq!(
+        (&failed["class_uid"], &failed["dst_endpoint"]["name"]),
+        (&3002.into(), &"broker-2".into())
+    );
+    for _ in 0..3 {
+        run_as(&cluster, "ann", "produce orders --value hush-4").success();
+    }
+    connect(&cluster, "ann").delete_topics(&["orders"]).unwrap();
+
+    let created = wait_for_event(&cluster, "--kind admin --operation CreateTopics --resource ord*");
+    assert_eq!(
+        created["resources"][1]["data"]["change"],
+        "set retention.ms=5000000"
+    );
+    let denied = wait_for_event(
+        &cluster,
+        "--kind denial --principal User:ann --operation delete --from 127.0.0.1",
+    );
+    assert_eq!(denied["dst_endpoint"]["name"], "controller-101");
+    assert_eq!(
+        wait_for_event(&cluster, "--kind admin --principal ann")["status_detail"],
+        "TOPIC_AUTHORIZATION_FAILED"
+    );
+    wait_for_event(&cluster, "--kind admin --resource carl");
+    let writes = "--kind access --principal ann --operation write --resource orders";
+    assert_eq!(wait_for_event(&cluster, writes)["count"], 1);
+    assert_eq!(search(&cluster, writes).unwrap().len(), 1);
+    let all = run(&cluster, "audit --json --since 1h").success();
+    assert!(
+        all.contains("custom.password=[hidden]") && !all.contains("hush") && !all.contains(PASSWORD),
+        "{all}"
+    );
+    assert_eq!(run(&cluster, "audit --until 1h").success(), "");
+
+    run(&cluster, &format!("produce {TOPIC} --value forged")).expect_exit(1, "TOPIC_AUTHORIZATION_FAILED");
+    assert!(!run(&cluster, "export").success().contains(TOPIC));
+    let leader = queries::partitions(&cluster.bootstrap(), TOPIC).unwrap()[0].leader;
+    cluster.terminate(broker(leader.try_into().unwrap())).unwrap();
+    let mut eve = authenticate(
+        &addresses(&cluster)[usize::from(leader == 1)],
+        &properties("eve", PASSWORD),
+    )
+    .unwrap();
+    eve.delete_topics(&["after-failover"]).unwrap();
+    wait_for_event(&cluster, "--kind denial --resource after-failover");
+}
+
+#[test]
+fn flood_is_counted_and_marked_and_hides_no_other_event() {
+    let cluster = builder(1)
+        .set("audit.log.file", "audit.log")
+        .set("audit.log.queue.bytes", 1 << 20)
+        .start()
+        .unwrap();
+    let file = file(&cluster);
+    let mut eve = connect(&cluster, "eve");
+    let mut bob = connect(&cluster, "bob");
+    for round in 0..10 {
+        let names = Vec::from_iter((0..3000).map(|number| format!("noise-{round}-{number}")));
+        eve.metadata(Some(&Vec::from_iter(names.iter().map(String::as_str))))
+            .unwrap();
+        bob.metadata(Some(&[&format!("wanted-{round}\n\u{1b}[2J")]))
+            .unwrap();
+    }
+    wait_for_event(&cluster, &format!("{file} --resource wanted-9*"));
+
+    let count = |filter: &str| -> u64 {
+        let events = search(&cluster, &format!("{file} {filter}")).unwrap();
+        events.iter().map(|event| event["count"].as_u64().unwrap()).sum()
+    };
+    let lost = count("--kind loss --principal eve");
+    assert!(0 < lost);
+    assert_eq!(lost + count("--kind denial --principal eve"), 30_000);
+    let scrape = http_probe::scrape(&cluster.metrics_address(broker(1)).unwrap()).unwrap();
+    assert_eq!(
+        http_probe::value(&scrape.body, "millrace_audit_events_lost_total").unwrap(),
+        lost as f64
+    );
+    let shown =
+        run(&cluster, &format!("audit {file} --kind denial --principal bob")).expect_exit(0, "has lost");
+    assert!(
+        shown.lines().count() == 10 && !shown.contains('\u{1b}'),
+        "{shown}"
+    );
+}
+
+#[test]
+fn file_is_rotated_and_keeps_events_while_it_cannot_be_written() {
+    let mut cluster = builder(1)
+        .set("audit.log.file", "audit.log")
+        .set("audit.log.access.interval.ms", 1000)
+        .prepare()
+        .unwrap();
+    cluster
+        .configure(controller(101), &[("audit.log.file", "")])
+        .unwrap();
+    cluster.start_all().unwrap();
+    cluster.wait_until_serving().unwrap();
+    let file = file(&cluster);
+    run(&cluster, "topic create orders").success();
+    let mut leader = queries::leader(&cluster.bootstrap(), "orders", 0).unwrap();
+    wait::until("the access in a second interval", TIMEOUT, || {
+        leader.fetch("orders", 0, 0, Default::default())?;
+        ensure!(2 <= search(&cluster, &format!("{file} --operation read"))?.len());
+        Ok(())
+    })
+    .unwrap();
+
+    let link = cluster.dir().join("link");
+    std::os::unix::fs::symlink("/dev/full", &link).unwrap();
+    fs::rename(link, &file).unwrap();
+    run(&cluster, "topic create delayed").success();
+    wait::until("the problem in the status", TIMEOUT, || {
+        let output = tests::clients::millrace_command(&cluster.bootstrap(), "status")?.output()?;
+        ensure!(String::from_utf8(output.stdout)?.contains("cannot write the audit log"));
+        Ok(())
+    })
+    .unwrap();
+    fs::remove_file(&file).unwrap();
+    wait_for_event(&cluster, &format!("{file} --kind admin --resource delayed"));
+}
+
+#[test]
+fn registry_and_console_record_their_users() {
+    let registry =
+        RegistryCluster::start(builder(1).set("audit.log.file", "audit.log"), "SASL_PLAINTEXT").unwrap();
+    let cluster = &registry.cluster;
+    let file = file(cluster);
+    run(cluster, "acl create --allow User:ann --to write --topic orders").success();
+    for (user, password, is_allowed) in [
+        ("ann", PASSWORD, true),
+        ("bob", PASSWORD, false),
+        ("eve", "hush", false),
+    ] {
+        let mut connection = registry.connect(broker(1)).unwrap();
+        connection.headers += &format!(
+            "Authorization: Basic {}\r\n",
+            STANDARD.encode(format!("{user}:{password}"))
+        );
+        assert_eq!(connection.register("orders-value", "Order").is_ok(), is_allowed);
+    }
+
+    let console = Console::start(&cluster.bootstrap(), &["--audit-log", &file]).unwrap();
+    let session = console.session().unwrap();
+    session.get("/?token=hush").unwrap();
+    session.wait_for("/security", "User:ann").unwrap();
+    let preview = session.post("/change/topic", "topic=made&name=made").unwrap();
+    session
+        .post(
+            "/confirm",
+            &format!("preview={}", hidden_field(preview.body(), "preview").unwrap()),
+        )
+        .unwrap();
+
+    for filter in [
+        "--kind authentication --principal ann --operation http",
+        "--kind admin --principal ann --resource /subjects/orders-value/versions",
+        "--kind denial --principal bob --resource orders",
+        "--kind authentication --principal eve --failed",
+        "--kind authentication --principal Console:token",
+        "--kind access --resource /security",
+        "--kind admin --principal Console:token --resource made",
+    ] {
+        wait_for_event(cluster, &format!("{file} {filter}"));
+    }
+    let text = fs::read_to_string(file).unwrap();
+    assert!(
+        text.contains("wrong token") && !text.contains("hush") && !text.contains(PASSWORD),
+        "{text}"
+    );
+}
