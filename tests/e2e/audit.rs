@@ -24,7 +24,7 @@ fn file(cluster: &Cluster) -> String {
 
 #[test]
 fn topic_has_the_events_of_brokers_and_controllers_and_no_secret() {
-    let mut cluster = builder(2)
+    let cluster = builder(2)
         .set("audit.log.topic.enable", true)
         .set("offsets.topic.replication.factor", 2)
         .start()
@@ -35,7 +35,10 @@ fn topic_has_the_events_of_brokers_and_controllers_and_no_secret() {
     let changes = [("custom.password", tests::raw::admin::ConfigOp::Set("hush-2"))];
     connect(&cluster, "eve").alter_config(4, "", &changes).unwrap();
     assert!(authenticate(&addresses(&cluster)[1], &properties("bob", "hush-3")).is_err());
-    let failed = wait_for_event(&cluster, "--kind authentication --principal bob --failed");
+    let failed = wait_for_event(
+        &cluster,
+        "--kind authentication --principal bob --failed --operation plain",
+    );
     assert_eq!(
         (&failed["class_uid"], &failed["dst_endpoint"]["name"]),
         (&3002.into(), &"broker-2".into())
@@ -70,8 +73,19 @@ fn topic_has_the_events_of_brokers_and_controllers_and_no_secret() {
     );
     assert_eq!(run(&cluster, "audit --until 1h").success(), "");
 
-    run(&cluster, &format!("produce {TOPIC} --value forged")).expect_exit(1, "TOPIC_AUTHORIZATION_FAILED");
+    run(&cluster, &format!("produce {TOPIC} --value forged")).expect_exit(1, "only brokers write");
     assert!(!run(&cluster, "export").success().contains(TOPIC));
+}
+
+#[test]
+fn events_survive_a_new_leader_and_the_stop_of_all_brokers() {
+    let mut cluster = builder(2)
+        .set("audit.log.topic.enable", true)
+        .set("offsets.topic.replication.factor", 2)
+        .start()
+        .unwrap();
+    wait_for_event(&cluster, "--operation start");
+    queries::wait_for_full_isr(&cluster.bootstrap(), TOPIC, TIMEOUT).unwrap();
     let leader = queries::partitions(&cluster.bootstrap(), TOPIC).unwrap()[0].leader;
     cluster.terminate(broker(leader.try_into().unwrap())).unwrap();
     let mut eve = authenticate(
@@ -80,7 +94,21 @@ fn topic_has_the_events_of_brokers_and_controllers_and_no_secret() {
     )
     .unwrap();
     eve.delete_topics(&["after-failover"]).unwrap();
-    wait_for_event(&cluster, "--kind denial --resource after-failover");
+    wait_for_event(
+        &cluster,
+        "--kind denial --resource after-failover --operation describe",
+    );
+    wait_for_event(
+        &cluster,
+        "--kind denial --resource after-failover --operation delete",
+    );
+
+    cluster.kill(broker(if leader == 1 { 2 } else { 1 })).unwrap();
+    cluster.terminate(controller(1)).unwrap();
+    wait_for_event(
+        &cluster,
+        &format!("{}/node-101.log --operation stop", cluster.dir().display()),
+    );
 }
 
 #[test]
@@ -130,7 +158,7 @@ fn file_is_rotated_and_keeps_events_while_it_cannot_be_written() {
         .prepare()
         .unwrap();
     cluster
-        .configure(controller(101), &[("audit.log.file", "")])
+        .configure(controller(1), &[("audit.log.file", "")])
         .unwrap();
     cluster.start_all().unwrap();
     cluster.wait_until_serving().unwrap();
@@ -144,13 +172,21 @@ fn file_is_rotated_and_keeps_events_while_it_cannot_be_written() {
     })
     .unwrap();
 
+    let config = cluster.config_path(broker(1)).unwrap();
+    cluster
+        .configure(broker(1), &[("audit.log.file", "/dev/null/audit.log")])
+        .unwrap();
+    run(&cluster, &format!("config check {}", config.display())).expect_exit(2, "is not a directory");
+
     let link = cluster.dir().join("link");
     std::os::unix::fs::symlink("/dev/full", &link).unwrap();
     fs::rename(link, &file).unwrap();
     run(&cluster, "topic create delayed").success();
     wait::until("the problem in the status", TIMEOUT, || {
-        let output = tests::clients::millrace_command(&cluster.bootstrap(), "status")?.output()?;
-        ensure!(String::from_utf8(output.stdout)?.contains("cannot write the audit log"));
+        for command in ["status", "explain"] {
+            let output = tests::clients::millrace_command(&cluster.bootstrap(), command)?.output()?;
+            ensure!(String::from_utf8(output.stdout)?.contains("cannot write the audit log"));
+        }
         Ok(())
     })
     .unwrap();
@@ -192,7 +228,7 @@ fn registry_and_console_record_their_users() {
 
     for filter in [
         "--kind authentication --principal ann --operation http",
-        "--kind admin --principal ann --resource /subjects/orders-value/versions",
+        "--kind admin --principal ann --resource orders-value",
         "--kind denial --principal bob --resource orders",
         "--kind authentication --principal eve --failed",
         "--kind authentication --principal Console:token",

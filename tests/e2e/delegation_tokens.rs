@@ -6,6 +6,7 @@ use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use tests::cluster::{Cluster, broker};
+use tests::fixtures::audit::wait_for_event;
 use tests::fixtures::session::run;
 use tests::fixtures::users::{addresses, authenticate, builder, connect, token_properties};
 use tests::raw::Connection;
@@ -86,7 +87,11 @@ fn login_errors(cluster: &Cluster, token: &Token) -> Vec<String> {
 
 #[test]
 fn expired_and_revoked_tokens_fail_on_every_broker_also_after_a_failover() {
-    let mut cluster = builder(3).controllers(3).start().unwrap();
+    let mut cluster = builder(3)
+        .controllers(3)
+        .set("audit.log.topic.enable", true)
+        .start()
+        .unwrap();
     let mut ann = connect(&cluster, "ann");
     let [valid, expired, revoked] = [(); 3].map(|()| create(&mut ann));
     wait::until_equal("all brokers know the tokens", TIMEOUT, 0, || {
@@ -108,6 +113,13 @@ fn expired_and_revoked_tokens_fail_on_every_broker_also_after_a_failover() {
         sessions.each_mut().map(|session| session.metadata(None).is_ok()),
         [true, false, false]
     );
+
+    for operation in ["create", "expire"] {
+        wait_for_event(
+            &cluster,
+            &format!("--operation {operation} --resource={}", revoked.token_id),
+        );
+    }
 
     cluster.kill(quorum::active(&cluster).unwrap()).unwrap();
     assert_eq!(renew(&mut ann, &expired).0, ErrorCode::DELEGATION_TOKEN_EXPIRED);
@@ -184,15 +196,27 @@ fn token_has_its_owners_permissions_and_only_authorized_users_manage_it() {
         (ErrorCode::NONE, "eve")
     );
 
-    let downgrade = "features downgrade --feature millrace.version=14";
-    run(&cluster, downgrade).expect_exit(1, "delegation tokens");
     expire(&mut ann, &token, 0);
     expire(&mut ann, &second, 0);
     wait::until_equal("the removal of expired tokens", TIMEOUT, 0, || {
         Ok(visible_tokens(&mut ann))
     })
     .unwrap();
-    run(&cluster, downgrade).success();
+}
+
+#[test]
+fn tokens_and_policies_need_their_feature_level() {
+    let cluster = builder(1).start().unwrap();
+    let mut ann = connect(&cluster, "ann");
+    let token = create(&mut ann);
+    run(&cluster, "policy set small --partitions ..3").success();
+    let downgrade = "features downgrade --feature millrace.version=14";
+
+    run(&cluster, downgrade).expect_exit(1, "delegation tokens");
+    run(&cluster, &format!("{downgrade} --unsafe")).success();
+
+    assert_eq!(login_errors(&cluster, &token), [REJECTED]);
+    run(&cluster, "topic create wide --partitions 4").success();
     assert_eq!(create(&mut ann).error_code, ErrorCode::UNSUPPORTED_VERSION);
     run(&cluster, "policy set small --partitions ..3").expect_exit(1, "millrace.version at 15");
 }

@@ -110,13 +110,14 @@ fn creation_growth_and_reassignment_keep_to_a_policy() {
             "must be 2, not 3",
         ),
         (NewTopic::new("shop.a", 4, 2), ""),
-        (NewTopic::new("shop.excess", 4, 2), "at most 3 can be added"),
+        (NewTopic::new("shop.excess", 4, 2), "total-partitions is 8"),
         (NewTopic::new("shop.b", -1, -1).assigned(&[(0, &[1, 2])]), ""),
         (NewTopic::new("Other", 9, 1), ""),
     ]
     .into_iter()
     .unzip();
-    for ((name, code, message), rule) in admin.create_topics(&topics).unwrap().into_iter().zip(rules) {
+    for (name, code, message) in admin.create_topics(&topics).unwrap() {
+        let rule = rules[topics.iter().position(|topic| topic.name == name).unwrap()];
         assert_eq!(
             code,
             if rule.is_empty() { 0 } else { VIOLATION },
@@ -124,7 +125,7 @@ fn creation_growth_and_reassignment_keep_to_a_policy() {
         );
         assert!(message.contains(rule), "{message}");
     }
-    let mut direct = Connection::open(&cluster.address(controller(101)).unwrap()).unwrap();
+    let mut direct = Connection::open(&cluster.address(controller(1)).unwrap()).unwrap();
     assert_eq!(direct.create_topics(&topics[..1]).unwrap()[0].1, VIOLATION);
     wait::until_equal(
         "the rejection of an automatic creation",
@@ -146,6 +147,7 @@ fn creation_growth_and_reassignment_keep_to_a_policy() {
         reassign(&mut admin, "shop.b", &[&[1], &[1, 2, 3], &[2, 3], &[2, 3, 1]]),
         [VIOLATION, VIOLATION, 0, VIOLATION]
     );
+    run(&cluster, "topic alter shop.a --replication-factor 3 --dry-run").expect_exit(1, "would break policy");
     assert_eq!(reassign(&mut admin, "shop.old", &[&[3]]), [0]);
     assert!(!run(&cluster, "topic list").success().contains("shop.auto"));
 }
@@ -325,6 +327,7 @@ fn cluster_files_the_history_and_the_console_know_policies() {
         "policy set tenant --principal User:CN=a,O=b --topic-prefix a.,b. --names \\w+ --total-partitions 5",
     )
     .success();
+    run_with_input(&cluster, "apply -f - --dry-run", "policies: [{name: all, total-partitions: 15}]\ntopics: [{name: x, partitions: 2}, {name: z, partitions: 2}]").expect_exit(1, "at most 3 can be added, not 4");
     let exported = run(&cluster, "export").success();
     assert!(exported.contains("name: tenant"), "{exported}");
     assert_eq!(

@@ -137,7 +137,7 @@ impl ClientListener {
                 let reason = tls::describe_error(&error);
                 self.metrics
                     .audit
-                    .record(|| Event::rejected(&self.name, host, None, &reason));
+                    .record(|| Event::rejected(&self.name, host, None, "TLS", &reason));
                 self.record_rejection(host, "handshake", &reason);
             }
             Err(TlsAcceptError::PlainText(stream)) => {

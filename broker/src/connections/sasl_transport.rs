@@ -72,8 +72,9 @@ impl UnauthenticatedPeer<'_> {
             Err(AuthFailure {
                 reason: AuthFailureReason::Rejected(_, detail),
                 user,
+                mechanism,
                 ..
-            }) => log.record(|| Event::rejected(listener, *host, user.as_deref(), detail)),
+            }) => log.record(|| Event::rejected(listener, *host, user.as_deref(), mechanism, detail)),
             Err(_) => {}
         }
     }

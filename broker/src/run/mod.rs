@@ -222,13 +222,6 @@ fn start_node(
     store: Option<OpenStore>,
     security: Security,
 ) -> Result<RunningBroker, ExitReason> {
-    let metrics = &node.metrics;
-    let started = metrics.audit.start(
-        node.settings.audit.as_ref(),
-        format!("broker-{}", node.id),
-        &metrics.metrics,
-    );
-    started.map_err(|problem| ExitReason::StartupFailed(vec![problem]))?;
     let remote = store.map(|store| RemoteStorage::new(&node, store));
     let services = Services::new(Arc::clone(&node), remote, None);
     register_gauges(&node.metrics.metrics, &services);
@@ -243,6 +236,13 @@ fn start_node(
         sasl_servers.collect(),
         security.brokers.as_ref(),
     ));
+    let metrics = &node.metrics;
+    let started = metrics.audit.start(
+        node.settings.audit.as_ref(),
+        format!("broker-{}", node.id),
+        &metrics.metrics,
+    );
+    started.map_err(|problem| ExitReason::StartupFailed(vec![problem]))?;
     let running = RunningBroker::start(services, security, authenticators);
     running.map_err(|error| ExitReason::Failed(format!("cannot start threads: {error}")))
 }

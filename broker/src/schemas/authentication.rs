@@ -74,7 +74,7 @@ impl ProvedCredentials {
                 let user = basic_credentials(header.to_str().unwrap_or_default()).map(|(user, _)| user);
                 node.metrics
                     .audit
-                    .record(|| Event::rejected(AUDIT_SERVICE, host, user.as_deref(), &reason));
+                    .record(|| Event::rejected(AUDIT_SERVICE, host, user.as_deref(), "HTTP", &reason));
                 node.metrics
                     .rejected_connections
                     .record(LISTENER, host, "login", &reason);

@@ -162,7 +162,7 @@ impl HttpListener {
                     .node
                     .metrics
                     .audit
-                    .record(|| Event::rejected(AUDIT_SERVICE, host, None, &reason));
+                    .record(|| Event::rejected(AUDIT_SERVICE, host, None, "TLS", &reason));
                 self.record_rejection(host, "handshake", &reason);
             }
             Err(TlsAcceptError::PlainText(_)) => self.record_rejection(

@@ -114,7 +114,10 @@ impl Handshaker {
         let connection = match result {
             Ok(connection) => connection,
             Err(NodeAuthError::Disconnected) => return,
-            Err(reason) => return log.record(|| Event::rejected(AUDIT_SERVICE, host, None, reason)),
+            Err(NodeAuthError::Sasl(reason)) => {
+                return log.record(|| Event::rejected(AUDIT_SERVICE, host, None, "SASL", reason));
+            }
+            Err(reason) => return log.record(|| Event::rejected(AUDIT_SERVICE, host, None, "TLS", reason)),
         };
         let mechanism = match (self.authenticator.sasl_server(), connection.protocol) {
             (None, _) => "TLS",

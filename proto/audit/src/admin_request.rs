@@ -1,6 +1,6 @@
 //! Records a request that changes the cluster, once its outcome is known.
 
-use wire::{ErrorCounts, Reader, RequestHeader};
+use wire::{ErrorCode, ErrorCounts, Reader, RequestHeader};
 
 use crate::event::{Client, Event, Kind, Resource, Status};
 use crate::log::AuditLog;
@@ -55,6 +55,13 @@ impl AdminRequest {
         self.event = std::mem::take(&mut self.event).with_failure(failure);
     }
 
+    /// Records a Kafka request that has a single result.
+    pub fn finish_with_code(self, code: ErrorCode) {
+        if code != ErrorCode::REQUEST_TIMED_OUT {
+            self.finish_with(code.is_error().then(|| code.to_string()));
+        }
+    }
+
     /// Records a Kafka request with the error codes of its response.
     pub fn finish(mut self, codes: &ErrorCounts) {
         let (errors, successes): (Vec<_>, Vec<_>) = codes.iter().partition(|(code, _)| code.is_error());
@@ -70,10 +77,12 @@ impl AdminRequest {
             self.event.status = Status::Success;
         } else if errors
             .iter()
-            .any(|(code, _)| *code == wire::ErrorCode::REQUEST_TIMED_OUT)
+            .any(|(code, _)| *code == ErrorCode::REQUEST_TIMED_OUT)
         {
             self.event.status = Status::Unknown;
-        } else if successes.is_empty() || self.resources.len() == 1 {
+        } else if successes.is_empty()
+            || self.resources.len() <= errors.iter().map(|(_, count)| *count as usize).sum()
+        {
             self.event.status = Status::Failure;
         } else {
             self.event.status = Status::PartialFailure;

@@ -135,8 +135,15 @@ impl Event {
         )
     }
 
-    /// Creates the event of a failed authentication. `user` is the name that the client claimed.
-    pub fn rejected(service: &str, host: IpAddr, user: Option<&str>, reason: &dyn Display) -> Self {
+    /// Creates the event of a failed authentication. `user` is the name that the client claimed. An unknown
+    /// mechanism is empty.
+    pub fn rejected(
+        service: &str,
+        host: IpAddr,
+        user: Option<&str>,
+        mechanism: &str,
+        reason: &dyn Display,
+    ) -> Self {
         let event = Self {
             kind: Kind::Authentication,
             principal: user
@@ -144,6 +151,7 @@ impl Event {
                 .unwrap_or_default(),
             host: Some(host.to_canonical()),
             service: service.to_owned(),
+            operation: mechanism.to_owned(),
             ..Self::default()
         };
         event.with_failure(Some(reason))

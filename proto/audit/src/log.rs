@@ -170,7 +170,7 @@ impl AuditLog {
             .unwrap_or(match active.settings.destination {
                 AuditDestination::File(_) => "a write to audit.log.file does not return",
                 AuditDestination::Topic => {
-                    "no broker stores them; the audit topic needs a leader with audit.log.topic.enable=true"
+                    "no broker stores them; the brokers need audit.log.topic.enable=true, and must be able to write the audit topic"
                 }
             });
         Some(format!("its audit events are not being written: {reason}"))

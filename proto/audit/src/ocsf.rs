@@ -153,7 +153,7 @@ mod tests {
         #[test]
         fn any_name_stays_text_within_one_line(user in "(?s)(.|[\"\\\\\n\u{1b}\u{9b}\u{2028}\u{202e}]){0,40}") {
             let origin = Origin { name: "broker-1".to_owned(), incarnation: 1 };
-            let event = Event::rejected("A", Ipv4Addr::LOCALHOST.into(), Some(&user), &user);
+            let event = Event::rejected("A", Ipv4Addr::LOCALHOST.into(), Some(&user),"PLAIN", &user);
             let line = format(&origin, &event, Occurrence { sequence: 1, first_ms: 5, last_ms: 5, count: 1 });
             let is_special = |ch: char| ch.is_control() || "\u{2028}\u{202e}".contains(ch);
             prop_assert!(!line.contains(is_special));

@@ -242,6 +242,7 @@ mod tests {
                     "A",
                     Ipv4Addr::from_bits(attempt / 20).into(),
                     Some("ann"),
+                    "PLAIN",
                     &attempt,
                 ),
                 NOW,

@@ -19,7 +19,7 @@ pub(crate) struct Summary {
     pub(crate) validate_only: bool,
 }
 
-/// Returns `None` for other requests, and for a malformed one.
+/// Returns `None` for other requests, and for a malformed one. Only the handlers know the ID of a delegation token.
 pub(crate) fn summarize(header: &RequestHeader, body: &Reader) -> Option<Summary> {
     let request = Undecoded(header, body);
     let mut summary = Summary::default();
@@ -38,11 +38,6 @@ pub(crate) fn summarize(header: &RequestHeader, body: &Reader) -> Option<Summary
         ApiKey::DeleteAcls => summary.delete_acls(request.decode()?),
         ApiKey::AlterClientQuotas => summary.alter_quotas(request.decode()?),
         ApiKey::AlterUserScramCredentials => summary.alter_users(request.decode()?),
-        ApiKey::CreateDelegationToken => summary.create_token(request.decode()?),
-        // These requests name a token by its secret.
-        ApiKey::RenewDelegationToken | ApiKey::ExpireDelegationToken => {
-            summary.add("DELEGATION_TOKEN", "", "")
-        }
         ApiKey::UpdateFeatures => summary.update_features(request.decode()?),
         ApiKey::DeleteGroups => summary.delete_groups(request.decode()?),
         ApiKey::OffsetDelete => {
@@ -372,19 +367,6 @@ impl Summary {
                 &format!("set {}", name(upsertion.mechanism)),
             );
         }
-    }
-
-    fn create_token(&mut self, request: messages::CreateDelegationTokenRequest) {
-        let owner = request.owner_principal_name.filter(|name| !name.is_empty());
-        let renewers = request
-            .renewers
-            .iter()
-            .map(|renewer| format!("renewer={}", renewer.principal_name));
-        let parts = owner
-            .map(|name| format!("owner={name}"))
-            .into_iter()
-            .chain(renewers);
-        self.add("DELEGATION_TOKEN", "", &Vec::from_iter(parts).join(" "));
     }
 
     fn update_features(&mut self, request: messages::UpdateFeaturesRequest) {

@@ -133,6 +133,8 @@ impl DowngradeLoss {
                         *loss = None;
                     }
                 }
+                Record::DelegationTokenSet(_, token) => *token = None,
+                Record::PolicySet(_, policy) => *policy = None,
                 Record::QuotaSet { rate, .. } => *rate = None,
                 Record::ScramCredentialSet { credential, .. } => *credential = None,
                 Record::DirectoriesCordoned { broker, directories } => {

@@ -12,6 +12,7 @@ use metadata::principal::Principal;
 use crate::SaslError;
 use crate::credential_store::{CredentialProvider, CredentialStore};
 use crate::fetch::FetchFn;
+use crate::gssapi::Acceptor;
 use crate::outcome::AuthenticatedUser;
 use crate::scram_keys::{constant_time_eq, derive_credential};
 use crate::server_exchange::ServerExchange;
@@ -40,6 +41,15 @@ impl SaslServer {
     ) -> Result<Arc<SaslServer>, SaslError> {
         let store = CredentialStore::open(settings, credentials, fetch)?;
         Ok(Arc::new(SaslServer(Arc::new(store))))
+    }
+
+    /// Checks the files that [`Self::open`] needs.
+    ///
+    /// # Errors
+    /// GSSAPI is enabled without its library or keys.
+    pub fn check_files(settings: &SaslServerSettings) -> Result<(), SaslError> {
+        settings.kerberos.as_ref().map(Acceptor::open).transpose()?;
+        Ok(())
     }
 
     /// Returns the server's settings.

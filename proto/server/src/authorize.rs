@@ -46,6 +46,21 @@ pub trait Authorize {
         })
     }
 
+    /// Returns true if a listing may show the resource. A denial goes only to the audit log, where Kafka logs one too.
+    fn authorize_for_listing(&self, resource_type: ResourceType, name: &str) -> bool {
+        let is_allowed = self.authorize_quietly(Operation::Describe, resource_type, name);
+        if !is_allowed {
+            self.audit_denial(Operation::Describe, resource_type, name);
+        }
+        is_allowed
+    }
+
+    /// Adds a denial only to the audit log.
+    fn audit_denial(&self, operation: Operation, resource_type: ResourceType, name: &str) {
+        let (log, client) = self.audit();
+        log.record(|| denial_event(client, operation, resource_type, name));
+    }
+
     /// Like [`Self::authorize`], for the cluster.
     fn authorize_cluster(&self, operation: Operation) -> bool {
         self.authorize(operation, ResourceType::Cluster, CLUSTER_NAME)
@@ -87,12 +102,14 @@ pub fn record_denial(
         resource_type: resource_type.name(),
         name,
     });
-    log.record(|| {
-        Event::new(
-            Kind::Denial,
-            client,
-            operation.name(),
-            vec![Resource::new(resource_type.name(), &name)],
-        )
-    });
+    log.record(|| denial_event(client, operation, resource_type, name));
+}
+
+fn denial_event(client: Client<'_>, operation: Operation, resource_type: ResourceType, name: &str) -> Event {
+    Event::new(
+        Kind::Denial,
+        client,
+        operation.name(),
+        vec![Resource::new(resource_type.name(), &name)],
+    )
 }

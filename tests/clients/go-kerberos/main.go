@@ -8,6 +8,7 @@ import (
 	"context"
 	"log"
 	"os"
+	"time"
 
 	"github.com/jcmturner/gokrb5/v8/client"
 	"github.com/jcmturner/gokrb5/v8/config"
@@ -35,7 +36,12 @@ func main() {
 		Service:          "kafka",
 		PersistAfterAuth: true,
 	}
-	producer, err := kgo.NewClient(kgo.SeedBrokers(os.Args[1]), kgo.DefaultProduceTopic(os.Args[2]), kgo.SASL(auth.AsMechanism()))
+	producer, err := kgo.NewClient(
+		kgo.SeedBrokers(os.Args[1]),
+		kgo.DefaultProduceTopic(os.Args[2]),
+		kgo.SASL(auth.AsMechanism()),
+		kgo.RecordDeliveryTimeout(30*time.Second),
+	)
 	check(err)
 	defer producer.Close()
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {

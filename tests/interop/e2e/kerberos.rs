@@ -31,14 +31,9 @@ fn cli(kdc: &Kdc, bootstrap: &str, (user, extra): (&str, &str), line: &str) -> C
     kdc.configure(millrace_command(bootstrap, &line).unwrap())
 }
 
-#[test]
-fn clients_nodes_and_mirrors_authenticate_through_a_key_rotation() {
-    let kdc = Kdc::start().unwrap();
-    for user in ["cli", "java", "kcat", "Mirror/standby"] {
-        kdc.add_principal(user, "1h").unwrap();
-    }
-    let mut cluster = kdc
-        .secure(brokers(2))
+/// Starts a cluster whose nodes use Kerberos with each other too.
+fn start_with_kerberos_between_nodes(kdc: &Kdc) -> Cluster {
+    kdc.secure(brokers(2))
         .set(
             "listener.security.protocol.map",
             "CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT",
@@ -47,6 +42,7 @@ fn clients_nodes_and_mirrors_authenticate_through_a_key_rotation() {
             "listener.name.controller.gssapi.sasl.jaas.config",
             kdc.jaas(SERVICE),
         )
+        .set("controller.listener.names", "CONTROLLER")
         .set("inter.broker.listener.name", "SASL_PLAINTEXT")
         .set("sasl.kerberos.service.name", "kafka")
         .set(
@@ -55,7 +51,16 @@ fn clients_nodes_and_mirrors_authenticate_through_a_key_rotation() {
         )
         .set("audit.log.topic.enable", true)
         .start()
-        .unwrap();
+        .unwrap()
+}
+
+#[test]
+fn clients_nodes_and_mirrors_authenticate_through_a_key_rotation() {
+    let kdc = Kdc::start().unwrap();
+    for user in ["cli", "java", "kcat", "Mirror/standby"] {
+        kdc.add_principal(user, "1h").unwrap();
+    }
+    let mut cluster = start_with_kerberos_between_nodes(&kdc);
     let at = &addresses(&cluster)[0];
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 2)).unwrap();
     let standby = kdc.secure(brokers(1)).start().unwrap();
@@ -228,4 +233,14 @@ fn errors_name_a_wrong_service_name_an_outdated_keytab_and_a_missing_rule() {
         kdc.rotate_key(principal).unwrap();
         list("ann", "").unwrap();
     }
+
+    std::fs::rename(kdc.keytab("ann"), kdc.keytab(SERVICE)).unwrap();
+    let check = format!(
+        "config check {}",
+        cluster.config_path(broker(1)).unwrap().display()
+    );
+    assert_fails(
+        clients::run(kdc.configure(millrace_command("", &check).unwrap()), &[]),
+        "keytab must have the principal",
+    );
 }

@@ -158,6 +158,8 @@ impl Kdc {
     /// Returns kcat with a principal's keytab.
     pub fn kcat(&self, bootstrap: &str, principal: &str) -> Command {
         let mut command = self.configure(Command::new("kcat"));
+        // Cargo would make it load the librdkafka of these tests, which is built without GSSAPI.
+        command.env_remove("LD_LIBRARY_PATH");
         command.args([
             "-b",
             bootstrap,

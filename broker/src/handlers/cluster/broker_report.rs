@@ -24,6 +24,10 @@ pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> Desc
     if let Some(response) = schema_calls::handle(&ctx, &request).await {
         return response;
     }
+    // Commands ask for the policies in case there are any, which must not count as a denial.
+    if request.include_policies && !ctx.authorize_cluster_quietly(Operation::Describe) {
+        return DescribeQuorumResponse::default();
+    }
     if !request.include_broker_report || !ctx.authorize_cluster_quietly(Operation::Describe) {
         return describe_quorum::handle(ctx, request).await;
     }

@@ -106,9 +106,7 @@ async fn handle_one(
     let mut found = topics.into_iter();
     let topics = match requested {
         None => found
-            .filter(|topic| {
-                ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, topic.name.as_str())
-            })
+            .filter(|topic| ctx.authorize_for_listing(ResourceType::Topic, topic.name.as_str()))
             .filter_map(|topic| filter_live_topic(ctx, topic))
             .collect(),
         Some(requested) => requested

@@ -281,22 +281,29 @@ fn authorize_transactional(ctx: &RequestContext, request: &ProduceRequest) -> bo
 }
 
 /// Returns true if the client may write to the topic. An unknown topic ID has no name to authorize, so it passes.
-/// Brokers write to dead-letter topics, and no one else writes to the audit topic.
+/// Brokers write to dead-letter topics and to the audit topic.
 fn authorize_write(ctx: &RequestContext, topic: &TopicProduceData) -> bool {
     let name = match resolve_topic(ctx, topic) {
         Some(found) => &found.name,
         None if TOPIC_IDS_MIN_VERSION <= ctx.version.0 => return true,
         None => &topic.name,
     };
-    if name == AUDIT_TOPIC {
-        let is_broker = ctx.is_broker_client() && *ctx.listener == *ctx.node.settings.inter_broker_listener;
-        if !is_broker {
-            ctx.record_denial(Operation::Write, ResourceType::Topic, name);
-        }
-        return is_broker;
-    }
-    (ctx.is_broker_client() && is_dead_letter_topic(&ctx.image, name))
+    (ctx.is_broker_client() && (name == AUDIT_TOPIC || is_dead_letter_topic(&ctx.image, name)))
         || ctx.authorize_topic(Operation::Write, name)
+}
+
+/// Returns the reason why no ACL lets this client write to the topic.
+fn write_protection(ctx: &RequestContext, topic: &str) -> Option<String> {
+    if topic == AUDIT_TOPIC
+        && !(ctx.is_broker_client() && *ctx.listener == *ctx.node.settings.inter_broker_listener)
+    {
+        ctx.audit_denial(Operation::Write, ResourceType::Topic, topic);
+        return Some("only brokers write to the audit log".to_owned());
+    }
+    ctx.schema_rules()
+        .get(topic)
+        .is_protected
+        .then(protection_message)
 }
 
 type PendingBatches = Vec<(PartitionId, Batch)>;
@@ -419,9 +426,9 @@ fn validate_partition(
     if topic_names::is_internal(&found.name) {
         return Err(reject(ErrorCode::INVALID_TOPIC_EXCEPTION));
     }
-    if ctx.schema_rules().get(&found.name).is_protected {
+    if let Some(reason) = write_protection(ctx, &found.name) {
         return Err((
-            ProduceError::with_message(ErrorCode::POLICY_VIOLATION, protection_message()),
+            ProduceError::with_message(ErrorCode::POLICY_VIOLATION, reason),
             None,
         ));
     }

@@ -96,7 +96,7 @@ fn visible_topics(ctx: &RequestContext, partitions: &Partitions) -> Vec<RequestT
         .into_iter()
         .filter_map(|(topic, partitions)| {
             let topic_name = ctx.image.topics.get(&topic)?.name.clone();
-            let is_visible = ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, &topic_name);
+            let is_visible = ctx.authorize_for_listing(ResourceType::Topic, &topic_name);
             is_visible.then_some(RequestTopic {
                 topic_name,
                 partitions,

@@ -36,8 +36,7 @@ async fn handle_one(ctx: &RequestContext, id: &str) -> Result<TransactionState, 
     let transaction =
         transaction::call_coordinator(ctx, Operation::Describe, id, DescribeTransaction).await?;
     let topics = coordinator_records::group_by_topic(&transaction.partitions).into_iter();
-    let topics =
-        topics.filter(|(topic, _)| ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, topic));
+    let topics = topics.filter(|(topic, _)| ctx.authorize_for_listing(ResourceType::Topic, topic));
     Ok(TransactionState {
         error_code: ErrorCode::NONE,
         transactional_id: id.to_owned(),

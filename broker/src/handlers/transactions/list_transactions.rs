@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use broker_core::coordinator::ListTransactions;
 use broker_core::transaction::{TransactionListing, TxnState};
-use metadata::security::{Operation, ResourceType};
+use metadata::security::ResourceType;
 use regex::Regex;
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
@@ -44,11 +44,7 @@ pub async fn handle(ctx: RequestContext, request: ListTransactionsRequest) -> Li
             && pattern
                 .as_ref()
                 .is_none_or(|pattern| pattern.is_match(listed.id.as_str()))
-            && ctx.authorize_quietly(
-                Operation::Describe,
-                ResourceType::TransactionalId,
-                listed.id.as_str(),
-            )
+            && ctx.authorize_for_listing(ResourceType::TransactionalId, listed.id.as_str())
     };
     let to_state = |listed: TransactionListing| TransactionState {
         transactional_id: listed.id.as_str().to_owned(),

@@ -164,10 +164,11 @@ impl Connection<'_> {
                 response,
                 reason: AuthFailureReason::Rejected(kind, detail),
                 user,
+                mechanism,
             }) => {
                 self.services
                     .audit
-                    .record(|| Event::rejected(AUDIT_SERVICE, host, user.as_deref(), &detail));
+                    .record(|| Event::rejected(AUDIT_SERVICE, host, user.as_deref(), mechanism, &detail));
                 // The delay slows down password guessing (S-3). The client may disconnect meanwhile.
                 let delayed = async {
                     tokio::time::sleep(server.settings().failure_delay).await;

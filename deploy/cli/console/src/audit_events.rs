@@ -70,7 +70,7 @@ pub fn rejected(console: &Console, parts: &Parts, user: Option<&str>, reason: &s
     console
         .settings
         .audit
-        .record(|| Event::rejected(SERVICE, host(parts), user, &reason));
+        .record(|| Event::rejected(SERVICE, host(parts), user, "HTTP", &reason));
 }
 
 /// Records a page that was shown or denied.

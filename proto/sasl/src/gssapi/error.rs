@@ -5,6 +5,9 @@ use std::fmt;
 /// The library adds this to the error numbers of RFC 4120.
 const ERROR_TABLE_BASE: i32 = -1_765_328_384;
 
+/// The library passes on the values of `errno`.
+const SYSTEM_ERRORS: std::ops::Range<u32> = 1..256;
+
 const C_PRINCIPAL_UNKNOWN: i32 = 6;
 const S_PRINCIPAL_UNKNOWN: i32 = 7;
 const PREAUTH_FAILED: i32 = 24;
@@ -48,6 +51,9 @@ impl GssError {
                 "a keytab is outdated, or the ticket is older than the keytab; compare the key versions with `klist -k` and `kvno`"
             }
             C_PRINCIPAL_UNKNOWN => "check the principal in sasl.jaas.config",
+            _ if SYSTEM_ERRORS.contains(&minor) => {
+                "a file of Kerberos cannot be used; a server needs a readable keytab, and a writable KRB5RCACHEDIR (/var/tmp)"
+            }
             _ => return Self::new(detail),
         };
         Self {

@@ -249,8 +249,9 @@ impl<'a> SaslExchange<'a> {
 
     /// Reports the mechanism's pending rejection as the reason, because some clients disconnect or send another request
     /// after their token is rejected.
-    fn with_mechanism_reason(&self, failure: AuthFailure) -> AuthFailure {
+    fn with_mechanism_reason(&self, mut failure: AuthFailure) -> AuthFailure {
         let exchange = self.exchange.as_ref();
+        failure.mechanism = exchange.map_or("", |exchange| exchange.mechanism().name());
         let refusal = exchange.and_then(|exchange| Some((exchange.pending_refusal()?, exchange.mechanism())));
         match refusal {
             Some((refusal, mechanism)) => AuthFailure {

@@ -17,6 +17,8 @@ pub struct AuthFailure {
     pub reason: AuthFailureReason,
     /// The user name that the client claimed.
     pub user: Option<String>,
+    /// Empty if the client has not chosen one.
+    pub mechanism: &'static str,
 }
 
 /// The reason an authentication failed.
@@ -36,6 +38,7 @@ impl AuthFailure {
         AuthFailure {
             response: None,
             user: None,
+            mechanism: "",
             reason,
         }
     }
@@ -45,6 +48,7 @@ impl AuthFailure {
         AuthFailure {
             response: response.map(Box::new),
             user: None,
+            mechanism: "",
             reason: AuthFailureReason::Rejected(reason, detail),
         }
     }

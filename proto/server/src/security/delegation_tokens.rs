@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use audit::{AdminRequest, Resource};
 use ids::Uuid;
 use metadata::config::Secret;
 use metadata::feature::RequiredLevel;
@@ -29,8 +30,23 @@ pub async fn create<C: AdminContext>(
     ctx: C,
     request: CreateDelegationTokenRequest,
 ) -> CreateDelegationTokenResponse {
-    let result = try_create(&ctx, &request).await;
-    result.unwrap_or_else(|code| creation_response(&ctx, &request, code))
+    let entropy = ctx.node().entropy;
+    let token_id =
+        Uuid::generate(|| u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64())).to_string();
+    let renewers = request
+        .renewers
+        .iter()
+        .map(|renewer| format!(" renewer={}", renewer.principal_name));
+    let change = format!(
+        "owner={}{}",
+        owner(&ctx, &request).name,
+        String::from_iter(renewers)
+    );
+    let audited = begin_audit(&ctx, "CreateDelegationToken", &token_id, &change);
+    let result = try_create(&ctx, &request, token_id).await;
+    let response = result.unwrap_or_else(|code| creation_response(&ctx, &request, code));
+    audited.finish_with_code(response.error_code);
+    response
 }
 
 /// Handles RenewDelegationToken.
@@ -144,6 +160,7 @@ fn secret_for_client(ctx: &impl AdminContext) -> Result<Secret, ErrorCode> {
 async fn try_create(
     ctx: &impl AdminContext,
     request: &CreateDelegationTokenRequest,
+    token_id: String,
 ) -> Result<CreateDelegationTokenResponse, ErrorCode> {
     let secret = secret_for_client(ctx)?;
     let owner = owner(ctx, request);
@@ -160,9 +177,6 @@ async fn try_create(
     {
         return Err(ErrorCode::INVALID_PRINCIPAL_TYPE);
     }
-    let entropy = ctx.node().entropy;
-    let token_id =
-        Uuid::generate(|| u128::from(entropy.next_u64()) << 64 | u128::from(entropy.next_u64())).to_string();
     let hmac = token_hmac(&secret, &token_id);
     let new = NewDelegationToken {
         id: token_id.clone(),
@@ -186,13 +200,31 @@ async fn try_create(
 }
 
 async fn change_expiry(ctx: &impl AdminContext, hmac: &[u8], action: Action) -> (ErrorCode, i64) {
-    if let Err(code) = secret_for_client(ctx) {
-        return (code, NO_TIMESTAMP);
-    }
-    match forward(ctx, hmac, action).await {
+    let api = if matches!(action, Action::RenewPeriodMs(_)) {
+        "RenewDelegationToken"
+    } else {
+        "ExpireDelegationToken"
+    };
+    let fingerprint = token_fingerprint(hmac);
+    let token = ctx
+        .image()
+        .security
+        .tokens
+        .iter()
+        .find(|(_, token)| token.fingerprint == fingerprint);
+    let audited = begin_audit(ctx, api, token.map_or("", |(id, _)| id), "");
+    let (code, expiry_ms) = match forward(ctx, hmac, action).await {
         Ok((_, reply)) => (ErrorCode::NONE, reply.expiry_ms),
         Err(code) => (code, NO_TIMESTAMP),
-    }
+    };
+    audited.finish_with_code(code);
+    (code, expiry_ms)
+}
+
+fn begin_audit(ctx: &impl AdminContext, api: &str, token_id: &str, change: &str) -> AdminRequest {
+    let (log, client) = ctx.audit();
+    let token = Resource::new(ResourceType::DelegationToken.name(), &token_id);
+    AdminRequest::new(log, client, api, vec![token.with_change(change)])
 }
 
 /// Returns the time of the request with the reply.
@@ -201,6 +233,7 @@ async fn forward(
     hmac: &[u8],
     action: Action,
 ) -> Result<(i64, AlterDelegationTokenReply), ErrorCode> {
+    secret_for_client(ctx)?;
     // A controller of an earlier release would not respond.
     if !RequiredLevel::FOR_TOKENS.is_met(ctx.image()) {
         return Err(ErrorCode::UNSUPPORTED_VERSION);

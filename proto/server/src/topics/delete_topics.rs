@@ -4,7 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use ids::Uuid;
+use ids::{TopicId, Uuid};
+use metadata::security::{Operation, ResourceType};
 use millrace_proto::v1;
 use wire::messages::delete_topics::{DeletableTopicResult, DeleteTopicsRequest, DeleteTopicsResponse};
 use wire::{ApiVersion, ErrorCode};
@@ -43,6 +44,7 @@ pub async fn handle(ctx: impl AdminContext, request: DeleteTopicsRequest) -> Del
         };
     }
     let (rejected, forwarded) = validate_topics(requested);
+    audit_hidden_denials(&ctx, &forwarded);
     let mut response = if forwarded.is_empty() {
         DeleteTopicsResponse::default()
     } else {
@@ -50,6 +52,32 @@ pub async fn handle(ctx: impl AdminContext, request: DeleteTopicsRequest) -> Del
     };
     response.responses.splice(..0, rejected);
     response
+}
+
+/// The controller records the denials in its reply. That reply does not show an attempt to delete a topic that is missing
+/// or hidden from the client.
+fn audit_hidden_denials(ctx: &impl AdminContext, topics: &[RequestedTopic]) {
+    if !ctx.audit().0.is_enabled() || ctx.authorize_cluster_quietly(Operation::Delete) {
+        return;
+    }
+    let image = ctx.image();
+    for topic in topics {
+        let (name, is_visible) = match (&topic.name, image.topics.get(&TopicId(topic.id))) {
+            (Some(name), _) => (
+                name,
+                image.topic_names.contains_key(name)
+                    && ctx.authorize_quietly(Operation::Describe, ResourceType::Topic, name),
+            ),
+            (None, Some(found)) => (
+                &found.name,
+                ctx.authorize_for_listing(ResourceType::Topic, &found.name),
+            ),
+            (None, None) => continue,
+        };
+        if !is_visible && !ctx.authorize_quietly(Operation::Delete, ResourceType::Topic, name) {
+            ctx.audit_denial(Operation::Delete, ResourceType::Topic, name);
+        }
+    }
 }
 
 fn requested_topics(ctx: &impl AdminContext, request: &DeleteTopicsRequest) -> Vec<RequestedTopic> {

@@ -45,8 +45,9 @@ public class Requests {
     static void step(String label, Step step) throws Exception {
         String name = label + "-" + round;
         root.createTopics(List.of(new NewTopic(name, 1, (short) 1))).all().get();
-        // This waits until the broker knows the topic.
-        root.listOffsets(Map.of(first(name), OffsetSpec.latest())).all().get();
+        while (!root.listTopics().names().get().contains(name)) {
+            Thread.yield();
+        }
         try {
             step.run(name);
         } catch (ExecutionException | KafkaException error) {

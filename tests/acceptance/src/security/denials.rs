@@ -21,14 +21,15 @@ type Denial = [String; 4];
 
 pub fn compare_logs() -> Result<String> {
     let kafka = run_script(settings().apache_kafka().start()?)?;
-    let logs = kafka.log(broker(1))? + &kafka.log(controller(101))?;
+    let logs = kafka.log(broker(1))? + &kafka.log(controller(1))?;
     let expected = BTreeSet::from_iter(logs.lines().filter_map(parse_kafka_denial));
     drop(kafka);
 
     let cluster = run_script(settings().set("audit.log.topic.enable", true).start()?)?;
     connect(&cluster, "eve").delete_topics(&["last"])?;
-    for kind in ["denial", "admin"] {
-        wait_for_event(&cluster, &format!("--kind {kind} --resource last"));
+    // The controller records the first, and the broker the second.
+    for operation in ["describe", "DeleteTopics"] {
+        wait_for_event(&cluster, &format!("--operation {operation} --resource last"));
     }
     let pointers = [
         "/actor/user/name",
@@ -62,6 +63,8 @@ fn settings() -> ClusterBuilder {
     builder(1)
         .set("auto.create.topics.enable", true)
         .set("transaction.state.log.num.partitions", 1)
+        .set("transaction.state.log.replication.factor", 1)
+        .set("transaction.state.log.min.isr", 1)
 }
 
 fn run_script(cluster: Cluster) -> Result<Cluster> {

@@ -9,6 +9,7 @@ use anyhow::{Context as _, Result, ensure};
 use interop::kdc::{Kdc, REALM, SERVICE};
 use interop::{kafka, toolchains};
 use tests::clients::millrace;
+use tests::cluster::{Cluster, broker};
 use tests::fixtures::audit::search;
 use tests::fixtures::session::brokers;
 use tests::fixtures::users::addresses;
@@ -25,9 +26,15 @@ pub fn renewal_and_rotation() -> Result<String> {
     let kdc = Kdc::start()?;
     kdc.set_clock_skew(4)?;
     let builder = kdc.secure(brokers(1)).set("connections.max.idle.ms", 2000);
-    let cluster = builder.set("audit.log.topic.enable", true).start()?;
+    let mut cluster = builder.set("audit.log.topic.enable", true).prepare()?;
+    // The Go client does not look up the name of an address.
+    let bootstrap = addresses(&cluster)[0].replace("127.0.0.1", "localhost");
+    let advertised = format!("PLAINTEXT://{},SASL_PLAINTEXT://{bootstrap}", cluster.bootstrap());
+    cluster.configure(broker(1), &[("advertised.listeners", &advertised)])?;
+    cluster.start_all()?;
+    cluster.wait_until_serving()?;
     let mut running = Vec::new();
-    for (user, mut command) in USERS.into_iter().zip(producers(&kdc, &addresses(&cluster)[0])?) {
+    for (user, mut command) in USERS.into_iter().zip(producers(&kdc, &bootstrap)?) {
         kdc.add_principal(user, TICKET_LIFETIME)?;
         millrace(&cluster.bootstrap(), &format!("topic create {user}"))?;
         running.push(
@@ -63,9 +70,15 @@ pub fn renewal_and_rotation() -> Result<String> {
     kdc.remove_old_keys(SERVICE)?;
     phase()?;
 
-    let mut results = Vec::new();
-    for (user, producer) in USERS.into_iter().zip(running) {
+    for producer in running {
         producer.wait_with_output()?;
+    }
+    verify(&kdc, &cluster)
+}
+
+fn verify(kdc: &Kdc, cluster: &Cluster) -> Result<String> {
+    let mut results = Vec::new();
+    for user in USERS {
         let records = millrace(
             &cluster.bootstrap(),
             &format!("consume {user} --from-beginning --exit-at-end"),
@@ -78,7 +91,7 @@ pub fn renewal_and_rotation() -> Result<String> {
             fs::read_to_string(kdc.path(user))?
         );
         let recent = search(
-            &cluster,
+            cluster,
             &format!("--kind authentication --principal {user} --since 24s"),
         )?
         .len();
@@ -91,7 +104,7 @@ pub fn renewal_and_rotation() -> Result<String> {
         );
         results.push(format!("{user}: {records} records, {tickets} tickets"));
     }
-    let failures = search(&cluster, "--kind authentication --failed")?;
+    let failures = search(cluster, "--kind authentication --failed")?;
     ensure!(failures.is_empty(), "{failures:?}");
     Ok(results.join("; "))
 }

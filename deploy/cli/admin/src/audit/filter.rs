@@ -95,8 +95,15 @@ impl Filter {
     }
 }
 
+/// A subject, and the topic of a console page, are parts of a path.
 fn is_named(name: &str, wanted: &str) -> bool {
-    wanted
-        .strip_suffix('*')
-        .map_or(name == wanted, |prefix| name.starts_with(prefix))
+    let parts = name
+        .strip_prefix('/')
+        .into_iter()
+        .flat_map(|path| path.split(['/', '?']));
+    parts.chain([name]).any(|name| {
+        wanted
+            .strip_suffix('*')
+            .map_or(name == wanted, |prefix| name.starts_with(prefix))
+    })
 }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use cli_client::Cluster;
+use cli_client::errors::collect_errors;
 use cli_client::offsets::{self, OffsetSpec};
 use cli_client::options::BootstrapArgs;
 use cli_io::command::CommandFuture;
@@ -66,9 +67,7 @@ async fn execute(args: &AuditArgs, style: Style) -> Result<(), CliError> {
     if args.files.is_empty() {
         search.read_topic(&args.at).await?;
     }
-    for path in &args.files {
-        search.read_file(path)?;
-    }
+    let result = collect_errors(args.files.iter().map(|path| search.read_file(path)));
     let Counts {
         events,
         matched,
@@ -87,10 +86,10 @@ async fn execute(args: &AuditArgs, style: Style) -> Result<(), CliError> {
             pluralize(lost, "event")
         ));
     }
-    if matched == 0 && style == Style::Text {
+    if matched == 0 && result.is_ok() && style == Style::Text {
         eprint(&format!("no match in {}", pluralize(events, "event")));
     }
-    Ok(())
+    result
 }
 
 #[derive(Clone, Copy, Default)]
@@ -131,7 +130,7 @@ impl Search<'_> {
         let failed = |error: io::Error| CliError::io(&format!("cannot read {}", path.display()), &error);
         let not_a_log = || {
             CliError::Failed(format!(
-                "{} is not an audit log in UTF-8; pipe a compressed file through zcat",
+                "{} has no audit event in UTF-8; pipe a compressed file through zcat",
                 path.display()
             ))
         };
@@ -164,14 +163,12 @@ impl Search<'_> {
     }
 
     fn visit(&mut self, line: &[u8]) -> Result<(), CliError> {
-        let line = line
-            .strip_prefix("\u{feff}".as_bytes())
-            .unwrap_or(line)
-            .trim_ascii();
-        let event = serde_json::from_slice::<Value>(line).unwrap_or_default();
+        // A byte order mark may come first, or the start of a line in a node's log.
+        let start = line.iter().position(|byte| *byte == b'{').unwrap_or(0);
+        let event = serde_json::from_slice::<Value>(&line[start..]).unwrap_or_default();
         let kind = field(&event, "/metadata/event_code");
         if kind.is_empty() {
-            self.counts.malformed += u64::from(!line.is_empty());
+            self.counts.malformed += u64::from(!line.trim_ascii().is_empty());
             return Ok(());
         }
         self.counts.events += 1;

@@ -236,7 +236,7 @@ async fn validate_all(client: &mut Client, changes: &[Change]) -> Result<(), Cli
         }
     }
     if rejections.is_empty() {
-        return Ok(());
+        return policies::check_totals(client, changes).await;
     }
     rejections.push("the cluster rejects these changes, so none was made".to_owned());
     Err(CliError::Failed(rejections.join("\n")))

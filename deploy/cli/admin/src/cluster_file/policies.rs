@@ -1,6 +1,7 @@
 //! The policies of a cluster file: their entries, and how a changed one affects the rest of the plan.
 
 use cli_client::client::Client;
+use cli_client::policies::{describe, evaluate};
 use cli_io::error::CliError;
 use metadata::config::{Scope, catalogue};
 use metadata::diskless::DISKLESS_ENABLE;
@@ -121,7 +122,7 @@ fn new_policies(changes: &[Change]) -> impl Iterator<Item = (&String, &Policy)> 
 pub async fn existing_violations(client: &mut Client, changes: &[Change]) -> Result<Vec<String>, CliError> {
     let mut lines = Vec::new();
     for (name, policy) in new_policies(changes) {
-        let view = cli_client::policies::evaluate(client, policy).await?;
+        let view = evaluate(client, policy).await?;
         lines.extend(
             violation_lines(&view)
                 .iter()
@@ -129,6 +130,46 @@ pub async fn existing_violations(client: &mut Client, changes: &[Change]) -> Res
         );
     }
     Ok(lines)
+}
+
+/// Checks `total-partitions` for all changes together, because the cluster validates each on its own.
+///
+/// # Errors
+/// The broker does not respond, or the changes exceed a total.
+pub async fn check_totals(client: &mut Client, changes: &[Change]) -> Result<(), CliError> {
+    let growth = Vec::from_iter(changes.iter().filter_map(|change| match change {
+        Change::CreateTopic(topic, spec) => Some((topic, spec.partitions.unwrap_or(1))),
+        Change::AddPartitions { topic, from, to } => Some((topic, to - from)),
+        _ => None,
+    }));
+    if growth.is_empty() {
+        return Ok(());
+    }
+    let mut views = describe(client).await?.unwrap_or_default();
+    for change in changes {
+        match change {
+            Change::AlterPolicy {
+                name,
+                to: Some(policy),
+                ..
+            } => views.insert(name.clone(), evaluate(client, policy).await?),
+            Change::AlterPolicy { name, .. } => views.remove(name),
+            _ => continue,
+        };
+    }
+    for (name, view) in views.iter().filter(|(_, view)| view.policy.principals.is_empty()) {
+        let checker = PolicyChecker::new(&view.policy);
+        let covered = growth.iter().filter(|(topic, _)| checker.covers(topic));
+        let added = covered.map(|(_, count)| count.unsigned_abs() as usize).sum();
+        if 0 < added
+            && let Err(rule) = checker.check_total(view.partitions as usize, added)
+        {
+            return Err(CliError::Failed(format!(
+                "the file breaks policy {name:?}, so no change was made: {rule}"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Returns true if the cluster has rejected a change under a policy that the plan replaces or deletes first.

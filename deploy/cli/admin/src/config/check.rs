@@ -5,13 +5,15 @@ use std::path::Path;
 use cli_io::config_files::{local_sources, read_argument};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint, print, print_json};
+use host::PathKind;
 use metadata::config::{
-    BrokerSettings, ConfigError, ControllerSettings, NodeConfig, Role, TlsSettings, startup_warnings,
+    AuditDestination, BrokerSettings, ConfigError, ControllerSettings, NodeConfig, Role, startup_warnings,
 };
+use sasl::SaslServer;
 use serde_json::json;
 use tls::Tls;
 
-/// Checks the file together with this process's variables, as a node would at startup, and opens its key stores.
+/// Checks the file together with this process's variables, as a node would at startup, and opens its key stores and keytabs.
 ///
 /// # Errors
 /// Returns a usage error (exit code 2) with one line per problem.
@@ -27,11 +29,7 @@ pub fn run(path: &Path, style: Style) -> Result<(), CliError> {
     let from_config = |errors: Vec<ConfigError>| invalid(errors.iter().map(ToString::to_string).collect());
     let text = read_argument(path)?;
     let config = NodeConfig::load(Some(&text), &[], local_sources(&host::env_vars())).map_err(from_config)?;
-    let stores = tls_settings(&config).map_err(from_config)?;
-    let mut errors: Vec<String> = stores
-        .iter()
-        .filter_map(|store| Some(Tls::open(store).err()?.to_string()))
-        .collect();
+    let mut errors = file_errors(&config).map_err(from_config)?;
     errors.dedup();
     if !errors.is_empty() {
         return Err(invalid(errors));
@@ -54,26 +52,38 @@ pub fn run(path: &Path, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Validates the settings of the node's role, and returns those for TLS.
-fn tls_settings(config: &NodeConfig) -> Result<Vec<TlsSettings>, Vec<ConfigError>> {
-    Ok(match config.role() {
+/// Validates the settings of the node's role, and returns the problems of the files that they name.
+fn file_errors(config: &NodeConfig) -> Result<Vec<String>, Vec<ConfigError>> {
+    let (listeners, controller_tls, audit) = match config.role() {
         Role::Broker => {
             let settings = BrokerSettings::from_config(config)?;
-            settings
+            let listeners = settings
                 .listeners
                 .into_iter()
-                .filter_map(|listener| listener.tls)
-                .chain(settings.controller_tls)
-                .collect()
+                .map(|listener| (listener.tls, listener.sasl));
+            (Vec::from_iter(listeners), settings.controller_tls, settings.audit)
         }
         Role::Controller => {
             let settings = ControllerSettings::from_config(config)?;
-            settings
+            let listeners = settings
                 .listeners
                 .into_iter()
-                .filter_map(|listener| listener.tls)
-                .chain(settings.controller_tls)
-                .collect()
+                .map(|listener| (listener.tls, listener.sasl));
+            (Vec::from_iter(listeners), settings.controller_tls, settings.audit)
         }
-    })
+    };
+    let stores = listeners.iter().flat_map(|(tls, _)| tls).chain(&controller_tls);
+    let mut errors = Vec::from_iter(stores.filter_map(|store| Some(Tls::open(store).err()?.to_string())));
+    errors.extend(
+        listeners
+            .iter()
+            .filter_map(|(_, sasl)| Some(SaslServer::check_files(sasl.as_ref()?).err()?.to_string())),
+    );
+    if let Some(AuditDestination::File(path)) = audit.map(|audit| audit.destination)
+        && let Some(dir) = Path::new(".").join(path).parent()
+        && !matches!(host::path_kind(dir), Ok(PathKind::Directory))
+    {
+        errors.push(format!("audit.log.file: {} is not a directory", dir.display()));
+    }
+    Ok(errors)
 }

@@ -1,5 +1,6 @@
 //! `millrace explain`: explains why a resource is in its current state, and the cheapest next step.
 
+mod audit_log;
 mod balancer;
 pub mod controllers;
 pub mod coordinators;
@@ -159,6 +160,7 @@ pub async fn explain_cluster(
     balancer::add_findings(&mut explanation, &view, &Subject::Cluster);
     controllers::add_missing_leader(&mut explanation, &view);
     controllers::add_controller_problems(&mut explanation, &view);
+    audit_log::add_problems(&mut explanation, &probed);
     Ok(ExplanationView::new(explanation))
 }
 
@@ -287,6 +289,10 @@ async fn explain_kind(
         balancer::add_findings(&mut explanation, &view, &subject);
     }
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
+    audit_log::add_problems(
+        &mut explanation,
+        probed.iter().filter(|probed| Some(probed.id) == broker),
+    );
     controllers::add_missing_leader(&mut explanation, &view);
     Ok(ExplanationView {
         group: report,

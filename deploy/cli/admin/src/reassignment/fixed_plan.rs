@@ -3,9 +3,11 @@
 //! This module must not restart a reassignment that another client has cancelled or replaced.
 
 use cli_client::client::Client;
+use cli_client::policies;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, eprint, print, print_json};
+use metadata::policy_checker::PolicyChecker;
 
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::executor::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
@@ -26,7 +28,7 @@ impl FixedPlan {
     /// # Errors
     /// Fails if the cluster would reject the plan.
     pub async fn dry_run(&self, client: &mut Client, style: Style) -> Result<(), CliError> {
-        requests::validate(client, &self.before, &self.targets).await?;
+        self.validate(client).await?;
         self.print(style, "Nothing was changed.");
         Ok(())
     }
@@ -50,7 +52,7 @@ impl FixedPlan {
         pace: ThrottleArgs,
         style: Style,
     ) -> Result<(), CliError> {
-        requests::validate(client, &self.before, &self.targets).await?;
+        self.validate(client).await?;
         self.print_text(style);
         let mut executor = ReassignmentExecutor::new(pace);
         let mut overridden = None;
@@ -84,6 +86,35 @@ impl FixedPlan {
                 pluralize(executor.moved.len(), "partition")
             )),
             Style::Json => print_json(&proposal::json(&self.before, &self.targets, self.scope, true)),
+        }
+        Ok(())
+    }
+
+    /// The cluster would reject a new replication factor only after the throttles are set.
+    async fn validate(&self, client: &mut Client) -> Result<(), CliError> {
+        requests::validate(client, &self.before, &self.targets).await?;
+        let is_resized = |name, factor| {
+            self.before
+                .partitions
+                .get(name)
+                .is_some_and(|placement| !placement.is_diskless && placement.target.len() != factor)
+        };
+        let resized = Vec::from_iter(
+            self.targets
+                .iter()
+                .filter(|(name, target)| is_resized(*name, target.len())),
+        );
+        if resized.is_empty() {
+            return Ok(());
+        }
+        let views = policies::describe(client).await?.unwrap_or_default();
+        for (name, view) in views.iter().filter(|(_, view)| view.policy.principals.is_empty()) {
+            let checker = PolicyChecker::new(&view.policy);
+            for ((topic, _), target) in resized.iter().filter(|((topic, _), _)| checker.covers(topic)) {
+                checker.check_replication_factor(target.len()).map_err(|rule| {
+                    CliError::Failed(format!("topic {topic} would break policy {name:?}: {rule}"))
+                })?;
+            }
         }
         Ok(())
     }
