@@ -87,6 +87,7 @@ fn audit_overhead() -> Result<String> {
         for is_audited in [round % 2 == 0, round % 2 == 1] {
             let cluster = Cluster::builder()
                 .set("audit.log.topic.enable", is_audited)
+                .set("offsets.topic.replication.factor", 1)
                 .start()?;
             tests::clients::millrace(
                 &cluster.bootstrap(),
