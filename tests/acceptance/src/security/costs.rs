@@ -78,37 +78,21 @@ fn acl_overhead() -> Result<String> {
     Ok(output)
 }
 
-/// Compares the same load with and without the audit log. Each round has new clusters, because two processes with the same
-/// settings can differ by more than the limit.
+/// Compares the same load with and without the audit log. Both run at once, because a machine's speed varies by more than the
+/// limit. So does that of two equal processes, so each round has new clusters.
 fn audit_overhead() -> Result<String> {
     let mut ratios = Measurements::default();
-    for round in 0..3 * ROUNDS {
-        let mut results = BTreeMap::new();
-        for is_audited in [round % 2 == 0, round % 2 == 1] {
-            let cluster = Cluster::builder()
-                .set("audit.log.topic.enable", is_audited)
-                .set("offsets.topic.replication.factor", 1)
-                .start()?;
-            tests::clients::millrace(
-                &cluster.bootstrap(),
-                &format!("topic create {TOPIC} --partitions 12 --replication-factor 1"),
-            )?;
-            results.insert(is_audited, load(&cluster.bootstrap())?);
-            if is_audited {
-                tests::fixtures::audit::wait_for_event(
-                    &cluster,
-                    &format!("--operation write --resource {TOPIC}"),
-                );
-            }
-        }
-        ratios
-            .entry("rate")
-            .or_default()
-            .push(results[&true].0 / results[&false].0);
-        ratios
-            .entry("cost")
-            .or_default()
-            .push(results[&true].1 / results[&false].1);
+    for _ in 0..3 * ROUNDS {
+        let plain = start_with_topic(false)?;
+        let audited = start_with_topic(true)?;
+        let loads = [plain.bootstrap(), audited.bootstrap()]
+            .map(|bootstrap| std::thread::spawn(move || load(&bootstrap)));
+        let [without, with] = loads.map(|thread| thread.join().expect("no load panics"));
+        let (plain_rate, plain_cost) = without?;
+        let (rate, cost) = with?;
+        tests::fixtures::audit::wait_for_event(&audited, &format!("--operation write --resource {TOPIC}"));
+        ratios.entry("rate").or_default().push(rate / plain_rate);
+        ratios.entry("cost").or_default().push(cost / plain_cost);
     }
     let [rate, cost] = ["rate", "cost"].map(|name| median(&mut ratios, name));
     let output = format!(
@@ -117,6 +101,18 @@ fn audit_overhead() -> Result<String> {
     );
     ensure!(0.98 <= rate, "{output}; at most 2 % is allowed");
     Ok(output)
+}
+
+fn start_with_topic(is_audited: bool) -> Result<Cluster> {
+    let cluster = Cluster::builder()
+        .set("audit.log.topic.enable", is_audited)
+        .set("offsets.topic.replication.factor", 1)
+        .start()?;
+    tests::clients::millrace(
+        &cluster.bootstrap(),
+        &format!("topic create {TOPIC} --partitions 12 --replication-factor 1"),
+    )?;
+    Ok(cluster)
 }
 
 type Measurements = BTreeMap<&'static str, Vec<f64>>;

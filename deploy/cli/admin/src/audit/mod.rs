@@ -111,7 +111,7 @@ impl Search<'_> {
     async fn read_topic(&mut self, at: &BootstrapArgs) -> Result<(), CliError> {
         let mut cluster = Cluster::connect(&at.conn_config()?).await?;
         let mut topic = cluster.topic(AUDIT_TOPIC).await.map_err(|error| {
-            CliError::Failed(format!("{error}\nthe nodes write this topic with audit.log.topic.enable=true; otherwise name their audit files"))
+            CliError::Failed(format!("{error}\nthe nodes write this topic with audit.log.topic.enable=true, and `millrace status` shows why they cannot; otherwise name their audit files"))
         })?;
         let start = self.filter.since.map_or(OffsetSpec::Earliest, |since| {
             OffsetSpec::Timestamp(since.max(CLOCK_SKEW_MS) - CLOCK_SKEW_MS)
