@@ -141,10 +141,10 @@ impl AuditLog {
 
     /// Acknowledges a batch, and returns the next one for the topic. It is empty if there is none.
     pub fn next_for_topic(&self, acknowledged: Option<u64>) -> Batch {
-        let active = self.0.get().filter(|_| self.uses_topic());
-        active
-            .map(|active| active.next_batch(acknowledged))
-            .unwrap_or_default()
+        match self.0.get() {
+            Some(active) if self.uses_topic() => active.next_batch(acknowledged),
+            _ => Batch::default(),
+        }
     }
 
     /// Logs why a batch was not written, unless that is known.

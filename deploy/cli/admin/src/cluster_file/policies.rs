@@ -202,15 +202,16 @@ fn check<'a>(
     };
     Some(match change {
         Change::CreateTopic(topic, spec) => {
-            let factor = spec
-                .replication_factor
-                .filter(|_| !is_enabled(&spec.configs, DISKLESS_ENABLE));
             let mut results = vec![checker.check_name(topic)];
             results.extend(
                 spec.partitions
                     .map(|partitions| checker.check_partitions(count(partitions))),
             );
-            results.extend(factor.map(|factor| checker.check_replication_factor(count(factor.into()))));
+            if let Some(factor) = spec.replication_factor
+                && !is_enabled(&spec.configs, DISKLESS_ENABLE)
+            {
+                results.push(checker.check_replication_factor(count(factor.into())));
+            }
             results.extend(spec.configs.iter().filter_map(|(key, value)| config(key, value)));
             (topic, results)
         }
