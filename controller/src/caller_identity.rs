@@ -3,7 +3,7 @@
 //!
 //! This module must not admit connections. Admission is decided before a call is read.
 
-use metadata::config::{NodeId, Role};
+use config::{NodeId, Role};
 use net::Caller;
 use tls::Peer;
 use tonic::Request;

@@ -6,8 +6,8 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use config::{ControllerSettings, SaslClientSettings, SaslCredentials, SaslMechanism};
 use host::Entropy;
-use metadata::config::{ControllerSettings, SaslClientSettings, SaslCredentials, SaslMechanism};
 use metadata::security::{ITERATIONS_MIN, ScramCredential, ScramMechanism};
 use sasl::CredentialProvider;
 
@@ -103,8 +103,8 @@ impl CredentialProvider for NodeCredentials {
 
 #[cfg(test)]
 mod tests {
+    use config::{NodeConfig, Secret};
     use host::OsEntropy;
-    use metadata::config::{NodeConfig, Secret};
     use metadata::image::Image;
 
     use super::*;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::OverriddenKeys;
 use controller_core::balancer::{BalancerStatus, FinishedRound, Round};
 use controller_core::command::LeaseDenial;
 use controller_core::driver::Driver;
@@ -20,7 +21,6 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use host::Clock;
 use ids::{BrokerId, MetadataOffset, Moment, Term};
-use metadata::config::OverriddenKeys;
 use metadata::feature_update::is_downgrade;
 use metadata::image::Image;
 use metadata::record::Record;

@@ -9,8 +9,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::{ControllerSettings, format_host_port};
 use ids::ControllerId;
-use metadata::config::{ControllerSettings, format_host_port};
 use net::Listener;
 use tokio::sync::mpsc;
 

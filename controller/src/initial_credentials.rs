@@ -4,8 +4,8 @@
 //! This module also must not decide when the initial credentials are written. The driver decides when to write the
 //! credentials.
 
+use config::{InitialCredential, InitialSecret};
 use host::Entropy;
-use metadata::config::{InitialCredential, InitialSecret};
 use metadata::security::{ScramCredential, ScramMechanism};
 
 /// The hashed initial SCRAM credentials.
@@ -60,8 +60,8 @@ impl InitialCredentials {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use config::Secret;
     use host::OsEntropy;
-    use metadata::config::Secret;
 
     use super::*;
 

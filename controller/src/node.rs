@@ -11,13 +11,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::AuditLog;
+use config::{ControllerListener, ControllerSettings, MetricsListener, NodeConfig, format_host_port};
 use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
 use host::{Clock, Disk, Entropy};
-use metadata::config::{
-    ControllerListener, ControllerSettings, MetricsListener, NodeConfig, format_host_port,
-};
 use metadata::image::Image;
 use net::{Listener, NodeSecurity};
 use parking_lot::Mutex;

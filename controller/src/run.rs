@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use config::{ConfigError, ControllerSettings, NodeConfig};
 use host::{Clock, ExitReason, OsClock, OsDisk, OsEntropy};
-use metadata::config::{ConfigError, ControllerSettings, NodeConfig};
 use observe::Signals;
 
 use crate::node::{ControllerServer, Platform};
@@ -25,7 +25,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
     if let Err(error) = host::raise_fd_limit() {
         tracing::warn!(%error, "cannot raise the open file limit");
     }
-    for warning in metadata::config::startup_warnings(&config) {
+    for warning in config::startup_warnings(&config) {
         tracing::warn!("{warning}");
     }
     let runtime = tokio::runtime::Builder::new_multi_thread()

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::{ClientAuth, ControllerListener, ControllerSettings, TlsSettings};
+use config::{ClientAuth, ControllerListener, ControllerSettings, TlsSettings};
 use net::{NodeSecurity, SecurityHealth};
 use sasl::{FetchFn, SaslServer};
 use tls::{Tls, TlsError};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use metadata::config::ControllerSettings;
+use config::ControllerSettings;
 
 use crate::quorum::{RETAINED_ENTRIES, RaftTiming};
 

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::{ControllerSettings, NodeConfig, TlsSettings};
 use controller::node::{ControllerServer, Platform};
 use host::{OsClock, OsDisk, OsEntropy};
-use metadata::config::{ControllerSettings, NodeConfig, TlsSettings};
 use metadata::principal::Principal;
 use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;

@@ -10,6 +10,7 @@
 pub mod backup;
 pub mod cluster_identity;
 pub mod convert;
+pub mod encoded_call;
 pub mod otlp;
 
 /// Code that the test `generated` builds from `proto/*.proto`. The comments in those files are the documentation.

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
+use config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use metadata::record::Record;
 use metadata::security::ScramMechanism;
 use wire::ErrorCode;

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
-use metadata::config::{BrokerSettings, SaslClientSettings, SaslCredentials, Secret};
-use metadata::config::{NodeConfig, NodeId, Role};
+use config::{BrokerSettings, SaslClientSettings, SaslCredentials, Secret};
+use config::{NodeConfig, NodeId, Role};
 use metadata::principal::Principal;
 use millrace_proto::v1::StatusRequest;
 use millrace_proto::v1::metadata_client::MetadataClient;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use metadata::config::split_host_port;
+use config::split_host_port;
 use net::http;
 
 /// Timeout for a response.

@@ -7,19 +7,26 @@ use crate::modules::{Import, Module, tokens};
 use crate::source::{File, Tree, lines_with};
 
 /// New files below these folders count as simulated unless `NOT_SIMULATED` lists them.
-const SIMULATED: &[&str] = &["broker/src/", "broker/storage/src/"];
+const SIMULATED: &[&str] = &[
+    "broker/src/",
+    "broker/node/src/",
+    "broker/services/src/",
+    "broker/data-path/src/",
+    "broker/handlers/src/",
+    "broker/storage/src/",
+];
 
 const NOT_SIMULATED: &[&str] = &[
     // The simulator drives the lanes and the compaction passes without these threads.
-    "broker/src/lanes/",
-    "broker/src/cleaner/",
+    "broker/data-path/src/lanes/",
+    "broker/services/src/cleaner/",
     // It passes frames to the handlers without a socket.
-    "broker/src/connections/",
-    "broker/src/net/connection_limits.rs",
-    "broker/src/net/reader.rs",
+    "broker/data-path/src/connections/",
+    "broker/node/src/net/connection_limits.rs",
+    "broker/node/src/net/reader.rs",
     // It has its own streams to the controllers.
-    "broker/src/lifecycle/lifecycle_manager.rs",
-    "broker/src/lifecycle/metadata_loader.rs",
+    "broker/services/src/lifecycle/lifecycle_manager.rs",
+    "broker/services/src/lifecycle/metadata_loader.rs",
     // It scrapes no metrics, and assembles the broker itself.
     "broker/src/gauges/",
     "broker/src/run/",
@@ -28,8 +35,8 @@ const NOT_SIMULATED: &[&str] = &[
 /// A file, and the forbidden name that it may use. An entry that is no longer needed is a violation.
 pub const EXCEPTIONS: &[(&str, &str)] = &[
     // `Coordinators::start` starts the threads. The simulator calls `Coordinators::new` instead.
-    ("broker/src/coordinator/mod.rs", "Handle::current"),
-    ("broker/src/coordinator/mod.rs", "spawn_thread"),
+    ("broker/node/src/coordinator/mod.rs", "Handle::current"),
+    ("broker/node/src/coordinator/mod.rs", "spawn_thread"),
     // No simulated client sends DescribeLogDirs.
     (
         "broker/src/handlers/cluster/describe_log_dirs.rs",
@@ -37,12 +44,12 @@ pub const EXCEPTIONS: &[(&str, &str)] = &[
     ),
     // A client's regular expression must not be able to abort the broker. The simulator does not use this handler.
     (
-        "broker/src/handlers/groups/consumer_group_heartbeat.rs",
+        "broker/handlers/src/groups/consumer_group_heartbeat.rs",
         "spawn_isolated",
     ),
     // A client's schema must not be able to abort the broker. No simulated broker has a schema registry.
-    ("broker/src/schemas/http.rs", "spawn_isolated"),
-    ("broker/src/schemas/service.rs", "spawn_isolated"),
+    ("broker/services/src/schemas/http.rs", "spawn_isolated"),
+    ("broker/services/src/schemas/service.rs", "spawn_isolated"),
     // The simulator sets `close_parallelism` to 1, which starts no thread.
     ("broker/storage/src/closing.rs", "spawn"),
 ];

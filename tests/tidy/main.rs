@@ -120,13 +120,15 @@ fn reexports_and_test_imports_do_not_form_cycles() {
 
 #[test]
 fn broker_folders_import_only_from_earlier_folders() {
-    assert_no_violations(layers::misplaced_files_and_imports(Tree::workspace()));
+    for source_dir in layers::SOURCE_DIRS {
+        assert_no_violations(layers::misplaced_files_and_imports(Tree::workspace(), source_dir));
+    }
 }
 
 /// Counts the violations of one file in a broker whose folders are `net`, `node` and `handlers`, in that order.
 fn layer_violations(path: &str, code: &str) -> usize {
     let root = ("broker/src/lib.rs", "mod net;\npub mod node;\nmod handlers;\n");
-    layers::misplaced_files_and_imports(&Tree::from_files(&[root, (path, code)])).len()
+    layers::misplaced_files_and_imports(&Tree::from_files(&[root, (path, code)]), "broker/src/").len()
 }
 
 #[test]
@@ -308,9 +310,13 @@ fn nondeterministic_code_is_caught_only_where_it_is_simulated() {
         "use std::collections::{BTreeMap, HashMap};",
         "struct Members(HashSet<u8>);",
     ] {
-        assert_eq!(count("broker/src/share/a.rs", planted), 1, "{planted}");
+        assert_eq!(count("broker/services/src/share/a.rs", planted), 1, "{planted}");
         assert_eq!(count("broker/storage/src/a.rs", planted), 1, "{planted}");
-        assert_eq!(count("broker/src/connections/a.rs", planted), 0, "{planted}");
+        assert_eq!(
+            count("broker/data-path/src/connections/a.rs", planted),
+            0,
+            "{planted}"
+        );
     }
     for allowed in [
         "task::sleep(delay).await",
@@ -321,13 +327,13 @@ fn nondeterministic_code_is_caught_only_where_it_is_simulated() {
         "tokio::select! {\n    // Shutdown comes first.\n    biased;\n    () = work => {}\n}",
         "#[cfg(test)]\nmod tests { use std::collections::HashMap; }",
     ] {
-        assert_eq!(count("broker/src/share/a.rs", allowed), 0, "{allowed}");
+        assert_eq!(count("broker/services/src/share/a.rs", allowed), 0, "{allowed}");
     }
 }
 
 #[test]
 fn determinism_exception_covers_one_name_and_must_be_needed() {
-    let path = "broker/src/share/a.rs";
+    let path = "broker/services/src/share/a.rs";
     let count =
         |code| determinism::nondeterministic_code(&Tree::from_file(path, code), &[(path, "HashMap")]).len();
     assert_eq!(count("use std::collections::HashMap;"), 0);
@@ -453,7 +459,7 @@ fn test_that_is_turned_off_is_caught() {
 #[test]
 fn dist_optimises_every_crate() {
     assert_no_violations(manifests::unoptimised_in_dist(Tree::workspace()));
-    let release = "[profile.release.package]\na.opt-level = 0\nb.opt-level = 0\n";
+    let release = "[profile.release.package]\na.opt-level = 0\nb.opt-level = \"s\"\n";
     let tree = Tree::from_file(
         "Cargo.toml",
         &format!("{release}[profile.dist.package]\na.opt-level = 3\n"),

@@ -1,6 +1,6 @@
 //! Rules about Cargo manifests: no test is switched off, and `dist` optimises every crate.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use crate::source::{File, Tree};
 
@@ -35,20 +35,20 @@ fn has_doctest(file: &File) -> bool {
     fences.step_by(2).any(|language| language != "text")
 }
 
-/// Returns violations for crates that `release` leaves unoptimised and `dist`, which inherits from it, does not override.
+/// Returns violations for crates that `release` does not optimise fully and `dist`, which inherits from it, does not override.
 pub fn unoptimised_in_dist(tree: &Tree) -> Vec<String> {
     let Some(manifest) = tree.files.iter().find(|file| file.path == "Cargo.toml") else {
         return vec!["Cargo.toml: missing".to_owned()];
     };
-    let crates_at = |table: &str, level: u8| -> BTreeSet<&str> {
-        let suffix = format!(".opt-level = {level}");
+    let levels = |table: &str| {
         let lines = section(&manifest.text, table).into_iter();
-        lines.filter_map(|line| line.strip_suffix(&suffix)).collect()
+        lines.filter_map(|line| line.split_once(".opt-level = "))
     };
-    let unoptimised = crates_at("[profile.release.package]", 0);
-    let overridden = crates_at("[profile.dist.package]", 3);
-    unoptimised
-        .difference(&overridden)
+    let mut in_dist = BTreeMap::from_iter(levels("[profile.release.package]"));
+    in_dist.extend(levels("[profile.dist.package]"));
+    in_dist.retain(|_, level| *level != "3");
+    in_dist
+        .keys()
         .map(|name| format!("Cargo.toml: add `{name}.opt-level = 3` to [profile.dist.package]"))
         .collect()
 }

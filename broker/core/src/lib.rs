@@ -1,5 +1,5 @@
-//! The broker's decision logic: replicas, ISRs, high watermarks, produce waiters, fetching, metadata loading, groups,
-//! transactions, the broker lifecycle and response ordering on a connection.
+//! The broker's decision logic: replicas, ISRs, high watermarks, produce waiters, fetching, metadata loading, the
+//! broker lifecycle and response ordering on a connection.
 //!
 //! Every module is a state machine or a pure function that turns events into effects. The shell executes the effects
 //! and reports the results. This crate must never contain I/O, clocks, entropy, threads, async code, hash ordering,
@@ -8,10 +8,8 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod alter_partition;
-pub mod coordinator;
 pub mod fetch;
 pub mod fetch_session;
-pub mod group;
 pub mod leader_hint;
 pub mod lifecycle;
 pub mod log_ownership;
@@ -29,10 +27,7 @@ pub mod replica_changes;
 pub mod replica_fetcher;
 pub mod replication_quota;
 pub mod rollback;
-pub mod shard;
-pub mod share;
-#[cfg(test)]
-mod testing;
-pub mod transaction;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 pub mod truncation_loss;
 pub mod witness;

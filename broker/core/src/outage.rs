@@ -5,11 +5,10 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ids::{Moment, Offset, PartitionId};
-
-use crate::group::GroupId;
 
 /// Longer than a leader election takes.
 pub const OUTAGE_AFTER: Duration = Duration::from_secs(5);
@@ -33,7 +32,7 @@ pub enum Activity {
     /// A coordinator's request or marker.
     Coordinate,
     /// Serving the share partition of this group.
-    Share(GroupId),
+    Share(Arc<str>),
     /// Copying the records from this offset, as a follower outside the ISR.
     CatchUp(Offset),
 }
@@ -88,7 +87,10 @@ pub struct OutageTracker {
 impl OutageTracker {
     /// Records that a request has failed, or has been waiting since `began`.
     pub fn record(&mut self, failure: Failure, began: Moment, now: Moment) {
-        debug_assert!(!failure.activity.is_probed());
+        assert!(
+            !failure.activity.is_probed(),
+            "a request reports only its own activity"
+        );
         let key = (failure.partition, failure.activity);
         let earlier = self.requests.remove(&key).filter(|streak| !streak.has_ended(now));
         // The next attempt will take as long before it fails or is overdue.
@@ -108,7 +110,10 @@ impl OutageTracker {
     pub fn on_probed(&mut self, failures: Vec<Failure>, now: Moment) {
         let previous = std::mem::take(&mut self.probes);
         for failure in failures {
-            debug_assert!(failure.activity.is_probed());
+            assert!(
+                failure.activity.is_probed(),
+                "a probe reports only probed activities"
+            );
             let key = (failure.partition, failure.activity);
             let streak = Streak {
                 first_at: previous.get(&key).map_or(now, |streak| streak.first_at),

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use config::is_secret;
 use ids::{BrokerId, PartitionId};
-use metadata::config::is_secret;
 use metadata::delta::Delta;
 use metadata::image::Image;
 use metadata::record::Record;

@@ -1,4 +1,5 @@
 //! Test builders for small clusters, partitions and logs.
+#![allow(clippy::unwrap_used, reason = "only tests use this module")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::config::{Scope, catalogue};
+use config::{Scope, catalogue};
 use metadata::feature::MIN_ISR_CONFIG;
 
 /// Keys that are copied whatever sets them. If this cluster's defaults applied, they could delete records.

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use broker_core::group::{
+use bytes::Bytes;
+use coordinators::group::{
     AssignedPartitions, ClassicMetadata, ClientInfo, ConsumerRecord, CurrentAssignment, Generation,
     GroupEpoch, GroupId, MemberMetadata, MemberState, Partitions, Protocol, Record, ResolvedRegex,
     TargetEpoch,
 };
-use bytes::Bytes;
 use wire::EncodeError;
 use wire::internal_topics::consumer_group_current_member_assignment::TopicPartitions;
 use wire::internal_topics::consumer_group_member_metadata::{ClassicMemberMetadata, ClassicProtocol};

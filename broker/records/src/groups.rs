@@ -1,7 +1,7 @@
 //! The records of `__consumer_offsets`.
 
-use broker_core::group::{Generation, GroupValue, MemberValue, OffsetValue, Record};
 use bytes::Bytes;
+use coordinators::group::{Generation, GroupValue, MemberValue, OffsetValue, Record};
 use wire::EncodeError;
 use wire::internal_topics::group_metadata::MemberMetadata;
 use wire::internal_topics::{
@@ -171,7 +171,7 @@ fn group_from_wire(value: GroupMetadataValue) -> GroupValue {
 mod tests {
     use std::sync::Arc;
 
-    use broker_core::group::{
+    use coordinators::group::{
         ClassicMetadata, ClientInfo, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
         MemberState, Protocol, ResolvedRegex, TargetEpoch,
     };

@@ -22,8 +22,8 @@ mod share_state;
 mod streams_groups;
 mod transactions;
 
-use broker_core::coordinator::{CoordinatorType, Record};
 use bytes::Bytes;
+use coordinators::coordinator::{CoordinatorType, Record};
 use wire::EncodeError;
 use wire::internal_topics::{self, GroupMetadataKey};
 

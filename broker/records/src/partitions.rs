@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::shard::TopicName;
-use broker_core::transaction::TopicPartition;
+use coordinators::shard::TopicName;
+use coordinators::transaction::TopicPartition;
 use ids::{PartitionId, PartitionIndex, TopicId, Uuid};
 
 /// Groups partitions by topic, as the wire format does.

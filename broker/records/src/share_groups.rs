@@ -3,11 +3,11 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use broker_core::group::{
+use bytes::Bytes;
+use coordinators::group::{
     ClientInfo, Generation, GroupEpoch, GroupId, NamedPartitions, Record, ShareAssignment,
     ShareMemberMetadata, ShareRecord, StatePartitions, TargetEpoch,
 };
-use bytes::Bytes;
 use ids::{PartitionIndex, TopicId};
 use wire::EncodeError;
 use wire::internal_topics::share_group_current_member_assignment::TopicPartitions;

@@ -1,9 +1,9 @@
 //! The records of `__share_group_state`, and the form in which they and the share coordinator's APIs carry a [`Progress`].
 
-use broker_core::share::{
+use bytes::Bytes;
+use coordinators::share::{
     DeliveryState, Progress, Record, SharePartitionKey, Snapshot, StateBatch, StateEpoch, StoredState, Update,
 };
-use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex, TopicId, Uuid};
 use wire::EncodeError;
 use wire::internal_topics::{

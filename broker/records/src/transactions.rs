@@ -1,9 +1,9 @@
 //! The records of `__transaction_state`.
 
-use broker_core::transaction::{
+use bytes::Bytes;
+use coordinators::transaction::{
     ProducerIdAndEpoch, Record, TransactionMetadata, TransactionVersion, TxnState,
 };
-use bytes::Bytes;
 use ids::ProducerId;
 use wire::internal_topics::transaction_log::PartitionsSchema;
 use wire::internal_topics::{self, RecordKey, TransactionLogKey, TransactionLogValue};

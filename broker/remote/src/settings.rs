@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use metadata::config::{CopyLag, TopicSettings};
+use config::{CopyLag, TopicSettings};
 
 const MIB: u32 = 1024 * 1024;
 

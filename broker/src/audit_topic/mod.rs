@@ -5,6 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::WRITE_INTERVAL;
+use broker_node::node::Node;
+use broker_node::peers::PeerQueues;
+use broker_node::peers::broker_client::BrokerAddress;
+use broker_node::peers::produce::ProduceBatch;
+use broker_services::auto_create;
 use futures::future::{join, join_all};
 use ids::{BrokerId, PartitionIndex};
 use metadata::image::Image;
@@ -15,12 +20,6 @@ use partition_log::TopicPartition;
 use wire::ErrorCode;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
-
-use crate::auto_create;
-use crate::node::Node;
-use crate::peers::PeerQueues;
-use crate::peers::broker_client::BrokerAddress;
-use crate::peers::produce::ProduceBatch;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// A controller that hangs delays the events of the others by this much.

@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use broker_node::node::Node;
+use broker_services::log_mover::start_move_or_report;
 use broker_storage::dirs::DirIndex;
 use broker_storage::partition_handle::PartitionHandle;
 use ids::PartitionId;
 use metadata::image::Image;
 use partition_log::LogDir;
-
-use crate::log_mover::start_move_or_report;
-use crate::node::Node;
 
 /// The moves that this process has taken up. Each starts only once, so that one that fails is not repeated.
 #[derive(Default)]

@@ -9,14 +9,14 @@ mod report;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_node::controller_client::forwarding;
+use broker_node::node::Node;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use tracing::debug;
 
 use self::report::Reporter;
-use crate::controller_client::forwarding;
-use crate::node::Node;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use broker_node::node::Node;
 use ids::{LeaderEpoch, Moment, PartitionId};
 use millrace_proto::v1;
 
 use super::local_moves::LocalMoves;
-use crate::node::Node;
 
 /// This many logs fit into one message. The smallest idle ones are left out, and still count in their disk's usage.
 const LOGS_MAX: usize = 100_000;

@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
+use broker_node::node::Node;
+use broker_node::node::clients::truncated;
+use broker_node::telemetry::ClientMetrics;
 use observe::{Collected, Metrics};
-
-use crate::node::Node;
-use crate::node::clients::truncated;
-use crate::telemetry::ClientMetrics;
 
 const HELP: &str = "Pushed by a client (KIP-714).";
 

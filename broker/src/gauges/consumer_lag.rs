@@ -7,17 +7,16 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{CoordinatorType, ListGroups, local_coordinator_partition};
-use broker_core::group::{FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
+use broker_node::metrics::groups::GroupCounts;
+use broker_node::node::Node;
+use broker_services::replication::leader_offsets::{self, Offsets};
+use coordinators::coordinator::{CoordinatorType, ListGroups, local_coordinator_partition};
+use coordinators::group::{FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
 use ids::{Moment, Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
-
-use crate::metrics::groups::GroupCounts;
-use crate::node::Node;
-use crate::replication::leader_offsets::{self, Offsets};
 
 /// The maximum number of series per broker.
 const SERIES_MAX: usize = 1_000;

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use metadata::config::{BrokerListener, BrokerSettings, ListenerAddress, MetricsListener};
+use config::{BrokerListener, BrokerSettings, ListenerAddress, MetricsListener};
 use metadata::record::{Endpoint, SecurityProtocol};
 use net::BoundSockets;
 use tracing::warn;

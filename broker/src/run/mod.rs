@@ -14,10 +14,17 @@ mod start;
 
 use std::sync::Arc;
 
+use broker_data_path::connections::credentials;
+use broker_node::controller_client::{ControllerClient, cluster_id};
+use broker_node::coordinator::Coordinators;
+use broker_node::metrics::BrokerMonitor;
+use broker_node::node::{Node, NodeParts};
+use broker_services::services::Services;
+use broker_services::tiering::{OpenStore, RemoteStorage};
 use broker_storage::dirs::{self, LogDirs, LogDirsError};
 use broker_storage::settings::TopicConfigs;
+use config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
-use metadata::config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use net::SecurityHealth;
 use observe::{HealthSource, Signals};
 use partition_log::{DirOwner, LogHost};
@@ -26,14 +33,7 @@ use tracing::{info, warn};
 use self::addresses::{ClientPorts, advertised_endpoints, bind, bind_metrics, local_hostname};
 use self::running::RunningBroker;
 use self::security::{Security, warn_if_brokers_anonymous};
-use crate::connections::credentials;
-use crate::controller_client::{ControllerClient, cluster_id};
-use crate::coordinator::Coordinators;
 use crate::gauges::register_gauges;
-use crate::metrics::BrokerMonitor;
-use crate::node::{Node, NodeParts};
-use crate::services::Services;
-use crate::tiering::{OpenStore, RemoteStorage};
 
 /// Runs a broker until a stop is requested.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -50,7 +50,7 @@ pub fn run(config: NodeConfig) -> ExitReason {
             "this process has a file size limit; segments roll at that size if segment.bytes is larger"
         );
     }
-    for warning in metadata::config::startup_warnings(&config) {
+    for warning in config::startup_warnings(&config) {
         warn!("{warning}");
     }
     warn_if_brokers_anonymous(&settings);
@@ -102,8 +102,9 @@ fn select(name: &str) -> Result<(), String> {
     // Each crate has its own mutants, and one name may exist in several.
     let known = [
         broker_core::mutants::select(name),
+        coordinators::mutants::select(name),
         broker_storage::mutants::select(name),
-        crate::share::mutants::select(name),
+        broker_services::share::mutants::select(name),
         partition_log::mutants::select(name),
         metadata::mutants::select(name),
     ];

@@ -6,6 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::lifecycle::StopCause;
+use broker_data_path::connections::accept;
+use broker_data_path::connections::authenticator::SaslAuthenticator;
+use broker_data_path::connections::listener::ClientListener;
+use broker_data_path::replica_fetcher;
+use broker_node::metrics::HealthStatus;
+use broker_node::node::Node;
+use broker_node::node::stop::StopReason;
+use broker_services::cleaner;
+use broker_services::lifecycle::events::LifecycleInput;
+use broker_services::lifecycle::lifecycle_manager::LifecycleStatus;
+use broker_services::schemas::http::HttpListener;
+use broker_services::services::{self, Services};
 use broker_storage::event::LaneHandle;
 use host::ExitReason;
 use ids::{IncarnationId, Moment};
@@ -22,17 +34,7 @@ use super::security::Security;
 use super::start;
 use crate::audit_topic;
 use crate::balancer;
-use crate::cleaner;
-use crate::connections::accept;
-use crate::connections::authenticator::SaslAuthenticator;
-use crate::connections::listener::ClientListener;
-use crate::lifecycle::events::LifecycleInput;
-use crate::lifecycle::lifecycle_manager::LifecycleStatus;
-use crate::metrics::HealthStatus;
-use crate::node::Node;
-use crate::node::stop::StopReason;
-use crate::schemas::http::HttpListener;
-use crate::services::{self, Services};
+use crate::handlers;
 
 /// The interval for checkpointing recovery points and log start offsets (L-23).
 const RECOVERY_POINT_INTERVAL: Duration = Duration::from_secs(60);
@@ -77,7 +79,13 @@ impl RunningBroker {
         let (status, status_rx) = watch::channel(LifecycleStatus::Starting);
         let incarnation = start::session(&node, lifecycle_rx, status);
         start::metadata_loader(&node, &lanes, incarnation, &lifecycle_tx);
-        let mut housekeeping = services.start_tasks(&lanes, outbox, &lifecycle_tx, RECOVERY_POINT_INTERVAL);
+        let mut housekeeping = services.start_tasks(
+            &lanes,
+            outbox,
+            replica_fetcher::start,
+            &lifecycle_tx,
+            RECOVERY_POINT_INTERVAL,
+        );
         housekeeping.push(task::spawn_guarded(cleaner::run(
             Arc::clone(&node),
             lanes.clone(),
@@ -153,13 +161,8 @@ impl RunningBroker {
                     .iter()
                     .map(|address| format!("{name}://{address}")),
             );
-            let services = Arc::clone(&self.services);
-            task::spawn(accept::accept(
-                client_listener,
-                listener,
-                services,
-                self.stopping.subscribe(),
-            ));
+            let dispatcher = handlers::dispatcher(&self.services);
+            accept::start(client_listener, listener, dispatcher, self.stopping.subscribe());
         }
         if let Some(bound) = bound.schema_registry {
             self.serve_schema_registry(bound)?;

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::{BrokerSettings, SaslClientSettings, TlsSettings};
+use config::{BrokerSettings, SaslClientSettings, TlsSettings};
 use metadata::principal::Principal;
 use metadata::security::Authorizer;
 use net::NodeSecurity;

@@ -8,20 +8,19 @@ use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerLifecycle, LifecycleConfig};
 use broker_core::metadata_loader::MetadataLoader;
+use broker_data_path::lanes;
+use broker_data_path::lanes::stall_watchdog::StallWatchdog;
+use broker_node::node::Node;
+use broker_services::lifecycle::events::LifecycleInput;
+use broker_services::lifecycle::lifecycle_manager::{LifecycleManager, LifecycleStatus};
+use broker_services::lifecycle::metadata_loader::MetadataStream;
+use broker_services::lifecycle::rollback;
 use broker_storage::event::LaneHandle;
 use broker_storage::outbox::OutboxReceivers;
 use broker_storage::sync::SyncQueues;
 use ids::{IncarnationId, Uuid};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
-
-use crate::lanes;
-use crate::lanes::stall_watchdog::StallWatchdog;
-use crate::lifecycle::events::LifecycleInput;
-use crate::lifecycle::lifecycle_manager::{LifecycleManager, LifecycleStatus};
-use crate::lifecycle::metadata_loader::MetadataStream;
-use crate::lifecycle::rollback;
-use crate::node::Node;
 
 /// The maximum number of lanes. More threads would only contend for the disk.
 const LANES_MAX: usize = 8;

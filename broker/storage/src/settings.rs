@@ -5,11 +5,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use ids::{BrokerId, PartitionId, StorageMode, TopicId};
-use metadata::config::{
+use config::{
     CleanupPolicy, Compression, ConfigLayer, ConfigLayers, NodeConfig, TimestampType, TopicSettings,
     broker_value,
 };
+use ids::{BrokerId, PartitionId, StorageMode, TopicId};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::record::ConfigResource;

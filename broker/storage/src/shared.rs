@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use broker_core::produce::WaiterId;
 use broker_core::replica::MinIsr;
+use config::NodeConfig;
 use host::{Clock, WallMs};
 use ids::{BrokerId, Moment, PartitionId, TopicId};
-use metadata::config::NodeConfig;
 use metadata::image::Image;
 use partition_log::LogConfig;
 

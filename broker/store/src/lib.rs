@@ -15,9 +15,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use metadata::config::StoreLocation;
-
 use cloud::{Bucket, Host};
+use config::StoreLocation;
 use directory::Directory;
 pub use error::{StoreError, StoreErrorKind};
 

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use config::{ConfigLayers, TopicSettings};
 use ids::{BrokerId, TopicId};
-use metadata::config::{ConfigLayers, TopicSettings};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS};
 use metadata::image::{Image, Topic};
 use metadata::record::ConfigResource;

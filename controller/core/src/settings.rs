@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::config::{ControllerSettings, NodeConfig, TopicDefaults};
+use config::{ControllerSettings, NodeConfig, TopicDefaults};
 use metadata::security::{Authorizer, ScramCredential, ScramMechanism};
 
 /// The default of `broker.session.disconnect.grace.ms`. An operator who raises it wants to wait for a killed broker too.

@@ -13,15 +13,15 @@ use std::sync::Arc;
 use std::sync::mpsc::{SyncSender, sync_channel};
 
 use bytes::Bytes;
+use config::HistorySettings;
 use host::{Clock, Disk};
-use metadata::config::HistorySettings;
 use metadata::image::Image;
 use metadata::snapshot::SnapshotHeader;
+pub use segment::SegmentReader;
 use tokio::sync::{oneshot, watch};
+use writer::HistoryWriter;
 
 use crate::disk_space::DiskSpace;
-pub use segment::SegmentReader;
-use writer::HistoryWriter;
 
 /// The maximum number of queued jobs. Further jobs are dropped.
 const QUEUE_CAPACITY: usize = 4_096;

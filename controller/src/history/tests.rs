@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use config::HistorySettings;
 use host::{OsClock, OsDisk};
 use ids::Term;
 use metadata::batch::{MetadataBatch, Provenance};
-use metadata::config::HistorySettings;
 use metadata::image::Image;
 use metadata::record::{ConfigResource, Record};
 use millrace_proto::v1::follow_event::Event;

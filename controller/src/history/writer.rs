@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use config::HistorySettings;
 use host::{Clock, Disk};
-use metadata::config::HistorySettings;
 use metadata::image::Image;
 use metadata::snapshot::SnapshotHeader;
 use millrace_proto::v1::Progress;

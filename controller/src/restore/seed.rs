@@ -7,9 +7,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf, BufMut, Bytes};
+use config::split_host_port;
 use host::Disk;
 use ids::{ControllerId, DirectoryId, Uuid};
-use metadata::config::split_host_port;
 use millrace_proto::backup::Backup;
 use millrace_proto::{Message, v1};
 

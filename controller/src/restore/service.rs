@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use config::ControllerSettings;
 use host::Disk;
 use ids::MetadataOffset;
-use metadata::config::ControllerSettings;
 use metadata::image::Image;
 use millrace_proto::backup::{Backup, PREAMBLE_BYTES, file_size_bytes};
 use millrace_proto::v1;

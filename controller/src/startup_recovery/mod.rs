@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::{ControllerSettings, format_host_port};
 use host::{Disk, Entropy, OpenMode};
 use ids::DirectoryId;
-use metadata::config::{ControllerSettings, format_host_port};
 use parking_lot::Mutex;
 
 use crate::metadata_dir::MetadataDir;

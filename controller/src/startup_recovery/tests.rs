@@ -3,8 +3,8 @@
 use std::fs;
 use std::net::TcpListener;
 
+use config::NodeConfig;
 use host::{OsDisk, OsEntropy};
-use metadata::config::NodeConfig;
 use tokio::sync::mpsc;
 
 use super::*;

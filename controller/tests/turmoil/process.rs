@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use config::{ControllerSettings, NodeConfig};
 use controller::disk_space::DiskSpace;
 use controller::driver::{DriverOutputs, DriverTask, image_from_snapshot};
 use controller::inbox::CommandQueue;
@@ -18,7 +19,6 @@ use controller_core::settings::Settings;
 use controller_core::voters::requests::{VoterChange, VoterRequest};
 use host::{Clock, Entropy, SeededEntropy, WallMs};
 use ids::{ControllerId, Moment};
-use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use config::{AuditDestination, AuditSettings};
 use host::{Clock as _, Entropy as _, OsClock, OsEntropy};
 use ids::Moment;
-use metadata::config::{AuditDestination, AuditSettings};
 use observe::{Counter, Gauge, Metrics};
 use parking_lot::Mutex;
 use tracing::warn;

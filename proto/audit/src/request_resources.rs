@@ -1,6 +1,6 @@
 //! Lists what an administrative request changes. Each field is named here, so that no secret is recorded by default.
 
-use metadata::config::is_secret;
+use config::is_secret;
 use metadata::mirror::{MirrorAction, MirrorCommand};
 use metadata::record::ConfigResource;
 use metadata::security::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, ScramMechanism};

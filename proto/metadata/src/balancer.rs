@@ -87,7 +87,7 @@ impl BalancerMove {
     }
 
     /// Names where the replica goes.
-    pub(crate) fn target(&self) -> String {
+    pub fn target(&self) -> String {
         if self.is_local() {
             "another log directory".to_owned()
         } else {

@@ -1,8 +1,7 @@
-//! The cluster metadata: records, image, delta, configuration catalogue, feature levels and authorization.
+//! The cluster metadata: records, image, delta, feature levels and authorization.
 //!
 //! Reading order: [`record`] (the records), [`image`] (the resulting state), [`replay`] (applying records), [`batch`]
-//! and [`codec`] (replication and encoding), [`snapshot`] and [`delta`] (passing state on), [`history`] and [`explain`]
-//! (views for operators).
+//! and [`codec`] (replication and encoding), [`snapshot`] and [`delta`] (passing state on).
 //!
 //! This crate is pure. It has no I/O, clocks, randomness, threads, async code, hash order, Kafka wire types or gRPC
 //! types.
@@ -11,19 +10,14 @@
 pub mod balancer;
 pub mod batch;
 pub mod codec;
-pub mod config;
 pub mod delta;
 pub mod diskless;
-mod drain;
-pub mod explain;
+pub mod drain;
 pub mod feature;
 pub mod feature_update;
-pub mod history;
 pub mod image;
 pub mod internal_topics;
 pub mod inventory;
-pub mod java_regex;
-pub mod kerberos_rules;
 pub mod load_report;
 pub mod loss;
 pub mod min_isr;
@@ -33,7 +27,6 @@ pub mod mutant_macro;
 pub mod mutants;
 mod partition;
 pub mod partition_index;
-pub mod policy_checker;
 pub mod principal;
 pub mod readiness;
 pub mod reassignment_keys;
@@ -44,12 +37,11 @@ pub mod replay;
 pub mod restart;
 pub mod rollback;
 pub mod schema_registry;
-mod secret;
+pub mod secret;
 pub mod security;
 mod security_protocol;
 pub mod snapshot;
 pub mod tiering;
 pub mod topic_policy;
 pub mod wal;
-pub mod what_if;
 pub mod witness_report;

@@ -1,4 +1,4 @@
-//! Policies: the limits for topics that take the place of Kafka's policy classes. [`crate::policy_checker`] applies them.
+//! Policies: the limits for topics that take the place of Kafka's policy classes. `config::policy_checker` applies them.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -3,6 +3,7 @@
 use std::io;
 use std::time::Duration;
 
+use config::split_host_port;
 use hyper_util::rt::TokioIo;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tower::service_fn;
@@ -10,7 +11,6 @@ use tower::service_fn;
 use crate::dial::dial;
 use crate::node_security::NodeSecurity;
 use crate::stream::Stream;
-use metadata::config::split_host_port;
 
 /// The timeouts of a channel.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

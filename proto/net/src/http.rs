@@ -5,12 +5,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::format_host_port;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1;
 pub use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use metadata::config::format_host_port;
 use tls::Tls;
 
 use crate::dial::dial;

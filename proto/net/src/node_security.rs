@@ -4,7 +4,7 @@ use std::io;
 use std::slice;
 use std::sync::{Arc, OnceLock};
 
-use metadata::config::{SaslClientSettings, TlsSettings};
+use config::{SaslClientSettings, TlsSettings};
 use metadata::principal::Principal;
 use rustls::pki_types::CertificateDer;
 use sasl::{FetchFn, SaslClient, SaslServer};

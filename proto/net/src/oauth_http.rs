@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::TlsSettings;
 use futures::FutureExt as _;
 use hyper::body::Bytes;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, HeaderValue, LOCATION};
 use hyper::{Method, Request, Response, Uri};
-use metadata::config::TlsSettings;
 use percent_encoding::percent_decode_str;
 use sasl::{FetchFn, FetchResult, FetchTarget};
 use tls::Tls;
@@ -130,7 +130,7 @@ fn response_body(response: Response<Bytes>) -> FetchResult {
 
 #[cfg(test)]
 mod tests {
-    use metadata::config::Secret;
+    use config::Secret;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::TcpListener;
 

@@ -3,8 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use host::{OsClock, OsEntropy};
-use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use metadata::principal::Principal;
 
 use crate::fetch::FetchFn;

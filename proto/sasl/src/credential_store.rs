@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use config::{JwtSettings, SaslMechanism, SaslServerSettings};
 use host::{Entropy as _, OsEntropy, WallMs};
-use metadata::config::{JwtSettings, SaslMechanism, SaslServerSettings};
 use metadata::security::{DelegationToken, ScramCredential, ScramMechanism, TOKEN_SECRET_KEY};
 
 use crate::delegation_token::{TokenCredentials, token_fingerprint, token_hmac};

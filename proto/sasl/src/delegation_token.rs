@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use config::Secret;
 use host::OsEntropy;
-use metadata::config::Secret;
 use metadata::security::{ITERATIONS_MIN, ScramCredential, ScramMechanism};
 use parking_lot::Mutex;
 

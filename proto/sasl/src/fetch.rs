@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use config::{Secret, TlsSettings};
 use futures::future::BoxFuture;
-use metadata::config::{Secret, TlsSettings};
 
 /// A request for a JWKS or a token.
 #[derive(Debug, Clone)]

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::config::JwtSettings;
+use config::JwtSettings;
 use task::OwnedTask;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};

@@ -5,8 +5,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use config::{SaslMechanism, SaslServerSettings};
 use host::WallMs;
-use metadata::config::{SaslMechanism, SaslServerSettings};
 use metadata::principal::Principal;
 
 use crate::SaslError;

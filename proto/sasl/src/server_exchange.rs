@@ -5,8 +5,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use config::SaslMechanism;
 use host::{OsEntropy, WallMs};
-use metadata::config::SaslMechanism;
 use metadata::principal::Principal;
 use metadata::security::ScramMechanism;
 

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::NodeConfig;
 use host::{Clock, Entropy};
 use ids::{BrokerId, MetadataOffset};
-use metadata::config::NodeConfig;
 use metadata::image::Image;
 use millrace_proto::v1;
 use tokio::sync::watch;
@@ -128,7 +128,9 @@ pub trait AdminContext: Authorize + Send + Sync + 'static {
 }
 
 /// Builds an API's response for a request that failed as a whole. `C` is the node's request context.
-pub trait ErrorResponse<C>: Request {
+///
+/// `Local` satisfies Rust's orphan rule: a crate that defines neither the request nor `C` passes a type of its own.
+pub trait ErrorResponse<C, Local = C>: Request {
     /// Returns a response with `code` in every error field, or `None` if the request expects no response.
     fn error_response(&self, ctx: &C, code: ErrorCode) -> Option<Self::Response>;
 }

@@ -1,7 +1,6 @@
 //! The commands that handlers pass to the active controller: over gRPC on a broker, and directly on a controller.
 
 use millrace_proto::Message;
-use millrace_proto::v1::admin_client::AdminClient;
 use millrace_proto::v1::admin_server::Admin;
 use millrace_proto::v1::{
     AllocateProducerIdsReply, AllocateProducerIdsRequest, AlterClientQuotasReply, AlterClientQuotasRequest,
@@ -15,7 +14,6 @@ use millrace_proto::v1::{
     ReassignRequest, Refusal, ReportLoadReply, ReportLoadRequest, UnregisterBrokerReply,
     UnregisterBrokerRequest, UpdateFeaturesReply, UpdateFeaturesRequest,
 };
-use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 /// The maximum size of a gRPC message between a broker and a controller. A metadata batch is at most 4 MiB.
@@ -46,17 +44,11 @@ pub enum ForwardError {
 }
 
 /// A controller command and its reply type.
-pub trait ControllerRequest: Message + Clone + Send + 'static {
+pub trait ControllerRequest: Message + Send + 'static {
     /// The controller's reply.
     type Reply: Message + Default + Send;
     /// The name of the method in the `Admin` service.
     const METHOD: &str;
-
-    /// Sends the command once.
-    fn send(
-        request: Request<Self>,
-        client: AdminClient<Channel>,
-    ) -> impl Future<Output = Result<Response<Self::Reply>, Status>> + Send;
 
     /// Executes the command in this process.
     fn execute(
@@ -68,18 +60,16 @@ pub trait ControllerRequest: Message + Clone + Send + 'static {
     fn refusal(reply: &Self::Reply) -> Option<&Refusal>;
 }
 
+/// Each method is named like its request.
+const fn without_request_suffix(name: &str) -> &str {
+    name.split_at(name.len() - "Request".len()).0
+}
+
 macro_rules! command {
     ($request:ident, $reply:ident, $method:ident) => {
         impl ControllerRequest for $request {
             type Reply = $reply;
-            const METHOD: &str = stringify!($method);
-
-            async fn send(
-                request: Request<Self>,
-                mut client: AdminClient<Channel>,
-            ) -> Result<Response<$reply>, Status> {
-                client.$method(request).await
-            }
+            const METHOD: &str = without_request_suffix(stringify!($request));
 
             async fn execute(self, service: &impl Admin) -> Result<Response<$reply>, Status> {
                 service.$method(Request::new(self)).await

@@ -2,7 +2,7 @@
 
 use std::panic::Location;
 
-use futures::future::{self, AbortHandle, FutureExt as _};
+use futures::future::{self, AbortHandle, BoxFuture, FutureExt as _};
 
 use crate::{executor, guard};
 
@@ -20,16 +20,26 @@ impl Drop for TaskGuard {
 /// Spawns a task that nobody waits for. Its panic aborts the process.
 #[track_caller]
 pub fn detach(task: impl Future<Output = ()> + Send + 'static) {
-    match executor::current() {
-        None => drop(tokio::spawn(guard::critical(Location::caller(), task.boxed()))),
-        Some(executor) => executor.spawn(task.boxed()),
-    }
+    detach_boxed(task.boxed());
 }
 
 /// Like [`detach`], for a task that ends with the returned guard.
 #[track_caller]
 pub fn spawn_guarded(task: impl Future<Output = ()> + Send + 'static) -> TaskGuard {
-    let (task, abort) = future::abortable(task.boxed());
+    spawn_guarded_boxed(task.boxed())
+}
+
+#[track_caller]
+fn detach_boxed(task: BoxFuture<'static, ()>) {
+    match executor::current() {
+        None => drop(tokio::spawn(guard::critical(Location::caller(), task))),
+        Some(executor) => executor.spawn(task),
+    }
+}
+
+#[track_caller]
+fn spawn_guarded_boxed(task: BoxFuture<'static, ()>) -> TaskGuard {
+    let (task, abort) = future::abortable(task);
     detach(task.map(drop));
     TaskGuard(abort)
 }

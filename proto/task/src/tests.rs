@@ -2,6 +2,7 @@
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus};
+use std::time::Duration;
 
 use super::*;
 
@@ -61,4 +62,22 @@ async fn dropping_an_owned_task_cancels_it() {
     drop(task);
 
     assert!(receiver.await.is_err());
+}
+
+#[tokio::test]
+async fn work_that_always_uses_up_its_budget_times_out() {
+    let busy = async {
+        loop {
+            tokio::task::coop::consume_budget().await;
+        }
+    };
+
+    let result: Result<(), Elapsed> = timeout(Duration::from_millis(1), busy).await;
+
+    assert_eq!(result, Err(Elapsed));
+}
+
+#[tokio::test]
+async fn a_ready_result_wins_against_an_expired_timeout() {
+    assert_eq!(timeout(Duration::ZERO, async { 7 }).await, Ok(7));
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::{ClientAuth, TlsSettings};
+use config::{ClientAuth, TlsSettings};
 use metadata::principal::Principal;
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;

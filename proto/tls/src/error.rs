@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use metadata::config::{Store, StoreType};
+use config::{Store, StoreType};
 
 /// An error in the `ssl.*` settings or stores. It displays as one line that names the key.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

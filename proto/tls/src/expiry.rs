@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::config::TlsSettings;
+use config::TlsSettings;
 use rustls::pki_types::CertificateDer;
 
 use crate::error::{StoreConfigKey, StorePurpose};

@@ -1,7 +1,7 @@
 //! Converts stores to PEM text, for a process on another host that cannot read their files.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use metadata::config::{Secret, Store, StoreType, TlsSettings};
+use config::{Secret, Store, StoreType, TlsSettings};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 use crate::error::{StoreConfigKey, StorePurpose, TlsError};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::config::TlsSettings;
+use config::TlsSettings;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 use x509_parser::time::ASN1Time;

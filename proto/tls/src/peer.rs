@@ -1,6 +1,6 @@
 //! The identity of a TLS peer, from its certificate.
 
-use metadata::config::{NodeId, Role};
+use config::{NodeId, Role};
 use metadata::principal::Principal;
 use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;

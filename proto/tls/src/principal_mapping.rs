@@ -1,7 +1,7 @@
 //! `ssl.principal.mapping.rules`, which map a certificate subject to a user name. Rules behave exactly as in Kafka and
 //! Java, including replacement when a pattern matches twice.
 
-use metadata::java_regex::{Case, FullMatch, Substitution};
+use config::java_regex::{Case, FullMatch, Substitution};
 
 use crate::error::TlsError;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::{StoreType, TlsSettings};
+use config::{StoreType, TlsSettings};
 use rustls::pki_types::CertificateDer;
 
 use crate::configs::TlsConfigs;

@@ -5,8 +5,8 @@ use std::hash::{DefaultHasher, Hasher};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use config::{Store, StoreType, TlsSettings};
 use host::FileStamp;
-use metadata::config::{Store, StoreType, TlsSettings};
 
 use crate::error::{StoreConfigKey, StorePurpose, TlsError};
 use crate::store::Passwords;

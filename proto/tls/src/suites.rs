@@ -1,6 +1,6 @@
 //! TLS protocol versions, and cipher suites by their Java names.
 
-use metadata::config::{TlsSettings, TlsVersion};
+use config::{TlsSettings, TlsVersion};
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 

@@ -10,6 +10,10 @@ use crate::values;
 /// The response field with the time for which the client must pause its requests.
 const THROTTLE: &str = "throttleTimeMs";
 
+/// The APIs whose code is compiled in this crate, fully optimised. All other code is `#[inline]`, so it is compiled only
+/// where it is used, with the optimisation of that crate.
+const HOT_APIS: [&str; 4] = ["Produce", "Fetch", "ShareFetch", "Metadata"];
+
 /// Generates `messages.rs`, with all APIs.
 pub fn messages(apis: &[Api]) -> Result<String, String> {
     let mut out = String::new();
@@ -71,6 +75,11 @@ fn module(out: &mut String, api: &Api) {
         api.key
     );
     out.push_str("use super::generated::*;\n");
+    let inline = if HOT_APIS.contains(&name.as_str()) {
+        ""
+    } else {
+        "#[inline]"
+    };
     for (side, message) in [("Request", &api.request), ("Response", &api.response)] {
         let top = format!("{name}{side}");
         let doc = format!(
@@ -82,9 +91,9 @@ fn module(out: &mut String, api: &Api) {
         let _ = writeln!(
             out,
             "impl Message for {top} {{\n const NAME: &'static str = \"{top}\";\n\
-             fn decode(version: ApiVersion, r: &mut Reader) -> Result<Self, DecodeError> {{\n\
+             {inline} fn decode(version: ApiVersion, r: &mut Reader) -> Result<Self, DecodeError> {{\n\
              r.begin(Self::NAME, ApiKey::{name}, version)?;\n Self::read(version.0, r) }}\n\
-             fn encode(&self, version: ApiVersion, w: &mut Writer) {{\n\
+             {inline} fn encode(&self, version: ApiVersion, w: &mut Writer) {{\n\
              if w.begin(Self::NAME, ApiKey::{name}, version) {{ self.write(version.0, w); }} }}"
         );
         if message.fields.iter().any(|field| field.name == THROTTLE) {
@@ -128,7 +137,7 @@ pub fn emit_struct(out: &mut String, name: &str, doc: &str, fields: &[Field], me
     if own_defaults {
         let _ = writeln!(
             out,
-            "impl Default for {name} {{\nfn default() -> Self {{\nSelf {{"
+            "impl Default for {name} {{\n#[inline] fn default() -> Self {{\nSelf {{"
         );
         for field in fields {
             let value = values::default(field).unwrap_or_else(|| "Default::default()".to_string());
@@ -143,7 +152,7 @@ pub fn emit_struct(out: &mut String, name: &str, doc: &str, fields: &[Field], me
 }
 
 fn read(out: &mut String, fields: &[Field], message: &Message) {
-    out.push_str("fn read(v: i16, r: &mut Reader) -> Result<Self, DecodeError> {\n");
+    out.push_str("#[inline] fn read(v: i16, r: &mut Reader) -> Result<Self, DecodeError> {\n");
     let _ = writeln!(out, "let flex = {};", flexible(message));
     out.push_str("let mut m = Self::default();\n");
     for field in fields.iter().filter(|field| field.tag.is_none()) {
@@ -173,7 +182,7 @@ fn read(out: &mut String, fields: &[Field], message: &Message) {
         (Some(_), false) => {
             let _ = writeln!(
                 out,
-                "if flex {{ r.tagged(|tag, r| {{ match tag {{\n{arms}_ => return Ok(Tag::Unknown),\n}}\nOk(Tag::Known) }})?; }}"
+                "if flex {{ r.tagged(&mut |tag, r| {{ match tag {{\n{arms}_ => return Ok(Tag::Unknown),\n}}\nOk(Tag::Known) }})?; }}"
             );
         }
     }
@@ -181,7 +190,7 @@ fn read(out: &mut String, fields: &[Field], message: &Message) {
 }
 
 fn write(out: &mut String, fields: &[Field], message: &Message) {
-    out.push_str("fn write(&self, v: i16, w: &mut Writer) {\n");
+    out.push_str("#[inline] fn write(&self, v: i16, w: &mut Writer) {\n");
     let _ = writeln!(out, "let flex = {};", flexible(message));
     for field in fields.iter().filter(|field| field.tag.is_none()) {
         let statement = format!("{};", values::write(field, message));
@@ -214,7 +223,7 @@ fn write_tagged(out: &mut String, fields: &[Field], message: &Message) {
     for (tag, field) in &tagged {
         let _ = writeln!(
             out,
-            "if tag{tag} {{ w.tagged({tag}, |w| {}); }}",
+            "if tag{tag} {{ w.tagged({tag}, &|w| {}); }}",
             values::write(field, message)
         );
     }

@@ -47,8 +47,8 @@ fn part(out: &mut String, name: &str, message: &Message) {
         out,
         "impl RecordPart for {name} {{\n const NAME: &'static str = \"{name}\";\n\
          const VERSIONS: std::ops::RangeInclusive<i16> = {}..={};\n\
-         fn read_fields(version: i16, r: &mut Reader) -> Result<Self, DecodeError> {{ Self::read(version, r) }}\n\
-         fn write_fields(&self, version: i16, w: &mut Writer) {{ self.write(version, w); }}\n}}",
+         #[inline] fn read_fields(version: i16, r: &mut Reader) -> Result<Self, DecodeError> {{ Self::read(version, r) }}\n\
+         #[inline] fn write_fields(&self, version: i16, w: &mut Writer) {{ self.write(version, w); }}\n}}",
         message.versions.first, message.versions.last
     );
     for nested in &message.defined {

@@ -8,7 +8,7 @@ use crate::writer::Writer;
 
 /// A request or a response body.
 #[doc(alias = "ApiMessage")]
-pub trait Message: Sized + Default + Clone + PartialEq + fmt::Debug {
+pub trait Message: Sized + Default + Clone + PartialEq + fmt::Debug + Send + Sync {
     /// The name, for errors and logs.
     const NAME: &'static str;
 

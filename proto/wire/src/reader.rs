@@ -1,12 +1,12 @@
 //! Reads protocol primitives from a frame. Never panics, and bounds its allocations by the frame size.
 
 use bytes::Bytes;
+use ids::Uuid;
 
 use crate::api::{ApiKey, ApiVersion};
 use crate::error::ErrorCode;
 use crate::records::Records;
 use crate::varint::{self, BadVarint};
-use ids::Uuid;
 
 /// The longest string that Kafka accepts, in bytes.
 pub(crate) const STRING_SIZE_MAX: usize = 32_767;
@@ -319,6 +319,25 @@ impl Reader {
         flex: bool,
         mut read: impl FnMut(&mut Reader) -> Result<T, DecodeError>,
     ) -> Result<Option<Vec<T>>, DecodeError> {
+        let Some(count) = self.array_length(field, flex, size_of::<T>())? else {
+            return Ok(None);
+        };
+        // Elements can be larger in memory than on the wire, so reserve no more than the input size.
+        let mut elements =
+            Vec::with_capacity(count.min(self.remaining().checked_div(size_of::<T>()).unwrap_or(0)));
+        for _ in 0..count {
+            elements.push(read(self)?);
+        }
+        Ok(Some(elements))
+    }
+
+    /// Reads the length of an array, and charges its elements to the memory budget.
+    fn array_length(
+        &mut self,
+        field: &'static str,
+        flex: bool,
+        element_size: usize,
+    ) -> Result<Option<usize>, DecodeError> {
         let Some(count) = self.length(field, flex)? else {
             return Ok(None);
         };
@@ -327,7 +346,7 @@ impl Reader {
         if count > left {
             return Err(self.error(field, DecodeReason::Truncated { needed: count, left }));
         }
-        let needed = count.saturating_mul(size_of::<T>());
+        let needed = count.saturating_mul(element_size);
         let memory = self.memory_left.checked_sub(needed);
         let Some(memory) = memory else {
             return Err(self.error(
@@ -339,12 +358,7 @@ impl Reader {
             ));
         };
         self.memory_left = memory;
-        // Elements can be larger in memory than on the wire, so reserve no more than the input size.
-        let mut elements = Vec::with_capacity(count.min(left.checked_div(size_of::<T>()).unwrap_or(0)));
-        for _ in 0..count {
-            elements.push(read(self)?);
-        }
-        Ok(Some(elements))
+        Ok(Some(count))
     }
 
     pub(crate) fn array<T>(
@@ -390,7 +404,7 @@ impl Reader {
     /// Reads tagged fields in any order. `read` returns whether it recognized the tag.
     pub(crate) fn tagged(
         &mut self,
-        mut read: impl FnMut(u32, &mut Reader) -> Result<Tag, DecodeError>,
+        read: &mut dyn FnMut(u32, &mut Reader) -> Result<Tag, DecodeError>,
     ) -> Result<(), DecodeError> {
         const FIELD: &str = "tagged fields";
         let count = self.unsigned_varint(FIELD)?;
@@ -416,7 +430,7 @@ impl Reader {
 
     /// Skips the tagged fields of a struct that defines none.
     pub(crate) fn skip_tagged(&mut self) -> Result<(), DecodeError> {
-        self.tagged(|_, _| Ok(Tag::Unknown))
+        self.tagged(&mut |_, _| Ok(Tag::Unknown))
     }
 }
 

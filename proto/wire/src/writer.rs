@@ -2,6 +2,7 @@
 //! field.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use ids::Uuid;
 
 use crate::api::{ApiKey, ApiVersion};
 use crate::error::ErrorCode;
@@ -9,7 +10,6 @@ use crate::error_counts::ErrorCounts;
 use crate::reader::STRING_SIZE_MAX;
 use crate::records::{Encoded, Part, Records};
 use crate::varint;
-use ids::Uuid;
 
 /// Records up to this size are copied next to the bytes around them: a separate part costs more than the copy.
 const RECORDS_COPIED_MAX: usize = 1024;
@@ -328,7 +328,7 @@ impl Writer {
     }
 
     /// Writes a tagged field: tag, size, value. The size is inserted after the value has been written.
-    pub(crate) fn tagged(&mut self, tag: u32, write: impl FnOnce(&mut Writer)) {
+    pub(crate) fn tagged(&mut self, tag: u32, write: &dyn Fn(&mut Writer)) {
         self.unsigned_varint(tag);
         let start = self.bytes.len();
         let inserts = self.inserts.len();

@@ -1,8 +1,8 @@
 //! Checks of the chart and the plain manifests that need no Kubernetes. `cargo show kubernetes` runs them on a cluster.
 
+use config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
 use interop::chart::{helm, kustomize, objects, path, render, run_checker, values};
 use metadata::balancer::BalancerSettings;
-use metadata::config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
 use serde_json::{Value, json};
 
 /// Returns value sets that together cover every template branch.
@@ -185,7 +185,7 @@ fn nodes_accept_the_config_of_every_variant() {
     for values in variants() {
         let voters = values["controller"]["replicas"].as_u64().unwrap_or(3);
         let known = |config: NodeConfig| {
-            assert_eq!(metadata::config::startup_warnings(&config), [] as [String; 0]);
+            assert_eq!(config::startup_warnings(&config), [] as [String; 0]);
             let voters = match config.role() {
                 Role::Broker => BrokerSettings::from_config(&config).unwrap().controllers.len(),
                 Role::Controller => ControllerSettings::from_config(&config).unwrap().voters.len(),
@@ -513,7 +513,7 @@ fn diskless_brokers_are_ephemeral_and_only_controllers_claim_volumes() {
 #[test]
 fn the_balancers_values_reach_the_controllers() {
     let settings = |values: Value| {
-        BalancerSettings::effective(
+        config::balancer_settings(
             &Default::default(),
             &configurations(&json!({ "balancer": values }))[1],
         )

@@ -19,7 +19,7 @@ use millrace_proto::v1::{self, RefusalKind};
 #[must_use]
 pub fn decode_command(method: &str, request: &[u8]) -> Option<Command> {
     Some(match method {
-        "alter_partition" => {
+        "AlterPartition" => {
             let request: v1::AlterPartitionRequest = decode(request);
             Command::AlterPartition(AlterPartition {
                 broker: BrokerId(request.broker),
@@ -27,14 +27,14 @@ pub fn decode_command(method: &str, request: &[u8]) -> Option<Command> {
                 partitions: request.partitions.iter().map(isr_proposal).collect(),
             })
         }
-        "allocate_producer_ids" => {
+        "AllocateProducerIds" => {
             let request: v1::AllocateProducerIdsRequest = decode(request);
             Command::AllocateProducerIds {
                 broker: BrokerId(request.broker),
                 epoch: BrokerEpoch(request.broker_epoch),
             }
         }
-        "commit_remote" => {
+        "CommitRemote" => {
             let request: v1::CommitRemoteRequest = decode(request);
             let changes = request
                 .changes
@@ -46,7 +46,7 @@ pub fn decode_command(method: &str, request: &[u8]) -> Option<Command> {
                 changes: changes.collect(),
             }
         }
-        "assign_directories" => {
+        "AssignDirectories" => {
             let request: v1::AssignDirectoriesRequest = decode(request);
             let replicas = request.replicas.iter().map(|replica| {
                 let directory = DirectoryId(replica.directory.parse().expect("a directory ID must parse"));
@@ -58,11 +58,11 @@ pub fn decode_command(method: &str, request: &[u8]) -> Option<Command> {
                 replicas: replicas.collect(),
             })
         }
-        "report_load" => {
+        "ReportLoad" => {
             let request: v1::ReportLoadRequest = decode(request);
             Command::ReportLoad(Arc::new((&request).try_into().expect("a report must parse")))
         }
-        "alter_mirror" => {
+        "AlterMirror" => {
             let request: v1::AlterMirrorRequest = decode(request);
             let command = Box::new(MirrorCommand::decode(&request.command).expect("a command must decode"));
             Command::AlterMirror { command, entropy: 0 }

@@ -5,17 +5,17 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::coordinator::CoordinatorUnavailable;
 use broker_core::fetch::IsolationLevel;
-use broker_core::group::{Epoch, JoinGroup, MemberId, OffsetStability, Reply, Request};
 use broker_core::metadata_loader::{Lineage, SnapshotChunk};
 use broker_core::offsets::HighWatermark;
 use broker_core::produce::Acks;
-use broker_core::share::{Acknowledgement, AcquireMode, AcquiredRecords, SessionEpoch};
-use broker_core::transaction::{self, ProducerIdAndEpoch, TransactionVersion, TransactionalId};
 use bytes::Bytes;
 use controller_core::command::{self, Command, HeartbeatReply};
 use controller_core::refusal::Refusal;
+use coordinators::coordinator::CoordinatorUnavailable;
+use coordinators::group::{Epoch, JoinGroup, MemberId, OffsetStability, Reply, Request};
+use coordinators::share::{Acknowledgement, AcquireMode, AcquiredRecords, SessionEpoch};
+use coordinators::transaction::{self, ProducerIdAndEpoch, TransactionVersion, TransactionalId};
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, ProducerId, Term,
 };

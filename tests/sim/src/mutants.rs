@@ -8,9 +8,10 @@ pub fn select(name: &str) -> bool {
     return [
         controller_core::mutants::select(name),
         broker_core::mutants::select(name),
+        coordinators::mutants::select(name),
         broker_storage::mutants::select(name),
-        broker::outages::mutants::select(name),
-        broker::share::mutants::select(name),
+        broker_services::outages::mutants::select(name),
+        broker_services::share::mutants::select(name),
         partition_log::mutants::select(name),
         remote_log::mutants::select(name),
         mirror::mutants::select(name),

@@ -5,10 +5,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::group::{MemberId, Partitions};
-use broker_core::transaction::TxnResult;
 use controller_core::command::UncleanElection;
 use controller_core::liveness::ExpiredSession;
+use coordinators::group::{MemberId, Partitions};
+use coordinators::transaction::TxnResult;
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch,
     PartitionId, ProducerId, Term, TopicId,

@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::controller_client::CommandNetwork;
-use broker::peers::broker_client::{BrokerAddress, Network};
-use broker::tiering::ObjectStore;
+use broker_node::controller_client::CommandNetwork;
+use broker_node::peers::broker_client::{BrokerAddress, Network};
+use broker_services::tiering::ObjectStore;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt as _};
 use ids::ControllerId;

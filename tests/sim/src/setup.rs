@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, Settings, TRANSACTION_STATE_TOPIC};
 use broker_core::lifecycle::LifecycleConfig;
-use broker_core::{group, share, transaction};
+use config::{NodeConfig, TopicDefaults, TopicSettings};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
+use coordinators::coordinator::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, Settings, TRANSACTION_STATE_TOPIC};
+use coordinators::{group, share, transaction};
 use ids::BrokerId;
-use metadata::config::{NodeConfig, TopicDefaults, TopicSettings};
 use metadata::feature::{MILLRACE_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
 use metadata::record::{ConfigResource, Endpoint, SecurityProtocol};

@@ -3,8 +3,8 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use broker_core::group::MemberId;
-use broker_core::share::AcknowledgeType;
+use coordinators::group::MemberId;
+use coordinators::share::AcknowledgeType;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId};
 
 /// A broker process, with its number, as the leader in one epoch. Locks exist only within that.

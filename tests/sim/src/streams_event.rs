@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::group::{MemberId, TaskId, TaskRole, Tasks, tasks_in_role};
+use coordinators::group::{MemberId, TaskId, TaskRole, Tasks, tasks_in_role};
 use ids::LeaderEpoch;
 
 /// An event of the streams group. Its epoch is the leader epoch of the coordinator.

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Result, anyhow};
 use bytes::Bytes;
-use metadata::config::{NodeConfig, ObjectStoreSettings, StoreLocation};
+use config::{NodeConfig, ObjectStoreSettings, StoreLocation};
 use store::Store;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};

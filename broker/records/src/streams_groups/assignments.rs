@@ -1,6 +1,6 @@
 //! The target assignment and the current assignment of a member of a streams group.
 
-use broker_core::group::{
+use coordinators::group::{
     Generation, MemberState, OwnedTask, OwnedTasks, StreamsAssignment, TaskRole, Tasks, group_by_subtopology,
     task_ids, tasks_in_role,
 };

@@ -3,11 +3,11 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use broker_core::group::{
+use bytes::Bytes;
+use coordinators::group::{
     ClientInfo, Generation, GroupId, Record, StreamsGroupEpoch, StreamsMemberMetadata, StreamsRecord,
     TargetEpoch, UserEndpoint,
 };
-use bytes::Bytes;
 use wire::EncodeError;
 use wire::internal_topics::streams_group_member_metadata::{Endpoint, KeyValue};
 use wire::internal_topics::streams_group_metadata::LastAssignmentConfig;

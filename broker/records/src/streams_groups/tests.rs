@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker_core::group::*;
+use coordinators::group::*;
 
 use super::{decode, encode};
 

@@ -1,6 +1,6 @@
 //! The topology of a streams group.
 
-use broker_core::group::{CopartitionGroup, InternalTopic, Subtopology, TopicName, Topology};
+use coordinators::group::{CopartitionGroup, InternalTopic, Subtopology, TopicName, Topology};
 use wire::internal_topics::{StreamsGroupTopologyValue as TopologyValue, streams_group_topology as stored};
 
 /// Converts a topology to its record.

@@ -5,6 +5,10 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use broker_data_path::request::context::RequestContext;
+use broker_node::errors;
+use broker_node::node::Node;
+use broker_services::log_mover;
 use broker_storage::partition_handle::PartitionUnavailable;
 use ids::{PartitionId, PartitionIndex};
 use metadata::image::Image;
@@ -17,9 +21,7 @@ use wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDirsResponse,
 };
 
-use crate::handlers::context::RequestContext;
-use crate::node::Node;
-use crate::{errors, log_mover};
+use crate::handlers::local::Local;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
@@ -106,7 +108,7 @@ fn build_response(
     }
 }
 
-impl ErrorResponse<RequestContext> for AlterReplicaLogDirsRequest {
+impl ErrorResponse<RequestContext, Local> for AlterReplicaLogDirsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<AlterReplicaLogDirsResponse> {
         Some(build_response(self, |_, _, _| code))
     }

@@ -1,5 +1,11 @@
 //! The broker's report for `millrace status`, which is requested through a tagged field of DescribeQuorum.
 
+use broker_data_path::request::context::RequestContext;
+use broker_services::mirror::report::{self, Detail};
+use broker_services::mirror::sync::{self, Trigger};
+use broker_services::outages;
+use broker_services::schemas;
+use broker_services::tiering::problems::{check_store, partition_problem, store_problem};
 use metadata::security::Operation;
 use millrace_proto::{Message as _, v1};
 use server::cluster::describe_quorum;
@@ -7,11 +13,6 @@ use server::{AdminContext as _, Authorize as _};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
 
 use super::{client_report, policy_report, schema_calls};
-use crate::handlers::context::RequestContext;
-use crate::mirror::report::{self, Detail};
-use crate::mirror::sync::{self, Trigger};
-use crate::tiering::problems::{check_store, partition_problem, store_problem};
-use crate::{outages, schemas};
 
 /// A lost bucket affects every partition, and a few examples show that.
 const TIERING_PROBLEMS_MAX: usize = 100;

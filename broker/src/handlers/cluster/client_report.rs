@@ -1,12 +1,11 @@
 //! The parts of the broker's report that are about its clients.
 
+use broker_data_path::request::context::RequestContext;
+use broker_node::telemetry::{ClientMetrics, SeriesKey};
 use ids::Moment;
 use metadata::security::{Operation, ResourceType};
 use millrace_proto::v1;
 use server::Authorize as _;
-
-use crate::handlers::context::RequestContext;
-use crate::telemetry::{ClientMetrics, SeriesKey};
 
 /// Lists the open connections.
 pub fn connections(ctx: &RequestContext) -> v1::ConnectedClients {

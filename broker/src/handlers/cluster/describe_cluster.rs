@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use broker_data_path::request::context::RequestContext;
 use metadata::image::Broker;
 use server::{AdminContext as _, ErrorResponse, authorized_operations};
 use wire::ErrorCode;
@@ -11,7 +12,7 @@ use wire::messages::describe_cluster::{
     DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse,
 };
 
-use crate::handlers::context::RequestContext;
+use crate::handlers::local::Local;
 
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
@@ -83,7 +84,7 @@ fn error_response(
     }
 }
 
-impl ErrorResponse<RequestContext> for DescribeClusterRequest {
+impl ErrorResponse<RequestContext, Local> for DescribeClusterRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<DescribeClusterResponse> {
         Some(error_response(self, ctx, code))
     }

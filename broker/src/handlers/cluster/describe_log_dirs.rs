@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_data_path::request::context::RequestContext;
 use broker_storage::cleaning::UncleanableLogs;
 use broker_storage::dirs::{DirIndex, LogDirStatus};
 use broker_storage::moves::LogMove;
@@ -21,7 +22,7 @@ use wire::messages::describe_log_dirs::{
     DescribeLogDirsTopic,
 };
 
-use crate::handlers::context::RequestContext;
+use crate::handlers::local::Local;
 
 /// How long a dry run of retention waits for the object store.
 const MANIFEST_TIMEOUT: Duration = Duration::from_secs(3);
@@ -208,7 +209,7 @@ fn error_response(code: ErrorCode) -> DescribeLogDirsResponse {
     }
 }
 
-impl ErrorResponse<RequestContext> for DescribeLogDirsRequest {
+impl ErrorResponse<RequestContext, Local> for DescribeLogDirsRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeLogDirsResponse> {
         Some(error_response(code))
     }

@@ -1,12 +1,11 @@
 //! Reports the policies, with the existing topics that break them.
 
-use metadata::policy_checker::{PolicyChecker, validate};
+use broker_data_path::request::context::RequestContext;
+use config::policy_checker::{PolicyChecker, validate};
 use metadata::security::{Operation, ResourceType};
 use metadata::topic_policy::Policy;
 use millrace_proto::v1::{PolicyReport, PolicyViolation};
 use server::Authorize as _;
-
-use crate::handlers::context::RequestContext;
 
 /// The limit for the listed violations of all policies together.
 const LISTED_BYTES_MAX: usize = 16 << 20;

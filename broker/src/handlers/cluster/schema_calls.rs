@@ -1,14 +1,13 @@
 //! The requests to the schema registry that come as tagged fields of DescribeQuorum: those of the CLI and the console, which so
 //! need no second address and login, and those of other brokers.
 
+use broker_data_path::request::context::RequestContext;
+use broker_services::schemas::{self, SchemaClient, to_response};
 use metadata::security::Operation;
 use schema_registry::api::Request;
 use schema_registry::{ApiError, ErrorKind};
 use wire::messages::describe_quorum::{SchemaRequest, SchemaResponse};
 use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
-
-use crate::handlers::context::RequestContext;
-use crate::schemas::{self, SchemaClient, to_response};
 
 /// Returns `None` if the request is not for the registry.
 pub async fn handle(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Option<DescribeQuorumResponse> {

@@ -3,6 +3,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use broker_data_path::request::context::RequestContext;
+use broker_node::node::Node;
+use broker_services::mirror::source::Source;
+use broker_services::services::Services;
 use metadata::mirror::{MirrorAction, MirrorCommand, MirrorSettings};
 use metadata::security::Operation;
 use millrace_proto::v1;
@@ -13,11 +17,6 @@ use wire::ErrorCode;
 use wire::messages::incremental_alter_configs::{
     AlterConfigsResourceResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
-
-use crate::handlers::context::RequestContext;
-use crate::mirror::source::Source;
-use crate::node::Node;
-use crate::services::Services;
 
 const TIMEOUT_MS: i32 = 20_000;
 /// More than a source can lose at once and still serve.
@@ -58,9 +57,7 @@ async fn alter(ctx: &RequestContext, encoded: &[u8]) -> Result<(), (ErrorCode, S
     if let MirrorAction::Create(settings) | MirrorAction::Update(settings) = &mut command.action
         && !settings.client.is_empty()
     {
-        settings
-            .validate()
-            .map_err(|reason| (ErrorCode::INVALID_CONFIG, reason))?;
+        config::validate_mirror(settings).map_err(|reason| (ErrorCode::INVALID_CONFIG, reason))?;
         command.source_cluster_id = identify_source(&ctx.node, settings)
             .await
             .map_err(|reason| (ErrorCode::INVALID_REQUEST, reason))?;

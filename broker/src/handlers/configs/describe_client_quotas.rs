@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use broker_data_path::request::context::RequestContext;
 use metadata::security::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, canonical_ip};
 use server::ErrorResponse;
 use server::security::{ApiError, check_cluster_access};
@@ -11,7 +12,7 @@ use wire::messages::describe_client_quotas::{
     ValueData,
 };
 
-use crate::handlers::context::RequestContext;
+use crate::handlers::local::Local;
 
 /// Kafka's match type for an exact name.
 const EXACT: i8 = 0;
@@ -136,7 +137,7 @@ fn error_response((error_code, error_message): ApiError) -> DescribeClientQuotas
     }
 }
 
-impl ErrorResponse<RequestContext> for DescribeClientQuotasRequest {
+impl ErrorResponse<RequestContext, Local> for DescribeClientQuotasRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeClientQuotasResponse> {
         Some(error_response((code, None)))
     }

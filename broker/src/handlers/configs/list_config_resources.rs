@@ -2,6 +2,7 @@
 //!
 //! This module must not know individual keys.
 
+use broker_data_path::request::context::RequestContext;
 use metadata::record::ConfigResource as ImageResource;
 use metadata::security::Operation;
 use server::configs::resources::{BROKER, CLIENT_METRICS, GROUP, LOGGER, RESOURCE_TYPES, TOPIC};
@@ -11,7 +12,7 @@ use wire::messages::list_config_resources::{
     ConfigResource, ListConfigResourcesRequest, ListConfigResourcesResponse,
 };
 
-use crate::handlers::context::RequestContext;
+use crate::handlers::local::Local;
 
 /// First version with resource types. Earlier versions list client metrics subscriptions.
 const RESOURCE_TYPES_MIN_VERSION: i16 = 1;
@@ -69,7 +70,7 @@ fn error_response(code: ErrorCode) -> ListConfigResourcesResponse {
     }
 }
 
-impl ErrorResponse<RequestContext> for ListConfigResourcesRequest {
+impl ErrorResponse<RequestContext, Local> for ListConfigResourcesRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListConfigResourcesResponse> {
         Some(error_response(code))
     }

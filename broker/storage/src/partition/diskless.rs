@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use broker_core::coordinator::CoordinatorType;
 use broker_core::offsets::{LogEnd, LogStart};
 use broker_core::produce::{Acks, WaiterId};
 use ids::{LeaderEpoch, Offset};
+use metadata::internal_topics::TRANSACTION_STATE_TOPIC;
 use partition_log::{AppendError, AppendInfo, AppendOutcome};
 use remote_log::{Appended, LeadershipCheck, LogCommand};
 use tokio::sync::oneshot;
@@ -30,7 +30,7 @@ impl LocalPartition {
                 offsets: appended.first_offset..appended.last_offset.next(),
                 size_bytes: appended.size_bytes,
                 is_urgent: batch.header.attributes.is_control()
-                    || self.handle.name.topic == CoordinatorType::Transactions.topic(),
+                    || self.handle.name.topic == TRANSACTION_STATE_TOPIC,
             });
         }
     }

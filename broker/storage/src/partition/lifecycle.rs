@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
-use broker_core::coordinator::defines_partition_count;
 use broker_core::fetch::WakeReason;
 use broker_core::replica::{Replica, ReplicaAssignment};
 use ids::{DirectoryId, PartitionId};
 use metadata::image::Image;
+use metadata::internal_topics::INTERNAL_TOPICS;
 use partition_log::{Log, LogConfig, LogFault, OpenReport, SyncJob, SyncReceipt, TopicPartition};
 use tracing::{info, warn};
 
@@ -273,4 +273,16 @@ fn report_open_failure(
 pub(super) fn assigned_directory(assignment: &ReplicaAssignment) -> DirectoryId {
     let directory = assignment.state.directory_on(assignment.me);
     directory.unwrap_or(DirectoryId::UNASSIGNED)
+}
+
+/// Returns true for the last partition of an internal topic. Its log must be durable even while it is empty: after a
+/// loss of the metadata, only the logs show the partition count, which decides where each ID is stored.
+fn defines_partition_count(image: &Image, partition: PartitionId) -> bool {
+    image.topics.get(&partition.topic).is_some_and(|topic| {
+        INTERNAL_TOPICS.contains(&topic.name.as_str())
+            && topic
+                .partitions
+                .get_max()
+                .is_some_and(|(last, _)| *last == partition.index)
+    })
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::{AzureCredentials, AzureLocation};
+use config::{AzureCredentials, AzureLocation};
 use object_store::azure::{AzureAccessKey, MicrosoftAzureBuilder, split_sas};
 
 use super::bucket::{Bucket, Clients};

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use metadata::config::{GcsCredentials, GcsLocation};
+use config::{GcsCredentials, GcsLocation};
 use object_store::gcp::{GcpCredentialProvider, GoogleCloudStorageBuilder};
 
 use super::bucket::{Bucket, Client, Clients};

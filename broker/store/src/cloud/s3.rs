@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::{S3Addressing, S3Checksum, S3Credentials, S3Location};
+use config::{S3Addressing, S3Checksum, S3Credentials, S3Location};
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key, Checksum};
 
 use super::bucket::{Bucket, Client, Clients};

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
-use metadata::config::StoreLocation;
+use config::StoreLocation;
 use proptest::prelude::*;
 use tempfile::TempDir;
 

@@ -1,7 +1,7 @@
 //! Turns the balancer's steps into records. A step whose partition has changed since its plan is skipped.
 
 use ids::{BrokerId, DirectoryId, PartitionId};
-use metadata::balancer::{BalancerMove, BalancerSettings};
+use metadata::balancer::BalancerMove;
 use metadata::diskless::handover_records;
 use metadata::image::{Image, Partition};
 use metadata::load_report::LoadReport;
@@ -20,7 +20,7 @@ use crate::refusal::Refusal;
 /// Replies to a load report, which the driver keeps.
 pub(crate) fn acknowledge(context: &DecisionContext<'_>, report: &LoadReport) -> Result<Decision, Refusal> {
     check_broker_epoch(context.image, report.broker, report.epoch)?;
-    let settings = BalancerSettings::effective(context.image, &context.settings.node);
+    let settings = config::balancer_settings(context.image, &context.settings.node);
     Ok(Decision::new(Reply::LoadReported(settings)))
 }
 

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ids::ControllerId;
-use metadata::config::{
+use config::{
     Scope, SubscriptionRefusal, ValueType, catalogue, validate_group, validate_override,
     validate_subscription, validate_topic,
 };
+use ids::ControllerId;
 use metadata::diskless::DISKLESS_ENABLE;
 use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel};
 use metadata::image::Image;

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::balancer::BalancerSettings;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 
@@ -43,7 +42,7 @@ impl Driver {
             return;
         }
         let image = &self.decided;
-        let settings = BalancerSettings::effective(image, &self.settings.node);
+        let settings = config::balancer_settings(image, &self.settings.node);
         let active = &mut self.balancer.active;
         active.reports.retain(|id, received| {
             check_broker_epoch(image, *id, received.report.epoch).is_ok_and(|broker| !broker.fenced)

@@ -33,12 +33,19 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
+use balancer_state::BalancerState;
 use bytes::Bytes;
+use clock_jumps::ClockBaseline;
+use config::NodeConfig;
+use diskless_timers::DisklessTimers;
+use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
 use ids::{BrokerId, MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
-use metadata::config::NodeConfig;
 use metadata::image::Image;
 use metadata::rollback::BrokerLineage;
+use pending_elections::PendingElections;
+use retries::RetryCache;
+use role::{Role, Stage};
 
 use crate::command::{Command, Reply, UncleanElection};
 use crate::liveness::{BrokerLiveness, StreamId};
@@ -49,13 +56,6 @@ use crate::requester::Requester;
 use crate::rollback::reset::term_to_reach;
 use crate::settings::Settings;
 use crate::time::Now;
-use balancer_state::BalancerState;
-use clock_jumps::ClockBaseline;
-use diskless_timers::DisklessTimers;
-use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
-use pending_elections::PendingElections;
-use retries::RetryCache;
-use role::{Role, Stage};
 
 /// The maximum number of commands that wait while the driver cannot decide. Further commands are rejected.
 const QUEUED_MAX: usize = 4096;

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
+use config::{NodeConfig, NodeId, Role as NodeRole, TopicDefaults};
 use ids::{MetadataOffset, Term};
-use metadata::config::{NodeConfig, NodeId, Role as NodeRole, TopicDefaults};
 use metadata::image::Image;
 
 use super::event::{Effect, Entry, Event, LogPosition};

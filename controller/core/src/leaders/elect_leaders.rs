@@ -1,8 +1,8 @@
 //! Leader elections that a client requests (R3.70, R3.71, R3.74).
 
-use metadata::explain::{self, EventIndex};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 use metadata::security::Operation;
+use metadata_history::explain::{self, EventIndex};
 
 use super::election::{Election, PartitionChangeBuilder};
 use super::startup_wait::StartupWait;

@@ -154,7 +154,7 @@ pub fn pause_all(image: &Image) -> impl Iterator<Item = Record> {
 }
 
 fn validate(context: &DecisionContext<'_>, settings: &MirrorSettings) -> Result<(), Refusal> {
-    settings.validate().map_err(Refusal::InvalidConfig)?;
+    config::validate_mirror(settings).map_err(Refusal::InvalidConfig)?;
     if settings.copies_acls && context.authorizer().is_none() {
         return Err(Refusal::SecurityDisabled);
     }

@@ -6,9 +6,9 @@ use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::config::{NodeConfig, Scope, catalogue};
+use config::policy_checker::{EffectiveConfigs, PolicyChecker};
+use config::{NodeConfig, Scope, catalogue};
 use metadata::image::Image;
-use metadata::policy_checker::{EffectiveConfigs, PolicyChecker};
 use metadata::principal::Principal;
 use metadata::record::ConfigResource;
 

@@ -2,8 +2,8 @@
 
 mod enforcer;
 
+use config::policy_checker::validate;
 use metadata::feature::RequiredLevel;
-use metadata::policy_checker::validate;
 use metadata::record::Record;
 use metadata::security::Operation;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use config::NodeConfig;
 use ids::PartitionId;
-use metadata::config::NodeConfig;
 use metadata::diskless::{DISKLESS_ENABLE, LEADER_RACK};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;

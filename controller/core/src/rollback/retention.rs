@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use metadata::config::decides_deletion;
+use config::decides_deletion;
 use metadata::image::Image;
 use metadata::inventory::Inventory;
 use metadata::record::{ConfigResource, Record};

@@ -1,7 +1,7 @@
 //! Creates topics (R2.1–R2.9). Each topic succeeds or fails independently, and all records go into one batch.
 
+use config::validate_topic;
 use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
-use metadata::config::validate_topic;
 use metadata::diskless::DISKLESS_ENABLE;
 use metadata::image::Image;
 use metadata::record::{ConfigResource, PartitionCreated, Record};

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::{ControllerSettings, NodeConfig};
 use controller_core::balancer::Round;
 use controller_core::command::{Command, Heartbeat, RegisterBroker, Reply};
 use controller_core::driver::Driver;
@@ -18,7 +19,6 @@ use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Moment, PartitionId, Term, Uuid,
 };
 use metadata::batch::Provenance;
-use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::feature;
 use metadata::image::{Image, LogReport};
 use metadata::record::{Endpoint, Record, SecurityProtocol};

@@ -1,9 +1,9 @@
 //! The decisions about mirrors that their end-to-end tests cannot reach.
 
+use config::Secret;
 use controller_core::command::{AlterPolicy, Command, Reply};
 use controller_core::refusal::Refusal;
 use ids::{LeaderEpoch, TopicId, Uuid};
-use metadata::config::Secret;
 use metadata::image::Image;
 use metadata::mirror::{
     MirrorAction, MirrorCommand, MirrorSettings, MirrorState, Promotion, SourceChanges, SourceTopic,

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
 
+use config::split_host_port;
 use futures::StreamExt;
 use ids::Uuid;
-use metadata::config::split_host_port;
 use millrace_proto::v1;
 
 use crate::quorum::raft_node::RaftNode;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::{AuditLog, Client};
+use config::{ControllerSettings, NodeConfig};
 use ids::{BrokerId, MetadataOffset};
-use metadata::config::{ControllerSettings, NodeConfig};
 use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::security::{AuthContext, Authorizer};

@@ -1,6 +1,6 @@
 //! DescribeCluster: the controllers, and which of them is active (R5.45).
 
-use metadata::config::split_host_port;
+use config::split_host_port;
 use metadata::security::Operation;
 use server::{Authorize as _, ErrorResponse, authorized_operations};
 use wire::ErrorCode;

@@ -116,19 +116,33 @@ impl RawRequest {
         R: ErrorResponse<RequestContext> + Send + 'static,
         F: Future<Output = R::Response> + Send,
     {
-        let RawRequest { ctx, body } = self;
-        Box::pin(async move {
-            let version = ctx.header.api_version;
-            let decode = || R::decode(version, &mut body.clone()).ok();
-            let request = decode().filter(|request| !should_close(request))?;
-            let response = match AssertUnwindSafe(handler(ctx.clone(), request))
-                .catch_unwind()
-                .await
-            {
-                Ok(response) => response,
-                Err(_) => decode()?.error_response(&ctx, errors::HANDLER_PANICKED)?,
-            };
-            encode(&ctx.header, version, &response)
-        })
+        let ctx = self.ctx.clone();
+        let mut body = self.body.clone();
+        let response = Box::pin(async move {
+            let header = ctx.header.clone();
+            let request = R::decode(header.api_version, &mut body).ok()?;
+            if should_close(&request) {
+                return None;
+            }
+            let response = handler(ctx, request).await;
+            encode(&header, header.api_version, &response)
+        });
+        self.catch_panics(response, Self::panic_response::<R>)
+    }
+
+    fn catch_panics(
+        self,
+        response: PendingResponse,
+        on_panic: fn(Self) -> Option<Encoded>,
+    ) -> PendingResponse {
+        let caught = AssertUnwindSafe(response).catch_unwind();
+        Box::pin(async move { caught.await.unwrap_or_else(|_| on_panic(self)) })
+    }
+
+    fn panic_response<R: ErrorResponse<RequestContext>>(mut self) -> Option<Encoded> {
+        let header = &self.ctx.header;
+        let request = R::decode(header.api_version, &mut self.body).ok()?;
+        let response = request.error_response(&self.ctx, errors::HANDLER_PANICKED)?;
+        encode(header, header.api_version, &response)
     }
 }

@@ -1,7 +1,7 @@
 //! `millrace keys`: prints the catalogue of configuration keys as a reference page or as JSON.
 
 use cli_io::terminal::{Style, print, print_json};
-use metadata::config::{Key, KeyState, NodeRoles, Scope, catalogue, render_reference_page};
+use config::{Key, KeyState, NodeRoles, Scope, catalogue, render_reference_page};
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]

@@ -12,7 +12,7 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json};
-use metadata::config::Secret;
+use config::Secret;
 use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, Operation, ScramMechanism};
 use serde_json::json;
 

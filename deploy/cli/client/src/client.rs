@@ -10,6 +10,7 @@ use cli_io::address::Address;
 use cli_io::error::{ClientError, wait_hint};
 use cli_io::terminal::progress::WaitReporter;
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use host::{Clock as _, OsClock};
 use ids::Moment;
@@ -22,6 +23,7 @@ use wire::{ApiKey, ApiVersion, CorrelationId, Part, Request, frame};
 
 use super::connection_config::ConnectionConfig;
 use super::sasl_client::{self, AuthStep};
+use crate::exchange::{Exchange, TypedExchange};
 
 /// The timeout for connecting to a broker and negotiating API versions.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -85,44 +87,51 @@ impl Client {
     /// # Errors
     /// [`ClientError::Unreachable`] with a reason for each broker, or [`ClientError::AuthFailed`] from the first that
     /// rejects the credentials.
-    pub async fn connect(conn_config: &ConnectionConfig) -> Result<Self, ClientError> {
-        let mut remaining = conn_config.brokers.iter();
-        let mut attempts = FuturesUnordered::new();
-        let mut reasons = Vec::new();
-        let spawn_next = |attempts: &mut FuturesUnordered<_>,
-                          remaining: &mut std::slice::Iter<'_, Address>| {
-            if let Some(address) = remaining.next().cloned() {
-                let conn_config = conn_config.clone();
-                let attempt = task::spawn(async move {
-                    let connected = Self::connect_to(&address, &conn_config).await;
-                    connected.map_err(|cause| (address, cause))
-                });
-                attempts.push(OwnedTask(attempt));
-            }
-        };
-        spawn_next(&mut attempts, &mut remaining);
-        loop {
-            match timeout(HEDGE_DELAY, attempts.next()).await {
-                Ok(Some(Ok(client))) => return Ok(client),
-                Ok(Some(Err((address, ConnectError::Unreachable(reason))))) => {
-                    reasons.push(format!("{address}: {reason}"));
+    pub fn connect(conn_config: &ConnectionConfig) -> BoxFuture<'_, Result<Self, ClientError>> {
+        Box::pin(async move {
+            let mut remaining = conn_config.brokers.iter();
+            let mut attempts = FuturesUnordered::new();
+            let mut reasons = Vec::new();
+            let spawn_next = |attempts: &mut FuturesUnordered<_>,
+                              remaining: &mut std::slice::Iter<'_, Address>| {
+                if let Some(address) = remaining.next().cloned() {
+                    let conn_config = conn_config.clone();
+                    let attempt = task::spawn(async move {
+                        let connected = Self::connect_to(&address, &conn_config).await;
+                        connected.map_err(|cause| (address, cause))
+                    });
+                    attempts.push(OwnedTask(attempt));
                 }
-                // The other brokers would reject the credentials too.
-                Ok(Some(Err((address, ConnectError::AuthFailed(reason))))) => {
-                    return Err(ClientError::AuthFailed { address, reason });
-                }
-                Ok(None) => return Err(ClientError::Unreachable(reasons)),
-                Err(_) => {}
-            }
+            };
             spawn_next(&mut attempts, &mut remaining);
-        }
+            loop {
+                match timeout(HEDGE_DELAY, attempts.next()).await {
+                    Ok(Some(Ok(client))) => return Ok(client),
+                    Ok(Some(Err((address, ConnectError::Unreachable(reason))))) => {
+                        reasons.push(format!("{address}: {reason}"));
+                    }
+                    // The other brokers would reject the credentials too.
+                    Ok(Some(Err((address, ConnectError::AuthFailed(reason))))) => {
+                        return Err(ClientError::AuthFailed { address, reason });
+                    }
+                    Ok(None) => return Err(ClientError::Unreachable(reasons)),
+                    Err(_) => {}
+                }
+                spawn_next(&mut attempts, &mut remaining);
+            }
+        })
     }
 
-    async fn connect_to(address: &Address, conn_config: &ConnectionConfig) -> Result<Self, ConnectError> {
-        match timeout(CONNECT_TIMEOUT, Self::handshake(address, conn_config)).await {
-            Ok(connected) => connected,
-            Err(_) => Err(format!("no response within {} s", CONNECT_TIMEOUT.as_secs()).into()),
-        }
+    fn connect_to<'a>(
+        address: &'a Address,
+        conn_config: &'a ConnectionConfig,
+    ) -> BoxFuture<'a, Result<Self, ConnectError>> {
+        Box::pin(async move {
+            match timeout(CONNECT_TIMEOUT, Self::handshake(address, conn_config)).await {
+                Ok(connected) => connected,
+                Err(_) => Err(format!("no response within {} s", CONNECT_TIMEOUT.as_secs()).into()),
+            }
+        })
     }
 
     async fn handshake(address: &Address, conn_config: &ConnectionConfig) -> Result<Self, ConnectError> {
@@ -260,27 +269,35 @@ impl Client {
         max_version: i16,
         request: &R,
     ) -> Result<(ApiVersion, R::Response), ClientError> {
-        let address = self.address.clone();
-        let cause = || format!("{address} has not answered {} yet{}", R::KEY, wait_hint(R::KEY));
-        self.call_with_cause(max_version, request, cause).await
+        let mut exchange = TypedExchange::new(request);
+        let version = self.call_with_cause(max_version, &mut exchange, None).await?;
+        Ok((version, exchange.into_response()))
     }
 
-    /// Like [`Self::call`], with the text that explains a long wait.
-    pub(crate) async fn call_with_cause<R: Request>(
-        &mut self,
+    /// Like [`Self::call`]. `cause` replaces the text that explains a long wait.
+    pub(crate) fn call_with_cause<'a>(
+        &'a mut self,
         max_version: i16,
-        request: &R,
-        cause: impl Fn() -> String,
-    ) -> Result<(ApiVersion, R::Response), ClientError> {
-        let version = self.negotiate_version::<R>(max_version)?;
-        let task = async {
-            self.ensure_ready().await?;
-            self.round_trip(version, request).await
-        };
-        let response = WaitReporter::start().report_during(cause, task).await;
-        response
-            .map(|response| (version, response))
-            .map_err(|reason| self.no_response_error(version, request, reason))
+        exchange: &'a mut dyn Exchange,
+        cause: Option<&'a (dyn Fn() -> String + Sync)>,
+    ) -> BoxFuture<'a, Result<ApiVersion, ClientError>> {
+        Box::pin(async move {
+            let api = exchange.api();
+            let version = self.negotiate_version(api, max_version)?;
+            let address = self.address.clone();
+            let describe_wait = || match cause {
+                Some(cause) => cause(),
+                None => format!("{address} has not answered {api} yet{}", wait_hint(api)),
+            };
+            let task = async {
+                self.ensure_ready().await?;
+                self.exchange(version, exchange).await
+            };
+            match WaitReporter::start().report_during(describe_wait, task).await {
+                Ok(()) => Ok(version),
+                Err(reason) => Err(self.no_response_error(version, exchange, reason)),
+            }
+        })
     }
 
     /// Sends a request that has no response: a Produce with acks=0.
@@ -292,21 +309,22 @@ impl Client {
         max_version: i16,
         message: &R,
     ) -> Result<(), ClientError> {
-        let version = self.negotiate_version::<R>(max_version)?;
+        let version = self.negotiate_version(R::KEY, max_version)?;
+        let exchange = TypedExchange::new(message);
         let sent = match self.ensure_ready().await {
-            Ok(()) => self.send(version, message).await.map(drop),
+            Ok(()) => self.send(version, &exchange).await.map(drop),
             Err(cause) => Err(cause.into()),
         };
-        sent.map_err(|reason| self.no_response_error(version, message, reason))
+        sent.map_err(|reason| self.no_response_error(version, &exchange, reason))
     }
 
-    fn negotiate_version<R: Request>(&self, max_version: i16) -> Result<ApiVersion, ClientError> {
-        self.usable_version(R::KEY, max_version).ok_or_else(|| {
+    fn negotiate_version(&self, api: ApiKey, max_version: i16) -> Result<ApiVersion, ClientError> {
+        self.usable_version(api, max_version).ok_or_else(|| {
             let address = self.address.clone();
             if self.is_controller() {
                 ClientError::NotABroker(address)
             } else {
-                ClientError::UnsupportedApi { address, api: R::KEY }
+                ClientError::UnsupportedApi { address, api }
             }
         })
     }
@@ -316,14 +334,14 @@ impl Client {
         serves(ApiKey::DescribeQuorum) && !serves(ApiKey::Metadata)
     }
 
-    fn no_response_error<R: Request>(&self, version: ApiVersion, request: &R, reason: String) -> ClientError {
+    fn no_response_error(&self, version: ApiVersion, exchange: &dyn Exchange, reason: String) -> ClientError {
         // An encoding error is not retriable.
-        if let Err(error) = frame::request(version, CorrelationId(0), None, request) {
+        if let Err(error) = exchange.encode_request(version, CorrelationId(0)) {
             return ClientError::Encode(error.to_string());
         }
         ClientError::NoResponse {
             address: self.address.clone(),
-            api: R::KEY,
+            api: exchange.api(),
             reason,
         }
     }
@@ -333,10 +351,16 @@ impl Client {
         version: ApiVersion,
         request: &R,
     ) -> Result<R::Response, String> {
+        let mut exchange = TypedExchange::new(request);
+        self.exchange(version, &mut exchange).await?;
+        Ok(exchange.into_response())
+    }
+
+    async fn exchange(&mut self, version: ApiVersion, exchange: &mut dyn Exchange) -> Result<(), String> {
         self.response_pending = true;
         let max_wait = self.request_timeout;
         let task = async {
-            let sent_id = self.send(version, request).await?;
+            let sent_id = self.send(version, exchange).await?;
             let received = read_frame(&mut self.stream).await;
             Ok::<_, String>((sent_id, received.map_err(|error| self.describe_io_error(&error))?))
         };
@@ -344,15 +368,16 @@ impl Client {
             Ok(received) => received?,
             Err(_) => return Err(format!("no response within {} s", max_wait.as_secs_f32())),
         };
-        let (received_id, body) =
-            frame::parse_response::<R>(version, received).map_err(|error| error.to_string())?;
+        let received_id = exchange
+            .decode_response(version, received)
+            .map_err(|error| error.to_string())?;
         if received_id != sent_id {
             return Err(format!(
                 "the response has correlation ID {received_id}, expected {sent_id}"
             ));
         }
         self.response_pending = false;
-        Ok(body)
+        Ok(())
     }
 
     /// Describes why no response arrived. Only a server of another protocol closes the connection on the first request.
@@ -376,11 +401,12 @@ impl Client {
         }
     }
 
-    async fn send<R: Request>(&mut self, version: ApiVersion, body: &R) -> Result<CorrelationId, String> {
+    async fn send(&mut self, version: ApiVersion, exchange: &dyn Exchange) -> Result<CorrelationId, String> {
         self.correlation_id += 1;
         let sent_id = CorrelationId(self.correlation_id);
-        let sent =
-            frame::request(version, sent_id, Some("millrace"), body).map_err(|error| error.to_string())?;
+        let sent = exchange
+            .encode_request(version, sent_id)
+            .map_err(|error| error.to_string())?;
         for part in sent.into_parts() {
             if let Part::Bytes(bytes) = part {
                 let written = self.stream.write_all(&bytes).await;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cli_io::address::Address;
 use futures::TryFutureExt as _;
+use futures::future::BoxFuture;
 use futures::future::join_all;
 use hyper_util::rt::TokioIo;
 use millrace_proto::v1::metadata_client::MetadataClient;
@@ -89,11 +90,16 @@ pub async fn poll_status(
     }
 }
 
-async fn query_status(address: &Address, conn_config: ConnectionConfig) -> Result<StatusReply, String> {
-    call(address, conn_config, TIMEOUT, async |channel| {
-        MetadataClient::new(channel).status(StatusRequest {}).await
+fn query_status(
+    address: &Address,
+    conn_config: ConnectionConfig,
+) -> BoxFuture<'_, Result<StatusReply, String>> {
+    Box::pin(async move {
+        call(address, conn_config, TIMEOUT, async |channel| {
+            MetadataClient::new(channel).status(StatusRequest {}).await
+        })
+        .await
     })
-    .await
 }
 
 /// Sends one request to one controller.
@@ -121,31 +127,33 @@ pub async fn call<R>(
 }
 
 /// Opens a gRPC channel with the same TLS and SASL settings as broker connections.
-async fn connect_channel(
+fn connect_channel(
     address: &Address,
     conn_config: ConnectionConfig,
     dial_timeout: Duration,
-) -> Result<Channel, String> {
-    let to = address.clone();
-    let connector = service_fn(move |_: Uri| {
-        let conn_config = conn_config.clone();
-        let to = to.clone();
-        async move {
-            dial_controller(&to, &conn_config, dial_timeout)
-                .map_ok(TokioIo::new)
-                .map_err(Error::other)
-                .await
-        }
-    });
-    let endpoint = net::endpoint(
-        &address.to_string(),
-        ChannelTimeouts {
-            connect: dial_timeout,
-            keep_alive: None,
-        },
-    );
-    let connected = endpoint.connect_with_connector(connector).await;
-    connected.map_err(|error| root_cause(&error))
+) -> BoxFuture<'_, Result<Channel, String>> {
+    Box::pin(async move {
+        let to = address.clone();
+        let connector = service_fn(move |_: Uri| {
+            let conn_config = conn_config.clone();
+            let to = to.clone();
+            async move {
+                dial_controller(&to, &conn_config, dial_timeout)
+                    .map_ok(TokioIo::new)
+                    .map_err(Error::other)
+                    .await
+            }
+        });
+        let endpoint = net::endpoint(
+            &address.to_string(),
+            ChannelTimeouts {
+                connect: dial_timeout,
+                keep_alive: None,
+            },
+        );
+        let connected = endpoint.connect_with_connector(connector).await;
+        connected.map_err(|error| root_cause(&error))
+    })
 }
 
 /// Connects to a controller, and authenticates if SASL is configured. Brokers often require SASL while controllers do

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
+use config::format_host_port;
 use ids::PartitionId;
-use metadata::config::format_host_port;
 use serde::Serialize;
 use wire::ErrorCode;
 use wire::messages::describe_cluster::DescribeClusterBroker;

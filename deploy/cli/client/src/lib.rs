@@ -28,6 +28,7 @@ pub mod describe;
 pub mod diskless;
 pub mod end_offsets;
 pub mod errors;
+mod exchange;
 pub mod fan_out;
 pub mod fetch;
 pub mod following;

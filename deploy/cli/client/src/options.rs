@@ -8,8 +8,8 @@ use cli_io::config_files::local_sources;
 use cli_io::error::{CliError, ClientError};
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::quantity::{Unit, parse_integer, parse_size};
+use config::{ClientSettings, is_env_var_set};
 use ids::properties::render_property;
-use metadata::config::{ClientSettings, is_env_var_set};
 use sasl::SaslClient;
 use tls::Tls;
 

@@ -12,6 +12,7 @@ use wire::messages::DescribeQuorumRequest;
 use wire::messages::describe_quorum::{SchemaRequest, SchemaResponse};
 
 use super::client::Client;
+use crate::exchange::TypedExchange;
 
 /// The message for a broker without a registry.
 pub const NO_REGISTRY: &str =
@@ -151,8 +152,9 @@ impl Registry<'_> {
         let cause = || {
             "the schema registry has not answered yet; it needs a leader and enough in-sync replicas for _schemas".to_owned()
         };
-        let (_, response) = self.0.call_with_cause(2, &request, cause).await?;
-        Ok(response.schema_response)
+        let mut exchange = TypedExchange::new(&request);
+        self.0.call_with_cause(2, &mut exchange, Some(&cause)).await?;
+        Ok(exchange.into_response().schema_response)
     }
 
     /// Returns true if the broker has a registry.

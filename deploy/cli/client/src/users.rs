@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use cli_io::error::CliError;
+use config::Secret;
 use host::OsEntropy;
-use metadata::config::Secret;
 use metadata::security::ScramMechanism;
 use wire::messages::alter_user_scram_credentials::{ScramCredentialDeletion, ScramCredentialUpsertion};
 use wire::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};

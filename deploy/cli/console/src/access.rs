@@ -6,9 +6,9 @@
 use std::net::IpAddr;
 
 use cli_client::options::parse_partition;
-use metadata::history::Path;
 use metadata::principal::Principal;
 use metadata::security::{Acls, AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
+use metadata_history::history::Path;
 use percent_encoding::percent_decode_str;
 
 use super::monitor::state::ClusterState;

@@ -10,7 +10,7 @@ use cli_client::profiles::ProfileStore;
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
-use metadata::config::{ClientSettings, Secret, Store, StoreType, split_host_port};
+use config::{ClientSettings, Secret, Store, StoreType, split_host_port};
 use tls::Tls;
 
 use super::settings::{Authentication, ConsoleSettings, DEFAULT_INTERVAL, DEFAULT_PORT};

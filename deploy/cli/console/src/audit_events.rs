@@ -7,8 +7,8 @@ use std::sync::{Arc, LazyLock};
 use audit::{AdminRequest, AuditLog, Client, Event, Kind, Resource};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use config::{AuditDestination, AuditSettings, NodeConfig, NodeId, Role};
 use host::OsClock;
-use metadata::config::{AuditDestination, AuditSettings, NodeConfig, NodeId, Role};
 use metadata::principal::Principal;
 use observe::Metrics;
 

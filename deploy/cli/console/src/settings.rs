@@ -9,8 +9,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cli_client::connection_config::ConnectionConfig;
 use cli_io::address::Address;
+use config::{Secret, format_host_port};
 use host::{Entropy as _, OsEntropy};
-use metadata::config::{Secret, format_host_port};
 use tls::Tls;
 
 /// The default port, and the default time between samples.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use metadata::config::{format_host_port, split_host_port};
+use config::{format_host_port, split_host_port};
 
 /// A host and port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

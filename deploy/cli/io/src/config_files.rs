@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use metadata::config::ConfigSources;
+use config::ConfigSources;
 
 use crate::error::CliError;
 

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
+use config::NodeConfig;
 use host::ExitReason;
-use metadata::config::NodeConfig;
 
 use crate::config_files::local_sources;
 

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 use cli_records::consume::protocol;
-use metadata::config::{Scope, catalogue};
+use config::{Scope, catalogue};
 use net::Stream;
 use tls::Tls;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

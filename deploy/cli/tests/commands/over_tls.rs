@@ -5,7 +5,7 @@ use std::process::Output;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
+use config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;
 use tls::Tls;

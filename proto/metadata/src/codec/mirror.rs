@@ -12,11 +12,11 @@ use super::error::{DecodeError, check_size, malformed};
 use super::fields::FieldReader;
 use super::messages;
 use super::security::{decode_acl, encode_acl};
-use crate::config::Secret;
 use crate::mirror::{
     Mirror, MirrorChange, MirrorSettings, MirrorState, Recopy, RecordedPromotion, StopCause,
 };
 use crate::record::Record;
+use crate::secret::Secret;
 
 pub(super) const FIELDS: FieldReader = FieldReader {
     kind: RecordType::MirrorChanged,

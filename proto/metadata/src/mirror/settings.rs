@@ -173,50 +173,6 @@ mod tests {
     }
 
     #[test]
-    fn settings_that_would_make_a_broker_read_a_file_are_rejected() {
-        let token_file = [
-            ("security.protocol", "SASL_PLAINTEXT"),
-            ("sasl.mechanism", "OAUTHBEARER"),
-            ("sasl.oauthbearer.token.endpoint.url", "file:/token"),
-        ];
-        let key_file = [
-            ("security.protocol", "SSL"),
-            ("ssl.keystore.location", "/broker.jks"),
-        ];
-
-        for lines in [&token_file[..], &key_file] {
-            let error = with_client(lines).validate().unwrap_err();
-            assert!(error.contains("read no files"), "{error}");
-        }
-    }
-
-    #[test]
-    fn sasl_extensions_are_kept_or_rejected_by_name() {
-        let parse = |option: &str| {
-            let jaas = format!(
-                "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId=a clientSecret=b {option};"
-            );
-            with_client(&[
-                ("security.protocol", "SASL_PLAINTEXT"),
-                ("sasl.mechanism", "OAUTHBEARER"),
-                ("sasl.oauthbearer.token.endpoint.url", "http://issuer/token"),
-                ("sasl.jaas.config", &jaas),
-            ])
-            .client_settings()
-        };
-
-        let sasl = parse("extension_logicalCluster=x").unwrap().sasl.unwrap();
-        let crate::config::SaslCredentials::Token(endpoint) = sasl.credentials else {
-            panic!("the mechanism needs a token");
-        };
-        assert_eq!(
-            endpoint.extensions,
-            [("logicalCluster".to_owned(), "x".to_owned())]
-        );
-        assert!(parse("extension_auth=x").unwrap_err().contains("SASL extension"));
-    }
-
-    #[test]
     fn secrets_are_neither_printed_nor_public() {
         let settings = with_client(&[("sasl.jaas.config", "hunter2")]);
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use metadata::config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
+use config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
 use metadata::principal::Principal;
 use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};

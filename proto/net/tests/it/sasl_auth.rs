@@ -5,7 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
+use config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
 use metadata::principal::Principal;
 use metadata::security::{ScramCredential, ScramMechanism};
 use net::{InboundConnection, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};

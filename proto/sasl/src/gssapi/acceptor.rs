@@ -1,6 +1,6 @@
 //! The server side of GSSAPI. It reads the keytab for each exchange, and never contacts the KDC.
 
-use metadata::config::KerberosSettings;
+use config::KerberosSettings;
 use metadata::principal::Principal;
 
 use super::error::GssError;

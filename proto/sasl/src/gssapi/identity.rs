@@ -7,8 +7,8 @@ use std::os::fd::AsRawFd as _;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use metadata::config::{KerberosKeys, KerberosSettings};
-use metadata::kerberos_rules::KerberosRules;
+use config::kerberos_rules::KerberosRules;
+use config::{KerberosKeys, KerberosSettings};
 use metadata::principal::Principal;
 use rustix::fs::{MemfdFlags, memfd_create};
 

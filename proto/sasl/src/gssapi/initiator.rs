@@ -4,8 +4,8 @@ use std::ffi::CString;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use config::{KerberosKeys, KerberosSettings};
 use host::OsEntropy;
-use metadata::config::{KerberosKeys, KerberosSettings};
 use metadata::principal::Principal;
 use tokio::sync::Mutex;
 

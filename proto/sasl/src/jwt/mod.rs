@@ -4,9 +4,9 @@
 
 mod signature;
 
+use config::JwtSettings;
 use host::WallMs;
 use jsonwebtoken::{AlgorithmFamily, Header};
-use metadata::config::JwtSettings;
 use serde_json::{Map, Value};
 
 use crate::jwks::Jwks;

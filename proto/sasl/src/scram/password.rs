@@ -5,7 +5,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use metadata::config::Secret;
+use config::Secret;
 use metadata::security::ScramMechanism;
 use parking_lot::Mutex;
 

@@ -1,6 +1,6 @@
 //! Tests of both SCRAM sides against published exchanges, another implementation and each other.
 
-use metadata::config::Secret;
+use config::Secret;
 use metadata::security::ScramMechanism::{self, Sha256, Sha512};
 use proptest::prelude::*;
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
 use futures::FutureExt as _;
 use host::WallMs;
-use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
 use metadata::security::{ScramCredential, ScramCredentials, ScramMechanism};
 use sasl::{CredentialProvider, FetchFn, Refusal, SaslClient, SaslServer, SaslStep, ServerExchange};
 

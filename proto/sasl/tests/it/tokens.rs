@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use futures::FutureExt as _;
-use host::WallMs;
-use metadata::config::{
+use config::{
     JwtSettings, SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, TokenEndpoint,
 };
+use futures::FutureExt as _;
+use host::WallMs;
 use metadata::security::{ScramCredential, ScramMechanism};
 use rcgen::{KeyPair, PKCS_ED25519, SigningKey as _};
 use ring::hmac;

@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use metadata::config::NodeConfig;
+use config::NodeConfig;
 use wire::messages::api_versions::{
     ApiVersionRange, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };

@@ -2,8 +2,8 @@
 //!
 //! This module must not use the status of a standby controller, which knows nothing about the others.
 
+use config::split_host_port;
 use ids::Uuid;
-use metadata::config::split_host_port;
 use metadata::security::Operation;
 use millrace_proto::v1;
 use wire::ErrorCode;

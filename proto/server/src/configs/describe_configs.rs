@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use metadata::config::{
+use config::{
     ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, ValueType, describe_broker,
     describe_cluster_default, describe_group, describe_subscription, describe_topic,
 };
@@ -169,7 +169,7 @@ fn filter_by_keys(
 }
 
 fn to_response(config: ConfigDescription, request: &DescribeConfigsRequest) -> DescribeConfigsResourceResult {
-    let synonym = |synonym: metadata::config::Synonym| DescribeConfigsSynonym {
+    let synonym = |synonym: config::Synonym| DescribeConfigsSynonym {
         name: synonym.name,
         value: synonym.value,
         source: synonym.source.code(),

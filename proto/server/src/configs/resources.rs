@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use config::{cordoned_indexes, match_patterns};
 use ids::BrokerId;
-use metadata::config::{cordoned_indexes, match_patterns};
 use metadata::reassignment_keys::CORDONED_LOG_DIRS;
 use metadata::record::ConfigResource;
 use metadata::security::{self, CLUSTER_NAME, ResourceType};

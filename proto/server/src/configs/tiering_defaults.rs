@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::config::{ConfigError, ConfigLayers, validate_tiering_defaults};
+use config::{ConfigError, ConfigLayers, validate_tiering_defaults};
 use metadata::record::ConfigResource;
 
 use crate::context::AdminContext;

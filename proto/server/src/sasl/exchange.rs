@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::SaslMechanism;
 use host::Clock;
 use ids::Moment;
-use metadata::config::SaslMechanism;
 use metadata::principal::Principal;
 use sasl::{AuthenticatedUser, Refusal, SaslServer, ServerExchange};
 use wire::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};

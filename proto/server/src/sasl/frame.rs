@@ -1,7 +1,7 @@
 //! Parses the frames that a client sends during a SASL exchange.
 
 use bytes::Bytes;
-use metadata::config::SaslMechanism;
+use config::SaslMechanism;
 use sasl::SaslServer;
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiKey, Message, Reader, RequestHeader};

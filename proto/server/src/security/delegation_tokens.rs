@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use audit::{AdminRequest, Resource};
+use config::Secret;
 use ids::Uuid;
-use metadata::config::Secret;
 use metadata::feature::RequiredLevel;
 use metadata::principal::Principal;
 use metadata::security::{DelegationToken, Operation, ResourceType, TOKEN_SECRET_KEY};

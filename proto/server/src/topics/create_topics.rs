@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use config::{ConfigLayer, ConfigLayers, describe_topic};
 use ids::Uuid;
-use metadata::config::{ConfigLayer, ConfigLayers, describe_topic};
 use metadata::record::ConfigResource;
 use metadata::security::{Operation, ResourceType};
 use millrace_proto::v1;

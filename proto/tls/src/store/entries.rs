@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::Secret;
+use config::Secret;
 use pkcs8::PrivateKeyInfoRef;
 use pkcs8::der::asn1::{AnyRef, BitString, ContextSpecific, OctetStringRef};
 use pkcs8::der::{Any, Encode, Reader, SliceReader, TagMode, TagNumber};

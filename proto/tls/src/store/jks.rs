@@ -2,13 +2,12 @@
 //!
 //! The `jks` crate trusts every length in the file, so this module validates the structure first.
 
+use config::Secret;
 use jks::common::password_bytes;
 use pkcs8::der::asn1::OctetStringRef;
 use pkcs8::der::{Reader, SliceReader};
 use pkcs8::spki::AlgorithmIdentifierRef;
 use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
-
-use metadata::config::Secret;
 
 use super::entries::{Contents, KeyEntry, Passwords};
 use crate::error::{StoreConfigKey, StorePurpose, TlsError};

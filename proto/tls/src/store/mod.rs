@@ -8,13 +8,12 @@ mod pbes1;
 mod pem;
 mod pkcs12;
 
-use metadata::config::StoreType;
+use config::StoreType;
+use entries::Contents;
+pub(crate) use entries::{IdentityKey, Passwords};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-pub(crate) use entries::{IdentityKey, Passwords};
-
 use crate::error::{StoreConfigKey, TlsError};
-use entries::Contents;
 
 /// Loads the private key and certificate chain from a key store. Also returns the key as it was stored.
 pub(crate) fn load_identity_key(

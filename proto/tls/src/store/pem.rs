@@ -1,7 +1,7 @@
 //! A lenient PEM parser. It accepts spaces in place of line breaks, which is what pasting PEM into a configuration
 //! produces.
 
-use metadata::config::Secret;
+use config::Secret;
 use pkcs8::{EncryptedPrivateKeyInfoRef, PrivateKeyInfoRef};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use arc_swap::{ArcSwap, ArcSwapOption};
+use config::{ClientAuth, TlsSettings};
 use host::{Clock, OsClock};
-use metadata::config::{ClientAuth, TlsSettings};
 use metadata::principal::Principal;
 use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, UnixTime};

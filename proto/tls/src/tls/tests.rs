@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use metadata::config::{ClientAuth, Store, StoreType, TlsVersion};
+use config::{ClientAuth, Store, StoreType, TlsVersion};
 use rcgen::{CertificateParams, DnType, KeyPair, date_time_ymd};
 use tempfile::TempDir;
 

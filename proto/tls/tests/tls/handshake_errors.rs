@@ -2,7 +2,7 @@
 
 use std::io;
 
-use metadata::config::{ClientAuth, TlsSettings, TlsVersion};
+use config::{ClientAuth, TlsSettings, TlsVersion};
 use rustls::ServerConnection;
 use tls::{Tls, describe_error};
 

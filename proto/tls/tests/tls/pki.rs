@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use metadata::config::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
+use config::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;

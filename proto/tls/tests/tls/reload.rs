@@ -5,7 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::sync::Arc;
 
-use metadata::config::{StoreType, TlsSettings};
+use config::{StoreType, TlsSettings};
 use tls::Tls;
 
 use crate::pki::{
@@ -221,7 +221,7 @@ fn certificates_in_use_are_listed_with_key_and_expiry() {
 /// A client that is no longer trusted must not get back in by resuming a session, in either TLS version.
 #[test]
 fn session_resumption_does_not_bypass_a_changed_trust_store() {
-    use metadata::config::TlsVersion;
+    use config::TlsVersion;
     for version in [TlsVersion::V1_2, TlsVersion::V1_3] {
         let (dir, old, new) = (WorkDir::new(), TestCa::new("old"), TestCa::new("new"));
         let identity = dir.write("own.pem", server(&old).key_and_certificate());

@@ -1,6 +1,6 @@
 //! Key stores and trust stores in PEM format.
 
-use metadata::config::StoreType;
+use config::StoreType;
 
 use crate::pki::{TestCa, WorkDir, cert_params, file, inline, open_error, self_connects, stores};
 

@@ -1,6 +1,6 @@
 //! Tests that certificate verification matches Java's.
 
-use metadata::config::{ClientAuth, NodeId, Role, TlsSettings};
+use config::{ClientAuth, NodeId, Role, TlsSettings};
 use metadata::principal::Principal;
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, date_time_ymd};
 use tls::Tls;

@@ -9,9 +9,9 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use config::format_host_port;
 use interop::librdkafka;
 use interop::load::{Load, LoadConfig, under_load};
-use metadata::config::format_host_port;
 use rustix::process::{Pid, Signal, kill_process};
 use tests::client_config::{ConnectionConfig, SaslCredentials};
 use tests::tiered::{StoreFault, StoreProxy};

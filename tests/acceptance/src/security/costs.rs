@@ -5,8 +5,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use futures::FutureExt;
-use metadata::config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType, ScramMechanism};

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::coordinator::{CoordinatorContext, CoordinatorType, Record, Settings, Shard};
-use broker_core::shard::Now;
-use broker_core::{group, share, transaction};
 use bytes::Bytes;
+use coordinators::coordinator::{CoordinatorContext, CoordinatorType, Record, Settings, Shard};
+use coordinators::shard::Now;
+use coordinators::{group, share, transaction};
 use ids::{LeaderEpoch, Moment};
 
 use crate::rng::Rng;

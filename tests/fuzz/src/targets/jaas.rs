@@ -1,6 +1,6 @@
 //! A value of `sasl.jaas.config`, and a JAAS file as `millrace import` reads it.
 
-use metadata::config::{ConfigSources, JaasConfig, import_kafka_config};
+use config::{ConfigSources, JaasConfig, import_kafka_config};
 
 const SERVER_PROPERTIES: &str = "process.roles=broker\nnode.id=1\nlisteners=SASL_PLAINTEXT://localhost:9092\n\
     sasl.enabled.mechanisms=PLAIN\nsasl.mechanism.inter.broker.protocol=PLAIN\n\

@@ -1,6 +1,6 @@
 //! Properties files, read as the configuration of a broker, a controller and a client, and as Kafka's `server.properties`.
 
-use metadata::config::{
+use config::{
     BrokerSettings, ClientSettings, ConfigSources, ControllerSettings, NodeConfig, ObjectStoreSettings, Role,
     import_kafka_config, render_reference_page, startup_warnings,
 };

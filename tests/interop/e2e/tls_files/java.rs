@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use metadata::config::{TlsSettings, TlsVersion};
+use config::{TlsSettings, TlsVersion};
 use rcgen::{
     BasicConstraints, CertificateParams, CustomExtension, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa,
     KeyUsagePurpose, NameConstraints, date_time_ymd,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use metadata::config::{Secret, StoreType};
+use config::{Secret, StoreType};
 use tls::Tls;
 
 use super::pki::{

@@ -683,8 +683,8 @@ async fn tiered_is_remembered_and_the_store_moves_with_the_directory() {
 
     assert_eq!(url, format!("file://{}/object-store", moved.cluster().display()));
     let text = std::fs::read_to_string(moved.cluster().join("broker-1/server.properties")).unwrap();
-    let config = metadata::config::NodeConfig::resolve(Some(&text), &[], &[]).unwrap();
-    let settings = metadata::config::BrokerSettings::from_config(&config).unwrap();
+    let config = config::NodeConfig::resolve(Some(&text), &[], &[]).unwrap();
+    let settings = config::BrokerSettings::from_config(&config).unwrap();
     assert_eq!(settings.object_store.unwrap().location.to_string(), url);
 }
 

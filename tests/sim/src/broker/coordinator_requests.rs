@@ -4,15 +4,15 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::transactions::verify::{self, TxnWriter};
-use broker_core::coordinator::{self, CoordinatorType, CoordinatorUnavailable};
-use broker_core::group::{
+use broker_services::transactions::verify::{self, TxnWriter};
+use broker_storage::event::Event;
+use broker_storage::partition_handle::PartitionHandle;
+use coordinators::coordinator::{self, CoordinatorType, CoordinatorUnavailable};
+use coordinators::group::{
     CommittedOffset, FetchedTopic, Generation, GroupId, MemberId, OffsetCommit, OffsetFetch,
     OffsetFetchTopic, Partitions, RegexMatches, Reply, Request, TxnCommit,
 };
-use broker_core::transaction::{self, VerificationToken};
-use broker_storage::event::Event;
-use broker_storage::partition_handle::PartitionHandle;
+use coordinators::transaction::{self, VerificationToken};
 use ids::{LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::feature::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use metadata::image::Image;

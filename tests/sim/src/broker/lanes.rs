@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-use broker::node::Node;
 use broker_core::replica_changes::lane_for;
+use broker_node::node::Node;
 use broker_storage::dirs::DirIndex;
 use broker_storage::event::{Event, LaneHandle};
 use broker_storage::lane::{Lane, TICK};

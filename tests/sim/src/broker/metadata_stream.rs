@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use broker::lifecycle::publisher::ImagePublisher;
-use broker::node::Node;
 use broker_core::metadata_loader::{Effect, Event, StreamId};
 use broker_core::{lifecycle, log_reports};
+use broker_node::node::Node;
+use broker_services::lifecycle::publisher::ImagePublisher;
 use broker_storage::event::LaneHandle;
 use ids::{MetadataOffset, Term};
 use metadata::image::Image;

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker::handlers::context::ConnectionContext;
-use broker::services::Services;
 use broker_core::fetch::IsolationLevel;
 use broker_core::offsets::HighWatermark;
 use broker_core::produce::Acks;
-use broker_core::share::{AcknowledgeType, AcquireMode, AcquiredRecords};
-use broker_core::transaction::TransactionVersion;
+use broker_data_path::request::context::ConnectionContext;
+use broker_services::services::Services;
 use bytes::Bytes;
+use coordinators::share::{AcknowledgeType, AcquireMode, AcquiredRecords};
+use coordinators::transaction::TransactionVersion;
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex, ProducerId, TopicId};
 use metadata::image::Image;
 use partition_log::AbortedTransaction;

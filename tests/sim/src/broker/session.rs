@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use broker::lifecycle::events::LifecycleInput;
 use broker_core::lifecycle::{
     BrokerHeartbeat, DesiredState, Effect, Event, Fencing, HeartbeatResult, LifecycleRefusal, StopCause,
 };
 use broker_core::log_reports;
+use broker_services::lifecycle::events::LifecycleInput;
 use controller_core::command::{Command, Heartbeat, RegisterBroker, RejoinBroker};
 use controller_core::refusal::Refusal;
 use ids::{ControllerId, PartitionId};
@@ -296,7 +296,7 @@ impl Broker {
         let id = self.session.id;
         let signal_tx = self.signal_tx.clone();
         task::detach(async move {
-            let exit = match broker::services::close_logs(&node, housekeeping, &lanes, id).await {
+            let exit = match broker_services::services::close_logs(&node, housekeeping, &lanes, id).await {
                 Err(fault) => Exit::Failed(format!("closing failed: {fault}")),
                 Ok(()) if node.dirs.has_failed_writes() => {
                     Exit::Failed(format!("{cause:?}, after a failed write"))

@@ -6,20 +6,20 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use broker::controller_client::ControllerClient;
-use broker::coordinator::{CoordinatorLane, Coordinators};
-use broker::lifecycle::events::LifecycleInput;
-use broker::metrics::BrokerMonitor;
-use broker::node::{Node, NodeParts};
-use broker::services::Services;
-use broker::tiering::{OpenStore, RemoteStorage};
 use broker_core::lifecycle::BrokerLifecycle;
 use broker_core::metadata_loader::MetadataLoader;
+use broker_node::controller_client::ControllerClient;
+use broker_node::coordinator::{CoordinatorLane, Coordinators};
+use broker_node::metrics::BrokerMonitor;
+use broker_node::node::{Node, NodeParts};
+use broker_services::lifecycle::events::LifecycleInput;
+use broker_services::services::Services;
+use broker_services::tiering::{OpenStore, RemoteStorage};
 use broker_storage::dirs::{self, LogDirs, LogDirsError};
 use broker_storage::settings::TopicConfigs;
+use config::BrokerSettings;
 use host::{Clock, SeededEntropy, SimClock, SimDisk, WallMs};
 use ids::{BrokerId, IncarnationId, MetadataOffset, Moment, Uuid};
-use metadata::config::BrokerSettings;
 use metadata::feature::SupportedFeatures;
 use partition_log::{DirOwner, LogHost, LogSummary, TopicPartition};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -89,8 +89,13 @@ impl Broker {
         );
         let (lanes, outbox) = Lanes::new(&node, &plan, &watcher, at.elapsed, config.rng("disks"));
         let (lifecycle_tx, inputs) = unbounded_channel();
-        let mut housekeeping =
-            services.start_tasks(&lanes.handles(), outbox, &lifecycle_tx, plan.checkpoint_interval);
+        let mut housekeeping = services.start_tasks(
+            &lanes.handles(),
+            outbox,
+            broker_data_path::replica_fetcher::start,
+            &lifecycle_tx,
+            plan.checkpoint_interval,
+        );
         if plan.balancer.is_some() {
             housekeeping.push(task::spawn_guarded(broker::balancer::run(Arc::clone(&node))));
         }

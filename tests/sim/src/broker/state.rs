@@ -5,15 +5,15 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker::coordinator::CoordinatorLane;
-use broker::handlers::context::ConnectionContext;
-use broker::lifecycle::events::LifecycleInput;
-use broker::node::Node;
-use broker::services::Services;
 use broker_core::lifecycle::{BrokerLifecycle, BrokerState};
 use broker_core::metadata_loader::{MetadataLoader, StreamId};
 use broker_core::pipeline::{Pipeline, RequestId};
 use broker_core::replica::Replica;
+use broker_data_path::request::context::ConnectionContext;
+use broker_node::coordinator::CoordinatorLane;
+use broker_node::node::Node;
+use broker_services::lifecycle::events::LifecycleInput;
+use broker_services::services::Services;
 use host::{SimClock, SimDisk};
 use ids::{BrokerEpoch, IncarnationId, MetadataOffset, Moment, Offset, PartitionId};
 use metadata::feature::SupportedFeatures;
@@ -142,7 +142,7 @@ impl Broker {
     /// Returns what this broker reports as unserved.
     #[must_use]
     pub fn outages(&self) -> Vec<millrace_proto::v1::Outage> {
-        broker::outages::report::outages(&self.node, self.services.remote.as_deref())
+        broker_services::outages::report::outages(&self.node, self.services.remote.as_deref())
     }
 
     pub(super) fn sim_time_of(&self, moment: Moment) -> Duration {

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use broker_core::coordinator::CoordinatorType;
 use broker_core::fetch::IsolationLevel;
-use broker_core::group::{self, OffsetFetch, OffsetFetchTopic, OffsetStability};
+use coordinators::coordinator::CoordinatorType;
+use coordinators::group::{self, OffsetFetch, OffsetFetchTopic, OffsetStability};
 use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::{Batches, EndTxnMarker};
 

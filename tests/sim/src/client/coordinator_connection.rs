@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker_core::coordinator::CoordinatorUnavailable;
+use coordinators::coordinator::CoordinatorUnavailable;
 use ids::BrokerId;
 
 use super::connections::Connections;

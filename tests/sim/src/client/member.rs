@@ -6,12 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::group::{
+use bytes::Bytes;
+use coordinators::group::{
     ClientInfo, Generation, GroupHeartbeat, JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult,
     LeaveGroup, MemberId, OffsetStability, Protocol, Refusal, Reply, Request, SyncGroup,
 };
-use broker_core::shard::WriteError;
-use bytes::Bytes;
+use coordinators::shard::WriteError;
 use ids::{BrokerId, PartitionId};
 
 use super::coordinator_connection::CoordinatorConnection;

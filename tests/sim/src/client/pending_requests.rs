@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker_core::coordinator::{self, CoordinatorType};
+use coordinators::coordinator::{self, CoordinatorType};
 use ids::{BrokerId, PartitionId};
 
 use super::connections::Connections;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::share::{AcknowledgeType, Acknowledgement, SessionEpoch};
+use coordinators::share::{AcknowledgeType, Acknowledgement, SessionEpoch};
 use ids::{Offset, PartitionId};
 
 use crate::message::{ShareFetched, StreamKey};

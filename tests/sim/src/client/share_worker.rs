@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::group::{
+use coordinators::group::{
     Epoch, HeartbeatResult, MemberId, Partitions, Refusal, Reply, Request, ShareHeartbeat,
 };
-use broker_core::share::AcquireMode;
+use coordinators::share::AcquireMode;
 use ids::{BrokerId, PartitionId};
 
 use super::coordinator_connection::CoordinatorConnection;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use broker_core::group::{
+use coordinators::group::{
     Epoch, InstanceId, MemberId, Refusal, Reply, Request, StreamsHeartbeat, StreamsHeartbeatResult, TaskRole,
     Tasks, Topology,
 };

@@ -11,11 +11,11 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
-use broker_core::group;
 use broker_core::produce::Acks;
-use broker_core::shard::WriteError;
-use broker_core::transaction::{
+use coordinators::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
+use coordinators::group;
+use coordinators::shard::WriteError;
+use coordinators::transaction::{
     AddMode, AddPartitions, EndTxn, InitProducerId, ProducerIdAndEpoch, Refusal, Request, TransactionVersion,
     TransactionalId, TxnResponse, TxnResult, TxnTimeout,
 };

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use broker_core::transaction::TxnResult;
+use coordinators::transaction::TxnResult;
 use ids::Offset;
 
 use super::Invariant;

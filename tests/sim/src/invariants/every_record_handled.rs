@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use broker_core::share::AcknowledgeType;
+use coordinators::share::AcknowledgeType;
 use ids::{Offset, PartitionId};
 use rangemap::RangeSet;
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::group::MemberId;
+use coordinators::group::MemberId;
 use ids::{Offset, PartitionId};
 use rangemap::RangeMap;
 

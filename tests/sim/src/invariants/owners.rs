@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker_core::group::MemberId;
+use coordinators::group::MemberId;
 use ids::LeaderEpoch;
 
 /// What each member was told and what it reports.

@@ -15,6 +15,12 @@ mod share_group;
 mod streams_group;
 mod tiering;
 
+use std::time::Duration;
+
+use controller_core::feed;
+use coordinators::transaction::TransactionVersion;
+use partition_log::{CleanerLimits, OffsetMapSize};
+
 pub use self::balancer::BalancerPlan;
 pub use self::consumer_group::ConsumerGroupPlan;
 pub use self::deletions::DeletionPlan;
@@ -26,13 +32,6 @@ pub use self::retention::RetentionPlan;
 pub use self::share_group::ShareGroupPlan;
 pub use self::streams_group::StreamsGroupPlan;
 pub use self::tiering::{TieringMode, TieringPlan};
-
-use std::time::Duration;
-
-use broker_core::transaction::TransactionVersion;
-use controller_core::feed;
-use partition_log::{CleanerLimits, OffsetMapSize};
-
 use crate::client::{MemberConfig, TxnProducerConfig};
 use crate::network::LinkProfile;
 use crate::rng::Rng;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker_core::fetch::IsolationLevel;
-use broker_core::share::{self, DeadLetterConfig, DeliverySettings, OffsetReset, ShareConfig};
+use coordinators::share::{self, DeadLetterConfig, DeliverySettings, OffsetReset, ShareConfig};
 
 use crate::message::DEAD_LETTERS;
 use crate::rng::Rng;

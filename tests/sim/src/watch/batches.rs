@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use broker_core::share::{LogBatch, LogBatches};
+use coordinators::share::{LogBatch, LogBatches};
 use ids::{LeaderEpoch, Offset, ProducerId};
 use metadata::image::LogEndPosition;
 use partition_log::{

@@ -1,11 +1,11 @@
 //! Observes what the coordinators load, write and reply.
 
-use broker_core::coordinator::{self, CoordinatorType, Effect, Record, WriteEntry};
-use broker_core::group::{self, GroupNotice, GroupType};
 use broker_core::replica::Replica;
-use broker_core::share;
-use broker_core::transaction::TxnNotice;
 use bytes::Bytes;
+use coordinators::coordinator::{self, CoordinatorType, Effect, Record, WriteEntry};
+use coordinators::group::{self, GroupNotice, GroupType};
+use coordinators::share;
+use coordinators::transaction::TxnNotice;
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use wire::batch::Batch;
 

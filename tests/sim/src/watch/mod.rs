@@ -12,7 +12,7 @@ mod stored_members;
 mod tiering;
 mod watcher;
 
-use broker::metrics::{Observed, Observer};
+use broker_node::metrics::{Observed, Observer};
 
 pub use self::batches::{keyed_batch, list_batches, list_remote_batches, log_end_position};
 pub use self::watcher::Watcher;

@@ -1,10 +1,10 @@
 //! Observes the changes of the local replicas.
 
-use broker_core::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
 use broker_core::produce::WaitOutcome;
 use broker_core::replica::{Effect, IsrProposal, Replica, Role};
 use broker_storage::LocalPartition;
 use broker_storage::observer::{Change, PartitionObserver};
+use coordinators::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
 use host::SimDisk;
 use ids::{Offset, PartitionId};
 use partition_log::{AppendInfo, AppendOutcome, Log, OpenReport, TopicPartition};

@@ -2,9 +2,9 @@
 
 use std::ops::Range;
 
-use broker::metrics::LockChange;
-use broker_core::group::MemberId;
-use broker_core::share::{AcknowledgeType, Acknowledgement};
+use broker_node::metrics::LockChange;
+use coordinators::group::MemberId;
+use coordinators::share::{AcknowledgeType, Acknowledgement};
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex};
 use wire::batch::Batch;
 

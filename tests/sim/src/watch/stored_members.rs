@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::coordinator;
-use broker_core::group::{ConsumerRecord, GroupType, MemberId, Record, StreamsRecord};
+use coordinators::coordinator;
+use coordinators::group::{ConsumerRecord, GroupType, MemberId, Record, StreamsRecord};
 
 use crate::message::CONSUMER_GROUP;
 

@@ -1,6 +1,6 @@
 //! Observes the leaders of remote logs, and the deletions from tiered and diskless replicas.
 
-use broker::node::Node;
+use broker_node::node::Node;
 use broker_storage::lane::Lane;
 use broker_storage::partition_handle::PartitionHandle;
 use ids::{Offset, PartitionId};

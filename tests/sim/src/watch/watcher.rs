@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use broker::node::Node;
+use broker_node::node::Node;
 use ids::{IncarnationId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;

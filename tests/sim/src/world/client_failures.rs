@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use broker_core::coordinator::{CoordinatorType, coordinator_partition};
 use broker_core::fetch::IsolationLevel;
-use broker_core::group::{Refusal, Reply};
+use coordinators::coordinator::{CoordinatorType, coordinator_partition};
+use coordinators::group::{Refusal, Reply};
 use ids::{Offset, PartitionId};
 use metadata::image::Image;
 

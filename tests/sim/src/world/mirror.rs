@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use config::Secret;
 use controller_core::command::Command;
 use ids::{LeaderEpoch, Offset, PartitionId};
-use metadata::config::Secret;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::mirror::{

@@ -1,6 +1,6 @@
 //! The workers of the share group: their creation, their crashes and their final checks.
 
-use broker::share::dead_letters::is_dead_letter_topic;
+use broker_services::share::dead_letters::is_dead_letter_topic;
 use ids::{BrokerId, PartitionId};
 use metadata::feature::SHARE_VERSION;
 use metadata::image::Image;

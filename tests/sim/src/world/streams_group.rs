@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use broker_core::group::{InternalTopic, Subtopology, TaskRole, Topology};
+use coordinators::group::{InternalTopic, Subtopology, TaskRole, Topology};
 use ids::BrokerId;
 use metadata::feature::STREAMS_VERSION;
 use metadata::image::Image;

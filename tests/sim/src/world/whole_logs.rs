@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
-use broker_core::share::LogBatches;
 use bytes::Bytes;
+use coordinators::share::LogBatches;
 use ids::{Offset, PartitionId};
 use partition_log::{BatchBuffer, FirstBatch, Log};
 use remote_log::format::{SegmentEntry, SegmentIndex};

@@ -141,7 +141,7 @@ pub fn restarts_from_snapshots(rounds: u32) -> Result<String> {
                 "controller {id} went back"
             );
             let own = crate::quorum::image(&cluster.address(*id)?)?;
-            let own = metadata::history::values(&own, &"/topics".parse()?).into_iter();
+            let own = metadata_history::history::values(&own, &"/topics".parse()?).into_iter();
             let own: String = own.map(|(path, value)| format!("{path} = {value}\n")).collect();
             ensure!(own == before, "controller {id} has other topics in round {round}");
         }

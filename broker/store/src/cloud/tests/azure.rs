@@ -1,6 +1,6 @@
 //! Azure Blob Storage.
 
-use metadata::config::{AzureCredentials, AzureLocation, Secret};
+use config::{AzureCredentials, AzureLocation, Secret};
 
 use super::{Recorder, error_body};
 use crate::StoreError;

@@ -1,6 +1,6 @@
 //! Google Cloud Storage.
 
-use metadata::config::{GcsCredentials, GcsLocation, Secret};
+use config::{GcsCredentials, GcsLocation, Secret};
 
 use super::{Recorder, error_body};
 use crate::StoreError;

@@ -1,8 +1,6 @@
 //! Amazon S3, and what all providers share.
 
-use metadata::config::{
-    S3Addressing, S3Checksum, S3Credentials, S3Encryption, S3Location, S3Options, Secret,
-};
+use config::{S3Addressing, S3Checksum, S3Credentials, S3Encryption, S3Location, S3Options, Secret};
 use object_store::client::{HttpRequest, HttpRequestBody};
 use proptest::prelude::*;
 

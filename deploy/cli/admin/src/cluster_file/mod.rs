@@ -29,7 +29,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{self, Style, eprint, print, print_json};
-use metadata::config::Secret;
+use config::Secret;
 use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC};
 use metadata::tiering::{INTERNAL_TOPICS, is_enabled};

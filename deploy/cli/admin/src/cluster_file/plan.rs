@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cli_client::quotas::{Limits, entity_text};
 use cli_client::users::Credentials;
 use cli_io::terminal::table::pluralize;
-use metadata::config::{Scope, catalogue};
+use config::{Scope, catalogue};
 use metadata::diskless::DISKLESS_ENABLE;
 use metadata::security::{Acl, ITERATIONS_MIN, QuotaEntity, QuotaKey, Rate, ScramMechanism};
 use metadata::tiering::is_enabled;

@@ -3,9 +3,9 @@
 use cli_client::client::Client;
 use cli_client::policies::{describe, evaluate};
 use cli_io::error::CliError;
-use metadata::config::{Scope, catalogue};
+use config::policy_checker::{PolicyChecker, validate};
+use config::{Scope, catalogue};
 use metadata::diskless::DISKLESS_ENABLE;
-use metadata::policy_checker::{PolicyChecker, validate};
 use metadata::tiering::is_enabled;
 use metadata::topic_policy::{Bounds, ConfigLimit, Policy};
 

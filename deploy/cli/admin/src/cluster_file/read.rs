@@ -6,7 +6,7 @@ use cli_client::quotas::Limits;
 use cli_client::schemas::Reference;
 use cli_client::users::Credentials;
 use cli_io::quantity::{Unit, parse_integer};
-use metadata::config::{Scope, ValueType, catalogue};
+use config::{Scope, ValueType, catalogue};
 use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, QuotaEntity, QuotaKey};
 
 use super::fields::{Fields, comma_list, integer, parse_boolean};

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use cli_client::options::{parse_config_entry, parse_key_value};
-use metadata::config::decides_deletion;
+use config::decides_deletion;
 
 /// Configuration changes.
 #[derive(Debug, Default, Args)]

@@ -5,10 +5,10 @@ use std::path::Path;
 use cli_io::config_files::{local_sources, read_argument};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint, print, print_json};
-use host::PathKind;
-use metadata::config::{
+use config::{
     AuditDestination, BrokerSettings, ConfigError, ControllerSettings, NodeConfig, Role, startup_warnings,
 };
+use host::PathKind;
 use sasl::SaslServer;
 use serde_json::json;
 use tls::Tls;

@@ -7,7 +7,7 @@ use cli_client::errors::check_error;
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
-use metadata::config::{ConfigLayers, ConfigSource, NodeConfig, NodeId, Role, TopicSettings, catalogue};
+use config::{ConfigLayers, ConfigSource, NodeConfig, NodeId, Role, TopicSettings, catalogue};
 use serde::Serialize;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::DescribeConfigsResource;

@@ -7,8 +7,8 @@ use cli_io::config_files::{local_sources, read_argument};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, eprint, print, print_json, shell_quote};
+use config::{ImportStatus, ImportedConfig, InitialTopic, import_kafka_config};
 use host::{Disk as _, OsDisk, PathKind};
-use metadata::config::{ImportStatus, ImportedConfig, InitialTopic, import_kafka_config};
 use serde_json::json;
 
 use super::env_file;

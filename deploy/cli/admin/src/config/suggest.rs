@@ -1,7 +1,7 @@
 //! Suggests the intended key for a misspelled one.
 
 use cli_io::error::CliError;
-use metadata::config::{Scope, catalogue};
+use config::{Scope, catalogue};
 
 use super::target::ConfigTarget;
 

@@ -5,7 +5,7 @@ use std::fmt;
 
 use cli_client::client::Client;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
-use metadata::config::{Key, KeyState, Scope, catalogue};
+use config::{Key, KeyState, Scope, catalogue};
 use wire::ErrorCode;
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResult};

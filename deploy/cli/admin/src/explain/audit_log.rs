@@ -1,7 +1,7 @@
 //! Adds to an explanation why a broker cannot write its audit log.
 
 use cli_client::describe::BrokerView;
-use metadata::explain::{Explanation, Finding, Health};
+use metadata_history::explain::{Explanation, Finding, Health};
 
 const REMEDY: &str = "remove the cause; the events wait in memory until audit.log.queue.bytes is used up";
 

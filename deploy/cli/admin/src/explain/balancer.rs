@@ -1,7 +1,7 @@
 //! Explains the balancer, and adds its work to the explanations of other resources.
 
 use cli_client::quorum_status::{BalancerView, MoveView, QuorumView};
-use metadata::explain::{Explanation, Health};
+use metadata_history::explain::{Explanation, Health};
 
 use super::group::finding;
 use super::tiering::Subject;

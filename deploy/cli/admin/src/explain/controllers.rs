@@ -4,8 +4,8 @@ use cli_client::describe::BrokerView;
 use cli_client::quorum_status::{QuorumView, controller_remedy};
 use cli_io::terminal::table::pluralize;
 use ids::BrokerId;
-use metadata::explain::{Explanation, Finding, Health};
 use metadata::image::Image;
+use metadata_history::explain::{Explanation, Finding, Health};
 
 /// The maximum number of brokers whose problems are listed. They usually have the same one.
 const LISTED_MAX: usize = 3;

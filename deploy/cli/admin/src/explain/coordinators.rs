@@ -3,8 +3,8 @@
 use cli_client::coordinator::{OFFSETS_TOPIC, partition_for};
 use cli_client::describe::{BrokerView, CoordinatorProblem};
 use cli_client::options::parse_partition;
-use metadata::explain::{Explanation, Finding, Health};
 use metadata::image::Image;
+use metadata_history::explain::{Explanation, Finding, Health};
 
 use super::tiering::Subject;
 

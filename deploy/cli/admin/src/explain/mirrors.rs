@@ -1,8 +1,8 @@
 //! Adds the mirror of a topic to an explanation, and the problems of mirrors. Only the brokers know most of them.
 
 use cli_client::describe::{BrokerView, MirrorProblem};
-use metadata::explain::{Explanation, Finding, Health};
 use metadata::image::Image;
+use metadata_history::explain::{Explanation, Finding, Health};
 
 use super::tiering::Subject;
 

@@ -24,13 +24,12 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::origin::OriginView;
 use cli_io::terminal::{Style, eprint, print, print_json};
+use group::GroupReport;
 use ids::{BrokerId, PartitionIndex};
-use metadata::explain::{self, EventIndex, Explanation, Finding, Health};
 use metadata::feature::parse_level;
 use metadata::image::Image;
+use metadata_history::explain::{self, EventIndex, Explanation, Finding, Health};
 use serde::Serialize;
-
-use group::GroupReport;
 use tiering::Subject;
 
 /// The kinds that need a name.

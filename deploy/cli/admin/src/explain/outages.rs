@@ -4,9 +4,9 @@ use cli_client::coordinator::{OFFSETS_TOPIC, partition_for};
 use cli_client::describe::BrokerView;
 use cli_client::outages::OutageView;
 use ids::{BrokerId, PartitionId};
-use metadata::explain::{Explanation, Finding, Health};
 use metadata::image::Image;
 use metadata::loss::LossScope;
+use metadata_history::explain::{Explanation, Finding, Health};
 
 use super::tiering::Subject;
 use crate::loss;

@@ -1,7 +1,7 @@
 //! Shortens the controller's reason for a change, which has a clause for each unclean election of that change.
 
 use cli_client::options::parse_partition;
-use metadata::explain::{Explanation, Finding};
+use metadata_history::explain::{Explanation, Finding};
 
 /// Returns the text of a finding, without the clauses of its reason that `keep` rejects.
 pub fn filtered_text(finding: &Finding, keep: impl Fn(&str) -> bool) -> String {

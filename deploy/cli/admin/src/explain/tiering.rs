@@ -3,8 +3,8 @@
 use cli_client::describe::{BrokerView, TieringProblem};
 use cli_client::options::parse_partition;
 use ids::BrokerId;
-use metadata::explain::{Explanation, Finding, Health};
 use metadata::image::Image;
+use metadata_history::explain::{Explanation, Finding, Health};
 
 const LISTED_MAX: usize = 5;
 

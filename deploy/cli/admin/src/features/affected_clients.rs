@@ -2,7 +2,7 @@
 
 use cli_client::connected_clients::{ClientIdentity, ConnectedClient};
 use metadata::feature::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION, TRANSACTION_VERSION};
-use metadata::what_if::UpgradePreview;
+use metadata_history::what_if::UpgradePreview;
 use serde::Serialize;
 use wire::ApiKey;
 

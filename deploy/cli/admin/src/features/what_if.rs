@@ -9,7 +9,7 @@ use cli_client::options::ControllerArgs;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint, print, print_json};
 use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel, format_level};
-use metadata::what_if::UpgradePreview;
+use metadata_history::what_if::UpgradePreview;
 use serde_json::{Value, json};
 
 use super::affected_clients::{self, affected, is_visible_to_clients};

@@ -2,7 +2,7 @@
 //! ahead. Offsets are not affected.
 
 use cli_io::terminal::times::{format_duration, format_time};
-use metadata::history::Step;
+use metadata_history::history::Step;
 
 /// Clocks of different machines may differ by this much without a warning.
 const SKEW_MAX_MS: i64 = 2_000;

@@ -16,14 +16,13 @@ use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::origin::OriginView;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{self, Style, eprint, print, print_json};
+use clock_jumps::ClockJumps;
 use host::{Clock as _, OsClock};
 use metadata::delta::Delta;
-use metadata::history::{self, Blame, Change, Origin, Path, Step};
 use metadata::image::Image;
-use serde_json::{Value, json};
-
-use clock_jumps::ClockJumps;
+use metadata_history::history::{self, Blame, Change, Origin, Path, Step};
 use point::{HistoryPoint, HistorySeek};
+use serde_json::{Value, json};
 
 const RECONNECT_BACKOFF: std::time::Duration = std::time::Duration::from_millis(500);
 

@@ -5,8 +5,8 @@ use std::fmt;
 use cli_io::error::CliError;
 use cli_io::parse::parse_timestamp;
 use cli_io::terminal::times::format_time;
-use metadata::history::Step;
 use metadata::image::Image;
+use metadata_history::history::Step;
 
 /// A point in the metadata history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -24,9 +24,7 @@ pub(super) fn new_settings(args: &SettingsArgs) -> Result<MirrorSettings, CliErr
         client: args.source.client_keys()?,
         ..MirrorSettings::default()
     });
-    settings
-        .validate()
-        .map_err(|reason| CliError::Usage(vec![reason]))?;
+    config::validate_mirror(&settings).map_err(|reason| CliError::Usage(vec![reason]))?;
     Ok(settings)
 }
 

@@ -5,7 +5,7 @@ use cli_client::mirrors::{self, MirrorView};
 use cli_client::{Cluster, acls, permissions};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print_dry_run};
-use metadata::config::Secret;
+use config::Secret;
 use metadata::mirror::{MirrorAction, MirrorSettings, MirrorState};
 use metadata::security::{AclFilter, Operation};
 
@@ -112,11 +112,10 @@ fn check_change(view: &MirrorView, action: &MirrorAction) -> Result<String, Stri
         MirrorAction::Update(settings) => {
             // The address alone replaces the source's settings, which are incomplete without their secrets.
             let client = [("bootstrap.servers".to_owned(), Secret::new(view.source.clone()))].into();
-            MirrorSettings {
+            config::validate_mirror(&MirrorSettings {
                 client,
                 ..settings.clone()
-            }
-            .validate()?;
+            })?;
             Ok(format!("alter mirror {name}"))
         }
         MirrorAction::SetState(MirrorState::Paused) => Ok(format!("pause mirror {name}")),

@@ -10,7 +10,7 @@ use cli_client::options::config_from_file;
 use cli_io::config_files::local_sources;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
-use metadata::config::{ClientSettings, JaasConfig, KerberosKeys, Secret, embed_keytab};
+use config::{ClientSettings, JaasConfig, KerberosKeys, Secret, embed_keytab};
 
 use super::args::SourceArgs;
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cli_client::client::Client;
 use cli_client::errors::{check_error, check_write_error};
 use cli_io::error::CliError;
-use metadata::config::ConfigSource;
+use config::ConfigSource;
 use wire::ErrorCode;
 use wire::messages::describe_configs::DescribeConfigsResource;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};

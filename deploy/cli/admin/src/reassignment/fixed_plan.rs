@@ -7,7 +7,7 @@ use cli_client::policies;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, eprint, print, print_json};
-use metadata::policy_checker::PolicyChecker;
+use config::policy_checker::PolicyChecker;
 
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::executor::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};

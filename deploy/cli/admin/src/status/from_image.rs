@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use cli_client::describe::{BrokerView, PartitionView, TopicView};
+use config::format_host_port;
 use ids::{BrokerId, PartitionIndex};
-use metadata::config::format_host_port;
 use metadata::feature::MIN_ISR_CONFIG;
 use metadata::image::{Image, Partition, Topic};
 use metadata::record::ConfigResource;

@@ -259,7 +259,7 @@ fn incompatible(behaviour: &str) -> Box<dyn Error + Send + Sync> {
 
 #[cfg(test)]
 mod tests {
-    use metadata::config::StoreLocation;
+    use config::StoreLocation;
 
     use super::*;
 

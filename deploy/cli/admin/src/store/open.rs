@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use cli_io::error::CliError;
 use cli_io::node::load_config;
-use metadata::config::{NodeConfig, ObjectStoreSettings, StoreLocation};
+use config::{NodeConfig, ObjectStoreSettings, StoreLocation};
 use store::Store;
 
 /// Adds the keys that every node needs to the text of a file that lacks them, so that the store's keys alone are enough.

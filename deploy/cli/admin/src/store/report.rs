@@ -5,7 +5,7 @@ use std::fmt::Display;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, eprint, print, print_json};
-use metadata::config::StoreLocation;
+use config::StoreLocation;
 use serde::Serialize;
 use serde_json::json;
 

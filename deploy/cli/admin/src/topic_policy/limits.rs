@@ -1,7 +1,7 @@
 //! Parses the limits of a policy, on the command line and in a cluster file.
 
 use cli_io::quantity::{Unit, parse_integer};
-use metadata::config::{Scope, ValueType, catalogue};
+use config::{Scope, ValueType, catalogue};
 use metadata::topic_policy::{Bounds, ConfigLimit};
 
 /// Parses `MIN..MAX`, `MIN..`, `..MAX` or an exact number.

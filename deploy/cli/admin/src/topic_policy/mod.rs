@@ -12,7 +12,7 @@ use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, print, print_dry_run, print_json};
-use metadata::policy_checker::validate;
+use config::policy_checker::validate;
 use metadata::principal::Principal;
 use metadata::topic_policy::{Bounds, ConfigLimit, Policy};
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@ use cli_client::Cluster;
 use cli_client::connection_config::ConnectionConfig;
 use cli_io::address::Address;
 use cli_io::terminal::table::table;
-use metadata::config::split_host_port;
+use config::split_host_port;
 use serde_json::{Value, json};
 use wire::messages::DescribeConfigsRequest;
 use wire::messages::describe_configs::DescribeConfigsResource;

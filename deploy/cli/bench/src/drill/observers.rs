@@ -7,7 +7,7 @@ use cli_client::controllers;
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
 use cli_client::quorum::Quorum;
 use ids::BrokerId;
-use metadata::history::Step as Change;
+use metadata_history::history::Step as Change;
 use millrace_proto::v1::StatusReply;
 use parking_lot::Mutex;
 use task::OwnedTask;

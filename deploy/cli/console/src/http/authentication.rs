@@ -9,7 +9,7 @@ use axum::http::request::Parts;
 use axum::http::{Method, StatusCode, header::SET_COOKIE};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use cli_io::error::{CliError, ClientError};
-use metadata::config::{SaslMechanism, Secret};
+use config::{SaslMechanism, Secret};
 use subtle::ConstantTimeEq as _;
 use tokio::sync::Semaphore;
 

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use cli_io::terminal::table::pluralize;
 use ids::BrokerId;
-use metadata::history::{Origin, Step};
 use metadata::image::Broker;
+use metadata_history::history::{Origin, Step};
 use millrace_proto::v1::StatusReply;
 
 const FAILOVERS_MAX: usize = 50;

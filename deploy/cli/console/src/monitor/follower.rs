@@ -13,7 +13,7 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use futures::future::join_all;
 use host::{Clock as _, OsClock};
-use metadata::history::Step;
+use metadata_history::history::Step;
 use tokio::time::{sleep, timeout};
 
 use super::failovers::Failovers;

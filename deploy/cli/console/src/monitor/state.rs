@@ -15,11 +15,11 @@ use cli_client::quotas::Limits;
 use cli_client::sizes::TopicSizes;
 use cli_client::users::Credentials;
 use cli_io::address::Address;
-use metadata::explain::EventIndex;
-use metadata::history::Step;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use metadata::security::{Acls, Authorizer, QuotaEntity};
+use metadata_history::explain::EventIndex;
+use metadata_history::history::Step;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 

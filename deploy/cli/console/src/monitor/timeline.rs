@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use metadata::delta::Delta;
-use metadata::history::Step;
+use metadata_history::history::Step;
 
 /// The budget for all steps. Their images share whatever the steps have not changed, so the sizes are estimates.
 const BYTES_MAX: usize = 24 << 20;

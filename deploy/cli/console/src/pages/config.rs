@@ -6,10 +6,10 @@ use cli_admin::config::get::{self, ConfigEntryView};
 use cli_admin::config::target::ConfigTarget;
 use cli_client::Cluster;
 use cli_io::terminal::origin::OriginView;
-use metadata::config::{Scope, catalogue};
-use metadata::history::Origin;
+use config::{Scope, catalogue};
 use metadata::record::ConfigResource;
 use metadata::security::{Operation, ResourceType};
+use metadata_history::history::Origin;
 
 use super::findings::origin_link;
 use super::topic::{topic_page, visible_topic};
@@ -186,7 +186,7 @@ fn overrides_in_metadata(view: &ClusterView<'_>, target: &ConfigTarget) -> Vec<M
         .into_iter()
         .flat_map(|values| values.iter());
     let rows = values.map(|(key, value)| {
-        let value = if metadata::config::is_secret(&resource, key) {
+        let value = if config::is_secret(&resource, key) {
             "(secret)"
         } else {
             value

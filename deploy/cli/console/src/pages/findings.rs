@@ -1,8 +1,8 @@
 //! Renders explanations, and the notices about what the console cannot know at the moment.
 
 use cli_admin::explain::reasons;
-use metadata::explain::{Explanation, Finding};
-use metadata::history::Origin;
+use metadata_history::explain::{Explanation, Finding};
+use metadata_history::history::Origin;
 
 use crate::access::Access;
 use crate::monitor::series::Series;

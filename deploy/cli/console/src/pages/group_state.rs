@@ -7,7 +7,7 @@ use cli_client::end_offsets::TopicPartition;
 use cli_client::groups::GroupDescription;
 use cli_client::streams_groups;
 use cli_io::terminal::times::format_duration;
-use metadata::explain::{Explanation, Health};
+use metadata_history::explain::{Explanation, Health};
 
 use super::lag::visible_partitions;
 use super::transactions;

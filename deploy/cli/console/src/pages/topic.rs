@@ -8,7 +8,7 @@ use cli_admin::explain::{mirrors, reasons};
 use cli_client::describe::{PartitionView, TopicView};
 use cli_client::slow_producers;
 use cli_io::terminal::table::{format_bytes, format_ids};
-use metadata::explain::{self, Health};
+use metadata_history::explain::{self, Health};
 
 use super::findings::{diagnosis, freshness, points};
 use super::lag::{GroupLag, group_row, group_table, visible_groups};

@@ -1,6 +1,6 @@
 //! Formats who made a metadata change, from where and when.
 
-use metadata::history::Origin;
+use metadata_history::history::Origin;
 use serde::Serialize;
 
 use super::escape::escape_control;

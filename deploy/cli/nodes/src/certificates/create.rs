@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use cli_io::error::CliError;
 use cli_io::terminal::Style;
+use config::Role;
 use host::{Clock as _, OsClock};
-use metadata::config::Role;
 
 use super::args::CreateCertificatesArgs;
 use super::output::{CommandOutput, join_names};

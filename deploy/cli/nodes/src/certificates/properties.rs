@@ -5,8 +5,8 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
+use config::Role;
 use ids::properties::render_property;
-use metadata::config::Role;
 
 use super::subject::Subject;
 
@@ -97,8 +97,9 @@ pub fn render_file(subject: &Subject, install_dir: &Path, nodes: &[Subject]) -> 
 
 #[cfg(test)]
 mod tests {
+    use config::{BrokerSettings, ClientAuth, ControllerSettings, NodeConfig, Store, StoreType};
+
     use super::*;
-    use metadata::config::{BrokerSettings, ClientAuth, ControllerSettings, NodeConfig, Store, StoreType};
 
     fn test_subjects() -> [Subject; 3] {
         ["broker-1", "controller-101", "orders"].map(|name| name.parse().unwrap())

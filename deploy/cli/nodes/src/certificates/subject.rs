@@ -5,7 +5,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use metadata::config::{NodeId, Role};
+use config::{NodeId, Role};
 use metadata::principal::Principal;
 
 /// The maximum length of a common name.

@@ -8,12 +8,12 @@ use cli_io::config_files::{local_sources, read_argument};
 use cli_io::error::CliError;
 use cli_io::node::load_config;
 use cli_io::terminal::eprint;
-use host::{Disk as _, OsDisk};
-use ids::properties::render_property;
-use metadata::config::{
+use config::{
     BrokerSettings, ConfigError, Container, ControllerSettings, ImportStatus, ImportedConfig, InitialTopic,
     Role, import_for_container,
 };
+use host::{Disk as _, OsDisk};
+use ids::properties::render_property;
 
 use super::data_dirs::{self, Mounts};
 use super::pending_format::PendingFormat;

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
+use config::Role;
 use host::{Disk as _, OsDisk};
-use metadata::config::Role;
 
 /// The default log directories of the images, each after the top directory at which its volume may be mounted.
 const DEFAULT_DIRS: [(&str, &str); 4] = [

@@ -11,7 +11,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cli_io::error::CliError;
-use metadata::config::{ClientSettings, format_host_port};
+use config::{ClientSettings, format_host_port};
 use net::http::{self, Method, Request, StatusCode};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;

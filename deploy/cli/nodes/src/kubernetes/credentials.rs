@@ -51,7 +51,7 @@ pub fn jaas_config(user: &str, password: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use metadata::config::{ControllerSettings, InitialSecret, NodeConfig};
+    use config::{ControllerSettings, InitialSecret, NodeConfig};
 
     use super::*;
 

@@ -11,7 +11,7 @@ use cli_client::options::BootstrapArgs;
 use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print, print_json};
-use metadata::config::{ConfigErrorKind, NodeConfig};
+use config::{ConfigErrorKind, NodeConfig};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 

@@ -11,9 +11,9 @@ use clap::Args;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::progress::WaitReporter;
+use config::format_host_port;
 use host::replace_private_file;
 use ids::properties::render_property;
-use metadata::config::format_host_port;
 
 use super::addresses::{host_of, node_of, parse_pod_name, port_of, replicas_of};
 use super::api::{KubeApi, secret_entry};

@@ -8,7 +8,7 @@ use cli_client::users;
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
-use metadata::config::Secret;
+use config::Secret;
 use metadata::security::{ITERATIONS_MIN, ScramMechanism};
 use serde_json::Value;
 

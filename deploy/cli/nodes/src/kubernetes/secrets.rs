@@ -10,8 +10,8 @@ use clap::Args;
 use cli_io::address::Address;
 use cli_io::parse::parse_validity;
 use cli_io::terminal::eprint;
+use config::{Role, Secret};
 use host::{Entropy as _, OsEntropy, WallMs};
-use metadata::config::{Role, Secret};
 use serde_json::{Value, json};
 
 use super::addresses::host_of;

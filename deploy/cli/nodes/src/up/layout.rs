@@ -19,9 +19,9 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::table::{format_ids, pluralize};
+use config::ConfigWarning;
 use host::{Disk, Entropy, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
 use ids::properties::{parse_properties, render_property};
-use metadata::config::ConfigWarning;
 
 use super::args::{UP_LOCK_FILE, UpArgs};
 use super::foreign_nodes::{self, ForeignNode};
@@ -432,8 +432,9 @@ impl Binaries {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use host::SeededEntropy;
+
+    use super::*;
 
     fn args(controllers: u8) -> UpArgs {
         UpArgs {

@@ -20,6 +20,7 @@ mod user;
 
 use std::time::Duration;
 
+use args::UpArgs;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe;
@@ -28,9 +29,7 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::{self, Style, eprint, print, shell_quote};
-use metadata::config::StoreLocation;
-
-use args::UpArgs;
+use config::StoreLocation;
 use layout::Layout;
 use nodes::{NodeExit, Supervisor};
 use plan::{ClusterPlan, Role};

@@ -2,8 +2,8 @@
 //!
 //! This module must not read or write a file.
 
+use config::Secret;
 use host::Entropy;
-use metadata::config::Secret;
 
 /// The name of the password user.
 pub const USER_NAME: &str = "alice";

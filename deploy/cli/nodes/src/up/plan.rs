@@ -7,11 +7,11 @@ use cli_io::address::Address;
 use cli_io::config_files::local_sources;
 use cli_io::terminal::shell_quote;
 use cli_io::terminal::table::pluralize;
-use ids::properties::render_property;
-use metadata::config::{
+use config::{
     BrokerSettings, ConfigError, ConfigWarning, ControllerSettings, NodeConfig, NodeId, Secret, env_var_name,
     is_env_var_set,
 };
+use ids::properties::render_property;
 
 use super::args::UpArgs;
 use super::password::{self, INITIAL_CREDENTIALS};
@@ -118,8 +118,8 @@ impl Node {
     /// Returns the subject of the node's certificate.
     pub fn subject(&self) -> Subject {
         let role = match self.role {
-            Role::Controller => metadata::config::Role::Controller,
-            Role::Broker => metadata::config::Role::Broker,
+            Role::Controller => config::Role::Controller,
+            Role::Broker => config::Role::Broker,
         };
         Subject::node(role, NodeId(self.id))
     }

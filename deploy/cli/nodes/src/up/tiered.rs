@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use cli_io::terminal::shell_quote;
-use metadata::config::{StoreLocation, env_var_name, is_env_var_set};
+use config::{StoreLocation, env_var_name, is_env_var_set};
 
 /// The store's folder in the cluster directory.
 pub const STORE_DIR: &str = "object-store";

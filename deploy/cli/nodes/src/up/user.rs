@@ -11,9 +11,9 @@ use cli_client::client::Client;
 use cli_client::options::config_from_file;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_io::error::CliError;
+use config::{ClientSettings, SaslCredentials, Secret};
 use host::{Disk as _, Entropy, OsDisk, replace_private_file};
 use ids::properties::{parse_properties, render_property};
-use metadata::config::{ClientSettings, SaslCredentials, Secret};
 
 use super::password::{INITIAL_CREDENTIALS, MECHANISM, USER_NAME, generate, parse_initial_credentials};
 use super::plan::{ClusterPlan, OPERATOR, Role};
@@ -126,10 +126,12 @@ pub async fn verify_authentication(plan: &ClusterPlan) -> Result<(), CliError> {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
+    use host::{SeededEntropy, replace_file};
+
     use super::*;
     use crate::up::plan::test_plan as plan;
-    use host::{SeededEntropy, replace_file};
-    use std::path::Path;
 
     /// Returns the password after a start with this seed.
     fn start(dir: &Path, seed: u64) -> Secret {

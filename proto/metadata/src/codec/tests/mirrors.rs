@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::*;
-use crate::config::Secret;
 use crate::mirror::{
     Mirror, MirrorChange, MirrorSettings, MirrorState, Recopy, RecordedPromotion, StopCause,
 };
+use crate::secret::Secret;
 
 pub(super) fn records() -> Vec<(Record, &'static str)> {
     let settings = MirrorSettings {

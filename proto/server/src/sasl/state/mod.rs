@@ -11,7 +11,7 @@ mod session;
 #[cfg(test)]
 mod tests;
 
-use metadata::config::SaslMechanism;
+use config::SaslMechanism;
 
 pub use self::session::{SaslSession, SessionDecision, session_lifetime};
 

@@ -4,8 +4,7 @@
 
 use std::time::Duration;
 
-use metadata::config::SaslMechanism;
-
+use config::SaslMechanism;
 use ids::Moment;
 
 /// The minimum time between re-authentications on one connection. They cost more than most requests.

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use metadata::config::SaslMechanism::{self, Plain, Scram};
+use config::SaslMechanism::{self, Plain, Scram};
+use ids::Moment;
 use metadata::security::ScramMechanism;
 use proptest::prelude::*;
 
 use super::*;
-use ids::Moment;
 
 const SCRAM: SaslMechanism = Scram(ScramMechanism::Sha256);
 

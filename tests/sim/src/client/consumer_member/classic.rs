@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use broker_core::group::{
+use bytes::Bytes;
+use coordinators::group::{
     self, GroupHeartbeat, JoinCapabilities, JoinGroup, JoinGroupError, JoinedMember, LeaveGroup, MemberId,
     Partitions, Refusal, Reply, Request, SyncGroup,
 };
-use bytes::Bytes;
 
 use super::state::{MemberState, Phase, Protocol, ProtocolMix};
 use crate::client::member::{HEARTBEAT_INTERVAL, REBALANCE_TIMEOUT_MS};

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use broker_core::group::{ClientInfo, Generation, InstanceId, MemberId, Partitions, Refusal};
-use broker_core::shard::WriteError;
 use bytes::Bytes;
+use coordinators::group::{ClientInfo, Generation, InstanceId, MemberId, Partitions, Refusal};
+use coordinators::shard::WriteError;
 
 use crate::client::coordinator_connection::CoordinatorConnection;
 use crate::node::Output;

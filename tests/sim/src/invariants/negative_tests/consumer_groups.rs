@@ -1,6 +1,6 @@
 //! Synthetic histories of a consumer group with one partition that the invariants must reject.
 
-use broker_core::group::Partitions;
+use ::coordinators::group::Partitions;
 
 use super::*;
 

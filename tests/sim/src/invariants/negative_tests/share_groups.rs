@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use broker_core::share::AcknowledgeType;
+use ::coordinators::share::AcknowledgeType;
 
 use super::*;
 use crate::share_event::{Records, ShareEvent};

@@ -1,6 +1,6 @@
 //! Synthetic histories of a streams group with one task that the invariants must reject.
 
-use broker_core::group::task_ids;
+use ::coordinators::group::task_ids;
 
 use super::*;
 use crate::streams_event::StreamsEvent::{self, Assigned, Loaded, Running, Stored};

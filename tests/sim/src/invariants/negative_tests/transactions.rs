@@ -1,6 +1,6 @@
 //! Synthetic histories of transactions and their readers that the invariants must reject.
 
-use broker_core::transaction::TxnResult;
+use coordinators::transaction::TxnResult;
 
 use super::rejected_by;
 use crate::observation::{Observation, TransactionName, TransactionPart};

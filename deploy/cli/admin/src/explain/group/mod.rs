@@ -9,6 +9,7 @@ mod tests;
 
 use std::time::Duration;
 
+use causes::RebalanceCause;
 use cli_client::Cluster;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::groups::{self, GroupDescription};
@@ -16,12 +17,10 @@ use cli_client::share_groups::{self, SharePartition};
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::shell_operand;
-use metadata::explain::{Explanation, Finding, Health};
+use metadata_history::explain::{Explanation, Finding, Health};
 use serde::Serialize;
-use wire::messages::share_group_describe::DescribedGroup;
-
-use causes::RebalanceCause;
 pub use share::is_stalled;
+use wire::messages::share_group_describe::DescribedGroup;
 
 /// Timeout for describing a group.
 const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,14 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cli_io::terminal::escape_control;
 use cli_io::terminal::table::{format_ids, pluralize, table};
+use config::is_secret;
 use controller_core::rollback::admission::{followed_lost_history, has_diverged};
 use controller_core::rollback::adoption::{may_have_unlisted_topics, newest_lost_image};
 use ids::{BrokerId, PartitionIndex, TopicId};
-use metadata::config::is_secret;
-use metadata::history::{Change, Path, Step};
 use metadata::image::Image;
 use metadata::inventory::Inventory;
 use metadata::record::ConfigResource;
+use metadata_history::history::{Change, Path, Step};
 use serde::Serialize;
 
 /// The maximum number of changes in the text output.

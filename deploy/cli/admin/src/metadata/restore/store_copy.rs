@@ -78,8 +78,8 @@ async fn list_copies_and_wals(store: &Store) -> Result<BTreeSet<String>, CliErro
 
 #[cfg(test)]
 mod tests {
+    use config::StoreLocation;
     use ids::{MetadataOffset, Uuid};
-    use metadata::config::StoreLocation;
     use metadata::remote::AttachedStore;
     use remote_log::keys::metadata_copy;
 

@@ -177,5 +177,5 @@ pub fn secret_key(command: &FormCommand) -> Option<&str> {
         .set
         .iter()
         .map(|(key, _)| key.as_str())
-        .find(|key| metadata::config::is_secret(&target.resource(), key))
+        .find(|key| config::is_secret(&target.resource(), key))
 }

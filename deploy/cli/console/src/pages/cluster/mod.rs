@@ -5,6 +5,9 @@ mod consumers;
 mod nodes;
 mod problems;
 
+use metadata_history::explain::Health;
+use problems::Assessment;
+
 use super::findings::{diagnosis, points};
 use super::lag::visible_groups;
 use crate::request::{ClusterView, PageRequest};
@@ -14,8 +17,6 @@ use crate::ui::href::Href;
 use crate::ui::markup::{Markup, Tone, link, muted, or_dash, text};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, banner, columns, loading, notice, stats};
-use metadata::explain::Health;
-use problems::Assessment;
 
 /// Shows the overview.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {

@@ -5,7 +5,7 @@ use cli_admin::explain::group::finding;
 use cli_admin::loss;
 use cli_admin::status::view::StatusView;
 use cli_io::terminal::table::pluralize;
-use metadata::explain::{self, Explanation, Health};
+use metadata_history::explain::{self, Explanation, Health};
 
 use crate::monitor::state::MetadataState;
 use crate::request::ClusterView;

@@ -7,7 +7,9 @@ mod visible;
 use askama::Template;
 use cli_admin::metadata::point::HistoryPoint;
 use cli_io::terminal::origin::OriginView;
-use metadata::history::{Path, Step};
+use metadata_history::history::{Path, Step};
+use tabs::{history_page, path_field, path_param, point_param};
+use visible::{ChangeList, Scope};
 
 use super::findings::freshness;
 use crate::monitor::failovers::Failover;
@@ -20,8 +22,6 @@ use crate::ui::markup::{Link, Markup, Tone, badge, link, text};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
 use crate::ui::panels::{Card, paragraph};
 use crate::ui::table::{Pager, Table};
-use tabs::{history_page, path_field, path_param, point_param};
-use visible::{ChangeList, Scope};
 
 const ENTRIES_PER_PAGE: usize = 30;
 const PARTITIONS_PER_ENTRY: usize = 10;

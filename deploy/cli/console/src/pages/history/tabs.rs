@@ -2,7 +2,7 @@
 
 use cli_admin::metadata::parse_path;
 use cli_admin::metadata::point::HistoryPoint;
-use metadata::history::Path;
+use metadata_history::history::Path;
 
 use crate::request::Params;
 use crate::ui::form::Field;

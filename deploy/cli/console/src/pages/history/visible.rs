@@ -8,9 +8,9 @@ use askama::Template;
 use cli_io::terminal::table::pluralize;
 use ids::{PartitionId, TopicId};
 use metadata::delta::Delta;
-use metadata::history::{self, Change, Path};
 use metadata::image::{Image, Topic};
 use metadata::security::Acls;
+use metadata_history::history::{self, Change, Path};
 
 use crate::access::Access;
 use crate::ui::markup::{self, Markup};

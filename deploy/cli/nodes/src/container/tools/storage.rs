@@ -9,9 +9,9 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::parse::CommaList;
 use cli_io::terminal::print;
+use config::Secret;
 use host::{Entropy as _, OsEntropy, Process};
 use ids::Uuid;
-use metadata::config::Secret;
 use metadata::security::{ITERATIONS_MIN, ScramMechanism};
 
 use super::connection::Connection;

@@ -1,7 +1,7 @@
 //! Tests of the users' Secrets, and of which Secrets may be changed.
 
+use config::ClientSettings;
 use host::WallMs;
-use metadata::config::ClientSettings;
 use serde_json::{Value, json};
 
 use super::{DAY, FakeApi, SECRETS_ARGS, args};

@@ -1,0 +1,109 @@
+//! The configuration with which a partition leader delivers records to one share group.
+
+use std::time::Duration;
+
+use broker_core::fetch::IsolationLevel;
+use config::parse_iso_duration;
+use metadata::feature::SHARE_VERSION;
+use metadata::image::Image;
+use metadata::record::ConfigResource;
+
+use crate::group::GroupId;
+
+/// The `share.version` that has dead-letter topics.
+const DEAD_LETTER_LEVEL: i16 = 2;
+
+/// The values that a broker sets for all groups, and that a group may override.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeliverySettings {
+    /// `share.record.lock.duration.ms`
+    pub lock_duration: Duration,
+    /// `share.delivery.count.limit`
+    pub delivery_count_limit: i16,
+    /// `share.partition.max.record.locks`
+    pub in_flight_max: i64,
+}
+
+impl DeliverySettings {
+    /// Kafka's defaults.
+    pub const DEFAULT: Self = Self {
+        lock_duration: Duration::from_secs(30),
+        delivery_count_limit: 5,
+        in_flight_max: 2_000,
+    };
+}
+
+/// Where a group starts in a partition that it has not read before (H-10).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OffsetReset {
+    Latest,
+    Earliest,
+    /// At the first record that is no older than this.
+    ByDuration(Duration),
+}
+
+/// Where a group's rejected and undeliverable records go (H-14).
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeadLetterConfig {
+    /// `errors.deadletterqueue.topic.name`
+    pub topic: String,
+    /// `errors.deadletterqueue.copy.record.enable`
+    pub copies_records: bool,
+}
+
+/// The configuration of one share group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShareConfig {
+    pub delivery: DeliverySettings,
+    /// `share.auto.offset.reset`
+    pub offset_reset: OffsetReset,
+    /// `share.isolation.level`
+    pub isolation: IsolationLevel,
+    /// `share.renew.acknowledge.enable`
+    pub allows_renew: bool,
+    pub dead_letters: Option<DeadLetterConfig>,
+}
+
+impl ShareConfig {
+    /// Takes each value from the group's configuration, or else from the broker's.
+    #[must_use]
+    pub fn resolve(image: &Image, defaults: DeliverySettings, group: &GroupId) -> Self {
+        let resource = ConfigResource::Group(group.as_str().to_owned());
+        let text = |key| image.config(&resource, key).map(str::trim);
+        let is = |key, value| text(key).is_some_and(|text| text.eq_ignore_ascii_case(value));
+        let number = |key| text(key).and_then(|text| text.parse::<u32>().ok());
+        let dead_letter_topic = text("errors.deadletterqueue.topic.name")
+            .filter(|name| !name.is_empty() && DEAD_LETTER_LEVEL <= image.feature_level(SHARE_VERSION));
+        Self {
+            delivery: DeliverySettings {
+                lock_duration: number("share.record.lock.duration.ms")
+                    .map_or(defaults.lock_duration, |ms| Duration::from_millis(ms.into())),
+                delivery_count_limit: number("share.delivery.count.limit")
+                    .and_then(|limit| limit.try_into().ok())
+                    .unwrap_or(defaults.delivery_count_limit),
+                in_flight_max: number("share.partition.max.record.locks")
+                    .map_or(defaults.in_flight_max, i64::from),
+            },
+            offset_reset: text("share.auto.offset.reset").map_or(OffsetReset::Latest, parse_offset_reset),
+            isolation: if is("share.isolation.level", "read_committed") {
+                IsolationLevel::ReadCommitted
+            } else {
+                IsolationLevel::ReadUncommitted
+            },
+            allows_renew: !is("share.renew.acknowledge.enable", "false"),
+            dead_letters: dead_letter_topic.map(|topic| DeadLetterConfig {
+                topic: topic.to_owned(),
+                copies_records: is("errors.deadletterqueue.copy.record.enable", "true"),
+            }),
+        }
+    }
+}
+
+/// The controller has validated the text.
+fn parse_offset_reset(text: &str) -> OffsetReset {
+    match text.strip_prefix("by_duration:").and_then(parse_iso_duration) {
+        Some(age) => OffsetReset::ByDuration(age),
+        None if text.eq_ignore_ascii_case("earliest") => OffsetReset::Earliest,
+        None => OffsetReset::Latest,
+    }
+}

@@ -1,0 +1,649 @@
+//! One client connection: reads requests and writes responses. [`broker_core::pipeline`] decides when a request starts
+//! and which response is sent next; this module applies those decisions.
+//!
+//! This module must not know an API beyond whether it is Produce, or hold memory while idle.
+
+use std::collections::VecDeque;
+use std::future::pending;
+use std::io;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_core::pipeline::{
+    Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestId, RequestKind, RequestOutcome,
+};
+use broker_node::metrics::{GaugeGuard, RequestTimings, SentResponse};
+use broker_node::net::memory_pool::{Reservation, SMALL_REQUEST_BYTES};
+use broker_node::net::reader::{FrameReader, ReadOutcome};
+use broker_node::net::response::{Response, ResponsePart};
+use broker_node::net::socket::Socket;
+use broker_node::net::writer;
+use broker_node::node::Node;
+use broker_node::node::clients::Registration;
+use broker_node::peers::broker_client;
+use broker_node::quotas::{self, ClientQuotas, QuotaMeter};
+use bytes::Bytes;
+use futures::FutureExt;
+use ids::Moment;
+use net::NodeSecurity;
+use server::sasl::SessionDecision;
+use smallvec::{SmallVec, smallvec};
+use socket2::SockRef;
+use task::SmallFutureSet;
+use tokio::sync::watch;
+use tracing::debug;
+use wire::{ApiKey, Reader, RequestHeader};
+
+use super::authenticator::SaslAuthenticator;
+use super::credentials::has_token_ended;
+use super::idle_timeout::IdleTimer;
+use super::request_timer::{StepReport, TimedStep, charge_cpu_time};
+use super::sasl_transport::UnauthenticatedPeer;
+use crate::request::context::ConnectionContext;
+use crate::request::dispatch::{self, Dispatcher};
+use crate::request::response::{HandlerResult, HandlerState, HandlerStep};
+
+/// The Produce requests that a connection may have in flight if they can wait for the object store. librdkafka sends one for
+/// each partition, and each waits some hundred milliseconds.
+const DISKLESS_REQUESTS_MAX: usize = 512;
+
+/// The interval at which a muted connection checks whether its quota has changed.
+const MUTE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// The amount of work after which a connection yields. Appends run on the connection's own thread, so a client that
+/// never pauses would otherwise starve other tasks, including the fetches that its appends wake.
+const YIELD_AFTER: Duration = Duration::from_micros(500);
+
+/// The reason a connection closed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CloseReason {
+    /// The peer closed the connection or sent invalid data.
+    PeerClosed,
+    /// The peer used TLS on a plaintext listener and was sent an alert.
+    UnexpectedTls,
+    /// The idle timeout expired.
+    Idle,
+    /// This node is stopping.
+    Stopping,
+}
+
+/// A request that was read but has not started.
+struct QueuedRequest {
+    id: RequestId,
+    first_byte: Moment,
+    received_at: Moment,
+    /// `None` if the frame is not a valid request. The connection then closes when this request's turn comes.
+    request: Option<(RequestHeader, Reader)>,
+    /// Held until the response is ready, because the frame's reservation also covers the copies that decoding makes.
+    frame: Option<Bytes>,
+    meter: QuotaMeter,
+    /// Counts the request in the queue size gauge.
+    _queued: GaugeGuard,
+}
+
+/// A connection that has passed the listener's handshake.
+pub struct Transport {
+    pub socket: Socket,
+    /// Bytes already received, if the client authenticated with SASL.
+    pub frame_reader: Option<FrameReader>,
+    /// Handles re-authentication.
+    pub authenticator: Option<Arc<SaslAuthenticator>>,
+}
+
+#[doc(alias = "KafkaChannel")]
+struct Connection {
+    socket: Socket,
+    node: Arc<Node>,
+    dispatcher: Dispatcher,
+    client: ConnectionContext,
+    registration: Registration,
+    authenticator: Option<Arc<SaslAuthenticator>>,
+    quotas: ClientQuotas,
+    frame_reader: FrameReader,
+    pipeline: Pipeline,
+    queued: VecDeque<QueuedRequest>,
+    in_flight: SmallFutureSet<TimedStep>,
+    /// Timings of the requests that have started and whose response is not sent yet.
+    timings: Vec<(RequestId, RequestTimings, QuotaMeter)>,
+    responses: Vec<(RequestId, Response)>,
+    /// Responses that are next in order. They are sent together when no more work can be done without waiting.
+    send_queue: Vec<(RequestId, Response)>,
+    /// The time of the last read, and of the first byte still in the frame reader.
+    read_at: Moment,
+    first_byte: Option<Moment>,
+    /// Time spent working since the last yield.
+    busy_time: Duration,
+    idle_timer: IdleTimer,
+    /// The frame of the running non-Produce request, if it is large.
+    frame: Option<Bytes>,
+    /// Memory reserved for that request's response, if it may be large.
+    response_reservation: Option<Reservation>,
+    peer_closed: bool,
+    /// Nothing is read until this time, because a throttled client may ignore its throttle time.
+    muted_until: Option<Moment>,
+}
+
+enum Wakeup {
+    Read(io::Result<ReadOutcome>),
+    Reports(Vec<StepReport>),
+    CheckMute,
+    Idle,
+    Stopping,
+}
+
+fn new_pipeline(dispatcher: &Dispatcher) -> Pipeline {
+    let mut limits = PipelineLimits::default();
+    if dispatcher.services.remote.is_some() {
+        limits.requests = DISKLESS_REQUESTS_MAX;
+    }
+    Pipeline::new(Pipelining::Produce(limits))
+}
+
+/// Serves a connection until it closes.
+///
+/// # Errors
+/// Socket errors.
+pub async fn serve(
+    transport: Transport,
+    dispatcher: Dispatcher,
+    client: ConnectionContext,
+    mut stopping: watch::Receiver<bool>,
+) -> io::Result<CloseReason> {
+    let node = Arc::clone(&dispatcher.services.node);
+    let Transport {
+        socket,
+        frame_reader,
+        authenticator,
+    } = transport;
+    let limits = &node.settings.limits;
+    let pool = Arc::clone(&node.memory_pool);
+    let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
+    set_buffer_sizes(&socket, pool.socket_bytes)?;
+    let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
+    let listener = Arc::clone(&client.listener);
+    let pipeline = new_pipeline(&dispatcher);
+    let mut connection = Connection {
+        idle_timer: IdleTimer::new(limits.idle_timeout),
+        read_at: node.clock.now(),
+        first_byte: None,
+        busy_time: Duration::ZERO,
+        send_queue: Vec::new(),
+        registration: node.clients.register(client.host, listener, node.now()),
+        socket,
+        node,
+        dispatcher,
+        client,
+        authenticator,
+        frame_reader: frame_reader
+            .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
+            .with_frame_limit(frame_bytes_max),
+        quotas: ClientQuotas::default(),
+        pipeline,
+        queued: VecDeque::new(),
+        in_flight: SmallFutureSet::default(),
+        timings: Vec::new(),
+        responses: Vec::new(),
+        frame: None,
+        response_reservation: None,
+        peer_closed: false,
+        muted_until: None,
+    };
+    loop {
+        let start = connection.node.clock.now();
+        if connection.process_buffered().await?.is_closed() {
+            return Ok(close(connection.socket, &connection.frame_reader).await);
+        }
+        if connection.peer_closed && connection.pipeline.pending() == 0 {
+            return Ok(CloseReason::PeerClosed);
+        }
+        connection.maybe_yield(start).await;
+        match connection.next_wakeup(stopped.as_mut()).await {
+            Wakeup::Read(Ok(ReadOutcome::Data)) => connection.read_at = connection.node.clock.now(),
+            Wakeup::Read(Ok(ReadOutcome::Eof)) => connection.peer_closed = true,
+            Wakeup::Read(Err(error)) => return Err(error),
+            Wakeup::Reports(reports) => {
+                if connection.on_reports(reports).await?.is_closed() {
+                    return Ok(CloseReason::PeerClosed);
+                }
+            }
+            Wakeup::CheckMute => connection.check_mute(),
+            Wakeup::Idle => return Ok(CloseReason::Idle),
+            Wakeup::Stopping => return Ok(CloseReason::Stopping),
+        }
+    }
+}
+
+/// Closes a connection. A client that speaks TLS to a plaintext listener gets an alert, so that it can name the cause.
+async fn close(socket: Socket, frame_reader: &FrameReader) -> CloseReason {
+    match socket {
+        Socket::Plain(stream) if frame_reader.begins_with_tls() => {
+            net::reject_tls(stream).await;
+            CloseReason::UnexpectedTls
+        }
+        _ => CloseReason::PeerClosed,
+    }
+}
+
+fn set_buffer_sizes(socket: &Socket, size: Option<usize>) -> io::Result<()> {
+    if let Some(size) = size {
+        let buffers = SockRef::from(socket.tcp());
+        buffers.set_recv_buffer_size(size)?;
+        buffers.set_send_buffer_size(size)?;
+    }
+    Ok(())
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConnectionState {
+    Open,
+    Closed,
+}
+
+impl ConnectionState {
+    fn is_closed(self) -> bool {
+        self == ConnectionState::Closed
+    }
+}
+
+impl Connection {
+    /// Feeds buffered requests to the pipeline while it accepts them, and sends completed responses.
+    async fn process_buffered(&mut self) -> io::Result<ConnectionState> {
+        loop {
+            let state = match self.next_request() {
+                Some(event) => self.step(event).await?,
+                None if self.send_queue.is_empty() => return Ok(ConnectionState::Open),
+                None => self.flush_responses().await?,
+            };
+            if state.is_closed() {
+                return Ok(state);
+            }
+        }
+    }
+
+    async fn maybe_yield(&mut self, start: Moment) {
+        self.busy_time += self.node.clock.now().since(start);
+        if YIELD_AFTER <= self.busy_time {
+            self.busy_time = Duration::ZERO;
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Returns the next request if it is fully received and the pipeline accepts it.
+    fn next_request(&mut self) -> Option<Event> {
+        if self.frame_reader.is_empty() {
+            return None;
+        }
+        let first_byte = *self.first_byte.get_or_insert(self.read_at);
+        if self.muted_until.is_some() || !self.pipeline.can_read_request() {
+            return None;
+        }
+        let mut retained = None;
+        let mut size = 0;
+        let request = match self.frame_reader.take_frame().transpose()? {
+            Ok(frame) => {
+                size = frame.len();
+                retained = (SMALL_REQUEST_BYTES < size).then(|| frame.clone());
+                self.parse(frame)
+            }
+            Err(error) => {
+                debug!(%error, host = %self.client.host, "invalid request length; closing the connection");
+                self.peer_closed = true;
+                None
+            }
+        };
+        self.first_byte = None;
+        let is_produce = request
+            .as_ref()
+            .is_some_and(|(header, _)| header.api_key == ApiKey::Produce);
+        let kind = if is_produce {
+            RequestKind::Produce
+        } else {
+            RequestKind::Barrier
+        };
+        let bytes = request.as_ref().map_or(0, |(_, body)| body.remaining());
+        let mut meter = request
+            .as_ref()
+            .map_or_else(QuotaMeter::default, |(header, _)| self.meter(header));
+        if is_produce {
+            self.mute(meter.record_produce(size));
+        }
+        self.queued.push_back(QueuedRequest {
+            id: self.pipeline.next_request(),
+            first_byte,
+            received_at: self.read_at,
+            request,
+            frame: if is_produce { None } else { retained },
+            meter,
+            _queued: self.node.metrics.purgatory.queued(),
+        });
+        Some(Event::Arrived { kind, bytes })
+    }
+
+    fn parse(&self, frame: Bytes) -> Option<(RequestHeader, Reader)> {
+        let mut reader = Reader::new(frame);
+        match RequestHeader::decode(&mut reader) {
+            Ok(header) => Some((header, reader)),
+            Err(error) => {
+                debug!(%error, host = %self.client.host, "invalid request header; closing the connection");
+                None
+            }
+        }
+    }
+
+    /// Returns the quota meter for a request. This is the only quota work done if the cluster has no quotas.
+    fn meter(&mut self, header: &RequestHeader) -> QuotaMeter {
+        let published = self.node.published.load();
+        if published.image.security.quotas.is_empty() || quotas::is_exempt(header.api_key) {
+            return QuotaMeter::default();
+        }
+        let peer = self.client.session.peer();
+        let client_id = header.client_id.as_deref();
+        // Only exempt brokers on the inter-broker listener: any client can use a broker's client ID.
+        let is_inter_broker = *self.client.listener == *self.node.settings.inter_broker_listener;
+        let may_be_node = |node_security: &NodeSecurity| node_security.authorize_peer(&peer).is_ok();
+        let node_security = self.node.node_security.as_ref();
+        if client_id == Some(broker_client::CLIENT_ID)
+            && is_inter_broker
+            && node_security.is_none_or(may_be_node)
+        {
+            return QuotaMeter::default();
+        }
+        let user = &peer.principal.name;
+        let client_id = client_id.unwrap_or_default();
+        self.quotas
+            .meter(&self.node.quotas, &published.image, user, client_id)
+    }
+
+    /// Passes an event to the pipeline and applies its effects.
+    async fn step(&mut self, event: Event) -> io::Result<ConnectionState> {
+        let mut events: SmallVec<[Event; 4]> = smallvec![event];
+        while !events.is_empty() {
+            for effect in self.pipeline.step(events.remove(0)) {
+                match effect {
+                    Effect::Start(id) => {
+                        if let Some(outcome) = self.maybe_reauthenticate().await? {
+                            events.push(Event::Completed(id, outcome));
+                            continue;
+                        }
+                        self.reserve_response_memory().await;
+                        events.extend(self.start(id));
+                    }
+                    Effect::Send(id) => {
+                        let index = self
+                            .responses
+                            .iter()
+                            .position(|(response_id, _)| *response_id == id);
+                        let index = index
+                            .expect("a response must be sent only once, after its request has completed");
+                        self.send_queue.push(self.responses.swap_remove(index));
+                    }
+                    Effect::Close => return Ok(ConnectionState::Closed),
+                }
+            }
+        }
+        Ok(ConnectionState::Open)
+    }
+
+    /// Handles re-authentication and session expiry for the next request. Returns `None` if the request goes to a
+    /// handler.
+    async fn maybe_reauthenticate(&mut self) -> io::Result<Option<RequestOutcome>> {
+        let (Some(sasl_session), Some(authenticator)) =
+            (self.client.session.sasl_session(), &self.authenticator)
+        else {
+            return Ok(None);
+        };
+        let next = self.queued.front().and_then(|next| next.request.as_ref());
+        let is_handshake = next.is_some_and(|(header, _)| header.api_key == ApiKey::SaslHandshake);
+        let is_revoked = self
+            .client
+            .session
+            .token_id()
+            .is_some_and(|id| has_token_ended(&self.node, id));
+        match sasl_session.check_request(is_handshake, self.node.now()) {
+            SessionDecision::Serve if !is_revoked => Ok(None),
+            SessionDecision::Serve | SessionDecision::Expired => {
+                authenticator.record_expired();
+                self.queued.pop_front();
+                Ok(Some(RequestOutcome::Close))
+            }
+            SessionDecision::Reauthenticate => {
+                let request = self.queued.pop_front().and_then(|next| next.request);
+                let request = request.expect("the queued request must be a SaslHandshake");
+                let mut peer = UnauthenticatedPeer {
+                    socket: &mut self.socket,
+                    frame_reader: &mut self.frame_reader,
+                    dispatcher: &self.dispatcher,
+                    client: &self.client,
+                };
+                let Some(session) = authenticator.reauthenticate(&mut peer, request).await? else {
+                    return Ok(Some(RequestOutcome::Close));
+                };
+                self.client.session = Arc::new(session);
+                Ok(Some(RequestOutcome::NoResponse))
+            }
+        }
+    }
+
+    async fn flush_responses(&mut self) -> io::Result<ConnectionState> {
+        let send_queue = std::mem::take(&mut self.send_queue);
+        let start = self.node.clock.now();
+        match send_queue.as_slice() {
+            [(id, only)] => self.send(*id, only.parts()).await?,
+            several => {
+                let parts = several.iter().flat_map(|(_, response)| response.parts());
+                let parts: Vec<ResponsePart> = parts.cloned().collect();
+                self.send(several[0].0, &parts).await?;
+            }
+        }
+        let ended = self.node.clock.now();
+        self.response_reservation = None;
+        for (id, response) in send_queue {
+            self.mute(response.throttle);
+            let sent = SentResponse {
+                started: start,
+                finished: ended,
+                errors: response.errors(),
+                throttle: response.throttle,
+            };
+            self.record_completion(id, Some(&sent));
+            if self.step(Event::Sent(id)).await?.is_closed() {
+                return Ok(ConnectionState::Closed);
+            }
+        }
+        Ok(ConnectionState::Open)
+    }
+
+    /// Sends response parts and charges the CPU time to request `id`.
+    async fn send(&mut self, id: RequestId, parts: &[ResponsePart]) -> io::Result<()> {
+        let holds_memory = self.response_reservation.is_some()
+            || self.frame_reader.holds_reservation()
+            || !self.queued.is_empty();
+        let pool = holds_memory.then_some(&*self.node.memory_pool);
+        let idle = self.node.settings.limits.idle_timeout;
+        let started = self.timings.iter().find(|(started, ..)| *started == id);
+        let meter = started
+            .map(|(.., meter)| meter)
+            .filter(|meter| meter.has_request_quota());
+        let sending = writer::send_parts(&mut self.socket, parts, idle, pool);
+        let mut sending = pin!(charge_cpu_time(sending, &*self.node.clock, meter));
+        let sent = match sending.as_mut().now_or_never() {
+            Some(sent) => sent,
+            None => {
+                // A reservation granted while sending would go unused.
+                self.frame_reader.cancel_pending_reservation();
+                sending.await
+            }
+        };
+        if sent.as_ref().is_err_and(writer::is_file_error) {
+            self.node.outages().suspect_files();
+        }
+        sent
+    }
+
+    /// Waits for memory for the next request's response if it may be large. That request then runs alone on this
+    /// connection.
+    async fn reserve_response_memory(&mut self) {
+        let next = self.queued.front().and_then(|next| next.request.as_ref());
+        if next.is_some_and(|(header, _)| dispatch::has_large_response(header.api_key)) {
+            self.response_reservation = Some(self.node.memory_pool.reserve_response().await);
+        }
+    }
+
+    /// Passes a request to its handler. Returns the resulting event if the handler made progress immediately.
+    fn start(&mut self, id: RequestId) -> Option<Event> {
+        let queued = self
+            .queued
+            .pop_front()
+            .expect("a request must be queued before it starts");
+        assert!(queued.id == id, "requests must start in the order of arrival");
+        let Some((header, body)) = queued.request else {
+            return Some(Event::Completed(id, RequestOutcome::Close));
+        };
+        self.frame = queued.frame;
+        let mut timings = RequestTimings::arrived(header.api_key, header.api_version, queued.received_at);
+        timings.first_byte = queued.first_byte;
+        timings.started = Some(self.node.clock.now());
+        self.timings.push((id, timings, queued.meter.clone()));
+        let state = self.dispatcher.start(&self.client, &header, body, queued.meter);
+        // This runs after the handler, because the ApiVersions handler records the client's library.
+        self.client.record_request(&mut self.registration, &header);
+        match state {
+            HandlerState::Completed(result) => Some(self.on_completed(id, result)),
+            HandlerState::Appended(end) => {
+                self.in_flight.push(TimedStep::new(id, end, &self.node.clock));
+                Some(self.on_appended(id))
+            }
+            HandlerState::InFlight(steps) => {
+                for step in steps {
+                    self.in_flight.push(TimedStep::new(id, step, &self.node.clock));
+                }
+                None
+            }
+        }
+    }
+
+    async fn on_reports(&mut self, reports: Vec<StepReport>) -> io::Result<ConnectionState> {
+        for StepReport {
+            id,
+            step,
+            first_yield: waited,
+        } in reports
+        {
+            let event = match step {
+                HandlerStep::Appended => self.on_appended(id),
+                HandlerStep::Completed(result) => {
+                    self.update_timings(id, |timings| {
+                        timings.local_done = timings.local_done.or(Some(waited))
+                    });
+                    self.on_completed(id, result)
+                }
+            };
+            if self.step(event).await?.is_closed() {
+                return Ok(ConnectionState::Closed);
+            }
+        }
+        Ok(ConnectionState::Open)
+    }
+
+    fn on_appended(&mut self, id: RequestId) -> Event {
+        let now = self.node.clock.now();
+        self.update_timings(id, |timings| timings.local_done = Some(now));
+        Event::Appended(id)
+    }
+
+    fn update_timings(&mut self, id: RequestId, update: impl FnOnce(&mut RequestTimings)) {
+        if let Some((_, timings, _)) = self.timings.iter_mut().find(|(started, ..)| *started == id) {
+            update(timings);
+        }
+    }
+
+    /// Records the metrics and quota usage of a finished request.
+    fn record_completion(&mut self, id: RequestId, sent: Option<&SentResponse<'_>>) {
+        if let Some(index) = self.timings.iter().position(|(started, ..)| *started == id) {
+            let (_, timings, meter) = self.timings.swap_remove(index);
+            meter.record_request_time(timings.local_time());
+            self.node.metrics.requests.record(&timings, sent);
+        }
+    }
+
+    fn on_completed(&mut self, id: RequestId, result: HandlerResult) -> Event {
+        let now = self.node.clock.now();
+        self.update_timings(id, |timings| timings.completed = Some(now));
+        self.frame = None;
+        match result {
+            HandlerResult::Send(response) => {
+                if let Some(reservation) = &mut self.response_reservation {
+                    self.node
+                        .memory_pool
+                        .resize_response(reservation, response.bytes_in_memory());
+                }
+                self.update_timings(id, |timings| {
+                    timings.requester = response.requester;
+                    timings.append_timings = response.append_timings.as_deref().copied();
+                });
+                self.responses.push((id, response));
+                Event::Completed(id, RequestOutcome::Respond)
+            }
+            HandlerResult::NoResponse => {
+                self.record_completion(id, None);
+                Event::Completed(id, RequestOutcome::NoResponse)
+            }
+            HandlerResult::Close => Event::Completed(id, RequestOutcome::Close),
+        }
+    }
+
+    /// Stops reading from the client for the throttle time. Responses are still sent.
+    fn mute(&mut self, throttle: Duration) {
+        if !throttle.is_zero() {
+            let until = self.node.clock.now().after(throttle);
+            self.muted_until = self.muted_until.max(Some(until));
+        }
+    }
+
+    /// Unmutes the connection when its throttle time has passed. A changed quota can shorten that time.
+    fn check_mute(&mut self) {
+        let now = self.node.clock.now();
+        let changed = self
+            .quotas
+            .refresh(&self.node.quotas, &self.node.published.load().image);
+        let until = self
+            .muted_until
+            .map(|until| changed.map_or(until, |throttle| until.min(now.after(throttle))));
+        self.muted_until = until.filter(|until| now < *until);
+    }
+
+    async fn next_wakeup(&mut self, stopped: Pin<&mut impl Future<Output = ()>>) -> Wakeup {
+        let now = self.node.clock.now();
+        let muted = self
+            .muted_until
+            .map(|until| until.since(now).min(MUTE_CHECK_INTERVAL));
+        let is_muted = muted.is_some();
+        let may_read = !self.peer_closed && (is_muted || self.pipeline.can_read_request());
+        let is_drained = self.pipeline.pending() == 0;
+        tokio::select! {
+            biased;
+            reports = self.in_flight.next_completed() => Wakeup::Reports(reports),
+            read = read_or_detect_close(&mut self.frame_reader, &mut self.socket, is_muted), if may_read => Wakeup::Read(read),
+            () = task::sleep_or_pending(muted), if is_muted => Wakeup::CheckMute,
+            // Also with requests in flight: one may wait for weeks for a client that is gone.
+            () = self.idle_timer.expired(now, &*self.node.clock), if !is_muted => Wakeup::Idle,
+            () = stopped, if is_drained => Wakeup::Stopping,
+        }
+    }
+}
+
+/// Reads more data. For a muted client, only detects a disconnect, because other connections would otherwise wait for
+/// its share of the quota.
+async fn read_or_detect_close(
+    frame_reader: &mut FrameReader,
+    socket: &mut Socket,
+    is_muted: bool,
+) -> io::Result<ReadOutcome> {
+    if !is_muted {
+        return frame_reader.fill(socket).await;
+    }
+    if frame_reader.is_empty() && socket.peek(&mut [0]).await? == 0 {
+        return Ok(ReadOutcome::Eof);
+    }
+    pending().await
+}

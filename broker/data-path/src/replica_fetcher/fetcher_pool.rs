@@ -1,0 +1,52 @@
+//! Routes the lanes' commands to the fetcher task of each leader.
+//!
+//! This module must not fetch.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use broker_node::node::Node;
+use broker_services::services::Services;
+use broker_services::tiering::RemoteStorage;
+use broker_storage::fetcher_command::FetcherCommand;
+use ids::{BrokerId, PartitionId};
+use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+
+use super::fetcher;
+
+/// Starts the task that routes commands until the node stops.
+pub fn start(services: &Services, commands: UnboundedReceiver<FetcherCommand>) {
+    task::detach(run(Arc::clone(&services.node), services.remote.clone(), commands));
+}
+
+async fn run(
+    node: Arc<Node>,
+    remote: Option<Arc<RemoteStorage>>,
+    mut commands: UnboundedReceiver<FetcherCommand>,
+) {
+    let mut leaders: BTreeMap<BrokerId, UnboundedSender<FetcherCommand>> = BTreeMap::new();
+    let mut followed: BTreeMap<PartitionId, BrokerId> = BTreeMap::new();
+    while let Some(command) = commands.recv().await {
+        let partition = command.partition();
+        let next = match &command {
+            FetcherCommand::Start { leader, .. } => Some(*leader),
+            FetcherCommand::Stop(_) => None,
+        };
+        if let Some(before) = followed.remove(&partition)
+            && Some(before) != next
+            && let Some(task) = leaders.get(&before)
+        {
+            // The task lives as long as its sender.
+            let _ = task.send(FetcherCommand::Stop(partition));
+        }
+        if let Some(leader) = next {
+            followed.insert(partition, leader);
+            let task = leaders.entry(leader).or_insert_with(|| {
+                let (sender, commands) = unbounded_channel();
+                task::detach(fetcher::run(Arc::clone(&node), remote.clone(), leader, commands));
+                sender
+            });
+            let _ = task.send(command);
+        }
+    }
+}

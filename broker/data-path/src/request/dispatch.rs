@@ -1,0 +1,124 @@
+//! Passes a request to the handler of its API.
+
+use std::sync::Arc;
+
+use broker_node::quotas::QuotaMeter;
+use broker_node::telemetry::has_subscriptions;
+use broker_services::services::Services;
+use metadata::image::Image;
+use server::cluster::api_versions;
+use wire::{ApiKey, ApiVersion, Reader, RequestHeader};
+
+use super::audited;
+use super::context::{ConnectionContext, RequestContext};
+use super::decode::RawRequest;
+use super::response::{HandlerResult, HandlerState, respond};
+
+/// APIs with the entry points of their handlers. A table must be a `static`, so that its handlers are compiled in their own
+/// crate, with that crate's optimisation.
+pub type HandlerTable = &'static [(ApiKey, fn(RawRequest) -> HandlerState)];
+
+/// The handlers of all APIs, and the services that they use.
+#[derive(Clone)]
+#[doc(alias = "KafkaApis")]
+pub struct Dispatcher {
+    pub services: Arc<Services>,
+    pub tables: &'static [&'static HandlerTable],
+}
+
+impl Dispatcher {
+    /// Starts handling one request.
+    pub fn start(
+        &self,
+        client: &ConnectionContext,
+        header: &RequestHeader,
+        body: Reader,
+        meter: QuotaMeter,
+    ) -> HandlerState {
+        let api = header.api_key;
+        let has_version = api.stable_versions().contains(&header.api_version)
+            || api_versions::supported_versions(api, &self.services.node.config)
+                .contains(&header.api_version);
+        if api == ApiKey::ApiVersions && !has_version {
+            return HandlerState::Completed(respond(
+                header,
+                ApiVersion(0),
+                &api_versions::unsupported_version_response(),
+            ));
+        }
+        let handler = self
+            .tables
+            .iter()
+            .flat_map(|table| table.iter())
+            .find(|(served, _)| *served == api);
+        match handler {
+            Some((_, handler)) if has_version => audited::run(
+                *handler,
+                RawRequest {
+                    ctx: RequestContext::new(&self.services, client, header, meter),
+                    header: header.clone(),
+                    body,
+                },
+            ),
+            _ => HandlerState::Completed(HandlerResult::Close),
+        }
+    }
+}
+
+/// Returns the keys of the APIs that ApiVersions lists, in order. Clients use telemetry only if it is listed (D-7).
+pub fn advertised_apis(tables: &[&HandlerTable], image: &Image) -> impl Iterator<Item = ApiKey> + use<> {
+    let mut apis: Vec<ApiKey> = tables
+        .iter()
+        .flat_map(|table| table.iter())
+        .map(|(api, _)| *api)
+        .collect();
+    if !has_subscriptions(image) {
+        apis.retain(|api| !matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry));
+    }
+    apis.sort_unstable();
+    apis.into_iter()
+}
+
+/// Responds to a client that this listener cannot serve: ApiVersions lists only itself, and any other request closes
+/// the connection.
+pub fn respond_unsupported(header: &RequestHeader) -> HandlerResult {
+    let version = header.api_version;
+    if header.api_key != ApiKey::ApiVersions {
+        return HandlerResult::Close;
+    }
+    if ApiKey::ApiVersions.versions().contains(&version) {
+        respond(header, version, &api_versions::api_versions_only_response())
+    } else {
+        respond(
+            header,
+            ApiVersion(0),
+            &api_versions::unsupported_version_response(),
+        )
+    }
+}
+
+/// Returns true if the response can grow with the cluster's size, however small the request.
+pub fn has_large_response(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::Metadata
+            | ApiKey::OffsetFetch
+            | ApiKey::DescribeGroups
+            | ApiKey::ConsumerGroupDescribe
+            | ApiKey::ShareGroupDescribe
+            | ApiKey::StreamsGroupDescribe
+            | ApiKey::DescribeShareGroupOffsets
+            | ApiKey::ListGroups
+            | ApiKey::DescribeProducers
+            | ApiKey::DescribeTransactions
+            | ApiKey::ListTransactions
+            | ApiKey::DescribeConfigs
+            | ApiKey::DescribeLogDirs
+            | ApiKey::DescribeTopicPartitions
+            | ApiKey::ListPartitionReassignments
+            | ApiKey::DescribeAcls
+            | ApiKey::DeleteAcls
+            | ApiKey::DescribeClientQuotas
+            | ApiKey::DescribeUserScramCredentials
+    )
+}

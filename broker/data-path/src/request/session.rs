@@ -1,0 +1,78 @@
+//! A connection's identity, its expiry and the client's library. Re-authentication replaces the session.
+//!
+//! This module must not know a mechanism.
+
+use std::sync::{Arc, OnceLock};
+
+use broker_node::node::clients::{Software, truncated};
+use server::sasl::{Authenticated, SaslSession};
+use tls::Peer;
+
+/// The identity of a connection until its next authentication.
+#[derive(Debug)]
+pub struct ClientSession {
+    peer: Arc<Peer>,
+    sasl_session: Option<SaslSession>,
+    token_id: Option<String>,
+    software: OnceLock<Software>,
+}
+
+impl ClientSession {
+    /// Creates a session for a client that needs no SASL authentication.
+    pub fn new(peer: Peer) -> ClientSession {
+        ClientSession {
+            peer: Arc::new(peer),
+            sasl_session: None,
+            token_id: None,
+            software: OnceLock::new(),
+        }
+    }
+
+    /// Returns the session that replaces this one after the client authenticated with SASL.
+    pub fn authenticated(&self, result: Authenticated) -> ClientSession {
+        ClientSession {
+            peer: Arc::new(Peer {
+                principal: result.principal,
+                node: None,
+            }),
+            sasl_session: Some(result.session),
+            token_id: result.token_id,
+            software: self.software.clone(),
+        }
+    }
+
+    /// Returns the client's identity.
+    pub fn peer(&self) -> Arc<Peer> {
+        Arc::clone(&self.peer)
+    }
+
+    /// Returns the SASL session, if the client authenticated with SASL.
+    pub fn sasl_session(&self) -> Option<&SaslSession> {
+        self.sasl_session.as_ref()
+    }
+
+    /// Returns the ID of the delegation token with which the client authenticated.
+    pub fn token_id(&self) -> Option<&str> {
+        self.token_id.as_deref()
+    }
+
+    /// Records the client's library. The first one that a connection names applies.
+    pub fn set_software(&self, name: &str, version: &str) {
+        self.software.get_or_init(|| Software {
+            name: truncated(name).to_owned(),
+            version: truncated(version).to_owned(),
+        });
+    }
+
+    /// Returns the client's library, if it has named one.
+    pub fn software(&self) -> Option<&Software> {
+        self.software.get()
+    }
+
+    /// Returns true if the client's library is librdkafka or one of its common bindings.
+    pub fn is_librdkafka(&self) -> bool {
+        self.software().is_some_and(|software| {
+            software.name.contains("rdkafka") || software.name.starts_with("confluent-kafka-")
+        })
+    }
+}

@@ -1,0 +1,89 @@
+//! Helpers for the group handlers: calling the coordinator and identifying the client.
+//!
+//! This module must not differ by API. API-specific logic belongs in the handler.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use broker_data_path::request::context::RequestContext;
+use broker_node::errors;
+use bytes::Bytes;
+use coordinators::coordinator::{self, CoordinatorRequest, CoordinatorType};
+use coordinators::group::{ClientInfo, Refusal};
+use ids::Uuid;
+use metadata::image::Topic;
+use metadata::security::{Operation, ResourceType};
+use server::Authorize as _;
+use wire::ErrorCode;
+
+/// Returns true if the client may perform `operation` on the group.
+pub fn authorize(ctx: &RequestContext, operation: Operation, group: &str) -> bool {
+    ctx.authorize(operation, ResourceType::Group, group)
+}
+
+/// Sends a request to the group's coordinator on this broker.
+///
+/// # Errors
+/// The error code if this broker is not the coordinator or is still loading.
+pub async fn call_coordinator<R: CoordinatorRequest>(
+    ctx: &RequestContext,
+    group: &str,
+    request: R,
+) -> Result<R::Reply, ErrorCode> {
+    let partition =
+        coordinator::local_coordinator_partition(&ctx.image, ctx.node.id, CoordinatorType::Groups, group);
+    let reply = ctx.node.coordinators.call(partition, request).await;
+    reply.map_err(errors::code_for_coordinator)
+}
+
+/// Converts a result to an error code.
+pub fn result_code<T>(result: Result<T, Refusal>) -> ErrorCode {
+    result.map_or_else(errors::code_for_group, |_| ErrorCode::NONE)
+}
+
+/// Returns the client ID and host that a group stores. Like Kafka, it prefixes the address with a slash.
+pub fn client_info(ctx: &RequestContext) -> ClientInfo {
+    ClientInfo {
+        id: ctx.client_id.as_deref().unwrap_or_default().to_owned(),
+        host: net::format_like_java(ctx.client_host),
+    }
+}
+
+/// Returns a random ID for a new member.
+pub fn random_id(ctx: &RequestContext) -> Uuid {
+    Uuid::generate(|| {
+        let mut bits = [0; 16];
+        ctx.node.entropy.fill(&mut bits);
+        u128::from_be_bytes(bits)
+    })
+}
+
+/// Converts a duration for a response field in which -1 means that there is none.
+pub fn optional_millis(duration: Option<Duration>) -> i64 {
+    duration.map_or(-1, |duration| {
+        i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
+    })
+}
+
+/// Copies bytes that outlive their request, because a slice would keep the whole frame in memory.
+pub fn copy_bytes(bytes: &Bytes) -> Bytes {
+    Bytes::copy_from_slice(bytes)
+}
+
+/// Looks up a topic by ID if `has_ids` is true, otherwise by name.
+pub fn resolve_topic<'a>(ctx: &'a RequestContext, name: &str, id: Uuid, has_ids: bool) -> Option<&'a Topic> {
+    let found = if has_ids {
+        ctx.image.topics.get(&ids::TopicId(id))
+    } else {
+        ctx.image.topic_by_name(name)
+    };
+    found.map(AsRef::as_ref)
+}
+
+/// Removes repeated keys, so that each gets one result (G-54).
+pub fn dedup<'a>(keys: impl IntoIterator<Item = &'a String>) -> Vec<&'a String> {
+    let mut seen = BTreeMap::new();
+    keys.into_iter()
+        .filter(|key| seen.insert(*key, ()).is_none())
+        .collect()
+}

@@ -1,0 +1,111 @@
+//! ShareAcknowledge (H-7 to H-9).
+
+use broker_data_path::request::context::RequestContext;
+use coordinators::share::SessionEpoch;
+use ids::{PartitionId, PartitionIndex, TopicId};
+use server::ErrorResponse;
+use wire::ErrorCode;
+use wire::messages::share_acknowledge::{
+    LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareAcknowledgeRequest, ShareAcknowledgeResponse,
+    ShareAcknowledgeTopicResponse,
+};
+
+use super::access::{ApiError, LeaderHints};
+use super::acknowledgements::{self, Parsed};
+use super::session;
+use crate::local::Local;
+
+/// Handles the request.
+pub async fn handle(ctx: RequestContext, request: ShareAcknowledgeRequest) -> ShareAcknowledgeResponse {
+    acknowledge(&ctx, &request).await.unwrap_or_else(error_response)
+}
+
+async fn acknowledge(
+    ctx: &RequestContext,
+    request: &ShareAcknowledgeRequest,
+) -> Result<ShareAcknowledgeResponse, ApiError> {
+    let key = session::key(ctx, request.group_id.as_deref(), request.member_id.as_deref())?;
+    let epoch = SessionEpoch(request.share_session_epoch);
+    let session = session::resume(ctx, &key, epoch)?;
+    let config = ctx.services.share.config(&ctx.image, &key.group);
+    let results = acknowledgements::apply(ctx, &key, &config, parse(request)).await;
+    if epoch == SessionEpoch::CLOSE {
+        ctx.services.share.close_session(&session);
+    }
+    let mut responses: Vec<ShareAcknowledgeTopicResponse> = Vec::new();
+    let mut hints = LeaderHints::default();
+    for (id, error) in results {
+        let (leader_id, leader_epoch) = hints.add(ctx, id, error.code);
+        let partition = PartitionData {
+            partition_index: id.index.0,
+            error_code: error.code,
+            error_message: error.message,
+            current_leader: LeaderIdAndEpoch {
+                leader_id,
+                leader_epoch,
+            },
+        };
+        match responses.last_mut().filter(|topic| topic.topic_id == id.topic.0) {
+            Some(topic) => topic.partitions.push(partition),
+            None => responses.push(ShareAcknowledgeTopicResponse {
+                topic_id: id.topic.0,
+                partitions: vec![partition],
+            }),
+        }
+    }
+    let endpoints = hints.endpoints(ctx).into_iter();
+    Ok(ShareAcknowledgeResponse {
+        acquisition_lock_timeout_ms: config
+            .delivery
+            .lock_duration
+            .as_millis()
+            .try_into()
+            .unwrap_or(i32::MAX),
+        responses,
+        node_endpoints: endpoints
+            .map(|(node_id, host, port, rack)| NodeEndpoint {
+                node_id,
+                host,
+                port,
+                rack,
+            })
+            .collect(),
+        ..Default::default()
+    })
+}
+
+fn parse(request: &ShareAcknowledgeRequest) -> Vec<(PartitionId, Parsed)> {
+    let mut parsed = Vec::new();
+    for topic in &request.topics {
+        for partition in &topic.partitions {
+            let id = PartitionId {
+                topic: TopicId(topic.topic_id),
+                index: PartitionIndex(partition.partition_index),
+            };
+            let batches = partition.acknowledgement_batches.iter();
+            let batches = batches.map(|batch| {
+                (
+                    batch.first_offset,
+                    batch.last_offset,
+                    &batch.acknowledge_types[..],
+                )
+            });
+            parsed.push((id, acknowledgements::parse(batches, request.is_renew_ack)));
+        }
+    }
+    parsed
+}
+
+fn error_response(error: ApiError) -> ShareAcknowledgeResponse {
+    ShareAcknowledgeResponse {
+        error_code: error.code,
+        error_message: error.message,
+        ..Default::default()
+    }
+}
+
+impl ErrorResponse<RequestContext, Local> for ShareAcknowledgeRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ShareAcknowledgeResponse> {
+        Some(error_response(code.into()))
+    }
+}

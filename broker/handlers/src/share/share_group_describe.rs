@@ -1,0 +1,116 @@
+//! ShareGroupDescribe (G-41).
+
+use broker_data_path::request::context::RequestContext;
+use coordinator_records::group_by_topic_id;
+use coordinators::group::ShareMemberDescription;
+use metadata::image::Image;
+use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse, authorized_operations};
+use wire::ErrorCode;
+use wire::messages::share_group_describe::{
+    Assignment, DescribedGroup, Member, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
+    TopicPartitions,
+};
+
+use super::access::{self, ApiError};
+use crate::groups::group;
+use crate::local::Local;
+
+/// Handles the request.
+pub async fn handle(ctx: RequestContext, request: ShareGroupDescribeRequest) -> ShareGroupDescribeResponse {
+    let mut groups = Vec::with_capacity(request.group_ids.len());
+    for group in &request.group_ids {
+        let mut described = describe(&ctx, group)
+            .await
+            .unwrap_or_else(|error| error_result(group, error));
+        if request.include_authorized_operations && !described.error_code.is_error() {
+            described.authorized_operations =
+                authorized_operations::for_resource(&ctx, ResourceType::Group, group);
+        }
+        groups.push(described);
+    }
+    ShareGroupDescribeResponse {
+        groups,
+        ..Default::default()
+    }
+}
+
+async fn describe(ctx: &RequestContext, group: &str) -> Result<DescribedGroup, ApiError> {
+    access::check_admin(ctx, Operation::Describe, group)?;
+    // Kafka's tools print this message, and scripts look for it.
+    let not_found = || ApiError::new(ErrorCode::GROUP_ID_NOT_FOUND, format!("Group {group} not found."));
+    let found = access::describe(ctx, group).await?.ok_or_else(not_found)?;
+    let members: Vec<_> = found
+        .members
+        .into_iter()
+        .map(|member| to_member(&ctx.image, member))
+        .collect();
+    let topics = members
+        .iter()
+        .flat_map(|member| &member.assignment.topic_partitions);
+    let mut names = group::dedup(topics.map(|topic| &topic.topic_name)).into_iter();
+    if !names.all(|name| ctx.authorize(Operation::Describe, ResourceType::Topic, name)) {
+        let message = "the group has topics that the client is not authorized to describe";
+        return Err(ApiError::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, message));
+    }
+    Ok(DescribedGroup {
+        group_id: group.to_owned(),
+        group_state: found.state.to_owned(),
+        group_epoch: found.epoch.0,
+        assignment_epoch: found.assignment_epoch.0,
+        assignor_name: "simple".to_owned(),
+        members,
+        ..Default::default()
+    })
+}
+
+/// Leaves out the partitions of deleted topics.
+fn to_member(image: &Image, member: ShareMemberDescription) -> Member {
+    let topics = group_by_topic_id(&*member.current.partitions)
+        .into_iter()
+        .filter_map(|(topic, partitions)| {
+            Some(TopicPartitions {
+                topic_id: topic.0,
+                topic_name: image.topics.get(&topic)?.name.clone(),
+                partitions,
+            })
+        });
+    Member {
+        member_id: member.member.to_string(),
+        rack_id: member.metadata.rack,
+        member_epoch: member.current.epoch.0,
+        client_id: member.metadata.client.id,
+        client_host: member.metadata.client.host,
+        subscribed_topic_names: member
+            .metadata
+            .topic_names
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
+        assignment: Assignment {
+            topic_partitions: topics.collect(),
+        },
+    }
+}
+
+fn error_result(group: &str, error: ApiError) -> DescribedGroup {
+    DescribedGroup {
+        error_code: error.code,
+        error_message: error.message,
+        group_id: group.to_owned(),
+        ..Default::default()
+    }
+}
+
+impl ErrorResponse<RequestContext, Local> for ShareGroupDescribeRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ShareGroupDescribeResponse> {
+        let groups = self
+            .group_ids
+            .iter()
+            .map(|group| error_result(group, code.into()));
+        Some(ShareGroupDescribeResponse {
+            groups: groups.collect(),
+            ..Default::default()
+        })
+    }
+}

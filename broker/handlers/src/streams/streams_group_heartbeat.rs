@@ -1,0 +1,187 @@
+//! StreamsGroupHeartbeat (Z-1 to Z-4).
+//!
+//! This module must not know the members of a group.
+
+use std::time::Duration;
+
+use broker_data_path::request::context::RequestContext;
+use broker_node::errors;
+use coordinators::group::{
+    EndpointPartitions, Generation, StreamsHeartbeat, StreamsHeartbeatResult, TaskRole, TopicName, Topology,
+    UserEndpoint,
+};
+use metadata::security::{Operation, ResourceType};
+use server::{Authorize as _, ErrorResponse, topic_names};
+use wire::ErrorCode;
+use wire::messages::streams_group_heartbeat::{
+    Endpoint, EndpointToPartitions, Status, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
+    TopicPartition,
+};
+
+use super::{convert, internal_topics};
+use crate::groups::group;
+use crate::groups::rebalance_protocol::STREAMS;
+use crate::local::Local;
+
+type Rejection = (ErrorCode, Option<String>);
+
+/// Handles the request.
+pub async fn handle(
+    ctx: RequestContext,
+    request: StreamsGroupHeartbeatRequest,
+) -> StreamsGroupHeartbeatResponse {
+    match heartbeat(&ctx, request).await {
+        Ok(result) => {
+            (result.statuses.iter()).for_each(|status| internal_topics::create_missing(&ctx, status));
+            success_response(&ctx, &result)
+        }
+        Err((code, message)) => error_response(code, message),
+    }
+}
+
+async fn heartbeat(
+    ctx: &RequestContext,
+    request: StreamsGroupHeartbeatRequest,
+) -> Result<Box<StreamsHeartbeatResult>, Rejection> {
+    let group = request.group_id.clone();
+    if let Some(reason) = STREAMS.reject_member(ctx, &group) {
+        return Err((ErrorCode::UNSUPPORTED_VERSION, Some(reason)));
+    }
+    if !group::authorize(ctx, Operation::Read, &group) {
+        return Err((ErrorCode::GROUP_AUTHORIZATION_FAILED, None));
+    }
+    let heartbeat = to_heartbeat(ctx, request)
+        .map_err(|problem| (ErrorCode::INVALID_REQUEST, Some(problem.to_owned())))?;
+    (heartbeat.topology.iter()).try_for_each(|topology| check_topics(ctx, topology))?;
+    match group::call_coordinator(ctx, &group, heartbeat).await {
+        Ok(result) => result.map_err(|reason| (errors::code_for_group(reason), Some(reason.to_string()))),
+        Err(code) => Err((code, None)),
+    }
+}
+
+fn check_topics(ctx: &RequestContext, topology: &Topology) -> Result<(), Rejection> {
+    let names = || topology.topics().map(TopicName::as_str);
+    if let Some(name) = names().find(|name| topic_names::is_internal(name) || !topic_names::is_valid(name)) {
+        let message = format!(
+            "the topology is invalid: {name:.249} is an internal topic of the cluster, or not a valid topic name"
+        );
+        return Err((ErrorCode::STREAMS_INVALID_TOPOLOGY, Some(message)));
+    }
+    match names().find(|name| !ctx.authorize(Operation::Describe, ResourceType::Topic, name)) {
+        Some(name) => Err((
+            ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+            Some(format!(
+                "the client is not authorized to describe the topic {name}"
+            )),
+        )),
+        None => Ok(()),
+    }
+}
+
+fn to_heartbeat(
+    ctx: &RequestContext,
+    request: StreamsGroupHeartbeatRequest,
+) -> Result<StreamsHeartbeat, &'static str> {
+    let mut subtopologies = request
+        .topology
+        .iter()
+        .flat_map(|topology| &topology.subtopologies);
+    if subtopologies.any(|subtopology| !subtopology.source_topic_regex.is_empty()) {
+        return Err(
+            "a streams group cannot subscribe by pattern; name the source topics, or set group.protocol=classic",
+        );
+    }
+    let owned = match (
+        &request.active_tasks,
+        &request.standby_tasks,
+        &request.warmup_tasks,
+    ) {
+        (Some(active), Some(standby), Some(warmup)) => Some(convert::to_tasks(active, standby, warmup)),
+        (None, None, None) => None,
+        _ => return Err("a member must send all three lists of tasks, or none"),
+    };
+    Ok(StreamsHeartbeat {
+        group: request.group_id.into(),
+        member: request.member_id.into(),
+        epoch: Generation(request.member_epoch),
+        instance: request.instance_id.map(Into::into),
+        rack: request.rack_id,
+        client: group::client_info(ctx),
+        rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|timeout| *timeout != -1),
+        topology: request.topology.map(convert::to_topology),
+        owned,
+        process: request.process_id,
+        endpoint: request
+            .user_endpoint
+            .map(|Endpoint { host, port }| UserEndpoint { host, port }),
+        endpoints_epoch: request.endpoint_information_epoch,
+        tags: request
+            .client_tags
+            .map(|tags| tags.into_iter().map(|tag| (tag.key, tag.value)).collect()),
+        task_offsets: request.task_offsets.map(convert::to_offsets),
+        task_end_offsets: request.task_end_offsets.map(convert::to_offsets),
+        requests_shutdown: request.shutdown_application,
+        is_old_client: ctx.version.0 == 0,
+    })
+}
+
+fn success_response(ctx: &RequestContext, result: &StreamsHeartbeatResult) -> StreamsGroupHeartbeatResponse {
+    let millis = |duration: Duration| i32::try_from(duration.as_millis()).unwrap_or(i32::MAX);
+    let tasks = |role| {
+        result
+            .tasks
+            .as_ref()
+            .map(|tasks| convert::from_tasks(tasks, role))
+    };
+    let statuses = result.statuses.iter().map(|status| Status {
+        status_code: convert::status_code(status),
+        status_detail: internal_topics::status_detail(ctx, status),
+    });
+    StreamsGroupHeartbeatResponse {
+        member_id: result.member.to_string(),
+        member_epoch: result.epoch.0,
+        heartbeat_interval_ms: millis(result.interval),
+        task_offset_interval_ms: millis(result.task_offset_interval),
+        acceptable_recovery_lag: result.acceptable_recovery_lag.unwrap_or(-1),
+        status: Some(statuses.collect()),
+        active_tasks: tasks(TaskRole::Active),
+        standby_tasks: tasks(TaskRole::Standby),
+        warmup_tasks: tasks(TaskRole::Warmup),
+        topology_description_required: result.requests_description,
+        endpoint_information_epoch: result.endpoints_epoch,
+        partitions_by_user_endpoint: result
+            .endpoints
+            .as_deref()
+            .map(|all| all.iter().map(from_endpoint).collect()),
+        ..Default::default()
+    }
+}
+
+fn from_endpoint(served: &EndpointPartitions) -> EndpointToPartitions {
+    let topic = |(name, partitions): &(TopicName, Vec<i32>)| TopicPartition {
+        topic: name.to_string(),
+        partitions: partitions.clone(),
+    };
+    EndpointToPartitions {
+        user_endpoint: Endpoint {
+            host: served.endpoint.host.clone(),
+            port: served.endpoint.port,
+        },
+        active_partitions: served.active.iter().map(topic).collect(),
+        standby_partitions: served.standby.iter().map(topic).collect(),
+    }
+}
+
+fn error_response(error_code: ErrorCode, error_message: Option<String>) -> StreamsGroupHeartbeatResponse {
+    StreamsGroupHeartbeatResponse {
+        error_code,
+        error_message,
+        ..Default::default()
+    }
+}
+
+impl ErrorResponse<RequestContext, Local> for StreamsGroupHeartbeatRequest {
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<StreamsGroupHeartbeatResponse> {
+        Some(error_response(code, None))
+    }
+}

@@ -1,0 +1,390 @@
+//! The node: the state shared by all handlers and tasks of this broker.
+//!
+//! This module must not decide. It only holds the components and connects them.
+
+mod auto_create;
+pub mod clients;
+mod connection_quotas;
+mod cordon;
+pub mod fetch_sessions;
+mod lineage;
+pub mod produce_window;
+mod producer_ids;
+pub mod stop;
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use arc_swap::ArcSwap;
+use broker_core::outage::Activity;
+use broker_core::quota::QuotaWindows;
+use broker_core::replica_changes::{self, StrayReason};
+use broker_core::replication_quota::ReplicationQuota;
+use broker_storage::cleaning::UncleanableLogs;
+use broker_storage::dirs::{LogDirs, LogLoading};
+use broker_storage::moves::LogMoves;
+use broker_storage::outages::Outages;
+use broker_storage::outbox::{Outbox, OutboxReceivers};
+use broker_storage::partition_handle::PartitionRegistry;
+use broker_storage::settings::TopicConfigs;
+use broker_storage::shared::LaneContext;
+use broker_storage::sync::SyncQueues;
+use broker_storage::wal_inbox::WalInbox;
+use config::{BrokerSettings, NodeConfig};
+use host::{Clock, Entropy};
+use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment, PartitionId};
+use metadata::image::Image;
+use metadata::reassignment_keys;
+use metadata::record::ConfigResource;
+use metadata::record::Endpoint;
+use metadata::schema_registry::SchemaRulesIndex;
+use net::NodeSecurity;
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tracing::{error, warn};
+
+use self::auto_create::AutoTopicCreations;
+use self::clients::ClientRegistry;
+use self::fetch_sessions::FetchSessions;
+use self::producer_ids::ProducerIdPool;
+use self::stop::StopSignal;
+use crate::controller_client::ControllerClient;
+use crate::coordinator::Coordinators;
+use crate::metrics::{BrokerMetrics, Health};
+use crate::net::connection_limits::ConnectionCounts;
+use crate::net::memory_pool::MemoryPool;
+use crate::peers::Connector;
+use crate::peers::broker_client::Network;
+use crate::peers::transactions::PeerClients;
+use crate::quotas::QuotaManager;
+use crate::telemetry::{SubscriptionCache, TelemetryStore};
+
+/// The broker epoch before registration.
+const NO_EPOCH: i64 = -1;
+/// The number of concurrent syncs of a lane that closes. The file system batches them.
+const CLOSE_PARALLELISM: usize = 32;
+
+/// A consistent snapshot of the metadata that responses use.
+#[derive(Debug)]
+pub struct PublishedMetadata {
+    pub image: Arc<Image>,
+    pub cluster_id: Arc<str>,
+    /// The offset after the last batch that changed the ACLs. Authorization results are valid while it is unchanged.
+    pub acls_offset: MetadataOffset,
+    pub schema_rules: SchemaRulesIndex,
+}
+
+/// The shared state of this broker.
+pub struct Node {
+    pub id: BrokerId,
+    pub config: Arc<NodeConfig>,
+    /// `config`, parsed into types.
+    pub settings: BrokerSettings,
+    pub topics: Arc<TopicConfigs>,
+    /// The advertised listeners.
+    pub endpoints: Vec<Endpoint>,
+    /// The inter-broker security settings; `None` for plaintext.
+    pub node_security: Option<NodeSecurity>,
+    pub clock: Arc<dyn Clock>,
+    pub entropy: Arc<dyn Entropy>,
+    pub controllers: Arc<ControllerClient>,
+    pub dirs: Arc<LogDirs>,
+    /// The partitions with a local replica.
+    pub partitions: Arc<PartitionRegistry>,
+    pub wal: Arc<WalInbox>,
+    /// The logs that cannot be compacted.
+    pub uncleanable: UncleanableLogs,
+    /// Logs being moved to another log directory.
+    pub moves: LogMoves,
+    pub fetch_sessions: FetchSessions,
+    pub producer_ids: Arc<ProducerIdPool>,
+    /// The group, transaction and share coordinators.
+    pub coordinators: Coordinators,
+    /// Clients for transaction requests to other brokers.
+    pub peers: PeerClients,
+    pub connector: Arc<Connector>,
+    pub auto_creations: AutoTopicCreations,
+    /// The latest metadata for responses.
+    pub published: ArcSwap<PublishedMetadata>,
+    /// Requests a shutdown of the node.
+    pub stop: StopSignal,
+    pub metrics: Arc<BrokerMetrics>,
+    pub health: Arc<Health>,
+    /// The counts of client connections.
+    pub connections: Arc<ConnectionCounts>,
+    pub clients: Arc<ClientRegistry>,
+    /// The subscriptions to client metrics, and the metrics that clients have pushed.
+    pub subscriptions: SubscriptionCache,
+    pub telemetry: Mutex<TelemetryStore>,
+    /// The memory for client requests.
+    pub memory_pool: Arc<MemoryPool>,
+    pub quotas: Arc<QuotaManager>,
+    /// The replication throttle for data sent to followers.
+    pub leader_throttle: Mutex<ReplicationQuota>,
+    /// The replication throttle for data fetched from leaders.
+    pub follower_throttle: Mutex<ReplicationQuota>,
+    /// Next offset of the published image.
+    published_offset: watch::Sender<MetadataOffset>,
+    /// Every lane has applied the metadata below this offset.
+    applied_offset: watch::Sender<MetadataOffset>,
+    cluster_id: OnceLock<Arc<str>>,
+    epoch: AtomicI64,
+}
+
+/// The components that are created before the node.
+pub struct NodeParts {
+    pub config: Arc<NodeConfig>,
+    /// `config`, parsed into types.
+    pub settings: BrokerSettings,
+    pub topics: Arc<TopicConfigs>,
+    /// The advertised listeners.
+    pub endpoints: Vec<Endpoint>,
+    pub clock: Arc<dyn Clock>,
+    pub entropy: Arc<dyn Entropy>,
+    pub controllers: Arc<ControllerClient>,
+    pub dirs: Arc<LogDirs>,
+    pub coordinators: Coordinators,
+    /// The cluster ID of the log directories.
+    pub cluster_id: String,
+    /// The inter-broker security settings; `None` for plaintext.
+    pub node_security: Option<NodeSecurity>,
+    /// Replaces TCP between brokers in the simulator.
+    pub network: Option<Arc<dyn Network>>,
+    pub metrics: Arc<BrokerMetrics>,
+    pub health: Arc<Health>,
+}
+
+impl Node {
+    /// Returns the value of a broker key that can change at run time.
+    pub fn dynamic_value(&self, image: &Image, key: &str) -> String {
+        let resources = [ConfigResource::Broker(self.id), ConfigResource::ClusterDefault];
+        match resources.iter().find_map(|resource| image.config(resource, key)) {
+            Some(value) => value.trim().to_owned(),
+            None => self.config.value(key).text().unwrap_or_default(),
+        }
+    }
+
+    /// Creates a node with an empty metadata image.
+    pub fn new(parts: NodeParts) -> Arc<Node> {
+        let cluster_id: Arc<str> = parts.cluster_id.into();
+        let published = PublishedMetadata {
+            image: Arc::default(),
+            cluster_id: Arc::clone(&cluster_id),
+            acls_offset: MetadataOffset(0),
+            schema_rules: SchemaRulesIndex::default(),
+        };
+        let producer_ids = ProducerIdPool::new(Arc::clone(&parts.controllers), Arc::clone(&parts.clock));
+        let sessions_max = usize::try_from(parts.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
+        let pool = MemoryPool::new(parts.settings.limits.queued_bytes_max, host::memory_limit());
+        let series_max = usize::try_from(parts.config.integer("telemetry.max.series")).unwrap_or(0);
+        let windows = QuotaWindows {
+            count: parts.settings.limits.quota_windows,
+            size: parts.settings.limits.quota_window,
+        };
+        let connector = Arc::new(Connector {
+            node_security: parts.node_security.clone(),
+            clock: Arc::clone(&parts.clock),
+            network: parts.network,
+        });
+        Arc::new(Node {
+            wal: Arc::default(),
+            clients: Arc::default(),
+            subscriptions: SubscriptionCache::default(),
+            telemetry: Mutex::new(TelemetryStore::new(series_max)),
+            memory_pool: Arc::new(pool),
+            peers: PeerClients::new(&connector),
+            connector,
+            quotas: QuotaManager::new(windows, Arc::clone(&parts.clock)),
+            id: BrokerId(parts.settings.node_id.0),
+            config: parts.config,
+            fetch_sessions: FetchSessions::new(sessions_max),
+            connections: Arc::default(),
+            metrics: parts.metrics,
+            health: parts.health,
+            settings: parts.settings,
+            topics: parts.topics,
+            endpoints: parts.endpoints,
+            node_security: parts.node_security,
+            clock: parts.clock,
+            entropy: parts.entropy,
+            controllers: parts.controllers,
+            dirs: parts.dirs,
+            partitions: Arc::default(),
+            uncleanable: UncleanableLogs::default(),
+            moves: LogMoves::default(),
+            producer_ids,
+            coordinators: parts.coordinators,
+            auto_creations: AutoTopicCreations::default(),
+            published: ArcSwap::from_pointee(published),
+            leader_throttle: Mutex::default(),
+            follower_throttle: Mutex::default(),
+            stop: StopSignal::default(),
+            published_offset: watch::Sender::new(MetadataOffset(0)),
+            applied_offset: watch::Sender::new(MetadataOffset(0)),
+            cluster_id: OnceLock::from(cluster_id),
+            epoch: AtomicI64::new(NO_EPOCH),
+        })
+    }
+
+    /// Prepares the log directories for the lanes, and returns the state that the lanes share. Blocks on the disks.
+    pub fn prepare_lanes(&self, syncs: SyncQueues) -> (LaneContext, OutboxReceivers) {
+        if let Err(fault) = self.dirs.finish_deletions() {
+            warn!(%fault, "cannot finish deleting the logs that the previous run left behind");
+        }
+        self.dirs.rewrite_checkpoints();
+        let (outbox, receivers) = Outbox::new(syncs, Arc::clone(&self.wal));
+        let shared = LaneContext {
+            broker_id: self.id,
+            topics: Arc::clone(&self.topics),
+            clock: Arc::clone(&self.clock),
+            dirs: Arc::clone(&self.dirs),
+            partitions: Arc::clone(&self.partitions),
+            metrics: Arc::clone(&self.metrics.storage),
+            lag_max: self.settings.replica_lag_max,
+            close_parallelism: CLOSE_PARALLELISM,
+            outbox,
+            next_waiter: AtomicU64::new(0),
+            observer: None,
+        };
+        (shared, receivers)
+    }
+
+    /// Returns the place to report failed work.
+    pub fn outages(&self) -> &Outages {
+        &self.metrics.storage.outages
+    }
+
+    /// Returns the replicas for which a restart of this broker makes nothing worse.
+    pub fn unusable_replicas(&self) -> BTreeSet<PartitionId> {
+        let failures = self.outages().lasting().into_iter().map(|outage| outage.failure);
+        failures
+            .filter(|failure| matches!(failure.activity, Activity::Start | Activity::CatchUp(_)))
+            .map(|failure| failure.partition)
+            .collect()
+    }
+
+    /// Returns the monotonic time.
+    pub fn now(&self) -> Moment {
+        self.clock.now()
+    }
+
+    /// Returns the cluster ID, or an empty string if it is unknown.
+    pub fn known_cluster_id(&self) -> String {
+        self.cluster_id.get().map(ToString::to_string).unwrap_or_default()
+    }
+
+    /// Sets the cluster ID if it is not set. The metadata loader detects a mismatch.
+    pub fn set_cluster_id(&self, id: &str) {
+        self.cluster_id.get_or_init(|| id.into());
+    }
+
+    /// Returns the broker epoch, once registered.
+    pub fn epoch(&self) -> Option<BrokerEpoch> {
+        let epoch = self.epoch.load(Ordering::Acquire);
+        (epoch != NO_EPOCH).then_some(BrokerEpoch(epoch))
+    }
+
+    /// Sets the broker epoch after registration.
+    pub fn set_epoch(&self, epoch: BrokerEpoch) {
+        if self.epoch.swap(epoch.0, Ordering::AcqRel) != epoch.0 {
+            self.producer_ids.on_registered(self.id, epoch);
+        }
+    }
+
+    /// Publishes the image that new responses use.
+    pub fn publish(&self, image: Arc<Image>) {
+        self.health.set_image(self.id, Arc::clone(&image));
+        let next_offset = image.next_offset;
+        let cluster_id = Arc::clone(self.cluster_id.get_or_init(|| "".into()));
+        let before = self.published.load();
+        let acls_offset = if before.image.security.acls == image.security.acls {
+            before.acls_offset
+        } else {
+            next_offset
+        };
+        self.published.store(Arc::new(PublishedMetadata {
+            schema_rules: before.schema_rules.updated(&before.image, &image),
+            image,
+            cluster_id,
+            acls_offset,
+        }));
+        self.published_offset.send_replace(next_offset);
+    }
+
+    /// Applies the replication throttles of an image.
+    pub fn update_throttles(&self, image: &Image) {
+        for (throttle, keys) in [
+            (&self.leader_throttle, reassignment_keys::LEADER),
+            (&self.follower_throttle, reassignment_keys::FOLLOWER),
+        ] {
+            throttle
+                .lock()
+                .configure(image, self.id, keys, self.config.integer(keys.rate));
+        }
+    }
+
+    /// Records that every lane has applied the metadata below `offset`.
+    pub fn set_applied_offset(&self, offset: MetadataOffset) {
+        self.applied_offset.send_replace(offset);
+    }
+
+    /// Subscribes to the metadata offset that every lane has applied.
+    pub fn applied_offset(&self) -> watch::Receiver<MetadataOffset> {
+        self.applied_offset.subscribe()
+    }
+
+    /// Returns whether the lanes have opened the logs of the first image.
+    pub fn log_loading(&self) -> LogLoading {
+        match self.applied_offset.borrow().0 {
+            0 => LogLoading::Unfinished,
+            _ => LogLoading::Finished,
+        }
+    }
+
+    /// Waits for an image whose next offset is greater than `after`.
+    pub async fn wait_for_next_image(&self, after: MetadataOffset) {
+        let mut newest = self.published_offset.subscribe();
+        // The sender lives in this node.
+        let _ = newest.wait_for(|offset| after < *offset).await;
+    }
+
+    /// Waits until the published metadata image satisfies `condition`.
+    pub async fn wait_for_image(&self, condition: impl Fn(&Image) -> bool) {
+        let mut applied = self.applied_offset();
+        while !condition(&self.published.load().image) {
+            // The sender lives in the node.
+            let _ = applied.changed().await;
+        }
+    }
+
+    /// Renames and keeps the logs that are not assigned to this broker (L-22). Deletes those of diskless partitions,
+    /// which only the process that wrote them may use. Those are a cache: a record is acknowledged only once it is stored.
+    pub fn rename_stray_logs(&self, image: &Image) {
+        for partition in self.dirs.partitions_on_disk() {
+            let index = ids::PartitionIndex(partition.partition);
+            if let Some(topic) = replica_changes::diskless_topic(image, &partition.topic, index) {
+                match self.dirs.discard(&partition, topic) {
+                    Ok(true) => continue,
+                    Ok(false) => {}
+                    Err(fault) => {
+                        warn!(%partition, %fault, "cannot delete the old log of a diskless partition")
+                    }
+                }
+            }
+            let Some(stray) = replica_changes::stray_reason(image, &partition.topic, index, self.id) else {
+                continue;
+            };
+            match (self.dirs.rename_as_stray(&partition), stray) {
+                (Ok(()), StrayReason::UnknownPartition) => {
+                    warn!(%partition, "the cluster has no such partition; its log was renamed and kept as a stray log")
+                }
+                (Ok(()), StrayReason::NotAssigned) => {
+                    warn!(%partition, "the partition is not assigned to this broker; its log was renamed and kept as a \
+                     stray log")
+                }
+                (Err(fault), _) => error!(%partition, %fault, "cannot rename a stray log"),
+            }
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! Connections to other brokers, and the batching of calls to them.
+//!
+//! This module must not know why a call is made.
+
+pub mod broker_client;
+mod connector;
+pub mod identity;
+pub mod produce;
+mod queues;
+mod schemas;
+pub mod transactions;
+
+pub use connector::Connector;
+pub use queues::{PeerError, PeerQueues, PeerRequest};

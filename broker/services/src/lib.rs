@@ -1,0 +1,28 @@
+//! The broker's background tasks, and the [`services::Services`] through which requests reach them.
+//!
+//! Each folder imports only from those listed before it, and `cargo tidy` checks that.
+#![deny(clippy::unwrap_used)]
+
+pub mod auto_create;
+
+pub mod cleaner;
+
+pub mod log_mover;
+
+pub mod tiering;
+
+pub mod transactions;
+
+pub mod replication;
+
+pub mod share;
+
+pub mod mirror;
+
+pub mod schemas;
+
+pub mod lifecycle;
+
+pub mod outages;
+
+pub mod services;

@@ -1,0 +1,10 @@
+//! The broker's session with the active controller, and the metadata that it follows.
+//!
+//! This module must not decide. [`broker_core::lifecycle`] and [`broker_core::metadata_loader`] decide.
+
+pub mod directories;
+pub mod events;
+pub mod lifecycle_manager;
+pub mod metadata_loader;
+pub mod publisher;
+pub mod rollback;

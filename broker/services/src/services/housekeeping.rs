@@ -1,0 +1,259 @@
+//! Periodic tasks: checkpoints, retention and delayed file deletion.
+//!
+//! This module must not wait for a disk on a network thread.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_storage::dirs::{CheckpointOffsets, LogDirs};
+use broker_storage::event::{Event, LaneHandle};
+use broker_storage::outbox::PendingDeletion;
+use ids::Moment;
+use tokio::sync::mpsc::UnboundedReceiver;
+use tokio::sync::oneshot;
+use tracing::warn;
+
+/// The minimum interval for checkpointing recovery points, which applies while logs are compacted back to back.
+const RECOVERY_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// The interval at which the high watermark checkpoint is rebuilt from all partitions.
+const FULL_HIGH_WATERMARKS_INTERVAL: Duration = Duration::from_secs(300);
+/// The delay before the first retention check.
+const RETENTION_INITIAL_DELAY: Duration = Duration::from_secs(30);
+/// The retention check interval while a disk is full.
+const FULL_DISK_RETENTION_INTERVAL: Duration = Duration::from_secs(5);
+/// The backoff before retrying a deletion that ran out of a resource.
+const REMOVE_RETRY_BACKOFF: Duration = Duration::from_secs(10);
+/// The interval for checking whether a disk is full.
+const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Checkpoints high watermarks and empty logs until the node stops. It queries only the partitions that have changed,
+/// except for an occasional full checkpoint that drops the entries of deleted partitions.
+pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
+    let mut last_full = dirs.now();
+    loop {
+        task::sleep(interval).await;
+        if dirs.now().since(last_full) < FULL_HIGH_WATERMARKS_INTERVAL {
+            let changed = collect_offsets(&lanes, Event::CollectChangedCheckpoints).await;
+            write_checkpoint(&dirs, move |dirs| dirs.update_high_watermarks(&changed)).await;
+        } else {
+            last_full = dirs.now();
+            let all = collect_offsets(&lanes, Event::CollectCheckpoints).await;
+            write_checkpoint(&dirs, move |dirs| dirs.write_high_watermarks(&all)).await;
+        }
+        write_checkpoint(&dirs, LogDirs::write_empty_logs).await;
+    }
+}
+
+/// Checkpoints recovery points, log start offsets and cleaner offsets until the node stops: periodically, and soon
+/// after a request.
+pub async fn checkpoint_recovery_points(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
+    loop {
+        task::sleep(RECOVERY_INTERVAL_MIN.min(interval)).await;
+        let _ = task::timeout(
+            interval.saturating_sub(RECOVERY_INTERVAL_MIN),
+            dirs.checkpoint_requested(),
+        )
+        .await;
+        let offsets = collect_offsets(&lanes, Event::CollectCheckpoints).await;
+        write_checkpoint(&dirs, move |dirs| dirs.write_recovery_checkpoints(&offsets)).await;
+    }
+}
+
+async fn collect_offsets(
+    lanes: &[LaneHandle],
+    request: fn(oneshot::Sender<Vec<CheckpointOffsets>>) -> Event,
+) -> Vec<CheckpointOffsets> {
+    let mut all = Vec::new();
+    for lane in lanes {
+        let (reply, offsets_rx) = oneshot::channel();
+        lane.send(request(reply));
+        // The offsets of a closed lane are checkpointed during shutdown.
+        all.extend(offsets_rx.await.unwrap_or_default());
+    }
+    all
+}
+
+async fn write_checkpoint(
+    dirs: &Arc<LogDirs>,
+    write: impl FnOnce(&LogDirs) -> Result<(), partition_log::LogFault> + Send + 'static,
+) {
+    let dirs = Arc::clone(dirs);
+    // Disk errors are reported where they occur.
+    let _ = task::run_blocking(move || write(&dirs)).await;
+}
+
+/// Triggers retention on the lanes until the node stops. Runs immediately when a disk fills, because retention may free
+/// space.
+pub async fn run_retention(lanes: Vec<LaneHandle>, dirs: Arc<LogDirs>, interval: Duration) {
+    let mut last_check = dirs.now();
+    let mut pause = RETENTION_INITIAL_DELAY.min(interval);
+    let mut was_full = false;
+    loop {
+        let is_full = dirs.is_any_full();
+        let waited = dirs.now().since(last_check);
+        let is_due = match (was_full, is_full) {
+            (false, true) => true,
+            (true, true) => FULL_DISK_RETENTION_INTERVAL.min(pause) <= waited,
+            (_, false) => pause <= waited,
+        };
+        was_full = is_full;
+        if is_due {
+            last_check = dirs.now();
+            pause = interval;
+            for lane in &lanes {
+                lane.send(Event::ApplyRetention);
+            }
+        }
+        task::sleep(FULL_DISK_POLL_INTERVAL.min(pause)).await;
+    }
+}
+
+/// Triggers the expiry of idle producers on the lanes until the node stops.
+pub async fn run_producer_expiry(lanes: Vec<LaneHandle>, interval: Duration) {
+    loop {
+        task::sleep(interval).await;
+        for lane in &lanes {
+            lane.send(Event::ExpireProducers);
+        }
+    }
+}
+
+/// Deletes files after their delay, or immediately while a disk is full.
+pub async fn run_deletions(
+    dirs: Arc<LogDirs>,
+    mut deletions_rx: UnboundedReceiver<(Duration, PendingDeletion)>,
+) {
+    let mut pending: Vec<(Moment, PendingDeletion)> = Vec::new();
+    loop {
+        let received = tokio::select! {
+            biased;
+            received = deletions_rx.recv() => Some(received),
+            () = task::sleep(FULL_DISK_POLL_INTERVAL), if !pending.is_empty() => None,
+        };
+        match received {
+            Some(Some((delay, deletion))) => pending.push((dirs.now().after(delay), deletion)),
+            Some(None) => return,
+            None => {}
+        }
+        // Each pass over the pending deletions must cover a whole burst, or deleting a large topic takes quadratic time.
+        while let Ok((delay, deletion)) = deletions_rx.try_recv() {
+            pending.push((dirs.now().after(delay), deletion));
+        }
+        let now = dirs.now();
+        let needs_space = dirs.needs_space();
+        let (due, rest): (Vec<_>, _) = pending.into_iter().partition(|(at, _)| needs_space || *at <= now);
+        pending = rest;
+        if due.is_empty() {
+            continue;
+        }
+        let dirs = Arc::clone(&dirs);
+        let remaining = task::run_blocking(move || {
+            let due = due.into_iter().map(|(_, deletion)| deletion);
+            due.filter_map(|deletion| remove(&dirs, deletion))
+                .collect::<Vec<_>>()
+        });
+        let retry_at = now.after(REMOVE_RETRY_BACKOFF);
+        pending.extend(remaining.await.into_iter().map(|deletion| (retry_at, deletion)));
+    }
+}
+
+/// Deletes the files. Returns the deletion if it must be retried.
+fn remove(dirs: &LogDirs, deletion: PendingDeletion) -> Option<PendingDeletion> {
+    match &deletion {
+        PendingDeletion::Partition(dir, path) => match dirs.remove(*dir, path) {
+            Ok(()) => {}
+            // Most likely out of file descriptors.
+            Err(fault) if fault.is_retriable() => return Some(deletion),
+            Err(fault) => warn!(%fault, "cannot remove the files of a deleted log"),
+        },
+        PendingDeletion::Files(paths) => {
+            for path in paths {
+                match dirs.host().disk.remove_file(path) {
+                    // Its partition was deleted meanwhile.
+                    Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
+                    Err(error) => {
+                        warn!(%error, path = %path.display(), "cannot remove a file of a deleted segment")
+                    }
+                    Ok(()) => {}
+                }
+            }
+        }
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+
+    use std::path::{Path, PathBuf};
+
+    use broker_storage::dirs::DirIndex;
+    use host::{Disk, OpenMode, SimClock, SimDisk, WallMs};
+    use partition_log::{DirOwner, LogFault, LogHost};
+    use tokio::sync::mpsc::unbounded_channel;
+
+    use super::*;
+
+    const AN_HOUR: Duration = Duration::from_secs(3_600);
+
+    fn dirs_on(disk: &SimDisk) -> Arc<LogDirs> {
+        let host = LogHost {
+            disk: Arc::new(disk.clone()),
+            entropy: Arc::new(host::SeededEntropy::new(1)),
+        };
+        let owner = DirOwner {
+            cluster_id: "a cluster".to_owned(),
+            node_id: 1,
+        };
+        let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
+        let locked = broker_storage::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
+        Arc::new(LogDirs::open(locked, clock, &owner).unwrap())
+    }
+
+    fn report_disk_full(dirs: &LogDirs) {
+        let path = PathBuf::from("/logs/orders-0");
+        dirs.report_fault(
+            DirIndex(0),
+            "an append failed",
+            &"orders-0",
+            &LogFault::DiskFull { path },
+        );
+    }
+
+    /// Regression: records deleted to free space stayed on disk for a minute.
+    #[tokio::test]
+    async fn deleted_files_are_removed_immediately_on_a_full_disk() {
+        for is_full in [false, true] {
+            let disk = SimDisk::new();
+            let gone = Path::new("/logs/0.log.deleted");
+            let dirs = dirs_on(&disk);
+            disk.open(gone, OpenMode::CreateNew).unwrap();
+            let (deletions_tx, removed) = unbounded_channel();
+            let missing = PathBuf::from("/logs/0.index.deleted");
+            deletions_tx
+                .send((AN_HOUR, PendingDeletion::Files(vec![missing, gone.to_owned()])))
+                .unwrap();
+            drop(deletions_tx);
+            if is_full {
+                report_disk_full(&dirs);
+            }
+
+            run_deletions(dirs, removed).await;
+
+            assert_eq!(disk.exists(gone).unwrap(), !is_full);
+        }
+    }
+
+    #[tokio::test]
+    async fn retention_runs_immediately_on_a_full_disk() {
+        let dirs = dirs_on(&SimDisk::new());
+        report_disk_full(&dirs);
+        let (lane, events) = LaneHandle::channel();
+        let looking = tokio::spawn(run_retention(vec![lane], dirs, AN_HOUR));
+
+        let event = tokio::task::spawn_blocking(move || events.recv()).await.unwrap();
+
+        assert!(matches!(event, Ok(Event::ApplyRetention)));
+        looking.abort();
+    }
+}

@@ -1,0 +1,219 @@
+//! Builds the records of a dead-letter topic in Kafka's format (H-14).
+
+use broker_node::peers::produce::ProduceBatch;
+use coordinators::group::GroupId;
+use coordinators::share::{DeadLetterCause, DeadLetters};
+use ids::Offset;
+use partition_log::{BatchList, FirstBatch, ListLimits, ListedBatch, TopicPartition};
+use wire::batch::{Batch, BatchBuilder};
+use wire::codec::Codec;
+
+/// The size of the copied keys and values after which a batch takes no more records.
+const COPIED_BYTES_MAX: usize = 512 << 10;
+/// Stored batches already passed a size limit on append. This limit only bounds the time spent on corrupt data.
+const DECODED_BYTES_MAX: usize = 1 << 30;
+const ONE_BATCH: ListLimits = ListLimits {
+    offsets_max: 1,
+    bytes_max: 0,
+    first: FirstBatch::Always,
+};
+
+/// One record for the dead-letter topic.
+pub struct Letter {
+    /// Covers one offset.
+    pub source: DeadLetters,
+    /// False if compaction has removed the offset. A member can reject such an offset along with its neighbours.
+    pub is_sent: bool,
+    pub key: Option<Vec<u8>>,
+    pub value: Option<Vec<u8>>,
+}
+
+impl Letter {
+    fn offset(&self) -> Offset {
+        self.source.offsets.start
+    }
+}
+
+fn split(due: &[DeadLetters]) -> Vec<Letter> {
+    let letters = due.iter().flat_map(|letters| {
+        (letters.offsets.start.0..letters.offsets.end.0).map(|offset| Letter {
+            source: DeadLetters {
+                offsets: Offset(offset)..Offset(offset + 1),
+                ..letters.clone()
+            },
+            is_sent: true,
+            key: None,
+            value: None,
+        })
+    });
+    letters.collect()
+}
+
+/// Returns the first letters of these offsets, as many as fit into one batch. `list_from` returns `None` for a record that
+/// is deleted or corrupt, whose letter then has no key and value.
+///
+/// # Errors
+/// The log cannot be read.
+pub fn read_letters(
+    list_from: impl Fn(Offset, ListLimits) -> Result<Option<BatchList>, String>,
+    due: &[DeadLetters],
+    copies_records: bool,
+) -> Result<Vec<Letter>, String> {
+    let mut letters = split(due);
+    let mut bytes_left = COPIED_BYTES_MAX;
+    let mut done = 0;
+    while done < letters.len() && 0 < bytes_left {
+        let rest = &mut letters[done..];
+        let Some(list) = list_from(rest[0].offset(), ONE_BATCH)? else {
+            done += 1;
+            continue;
+        };
+        let covered = rest.partition_point(|letter| letter.offset() < list.end).max(1);
+        let covered = &mut rest[..covered];
+        let has_all_offsets = list.batches.first().is_some_and(|batch| {
+            batch.offsets().start <= covered[0].offset()
+                && batch.header.last_offset_delta < batch.header.record_count
+        });
+        if copies_records || !has_all_offsets {
+            done += fill(covered, &list, copies_records, &mut bytes_left)?;
+        } else {
+            done += covered.len();
+        }
+    }
+    letters.truncate(done);
+    Ok(letters)
+}
+
+/// Looks the letters up in the batch of a list, until `bytes_left` are copied. Returns how many are done.
+fn fill(
+    letters: &mut [Letter],
+    list: &BatchList,
+    copies_records: bool,
+    bytes_left: &mut usize,
+) -> Result<usize, String> {
+    let Some(slice) = list.slice(ListedBatch::has_user_records) else {
+        letters.iter_mut().for_each(|letter| letter.is_sent = false);
+        return Ok(letters.len());
+    };
+    let bytes = slice.read().map_err(|error| error.to_string())?;
+    let batch = Batch::parse(&bytes.into())
+        .ok()
+        .filter(|batch| batch.check().is_ok());
+    let Some(Ok(mut records)) = batch.as_ref().map(|batch| batch.stream(DECODED_BYTES_MAX)) else {
+        return Ok(letters.len());
+    };
+    letters.iter_mut().for_each(|letter| letter.is_sent = false);
+    let mut undecoded_from = slice.base_offset;
+    while let Some(record) = records.next_record() {
+        let Ok(record) = record else {
+            // Nothing shows that compaction has removed the remaining offsets.
+            let decoded = letters.partition_point(|letter| letter.offset() < undecoded_from);
+            letters[decoded..]
+                .iter_mut()
+                .for_each(|letter| letter.is_sent = true);
+            break;
+        };
+        let offset = Offset(slice.base_offset.0 + i64::from(record.offset_delta));
+        undecoded_from = offset.next();
+        let Ok(index) = letters.binary_search_by_key(&offset, Letter::offset) else {
+            continue;
+        };
+        letters[index].is_sent = true;
+        if copies_records {
+            letters[index].key = record.key.map(Vec::from);
+            letters[index].value = record.value.map(Vec::from);
+            let size_bytes = record
+                .key
+                .iter()
+                .chain(&record.value)
+                .map(|bytes| bytes.len())
+                .sum();
+            *bytes_left = bytes_left.saturating_sub(size_bytes);
+        }
+        if *bytes_left == 0 {
+            return Ok(index + 1);
+        }
+    }
+    Ok(letters.len())
+}
+
+/// Encodes the letters of one share partition.
+pub fn encode(
+    destination: TopicPartition,
+    (group, source): (&GroupId, &TopicPartition),
+    letters: &[Letter],
+    wall_ms: i64,
+) -> ProduceBatch {
+    let mut builder = BatchBuilder::new(Codec::None);
+    let partition = source.partition.to_string();
+    for letter in letters.iter().filter(|letter| letter.is_sent) {
+        let offset = letter.source.offsets.start.0.to_string();
+        let count = letter.source.delivery_count.to_string();
+        // Applications match these texts, so they are the ones that Kafka writes.
+        let message = match letter.source.cause {
+            DeadLetterCause::Rejected => "Offset rejected by client.",
+            DeadLetterCause::DeliveryCountExceeded => "Offset delivery count exceeded the threshold.",
+        };
+        let headers = [
+            ("__dlq.errors.topic", source.topic.as_str()),
+            ("__dlq.errors.partition", &partition),
+            ("__dlq.errors.offset", &offset),
+            ("__dlq.errors.group", group.as_str()),
+            ("__dlq.errors.delivery.count", &count),
+            ("__dlq.errors.message", message),
+        ];
+        let headers = headers.map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
+        builder.append(wall_ms, letter.key.as_deref(), letter.value.as_deref(), &headers);
+    }
+    ProduceBatch {
+        destination,
+        batch: builder.build(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use partition_log::BatchBuffer;
+    use wire::batch::update_checksum;
+
+    use super::*;
+
+    /// Has records at the offsets 0, 2 and 3, as after compaction.
+    fn compacted_batch() -> Vec<u8> {
+        let mut builder = BatchBuilder::new(Codec::None);
+        for offset in [0, 2, 3] {
+            builder.append_at(offset, 0, None, Some(b"job"), &[]);
+        }
+        builder.build().to_vec()
+    }
+
+    /// Returns the offset of each letter that is sent, and whether it has a value.
+    fn sent_letters(batch: Vec<u8>) -> Vec<(i64, bool)> {
+        let log = BatchBuffer(batch.into());
+        let due = DeadLetters {
+            offsets: Offset(0)..Offset(4),
+            delivery_count: 1,
+            cause: DeadLetterCause::Rejected,
+        };
+        let list_from = |offset, limits| Ok(Some(log.list_batches(offset..Offset(4), limits)));
+        let letters = read_letters(list_from, &[due], true).unwrap();
+        let sent = letters.iter().filter(|letter| letter.is_sent);
+        sent.map(|letter| (letter.offset().0, letter.value.is_some()))
+            .collect()
+    }
+
+    #[test]
+    fn a_compacted_offset_gets_no_letter() {
+        assert_eq!(sent_letters(compacted_batch()), [(0, true), (2, true), (3, true)]);
+    }
+
+    #[test]
+    fn a_record_that_cannot_be_decoded_gets_a_letter_without_its_value() {
+        let mut batch = compacted_batch();
+        // The last record now announces headers that it does not have.
+        *batch.last_mut().unwrap() = 10;
+        update_checksum(&mut batch);
+
+        assert_eq!(sent_letters(batch), [(0, true), (2, true), (3, false)]);
+    }
+}

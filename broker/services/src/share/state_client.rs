@@ -1,0 +1,117 @@
+//! Calls the share coordinator of a share partition. If it is this broker, nothing is sent over the network.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_node::peers::broker_client::BrokerAddress;
+use coordinators::coordinator::{self, CoordinatorType};
+use coordinators::group::{ShareStateJob, ShareStateResult};
+use coordinators::share::{Operation, Refusal, Reply, Request, SharePartitionKey};
+use futures::future::join_all;
+use metadata::image::Image;
+use tracing::warn;
+
+use super::registry::ShareRegistry;
+use super::state_api::{Delete, Initialize, Read, Summarize, UNAVAILABLE, Write};
+use crate::auto_create;
+
+const BACKOFF_MIN: Duration = Duration::from_millis(5);
+const BACKOFF_MAX: Duration = Duration::from_millis(200);
+
+/// Sends each request of a group coordinator's job once.
+pub async fn run_job(share: &Arc<ShareRegistry>, job: ShareStateJob) -> ShareStateResult {
+    let calls = Request::for_job(&job).map(|request| async move {
+        let reply = call(share, request.clone()).await;
+        reply
+            .is_err_and(|refusal| !request.is_settled_by(refusal))
+            .then_some(request.key.partition)
+    });
+    let failed = join_all(calls).await.into_iter().flatten().collect();
+    ShareStateResult {
+        job: job.id,
+        group: job.group,
+        failed,
+    }
+}
+
+/// Retries a request until a share coordinator accepts or rejects it.
+pub async fn call_until_decided(
+    share: &Arc<ShareRegistry>,
+    key: &SharePartitionKey,
+    operation: Operation,
+) -> Reply {
+    let request = Request {
+        key: key.clone(),
+        operation,
+    };
+    let started_at = share.node.now();
+    let mut backoff = BACKOFF_MIN;
+    loop {
+        match call(share, request.clone()).await {
+            // The coordinator's metadata may not have a new partition yet.
+            Err(Refusal::WriteFailed(_) | Refusal::UnknownPartition) => {}
+            reply => return reply,
+        }
+        if share.state_timeout < share.node.now().since(started_at)
+            && share.should_warn("share coordinator", share.node.now()).is_some()
+        {
+            warn!(
+                group = %key.group,
+                "a share group is stalled, because its share coordinator is unavailable. Each partition of \
+                 __share_group_state needs a leader and min.insync.replicas in the ISR. Run `millrace status`"
+            );
+        }
+        task::sleep(backoff).await;
+        backoff = (2 * backoff).min(BACKOFF_MAX);
+    }
+}
+
+async fn call(share: &Arc<ShareRegistry>, request: Request) -> Reply {
+    let image = Arc::clone(&share.node.published.load().image);
+    let key = request.key.coordinator_key();
+    let Some((id, partition)) = coordinator::coordinator_partition(&image, CoordinatorType::Share, &key)
+    else {
+        if matches!(request.operation, Operation::Summarize | Operation::Delete) {
+            return Ok(None);
+        }
+        auto_create::create_internal_topic(&share.node, CoordinatorType::Share);
+        return UNAVAILABLE;
+    };
+    let leader = partition.leader;
+    if leader == Some(share.node.id) {
+        return share
+            .node
+            .coordinators
+            .call(Some(id), request)
+            .await
+            .unwrap_or(UNAVAILABLE);
+    }
+    let listener = &share.node.settings.inter_broker_listener;
+    let Some(address) = leader.and_then(|leader| BrokerAddress::from_image(&image, leader, listener)) else {
+        return UNAVAILABLE;
+    };
+    let has_moved = |image: &Image| image.partition(id).is_none_or(|now| now.leader != leader);
+    tokio::select! {
+        biased;
+        reply = call_remote(share, address, request) => reply,
+        () = share.node.wait_for_image(has_moved) => UNAVAILABLE,
+    }
+}
+
+async fn call_remote(share: &ShareRegistry, address: BrokerAddress, request: Request) -> Reply {
+    let queues = &share.state_queues;
+    let timeout = share.state_timeout;
+    let result = match request.operation {
+        Operation::Initialize(..) | Operation::Reset(..) => {
+            queues
+                .initialize
+                .call(address, Initialize(request), timeout)
+                .await
+        }
+        Operation::Read(..) => queues.read.call(address, Read(request), timeout).await,
+        Operation::Write(_) => queues.write.call(address, Write(request), timeout).await,
+        Operation::Delete => queues.delete.call(address, Delete(request), timeout).await,
+        Operation::Summarize => queues.summary.call(address, Summarize(request), timeout).await,
+    };
+    result.unwrap_or(UNAVAILABLE)
+}

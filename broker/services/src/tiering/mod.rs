@@ -1,0 +1,27 @@
+//! Tiered storage and diskless topics: executes the steps of the `remote-log` crate, and reads across both tiers.
+//!
+//! ```text
+//!  supervisor ─► leader (one task for each partition), wal, collector ─► commits, packs
+//!  reads, scan, restart ── readers of the remote log
+//!    └─► remote_storage (the cache) ─► client ─► identity_guard ─► the object store
+//! ```
+
+mod backoffs;
+mod client;
+mod collector;
+mod commits;
+mod identity_guard;
+mod leader;
+mod limits;
+mod object_store;
+mod packs;
+pub mod problems;
+pub mod reads;
+mod remote_storage;
+pub mod restart;
+pub(crate) mod scan;
+pub(crate) mod supervisor;
+mod wal;
+
+pub use self::object_store::{ObjectStore, OpenStore};
+pub use self::remote_storage::RemoteStorage;

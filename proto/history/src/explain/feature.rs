@@ -1,0 +1,58 @@
+//! Explains a feature's level, and what blocks an upgrade or a downgrade.
+
+use metadata::feature::{METADATA_VERSION, format_changes, format_level, supported_range};
+use metadata::feature_update::{ControllerFeatures, blockers, downgrade_losses};
+use metadata::image::Image;
+
+use super::event_index::{Event, EventIndex};
+use super::explanation::{Explanation, Finding, Health};
+
+/// Explains a feature. Returns `None` if this release does not support it.
+#[must_use]
+pub fn feature(
+    image: &Image,
+    events: &EventIndex,
+    controllers: &ControllerFeatures,
+    name: &str,
+) -> Option<Explanation> {
+    let levels = supported_range(name)?;
+    let level = image.feature_level(name);
+    let text = if level < levels.max {
+        format!(
+            "{name} is at {}, and this release supports up to {}",
+            format_level(name, level),
+            format_level(name, levels.max)
+        )
+    } else {
+        format!("{name} is at {}, the newest level", format_level(name, level))
+    };
+    let state = Finding::new(text, events.last_origin(&Event::Feature(name.to_owned())));
+    let mut explanation = Explanation::new(Health::Healthy, state);
+    let mut add_cause = |text: String| explanation.causes.push(Finding::new(text, None));
+    let blockers = blockers(image, controllers, name, levels.max);
+    blockers.iter().for_each(|blocker| add_cause(blocker.to_string()));
+    for loss in downgrade_losses(image, name, levels.min) {
+        add_cause(format!(
+            "a downgrade below {} would delete {loss}",
+            format_level(name, loss.requirement.level)
+        ));
+    }
+    if let Some(changed) = format_changes(levels.min, level).last()
+        && name == METADATA_VERSION
+    {
+        add_cause(format!(
+            "a downgrade below {} is not possible, because the metadata format changed at that level",
+            format_level(name, changed)
+        ));
+    }
+    explanation.next_step = (level < levels.max).then(|| match blockers.first() {
+        Some(first) => format!("resolve the problem with {} before you upgrade", first.node),
+        // Without --feature the command covers all features, and a node may block one of the others.
+        None => format!(
+            "no node blocks the upgrade; `millrace features upgrade --feature {name}={} --what-if` shows \
+             what it would change",
+            format_level(name, levels.max)
+        ),
+    });
+    Some(explanation)
+}
