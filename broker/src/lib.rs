@@ -10,8 +10,6 @@ mod audit_topic;
 
 pub mod balancer;
 
-mod gauges;
-
 pub mod handlers;
 
 pub mod run;

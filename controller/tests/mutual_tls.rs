@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use certificates::TestCa;
 use config::{ControllerSettings, NodeConfig, TlsSettings};
 use controller::node::{ControllerServer, Platform};
 use host::{OsClock, OsDisk, OsEntropy};
@@ -14,7 +15,6 @@ use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::quorum_client::QuorumClient;
 use millrace_proto::v1::session_client::SessionClient;
 use net::{ChannelTimeouts, NodeSecurity};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
 use tokio::net::TcpSocket;
 use tokio_stream::StreamExt as _;
 use tonic::transport::Channel;
@@ -25,16 +25,13 @@ const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A test CA and the files that it signs.
 struct CertificateAuthority {
-    issuer: CertifiedIssuer<'static, KeyPair>,
+    issuer: TestCa,
     dir: tempfile::TempDir,
 }
 
 impl CertificateAuthority {
     fn new() -> CertificateAuthority {
-        let mut params = CertificateParams::new(Vec::new()).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(DnType::CommonName, "authority");
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let issuer = TestCa::new("authority");
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("authority.pem"), issuer.pem()).unwrap();
         CertificateAuthority { issuer, dir }
@@ -42,14 +39,11 @@ impl CertificateAuthority {
 
     /// Writes the key and certificate for `CN=name`. `node` is its node identity, such as `broker:1`.
     fn file(&self, name: &str, node: Option<&str>) -> PathBuf {
-        let mut params = CertificateParams::new(vec!["localhost".into(), "127.0.0.1".into()]).unwrap();
-        params.distinguished_name.push(DnType::CommonName, name);
-        let named = node.map(|node| SanType::URI(format!("millrace:{node}").try_into().unwrap()));
-        params.subject_alt_names.extend(named);
-        let key = KeyPair::generate().unwrap();
-        let certificate = params.signed_by(&key, &self.issuer).unwrap();
+        let identity = node.map(|node| format!("millrace:{node}"));
+        let mut names = vec!["localhost", "127.0.0.1"];
+        names.extend(identity.as_deref());
         let path = self.dir.path().join(format!("{name}.pem"));
-        std::fs::write(&path, key.serialize_pem() + &certificate.pem()).unwrap();
+        std::fs::write(&path, self.issuer.keystore(name, &names)).unwrap();
         path
     }
 

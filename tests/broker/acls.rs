@@ -1,7 +1,7 @@
 //! Authorization. Each case of the table runs as a principal with every required ACL, as principals that each lack one,
 //! and as a principal with none, which must not learn whether a resource exists.
 
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -9,7 +9,9 @@ use ids::Uuid;
 use metadata::record::Record;
 use metadata::security::{Acl, CLUSTER_NAME, Operation, PatternType, ResourceType};
 use rustls::ClientConfig;
-use tempfile::TempDir;
+use tests::cluster::launch::NodeSettings;
+use tests::cluster::{controller, ports};
+use tests::process::Process;
 use wire::ErrorCode;
 use wire::messages::metadata::MetadataRequestTopic;
 use wire::messages::produce::TopicProduceData;
@@ -24,7 +26,6 @@ use crate::acls_table::{
 };
 use crate::frames::{create_topic, produce_request};
 use crate::harness::{Broker, Connection, TEST_TIMEOUT};
-use crate::metrics::http_get;
 use crate::tls::{TLS_LISTENER, TestCa};
 use crate::{acls_share_groups, acls_streams_groups, acls_transactions};
 
@@ -115,53 +116,20 @@ fn connect_as_user(broker: &Broker, config: &Arc<ClientConfig>) -> Connection {
     broker.connect_to(TLS_LISTENER).with_tls(config)
 }
 
-/// A real controller process, used in place of the fake one.
-struct Controller {
-    process: Child,
-    port: u16,
-    _dir: TempDir,
-}
-
-impl Controller {
-    fn start() -> Controller {
-        let port = tests::cluster::ports::free().unwrap();
-        let dir = tempfile::tempdir().unwrap();
-        let overrides = [
-            "process.roles=controller".to_owned(),
-            "node.id=101".to_owned(),
-            format!("controller.quorum.voters=101@127.0.0.1:{port}"),
-            "controller.listener.names=CONTROLLER".to_owned(),
-            format!("listeners=CONTROLLER://127.0.0.1:{port}"),
-            format!("log.dirs={}", dir.path().join("data").display()),
-        ];
-        let mut command = Command::new(tests::binaries::binary("millrace-controller").unwrap());
-        for set in overrides
-            .iter()
-            .map(String::as_str)
-            .chain(SETTINGS[..2].iter().copied())
-        {
-            command.args(["--set", set]);
-        }
-        Controller {
-            process: command.stderr(Stdio::null()).spawn().unwrap(),
-            port,
-            _dir: dir,
-        }
-    }
-}
-
-impl Drop for Controller {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+/// Starts a real controller. Returns it with the setting that makes a broker use it in place of the fake one.
+fn start_controller(dir: &Path) -> (Process, String) {
+    let port = ports::free().unwrap();
+    let voters = format!("101@127.0.0.1:{port}");
+    let settings = NodeSettings::new(controller(1), &voters, port, &[dir.join("data")]).with(&SETTINGS[..2]);
+    let process = Process::start(settings.command(&[]).unwrap(), &dir.join("controller.log")).unwrap();
+    (process, format!("controller.quorum.voters={voters}"))
 }
 
 #[test]
 fn every_api_requires_its_acls_and_does_not_leak_resource_existence() {
-    let (keys, controller) = (TestCa::new(), Controller::start());
-    let voters = format!("controller.quorum.voters=101@127.0.0.1:{}", controller.port);
+    let keys = TestCa::new();
+    let dir = tempfile::tempdir().unwrap();
+    let (_controller, voters) = start_controller(dir.path());
     let mut overrides = SETTINGS.to_vec();
     overrides.extend([
         voters.as_str(),
@@ -443,7 +411,7 @@ fn denials_are_logged_once_and_counted_every_time() {
         nobody.call(9, &metadata_request(EXISTING.topic));
         nobody.call(9, &produce_request(EXISTING.topic, b"a"));
     }
-    let metrics = http_get(broker.metrics.unwrap(), "/metrics").1;
+    let metrics = broker.http_get("/metrics").1;
     let count = "millrace_requests_denied_total{operation=\"WRITE\",resource_type=\"TOPIC\"} 5";
     assert!(metrics.contains(count), "{metrics}");
     broker.send_sigterm();

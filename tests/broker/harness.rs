@@ -1,18 +1,21 @@
 //! A broker process with a fake controller, and a raw socket client for it.
 
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::path::PathBuf;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::ExitStatus;
 use std::sync::Arc;
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
 use millrace_proto::v1;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
 use rustls::{ClientConfig, ClientConnection};
 use tempfile::TempDir;
+use tests::cluster::launch::NodeSettings;
+use tests::cluster::{broker, node_log};
+use tests::http_probe;
+use tests::process::Process;
 use tokio::runtime::Runtime;
 use wire::{ApiVersion, CorrelationId, Request, frame};
 
@@ -21,17 +24,23 @@ use crate::fake_controller::FakeController;
 /// Timeout for a stuck process, far above the duration of any step.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Returns the settings of broker 1, which lets the kernel choose its port.
+pub fn settings(data_dir: &Path, controller_port: u16) -> NodeSettings {
+    let voters = format!("100@127.0.0.1:{controller_port}");
+    NodeSettings::new(broker(1), &voters, 0, &[data_dir.to_owned()])
+        .with(&["controller.listener.names=CONTROLLER"])
+}
+
 /// A running broker, killed on drop.
 pub struct Broker {
-    process: Child,
+    process: Process,
     /// The ports of its listeners, in their order.
     pub ports: Vec<u16>,
     /// The metrics port, if configured.
     pub metrics: Option<u16>,
     dir: TempDir,
-    /// Log lines written after the broker became ready.
-    remaining_log: Option<JoinHandle<Vec<String>>>,
-    overrides: Vec<String>,
+    log: PathBuf,
+    settings: NodeSettings,
     controller: FakeController,
     runtime: Runtime,
 }
@@ -56,46 +65,23 @@ impl Broker {
             .unwrap();
         let (controller, controllers) = runtime.block_on(FakeController::start());
         let dir = tempfile::tempdir().unwrap();
-        let base = [
-            "process.roles=broker".to_owned(),
-            "node.id=1".to_owned(),
-            "listeners=PLAINTEXT://127.0.0.1:0".to_owned(),
-            format!("controller.quorum.voters=100@127.0.0.1:{controllers}"),
-            "controller.listener.names=CONTROLLER".to_owned(),
-            format!("log.dirs={}", dir.path().join("data").display()),
-        ];
-        let more = overrides.iter().map(|set| (*set).to_owned());
-        let overrides: Vec<String> = base.into_iter().chain(more).collect();
-        let mut process = spawn(shell, &overrides);
-        let mut lines = BufReader::new(process.stderr.take().unwrap()).lines();
-        let mut seen = Vec::new();
-        let ready = lines.by_ref().map_while(Result::ok).find(|line| {
-            seen.push(line.clone());
-            line.contains("ready")
-        });
-        let Some(ready) = ready else {
-            panic!("the broker ended before it served:\n{}", seen.join("\n"))
-        };
-        let ports_in = |line: &str| -> Vec<u16> {
-            let port = |address: &str| {
-                let digits: String = address.chars().take_while(char::is_ascii_digit).collect();
-                digits.parse().unwrap()
-            };
-            line.split("127.0.0.1:").skip(1).map(port).collect()
-        };
-        let metrics_line = seen
-            .iter()
+        let log = dir.path().join("broker.log");
+        let settings = settings(&dir.path().join("data"), controllers).with(overrides);
+        let mut command = settings.command(&["sh", "-c", shell].map(String::from)).unwrap();
+        command.env("RUST_LOG", "info");
+        let mut process = Process::start(command, &log).unwrap();
+        let ready = node_log::wait_for_line(&mut process, &log, "ready").unwrap();
+        let text = node_log::read(&log).unwrap();
+        let metrics_line = text
+            .lines()
             .find(|line| line.contains("serving metrics and health probes"));
-        let (ports, metrics) = (ports_in(&ready), metrics_line.map(|line| ports_in(line)[0]));
-        // Drain the rest of the log, or the pipe would fill up.
-        let rest = std::thread::spawn(move || lines.map_while(Result::ok).collect());
         Broker {
             process,
-            ports,
-            metrics,
+            ports: node_log::ports_in(&ready),
+            metrics: metrics_line.map(|line| node_log::ports_in(line)[0]),
             dir,
-            remaining_log: Some(rest),
-            overrides,
+            log,
+            settings,
             controller,
             runtime,
         }
@@ -126,6 +112,12 @@ impl Broker {
         }
     }
 
+    /// Sends a GET to the metrics listener, and returns the status code and the body.
+    pub fn http_get(&self, path: &str) -> (u16, String) {
+        let response = http_probe::get(&format!("127.0.0.1:{}", self.metrics.unwrap()), path).unwrap();
+        (response.status, response.body)
+    }
+
     /// Returns the log directory.
     pub fn data_dir(&self) -> PathBuf {
         self.dir.path().join("data")
@@ -144,12 +136,12 @@ impl Broker {
 
     /// Sends SIGTERM to the broker.
     pub fn send_sigterm(&self) {
-        send_sigterm(&self.process);
+        self.signal(Signal::TERM);
     }
 
     /// Sends a signal to the broker.
     pub fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_child(&self.process), signal).unwrap();
+        self.process.signal(signal).unwrap();
     }
 
     /// Waits until the broker has requested controlled shutdown `count` times.
@@ -158,32 +150,22 @@ impl Broker {
             .block_on(self.controller.wait_for_shutdown_requests(count));
     }
 
-    /// Waits for the broker to exit and returns its status and log.
+    /// Waits for the broker to exit, and returns its status and what it logged once it was ready.
     pub fn wait_for_exit(&mut self) -> (ExitStatus, String) {
-        let status = self.process.wait().unwrap();
-        let log_lines = self.remaining_log.take().unwrap().join().unwrap();
-        (status, log_lines.join("\n"))
+        let status = self.process.wait_for_exit(TEST_TIMEOUT).unwrap();
+        let text = node_log::read(&self.log).unwrap();
+        (status, text.split_once("ready").unwrap().1.to_owned())
     }
 
     /// Sends SIGTERM and waits for the exit. The directory is kept until the result is dropped.
     pub fn terminate(mut self) -> ExitedBroker {
-        let status = stop_and_wait(&mut self.process);
+        let status = self.process.terminate(TEST_TIMEOUT).unwrap();
         ExitedBroker { status, broker: self }
     }
 
     /// Resident memory of the process, in bytes.
     pub fn resident_bytes(&self) -> u64 {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap();
-        let line = status.lines().find(|line| line.starts_with("VmRSS:")).unwrap();
-        line.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap() * 1024
-    }
-}
-
-impl Drop for Broker {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        self.process.stats().unwrap().resident_bytes
     }
 }
 
@@ -202,40 +184,11 @@ impl ExitedBroker {
         } = &self.broker;
         controller.stop_responding();
         let before = controller.registration_count();
-        let mut process = spawn("exec \"$0\" \"$@\"", &self.broker.overrides);
-        let stderr = process.stderr.take().unwrap();
-        let read = std::thread::spawn(move || BufReader::new(stderr).lines().count());
+        let command = self.broker.settings.command(&[]).unwrap();
+        let mut process = Process::start(command, &self.broker.log).unwrap();
         let registration = runtime.block_on(controller.registration_after(before));
-        let status = stop_and_wait(&mut process);
-        read.join().unwrap();
-        (registration, status)
+        (registration, process.terminate(TEST_TIMEOUT).unwrap())
     }
-}
-
-fn spawn(shell: &str, overrides: &[String]) -> Child {
-    let mut command = Command::new("sh");
-    command
-        .args(["-c", shell])
-        .arg(tests::binaries::binary("millrace-broker").unwrap());
-    for set in overrides {
-        command.args(["--set", set]);
-    }
-    command
-        .env("NO_COLOR", "1")
-        .env("RUST_LOG", "info")
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap()
-}
-
-fn send_sigterm(process: &Child) {
-    kill_process(Pid::from_child(process), Signal::TERM).unwrap();
-}
-
-/// Sends SIGTERM and waits for the exit.
-fn stop_and_wait(process: &mut Child) -> ExitStatus {
-    send_sigterm(process);
-    process.wait().unwrap()
 }
 
 /// The client's end of a connection.

@@ -1,39 +1,30 @@
 //! A broker's metrics and health probes.
 
-use std::time::{Duration, Instant};
-
+use anyhow::ensure;
+use tests::{http_probe, wait};
 use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::{ApiVersionsRequest, FetchRequest};
 
 use crate::frames::{create_topic, produce_request};
-use crate::harness::Broker;
-
-/// The status code and the body.
-pub fn http_get(port: u16, path: &str) -> (u16, String) {
-    let request = net::http::get(("127.0.0.1", port), path, std::time::Duration::from_mins(1));
-    let (status, body) = net::http::block_on(request).unwrap();
-    (status.as_u16(), body)
-}
+use crate::harness::{Broker, TEST_TIMEOUT};
 
 fn value(text: &str, series: &str) -> Option<f64> {
-    let mut lines = text.lines();
-    lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok())
+    http_probe::value(text, series).ok()
 }
 
 #[test]
 fn metrics_listener_serves_probes_and_metrics() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
-    let port = broker.metrics.unwrap();
 
-    assert_eq!(http_get(port, "/livez").0, 200);
-    assert_eq!(http_get(port, "/readyz"), (200, "ready\n".into()));
+    assert_eq!(broker.http_get("/livez").0, 200);
+    assert_eq!(broker.http_get("/readyz"), (200, "ready\n".into()));
     let mut peer = broker.connect();
     peer.call(4, &ApiVersionsRequest::default());
     peer.call(4, &ApiVersionsRequest::default());
     create_topic(&mut peer, "orders");
     peer.call(9, &produce_request("orders", b"one"));
 
-    let (_, text) = http_get(port, "/metrics");
+    let (_, text) = broker.http_get("/metrics");
     let request = "kafka_network_requestmetrics_requests_total{request=\"ApiVersions\",version=\"4\"}";
     assert_eq!(value(&text, request), Some(2.0), "{text}");
     let times = "kafka_network_requestmetrics_totaltimems_count{request=\"ApiVersions\"}";
@@ -94,7 +85,7 @@ fn each_metric_has_one_type_and_help_line() {
     peer.call(9, &produce_request("payments", b"one"));
     peer.call(4, &ApiVersionsRequest::default());
 
-    let (_, text) = http_get(broker.metrics.unwrap(), "/metrics");
+    let (_, text) = broker.http_get("/metrics");
 
     for about in ["# TYPE ", "# HELP "] {
         let lines = text.lines().filter_map(|line| line.strip_prefix(about));
@@ -117,27 +108,20 @@ fn each_metric_has_one_type_and_help_line() {
 }
 
 /// Polls until the series have the expected values.
-pub fn wait_for_metrics(port: u16, expected: &[(&str, f64)]) {
-    let started = Instant::now();
-    loop {
-        let (_, text) = http_get(port, "/metrics");
-        if expected
-            .iter()
-            .all(|(series, number)| value(&text, series) == Some(*number))
-        {
-            return;
+pub fn wait_for_metrics(broker: &Broker, expected: &[(&str, f64)]) {
+    let reached = wait::until(&format!("{expected:?}"), TEST_TIMEOUT, || {
+        let (_, text) = broker.http_get("/metrics");
+        for (series, number) in expected {
+            ensure!(value(&text, series) == Some(*number), "{text}");
         }
-        assert!(
-            started.elapsed() < Duration::from_secs(60),
-            "{expected:?} not in {text}"
-        );
-    }
+        Ok(())
+    });
+    reached.unwrap();
 }
 
 #[test]
 fn purgatory_size_and_request_errors_are_reported() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
-    let port = broker.metrics.unwrap();
     let mut peer = broker.connect();
     create_topic(&mut peer, "orders");
     let fetch = |topic: &str, max_wait_ms| FetchRequest {
@@ -154,18 +138,18 @@ fn purgatory_size_and_request_errors_are_reported() {
         ..Default::default()
     };
     let delayed = "kafka_server_delayedoperationpurgatory_purgatorysize{delayedOperation=\"Fetch\"}";
-    wait_for_metrics(port, &[(delayed, 0.0)]);
+    wait_for_metrics(&broker, &[(delayed, 0.0)]);
 
     peer.send_request(11, &fetch("orders", 600_000));
-    wait_for_metrics(port, &[(delayed, 1.0)]);
+    wait_for_metrics(&broker, &[(delayed, 1.0)]);
     broker.connect().call(9, &produce_request("orders", b"one"));
     peer.receive::<FetchRequest>(11);
     peer.call(11, &fetch("nowhere", 0));
 
     let error =
         "kafka_network_requestmetrics_errors_total{request=\"Fetch\",error=\"UNKNOWN_TOPIC_OR_PARTITION\"}";
-    wait_for_metrics(port, &[(delayed, 0.0), (error, 1.0)]);
-    let (_, text) = http_get(port, "/metrics");
+    wait_for_metrics(&broker, &[(delayed, 0.0), (error, 1.0)]);
+    let (_, text) = broker.http_get("/metrics");
     for threads in [
         "kafka_network_socketserver_networkprocessoravgidle_percent",
         "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",

@@ -96,7 +96,7 @@ fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
     let offset = polite.responses[0].partition_responses[0].base_offset;
     assert_eq!(offset, 1, "what was behind it is not taken in");
     metrics::wait_for_metrics(
-        broker.metrics.unwrap(),
+        &broker,
         &[
             ("millrace_throttled_clients{quota=\"producer_byte_rate\"}", 1.0),
             (
@@ -226,7 +226,7 @@ fn ip_connection_rate_quota_rejects_clients_but_not_brokers() {
         "{clients} of 100 at once, where one a second may come"
     );
     assert_eq!(served("millrace-replica", 20), 20);
-    let (_, text) = metrics::http_get(broker.metrics.unwrap(), "/metrics");
+    let (_, text) = broker.http_get("/metrics");
     let refused = "millrace_connections_refused_total{listener=\"PLAINTEXT\",reason=\"rate\"}";
     assert!(text.contains(refused), "{text}");
 }

@@ -8,7 +8,6 @@ use wire::messages::{
 };
 
 use crate::harness::{Broker, Connection};
-use crate::metrics;
 
 fn gets_response(mut peer: Connection) -> bool {
     peer.try_call(3, &ApiVersionsRequest::default()).is_some()
@@ -70,8 +69,7 @@ fn connection_flood_leaves_descriptors_for_brokers_and_probes() {
     for name in ["millrace", "millrace-replica"] {
         while !gets_response(broker.connect_as(name)) {}
     }
-    let port = broker.metrics.unwrap();
-    assert_eq!(metrics::http_get(port, "/readyz").0, 200);
+    assert_eq!(broker.http_get("/readyz").0, 200);
     drop(held);
     while !gets_response(broker.connect()) {}
     let exited = broker.terminate();

@@ -14,7 +14,6 @@ use wire::messages::{
 
 use crate::frames::{create_topic, frame, header, long_poll_fetch, produce_request};
 use crate::harness::{Broker, Connection};
-use crate::metrics::http_get;
 
 const PLAINTEXT_LISTENER: usize = 0;
 const SASL_LISTENER: usize = 1;
@@ -197,7 +196,7 @@ fn broker_is_not_ready_until_it_has_keys_for_tokens() {
         "sasl.oauthbearer.expected.audience=kafka",
         "sasl.oauthbearer.expected.issuer=https://issuer.example",
     ]);
-    let readiness = || crate::metrics::http_get(broker.metrics.unwrap(), "/readyz");
+    let readiness = || broker.http_get("/readyz");
 
     let (status, reason) = readiness();
     assert!(status == 503 && reason.contains("keys.json"), "{status} {reason}");
@@ -310,7 +309,7 @@ fn first_request_after_session_expiry_closes_the_connection() {
         authenticate(&mut idle, "alice", "wonder").error_code,
         ErrorCode::NONE
     );
-    let (_, text) = http_get(broker.metrics.unwrap(), "/metrics");
+    let (_, text) = broker.http_get("/metrics");
     let value = |name: &str| {
         let series = format!("kafka_server_socket_server_metrics_{name}_total{{listener=\"LOGIN\"}} ");
         text.lines().find_map(|line| line.strip_prefix(&series)).unwrap()

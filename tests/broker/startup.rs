@@ -1,44 +1,26 @@
 //! Broker startup, startup failures and graceful shutdown.
 
-use std::io::{BufRead, BufReader};
 use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Command, Stdio};
 
-use crate::harness::Broker;
+use tests::cluster::{launch, node_log, ports};
+use tests::process::Process;
 
-/// Runs a broker to its exit and returns the exit code and stderr.
-pub fn run(overrides: &[&str]) -> (Option<i32>, String) {
-    let mut command = Command::new(tests::binaries::binary("millrace-broker").unwrap());
-    for set in overrides {
-        command.args(["--set", set]);
-    }
-    let output = command.output().unwrap();
-    (output.status.code(), String::from_utf8(output.stderr).unwrap())
-}
+use crate::harness::{Broker, settings};
 
-pub fn minimal_config(dir: &Path, port: u16) -> Vec<String> {
-    vec![
-        "process.roles=broker".to_owned(),
-        "node.id=1".to_owned(),
-        "controller.quorum.voters=100@127.0.0.1:9".to_owned(),
-        "controller.listener.names=CONTROLLER".to_owned(),
-        format!("listeners=PLAINTEXT://127.0.0.1:{port}"),
-        format!("log.dirs={}", dir.display()),
-    ]
+/// Runs a broker that must refuse to start with exit code 2, and returns its stderr.
+pub fn failure(data_dir: &Path, overrides: &[String]) -> String {
+    let settings = settings(data_dir, ports::free().unwrap()).with(overrides);
+    launch::startup_failure(&mut settings.command(&[]).unwrap()).unwrap()
 }
 
 #[test]
 fn invalid_config_prints_one_line_per_error_and_creates_nothing() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("data");
-    let mut overrides = minimal_config(&dir, 0);
-    overrides.extend(["nodde.id=1".to_owned(), "num.partitions=many".to_owned()]);
-    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
 
-    let (code, stderr_text) = run(&overrides);
+    let stderr_text = failure(&dir, &["nodde.id=1".into(), "num.partitions=many".into()]);
 
-    assert_eq!(code, Some(2));
     let lines: Vec<&str> = stderr_text.lines().collect();
     assert_eq!(lines.len(), 2, "{stderr_text}");
     assert!(lines[0].starts_with("nodde.id=1: unknown key"), "{stderr_text}");
@@ -62,12 +44,10 @@ fn port_in_use_is_reported_and_nothing_is_created() {
     let home = tempfile::tempdir().unwrap();
     let dir = home.path().join("data");
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let overrides = minimal_config(&dir, taken.local_addr().unwrap().port());
-    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
+    let listener = format!("listeners=PLAINTEXT://{}", taken.local_addr().unwrap());
 
-    let (code, stderr_text) = run(&overrides);
+    let stderr_text = failure(&dir, &[listener]);
 
-    assert_eq!(code, Some(2));
     assert!(
         stderr_text.starts_with("listeners=PLAINTEXT://127.0.0.1:"),
         "{stderr_text}"
@@ -85,12 +65,9 @@ fn log_dir_of_another_node_is_rejected_and_left_untouched() {
     let home = tempfile::tempdir().unwrap();
     let identity = "version=1\ncluster.id=c\nnode.id=7\ndirectory.id=ASNFZ4mrze_-3LqYdlQyEA\n";
     std::fs::write(home.path().join("meta.properties"), identity).unwrap();
-    let overrides = minimal_config(home.path(), 0);
-    let overrides: Vec<&str> = overrides.iter().map(String::as_str).collect();
 
-    let (code, stderr_text) = run(&overrides);
+    let stderr_text = failure(home.path(), &[]);
 
-    assert_eq!(code, Some(2));
     assert!(
         stderr_text.contains("belongs to node 7, but this is node 1"),
         "{stderr_text}"
@@ -116,30 +93,14 @@ fn unreachable_controllers_are_logged_with_address_and_cause() {
     let identity = "version=1\ncluster.id=c\nnode.id=1\ndirectory.id=ASNFZ4mrze_-3LqYdlQyEA\n";
     std::fs::write(known.join("meta.properties"), identity).unwrap();
     for dir in [home.path().join("empty"), known] {
-        let mut command = Command::new(tests::binaries::binary("millrace-broker").unwrap());
-        for set in minimal_config(&dir, 0) {
-            command.args(["--set", &set]);
-        }
-        let mut process = command
-            .env("NO_COLOR", "1")
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
+        let port = ports::free().unwrap();
+        let log = dir.with_extension("log");
+        let mut process = Process::start(settings(&dir, port).command(&[]).unwrap(), &log).unwrap();
 
-        let log_text = BufReader::new(process.stderr.take().unwrap()).lines();
-        let found_line = log_text
-            .map_while(Result::ok)
-            .find(|line| line.contains("cannot reach a controller"));
+        let found_line = node_log::wait_for_line(&mut process, &log, "cannot reach a controller").unwrap();
 
-        process.kill().unwrap();
-        process.wait().unwrap();
-        let found_line = found_line.unwrap();
-        for part in [
-            "WARN",
-            "127.0.0.1:9: ",
-            "Connection refused",
-            "controller.quorum.voters",
-        ] {
+        let address = format!("127.0.0.1:{port}: ");
+        for part in ["WARN", &address, "Connection refused", "controller.quorum.voters"] {
             assert!(found_line.contains(part), "{part} in {found_line}");
         }
     }

@@ -1,9 +1,7 @@
 //! TLS listeners alongside a plaintext one.
 
-use std::path::Path;
 use std::sync::Arc;
 
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -25,18 +23,14 @@ const SECRET: &str = "opens-the-store";
 /// A test CA, with its certificate and the broker's key in files.
 pub struct TestCa {
     dir: TempDir,
-    issuer: CertifiedIssuer<'static, KeyPair>,
+    issuer: certificates::TestCa,
 }
 
 impl TestCa {
     pub fn new() -> TestCa {
-        let mut params = CertificateParams::default();
-        params.distinguished_name.push(DnType::CommonName, "ca");
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
         let test_ca = TestCa {
             dir: tempfile::tempdir().unwrap(),
-            issuer: ca,
+            issuer: certificates::TestCa::new("ca"),
         };
         std::fs::write(test_ca.path("ca"), test_ca.issuer.pem()).unwrap();
         std::fs::write(test_ca.path("broker"), test_ca.issue("broker")).unwrap();
@@ -49,18 +43,14 @@ impl TestCa {
 
     /// A key and its certificate.
     fn issue(&self, name: &str) -> String {
-        let mut params = CertificateParams::new(["localhost".to_owned()]).unwrap();
-        params.distinguished_name = rcgen::DistinguishedName::new();
-        params.distinguished_name.push(DnType::CommonName, name);
-        let key = KeyPair::generate().unwrap();
-        let certificate = params.signed_by(&key, &self.issuer).unwrap();
-        format!("{}{}", key.serialize_pem(), certificate.pem())
+        self.issuer.keystore(name, &["localhost"])
     }
 
     /// Returns a client configuration, with a client certificate if `name` is given.
     pub fn client(&self, name: Option<&str>) -> Arc<ClientConfig> {
         let mut roots = RootCertStore::empty();
-        roots.add(self.issuer.der().clone()).unwrap();
+        let root = CertificateDer::from_pem_slice(self.issuer.pem().as_bytes()).unwrap();
+        roots.add(root).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
@@ -300,8 +290,7 @@ fn secrets_are_neither_described_nor_logged() {
 
     // A key without its certificate is invalid, and the error must not print the key.
     let overrides = [ca.settings(), vec![inline]].concat();
-    let (code, response_text) = startup_failure(&ca, &overrides);
-    assert_eq!(code, Some(2));
+    let response_text = startup_failure(&ca, &overrides);
     assert!(response_text.contains("ssl.keystore"), "{response_text}");
     assert!(!response_text.contains("PRIVATE KEY"), "{response_text}");
 }
@@ -310,8 +299,7 @@ fn secrets_are_neither_described_nor_logged() {
 fn invalid_keystore_is_reported_before_anything_is_created() {
     let ca = TestCa::new();
     std::fs::write(ca.path("broker"), "no key").unwrap();
-    let (code, stderr_text) = startup_failure(&ca, &ca.settings());
-    assert_eq!(code, Some(2), "{stderr_text}");
+    let stderr_text = startup_failure(&ca, &ca.settings());
     assert_eq!(stderr_text.lines().count(), 1, "{stderr_text}");
     assert!(stderr_text.contains("ssl.keystore.location"), "{stderr_text}");
 }
@@ -334,13 +322,9 @@ fn replaced_certificate_serves_new_connections_and_keeps_existing_ones() {
     assert_eq!(first.call(0, &request).error_code, ErrorCode::NONE);
 }
 
-/// Runs a broker that must fail to start, and returns its exit code and stderr.
-fn startup_failure(ca: &TestCa, overrides: &[String]) -> (Option<i32>, String) {
-    let data = ca.path("data");
-    let mut all = startup::minimal_config(&data, 0);
-    all.extend(overrides.iter().cloned());
-    let all: Vec<&str> = all.iter().map(String::as_str).collect();
-    let exited = startup::run(&all);
-    assert!(!Path::new(&data).exists());
-    exited
+/// Runs a broker that must fail to start and create nothing, and returns its stderr.
+fn startup_failure(ca: &TestCa, overrides: &[String]) -> String {
+    let stderr_text = startup::failure(&ca.path("data"), overrides);
+    assert!(!ca.path("data").exists());
+    stderr_text
 }

@@ -124,7 +124,7 @@ async fn stopping_all_controllers_together_logs_no_warning() {
     (0..3).for_each(|index| controllers.terminate(index));
 
     for index in 0..3 {
-        let log = std::fs::read_to_string(controllers.dir.path().join(format!("{index}.log"))).unwrap();
+        let log = controllers.log(index);
         let (_, end) = log.split_once("stopping").expect("it stops in order");
         assert!(!end.contains(" WARN ") && !end.contains("ERROR"), "{log}");
     }

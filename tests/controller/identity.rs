@@ -63,7 +63,7 @@ async fn controller_with_a_corrupt_store_waits_for_the_others_to_elect_a_leader(
 
     controllers.run(2);
     eventually("it found the damage", async || {
-        let log = std::fs::read_to_string(controllers.dir.path().join("2.log")).unwrap();
+        let log = controllers.log(2);
         log.contains("the metadata log is damaged").then_some(())
     })
     .await;

@@ -1,17 +1,18 @@
 //! Controller listeners that authenticate nodes over SASL_SSL, with PLAIN and SCRAM.
 
-use std::fs::File;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
+use certificates::TestCa;
 use config::{BrokerSettings, SaslClientSettings, SaslCredentials, Secret};
 use config::{NodeConfig, NodeId, Role};
 use metadata::principal::Principal;
 use millrace_proto::v1::StatusRequest;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use net::NodeSecurity;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
+use tests::cluster::launch::NodeSettings;
+use tests::cluster::{broker, node_log};
+use tests::process::Process;
 use tls::Tls;
 
 use crate::support::{Controllers, eventually};
@@ -65,7 +66,7 @@ impl SaslSetup {
     fn controllers(&self) -> Controllers {
         let mut controllers = Controllers::configured(3);
         let dir = controllers.dir.path().to_owned();
-        certificates(&dir);
+        write_certificates(&dir);
         let mut settings = self.settings(&dir, "controller", "one", self.users);
         settings.extend([
             format!("sasl.enabled.mechanisms={}", self.mechanism),
@@ -104,59 +105,20 @@ impl SaslSetup {
             .with_sasl_client(&sasl_settings, &fetch)
     }
 
-    fn broker(&self, controllers: &Controllers, password: &str) -> Broker {
+    fn broker(&self, controllers: &Controllers, password: &str) -> Process {
         let dir = controllers.dir.path();
-        let voters: Vec<String> = (101..)
-            .zip(&controllers.ports)
-            .map(|(id, port)| format!("{id}@127.0.0.1:{port}"))
-            .collect();
-        let mut command = Command::new(tests::binaries::binary("millrace-broker").unwrap());
-        let mut settings = self.settings(dir, "broker", password, "");
-        settings.extend([
-            "process.roles=broker".to_owned(),
-            "node.id=1".to_owned(),
-            "controller.listener.names=CONTROLLER".to_owned(),
-            format!("controller.quorum.voters={}", voters.join(",")),
-            "listeners=PLAINTEXT://127.0.0.1:0".to_owned(),
-            format!("log.dirs={}", dir.join("broker").display()),
-        ]);
-        for pair in settings {
-            command.args(["--set", &pair]);
-        }
-        let log = File::create(dir.join("broker.log")).unwrap();
-        Broker(command.stdin(Stdio::null()).stderr(log).spawn().unwrap())
-    }
-}
-
-struct Broker(Child);
-
-impl Drop for Broker {
-    fn drop(&mut self) {
-        // The process may have exited already.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let settings = NodeSettings::new(broker(1), &controllers.voters(), 0, &[dir.join("broker")])
+            .with(&["controller.listener.names=CONTROLLER"])
+            .with(&self.settings(dir, "broker", password, ""));
+        Process::start(settings.command(&[]).unwrap(), &dir.join("broker.log")).unwrap()
     }
 }
 
 /// Writes a CA and a controller certificate that carries no node identity.
-fn certificates(dir: &Path) {
-    let mut params = CertificateParams::new(Vec::new()).unwrap();
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params.distinguished_name.push(DnType::CommonName, "authority");
-    let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+fn write_certificates(dir: &Path) {
+    let ca = TestCa::new("authority");
     std::fs::write(dir.join("authority.pem"), ca.pem()).unwrap();
-    let key = KeyPair::generate().unwrap();
-    let params = CertificateParams::new(vec!["127.0.0.1".into()]).unwrap();
-    let certificate = params.signed_by(&key, &ca).unwrap();
-    std::fs::write(
-        dir.join("controller.pem"),
-        key.serialize_pem() + &certificate.pem(),
-    )
-    .unwrap();
-}
-
-fn log(controllers: &Controllers, name: &str) -> String {
-    std::fs::read_to_string(controllers.dir.path().join(name)).unwrap_or_default()
+    std::fs::write(dir.join("controller.pem"), ca.keystore("server", &["127.0.0.1"])).unwrap();
 }
 
 /// Returns the error that a rejected caller receives.
@@ -187,13 +149,13 @@ async fn nodes_form_a_cluster(sasl_setup: &SaslSetup) {
     let wrong = rejection_reason(&mut controllers, sasl_setup.caller(&dir, "broker", "hunter2")).await;
     assert!(wrong.contains("Authentication failed"), "{wrong}");
     eventually("the controller tells of both", async || {
-        let log = log(&controllers, "0.log");
+        let log = controllers.log(0);
         let is_logged = log.contains("User:shop is not authorized as a node")
             && log.contains("authentication of user broker failed");
         is_logged.then_some(())
     })
     .await;
-    assert!(!log(&controllers, "0.log").contains("hunter2"));
+    assert!(!controllers.log(0).contains("hunter2"));
 }
 
 #[tokio::test]
@@ -217,12 +179,12 @@ async fn password_mismatch_is_logged_by_both_controllers() {
     controllers.set(&other.iter().map(String::as_str).collect::<Vec<_>>());
     controllers.run(2);
     eventually("each says so", async || {
-        let is_reported = |name| {
-            let log = log(&controllers, name);
+        let is_reported = |index| {
+            let log = controllers.log(index);
             log.contains("authentication or authorization with another controller failed")
                 && log.contains("authentication of user controller failed")
         };
-        (is_reported("0.log") && is_reported("2.log")).then_some(())
+        (is_reported(0) && is_reported(2)).then_some(())
     })
     .await;
 }
@@ -231,10 +193,7 @@ async fn password_mismatch_is_logged_by_both_controllers() {
 async fn broker_logs_a_wrong_password() {
     let controllers = PLAIN.controllers();
     controllers.active().await;
-    let _broker = PLAIN.broker(&controllers, "hunter2");
-    eventually("the broker says why it does not get in", async || {
-        let log = log(&controllers, "broker.log");
-        log.contains("Authentication failed").then_some(())
-    })
-    .await;
+    let mut broker = PLAIN.broker(&controllers, "hunter2");
+    let log = controllers.dir.path().join("broker.log");
+    node_log::wait_for_line(&mut broker, &log, "Authentication failed").unwrap();
 }

@@ -2,13 +2,14 @@
 
 use std::process::Command;
 
-use crate::support::{Controllers, eventually, truncate};
+use tests::cluster::{launch, node_log};
+use tests::process::Process;
+
+use crate::support::{Controllers, TEST_TIMEOUT, eventually, truncate};
 
 /// Runs a controller that must fail to start, and returns its stderr.
 fn startup_failure(command: &mut Command) -> String {
-    let output = command.env("RUST_LOG", "off").output().unwrap();
-    let output_text = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(2), "{output_text}");
+    let output_text = launch::startup_failure(command.env("RUST_LOG", "off")).unwrap();
     output_text.trim_end().to_owned()
 }
 
@@ -161,7 +162,8 @@ async fn duplicate_that_started_first_exits_when_the_real_controller_starts() {
         "--set",
         &format!("log.dirs={}", controllers.dir.path().join("second").display()),
     ]);
-    let second = second.stderr(std::process::Stdio::piped()).spawn().unwrap();
+    let log = controllers.dir.path().join("second.log");
+    let mut second = Process::start(second, &log).unwrap();
     eventually("it has started", async || {
         controllers
             .dir
@@ -174,10 +176,9 @@ async fn duplicate_that_started_first_exits_when_the_real_controller_starts() {
 
     controllers.run(0);
 
-    let exited = tokio::task::spawn_blocking(move || second.wait_with_output()).await;
-    let output = exited.unwrap().unwrap();
-    let output_text = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{output_text}");
+    let status = second.wait_for_exit(TEST_TIMEOUT).unwrap();
+    let output_text = node_log::read(&log).unwrap();
+    assert_eq!(status.code(), Some(1), "{output_text}");
     assert!(
         output_text.contains("another process is running as controller 101"),
         "{output_text}"

@@ -1,23 +1,25 @@
 //! Controllers as processes, and a client for each of their services.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use millrace_proto::v1;
 use millrace_proto::v1::metadata_client::MetadataClient;
 use millrace_proto::v1::session_client::SessionClient;
 use net::{ChannelTimeouts, NodeSecurity};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+use tests::cluster::launch::NodeSettings;
 use tests::cluster::node::SLOW_TIMERS;
-use tests::cluster::ports;
+use tests::cluster::{controller, node_log, ports};
+use tests::process::Process;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use tonic::transport::{Channel, Endpoint};
 
 /// Far longer than any step takes, so only a real failure times out.
-const TEST_TIMEOUT: Duration = Duration::from_secs(60);
+pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A quorum of controller processes under one directory.
 pub struct Controllers {
@@ -25,7 +27,7 @@ pub struct Controllers {
     pub ports: Vec<u16>,
     /// Extra settings for controllers started from now on.
     settings: Vec<String>,
-    processes: Vec<Option<Child>>,
+    processes: Vec<Option<Process>>,
     /// Security settings for calling the controllers, or `None` for plaintext.
     pub security: Option<NodeSecurity>,
 }
@@ -56,56 +58,47 @@ impl Controllers {
 
     /// Starts a stopped controller.
     pub fn run(&mut self, index: usize) {
-        let log = std::fs::File::options()
-            .create(true)
-            .append(true)
-            .open(self.dir.path().join(format!("{index}.log")))
-            .unwrap();
-        self.run_logging_to(index, log);
+        self.processes[index] = Some(Process::start(self.command(index), &self.log_path(index)).unwrap());
     }
 
     /// Starts a controller with its stderr sent to `log`.
     pub fn run_logging_to(&mut self, index: usize, log: impl Into<Stdio>) {
-        let mut command = self.command(index);
-        self.processes[index] = Some(command.stderr(log).spawn().unwrap());
+        self.processes[index] = Some(Process::spawn(self.command(index).stderr(log)).unwrap());
+    }
+
+    /// Returns the value of `controller.quorum.voters`.
+    pub fn voters(&self) -> String {
+        let ports = (101..).zip(&self.ports);
+        let voters: Vec<String> = ports.map(|(id, port)| format!("{id}@127.0.0.1:{port}")).collect();
+        voters.join(",")
     }
 
     /// Returns the command that starts a controller.
     pub fn command(&self, index: usize) -> Command {
-        let voters: Vec<String> = (self.ports.iter().enumerate())
-            .map(|(index, port)| format!("{}@127.0.0.1:{port}", 101 + index))
-            .collect();
-        let mut command = Command::new(tests::binaries::binary("millrace-controller").unwrap());
-        let mut set = |pair: String| {
-            command.args(["--set", &pair]);
-        };
-        set("process.roles=controller".into());
-        set(format!("node.id={}", 101 + index));
-        set(format!("controller.quorum.voters={}", voters.join(",")));
-        set("controller.listener.names=CONTROLLER".into());
-        set(format!("listeners=CONTROLLER://127.0.0.1:{}", self.ports[index]));
-        set(format!("log.dirs={}", self.data_dir(index).display()));
-        set("metrics.listener=127.0.0.1:0".into());
+        let id = controller(u32::try_from(index).unwrap() + 1);
+        let mut settings = NodeSettings::new(id, &self.voters(), self.ports[index], &[self.data_dir(index)]);
+        settings.set("metrics.listener", "127.0.0.1:0");
         for (key, value) in SLOW_TIMERS {
-            set(format!("{key}={value}"));
+            settings.set(key, value);
         }
-        self.settings.iter().cloned().for_each(set);
-        command.stdin(Stdio::null());
-        command
+        settings.with(&self.settings).command(&[]).unwrap()
     }
 
-    /// Returns a controller's metrics port, read from its log.
-    pub async fn metrics_port(&self, index: usize) -> u16 {
-        let log = self.dir.path().join(format!("{index}.log"));
-        eventually("it serves metrics", async || {
-            let text = std::fs::read_to_string(&log).ok()?;
-            let line = text
-                .lines()
-                .rfind(|line| line.contains("metrics and probes are served"))?;
-            let digits = line.rsplit_once("127.0.0.1:")?.1;
-            digits.trim_matches(|c: char| !c.is_ascii_digit()).parse().ok()
-        })
-        .await
+    /// Returns the metrics address of a controller that has not been restarted.
+    pub fn metrics_address(&mut self, index: usize) -> String {
+        let log = self.log_path(index);
+        let process = self.processes[index].as_mut().expect("it runs");
+        let line = node_log::wait_for_line(process, &log, "metrics and probes are served").unwrap();
+        format!("127.0.0.1:{}", node_log::ports_in(&line)[0])
+    }
+
+    /// Returns a controller's log so far.
+    pub fn log(&self, index: usize) -> String {
+        node_log::read(&self.log_path(index)).unwrap()
+    }
+
+    fn log_path(&self, index: usize) -> PathBuf {
+        self.dir.path().join(format!("node-{}.log", 101 + index))
     }
 
     /// Returns a controller's data directory.
@@ -115,22 +108,20 @@ impl Controllers {
 
     /// Sends SIGKILL and waits for the exit.
     pub fn kill(&mut self, index: usize) {
-        let mut process = self.processes[index].take().expect("it runs");
-        process.kill().unwrap();
-        process.wait().unwrap();
+        self.processes[index].take().expect("it runs").kill().unwrap();
     }
 
     /// Sends SIGTERM and waits for a successful exit.
     pub fn terminate(&mut self, index: usize) {
         let mut process = self.processes[index].take().expect("it runs");
-        kill_process(Pid::from_child(&process), Signal::TERM).unwrap();
-        assert!(process.wait().unwrap().success(), "an orderly stop ends with 0");
+        let status = process.terminate(TEST_TIMEOUT).unwrap();
+        assert!(status.success(), "an orderly stop ends with 0");
     }
 
     /// Sends a signal.
     pub fn signal(&mut self, index: usize, signal: Signal) {
         let process = self.processes[index].as_ref().expect("it runs");
-        kill_process(Pid::from_child(process), signal).unwrap();
+        process.signal(signal).unwrap();
     }
 
     /// Returns the indexes of the running controllers.
@@ -220,16 +211,10 @@ impl Controllers {
 
 impl Drop for Controllers {
     fn drop(&mut self) {
-        for process in self.processes.iter_mut().flatten() {
-            // The process may have exited already.
-            let _ = process.kill();
-            let _ = process.wait();
-        }
+        // The processes must end before their directory is removed.
+        self.processes.clear();
         if std::thread::panicking() {
-            for index in 0..self.processes.len() {
-                let log = std::fs::read_to_string(self.dir.path().join(format!("{index}.log")));
-                eprintln!("--- controller {}\n{}", 101 + index, log.unwrap_or_default());
-            }
+            (0..self.ports.len()).for_each(|index| node_log::print_tail(&self.log_path(index)));
         }
     }
 }

@@ -88,3 +88,15 @@ fn a_first_group_can_start_while_one_of_three_brokers_is_shut_down() {
         "{partitions:?}"
     );
 }
+
+#[test]
+fn bc_009_a_broker_is_unfenced_while_the_metadata_log_grows() {
+    let mut cluster = Cluster::builder().brokers(2).start().unwrap();
+    rolling_restart::busy_metadata(&mut cluster, broker(2), TIMEOUT).unwrap();
+}
+
+#[test]
+fn bc_013_a_broker_that_has_just_started_returns_complete_metadata() {
+    let mut cluster = Cluster::builder().brokers(3).start().unwrap();
+    rolling_restart::metadata_complete_at_startup(&mut cluster, 1).unwrap();
+}

@@ -1,12 +1,11 @@
 //! Feature levels, safe elections, metadata history and `explain`. The upgrade from an older release is in `cargo show
 //! versions`.
 
-use tests::scenarios::versions::{dry_runs, explained, history, leaders, levels, min_isr, store};
+use std::time::Duration;
 
-#[test]
-fn feature_level_is_validated_finalized_used_and_lowered() {
-    levels::upgrade_and_downgrade().unwrap();
-}
+use tests::cluster::Cluster;
+use tests::scenarios::quorum;
+use tests::scenarios::versions::{TIMEOUT, dry_runs, explained, history, leaders, min_isr, store};
 
 #[test]
 fn enabling_the_elr_keeps_the_highest_min_isr_and_reports_it() {
@@ -74,6 +73,12 @@ fn bc_026_a_controller_does_not_start_without_its_snapshots() {
 }
 
 #[test]
+fn bc_027_brokers_leave_an_active_controller_that_is_cut_off_from_its_quorum() {
+    let mut cluster = Cluster::builder().controllers(3).partitionable().start().unwrap();
+    quorum::isolated_leader(&mut cluster, Duration::ZERO, TIMEOUT).unwrap();
+}
+
+#[test]
 fn bc_032_controller_survives_huge_requests() {
     store::huge_requests().unwrap();
 }
@@ -86,4 +91,16 @@ fn bc_035_controllers_start_from_snapshots_with_the_same_metadata() {
 #[test]
 fn bc_042_files_of_a_newer_release_are_rejected_and_left_untouched() {
     store::written_by_a_newer_release().unwrap();
+}
+
+#[test]
+fn bc_161_a_controllers_store_does_not_grow_with_its_history() {
+    let churn = store::Churn {
+        changes: 1_000,
+        change_size_bytes: 30_000,
+        topics: 50,
+        // Once a second, a controller either takes a snapshot or purges its log.
+        quiet_period: Duration::from_millis(2_500),
+    };
+    store::store_stays_small(&churn).unwrap();
 }

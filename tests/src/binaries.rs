@@ -25,6 +25,19 @@ pub fn binary(name: &str) -> Result<PathBuf> {
     Ok(path)
 }
 
+/// Returns a Cargo command whose dev profile optimises the simulated crates, as in `.ci/run`.
+pub fn optimising_cargo() -> Command {
+    as_from_shell(&workspace().join(".ci/cargo"))
+}
+
+/// The programs that the build with mutants overwrites in the profile's directory.
+const OVERWRITTEN: &[&str] = &[
+    "millrace",
+    "millrace-broker",
+    "millrace-controller",
+    "examples/sim",
+];
+
 /// The targets built with mutants: the nodes, the simulator, and the test binaries that catch them.
 const MUTANT_TARGETS: &[&str] = &[
     "--bin=millrace-controller",
@@ -49,14 +62,20 @@ fn build_mutants() -> Result<PathBuf> {
     if let Some(dir) = std::env::var_os("MILLRACE_TEST_MUTANTS") {
         return Ok(PathBuf::from(dir));
     }
-    let target = target_dir()?;
-    let mutants_dir = target.join("mutants").join(profile());
+    let profile_dir = profile_dir()?;
+    let mutants_dir = profile_dir.join("mutants");
     std::fs::create_dir_all(&mutants_dir)?;
     let features = "millrace/mutants,sim/mutants,tests/mutants";
-    let mut build = cargo(&target);
-    build
-        .args(MUTANT_TARGETS)
-        .args(["--features", features, "--message-format=json"]);
+    // Most mutants are caught by a seed search, which is too slow without optimisation.
+    let mut build = build_into(optimising_cargo(), &profile_dir)?;
+    build.args(MUTANT_TARGETS).args([
+        "--workspace",
+        "--features",
+        features,
+        "--message-format=json-render-diagnostics",
+    ]);
+    let originals = tempfile::tempdir_in(&profile_dir)?;
+    link_programs(&profile_dir, originals.path())?;
     let built = build.stderr(std::process::Stdio::inherit()).output()?;
     ensure!(built.status.success(), "the build with mutants failed");
     for line in String::from_utf8(built.stdout)?.lines() {
@@ -71,9 +90,22 @@ fn build_mutants() -> Result<PathBuf> {
         };
         std::fs::copy(program, mutants_dir.join(name))?;
     }
-    // Restore the normal binaries in the target directory.
-    cargo_build(&target)?;
+    link_programs(originals.path(), &profile_dir)?;
     Ok(mutants_dir)
+}
+
+/// Makes `to` have exactly those of `OVERWRITTEN` that `from` has.
+fn link_programs(from: &Path, to: &Path) -> Result<()> {
+    std::fs::create_dir_all(to.join("examples"))?;
+    for name in OVERWRITTEN {
+        if to.join(name).exists() {
+            std::fs::remove_file(to.join(name))?;
+        }
+        if from.join(name).exists() {
+            std::fs::hard_link(from.join(name), to.join(name))?;
+        }
+    }
+    Ok(())
 }
 
 /// Returns an artifact's package name. The package ID omits the name if it equals the directory name.
@@ -86,21 +118,13 @@ fn package(message: &serde_json::Value) -> &str {
     }
 }
 
-fn profile() -> &'static str {
-    if cfg!(debug_assertions) {
-        "debug"
-    } else {
-        "release"
-    }
-}
-
-fn target_dir() -> Result<PathBuf> {
+/// Returns the directory of the profile that this program was built in, such as `target/debug`.
+fn profile_dir() -> Result<PathBuf> {
     let own = std::env::current_exe()?;
-    let inside = own
+    let dir = own
         .ancestors()
-        .find(|path| path.file_name().is_some_and(|name| name == profile()));
-    Ok(inside
-        .and_then(Path::parent)
+        .find(|path| path.ends_with("debug") || path.ends_with("release"));
+    Ok(dir
         .context("the test does not run from a target folder")?
         .to_path_buf())
 }
@@ -109,34 +133,33 @@ fn build() -> Result<PathBuf> {
     if let Some(dir) = std::env::var_os("MILLRACE_TEST_BINARIES") {
         return Ok(PathBuf::from(dir));
     }
-    let target = target_dir()?;
-    cargo_build(&target)?;
-    Ok(target.join(profile()))
-}
-
-fn cargo_build(target: &Path) -> Result<()> {
-    let mut build = cargo(target);
-    if cfg!(debug_assertions) {
+    let profile_dir = profile_dir()?;
+    let mut build = build_into(as_from_shell(Path::new(env!("CARGO"))), &profile_dir)?;
+    if profile_dir.ends_with("debug") {
         // Selecting a test enables the features of the dev-dependencies, so this finds what `cargo test` has built.
         build.args(["--bins", "--test=tidy"]);
     } else {
         build.arg("--package=millrace");
     }
-    let built = build.status()?;
-    ensure!(built.success(), "the build of the binaries failed");
-    Ok(())
+    ensure!(build.status()?.success(), "the build of the binaries failed");
+    Ok(profile_dir)
 }
 
-/// Returns a `cargo build` of the default members.
-fn cargo(target: &Path) -> Command {
-    let mut command = Command::new(env!("CARGO"));
-    command
-        .current_dir(workspace())
-        .args(["build", "--quiet"])
-        .env("CARGO_TARGET_DIR", target);
-    if !cfg!(debug_assertions) {
-        command.arg("--release");
+/// Returns a `cargo build` whose output goes to `profile_dir`.
+fn build_into(mut cargo: Command, profile_dir: &Path) -> Result<Command> {
+    let target = profile_dir
+        .parent()
+        .context("the profile's folder has no parent")?;
+    cargo.args(["build", "--quiet"]).env("CARGO_TARGET_DIR", target);
+    if profile_dir.ends_with("release") {
+        cargo.arg("--release");
     }
+    Ok(cargo)
+}
+
+fn as_from_shell(cargo: &Path) -> Command {
+    let mut command = Command::new(cargo);
+    command.current_dir(workspace());
     // Cargo sets these for the test run; the nested build must look like one from a shell, or it rebuilds.
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("CARGO_PKG_")) {
         command.env_remove(name);

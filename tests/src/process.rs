@@ -28,19 +28,22 @@ pub struct ProcessStats {
 pub struct Process {
     child: Child,
     started: Instant,
-    paused: bool,
 }
 
 impl Process {
     /// Starts `command` with both outputs appended to `log`.
     pub fn start(mut command: Command, log: &Path) -> Result<Process> {
         let out = fs::OpenOptions::new().create(true).append(true).open(log)?;
-        command.stdin(Stdio::null()).stdout(out.try_clone()?).stderr(out);
+        Process::spawn(command.stdout(out.try_clone()?).stderr(out))
+    }
+
+    /// Starts `command` with the outputs that it has.
+    pub fn spawn(command: &mut Command) -> Result<Process> {
+        command.stdin(Stdio::null());
         let child = command.spawn().with_context(|| format!("start {command:?}"))?;
         Ok(Process {
             child,
             started: Instant::now(),
-            paused: false,
         })
     }
 
@@ -59,12 +62,16 @@ impl Process {
         self.child.try_wait().ok().flatten()
     }
 
-    fn signal(&self, signal: Signal) -> Result<()> {
-        let pid = i32::try_from(self.child.id())
-            .ok()
-            .and_then(Pid::from_raw)
-            .context("a process id")?;
-        kill_process(pid, signal).context("signal")
+    /// Waits for the exit.
+    pub fn wait_for_exit(&mut self, timeout: Duration) -> Result<ExitStatus> {
+        wait::until("the exit", timeout, || {
+            self.exit_status().context("still running")
+        })
+    }
+
+    /// Sends a signal.
+    pub fn signal(&self, signal: Signal) -> Result<()> {
+        kill_process(Pid::from_child(&self.child), signal).context("signal")
     }
 
     /// Sends SIGKILL and waits for the exit.
@@ -77,17 +84,13 @@ impl Process {
     /// Sends SIGTERM and waits for the exit.
     pub fn terminate(&mut self, timeout: Duration) -> Result<ExitStatus> {
         self.signal(Signal::TERM)?;
-        wait::until("the end after SIGTERM", timeout, || {
-            self.exit_status().context("still running")
-        })
+        self.wait_for_exit(timeout).context("after SIGTERM")
     }
 
     /// Sends SIGINT, as Ctrl-C does, and waits for the exit.
     pub fn interrupt(&mut self, timeout: Duration) -> Result<ExitStatus> {
         self.signal(Signal::INT)?;
-        wait::until("the end after SIGINT", timeout, || {
-            self.exit_status().context("still running")
-        })
+        self.wait_for_exit(timeout).context("after SIGINT")
     }
 
     /// SIGTERM without waiting.
@@ -98,7 +101,6 @@ impl Process {
     /// Sends SIGSTOP and waits until every thread has stopped. Until one thread handles the signal, the others keep
     /// running and responding.
     pub fn pause(&mut self) -> Result<()> {
-        self.paused = true;
         self.signal(Signal::STOP)?;
         let pid = self.child.id();
         wait::until("every thread stopped", Duration::from_secs(60), || {
@@ -110,7 +112,6 @@ impl Process {
 
     /// SIGCONT.
     pub fn resume(&mut self) -> Result<()> {
-        self.paused = false;
         self.signal(Signal::CONT)
     }
 

@@ -28,7 +28,7 @@ const NOT_SIMULATED: &[&str] = &[
     "broker/services/src/lifecycle/lifecycle_manager.rs",
     "broker/services/src/lifecycle/metadata_loader.rs",
     // It scrapes no metrics, and assembles the broker itself.
-    "broker/src/gauges/",
+    "broker/services/src/gauges/",
     "broker/src/run/",
 ];
 

@@ -359,6 +359,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "config",
         ],
     ),
+    ("tests/certificates", "certificates", &[]),
     ("tests/oracle", "oracle", &[]),
     (
         "tests/sim",

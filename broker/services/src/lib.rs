@@ -26,3 +26,5 @@ pub mod lifecycle;
 pub mod outages;
 
 pub mod services;
+
+pub mod gauges;

@@ -15,9 +15,9 @@ mod local;
 
 use std::sync::Arc;
 
-use broker_data_path::request::dispatch::{Dispatcher, HandlerTable, advertised_apis};
+use broker_data_path::request::dispatch::{Dispatcher, HandlerTable};
 use broker_services::services::Services;
-use server::cluster::{api_versions, unregister_broker, update_features, voters};
+use server::cluster::{unregister_broker, update_features, voters};
 use server::configs::{alter_configs, describe_configs};
 use server::sasl::{sasl_authenticate, sasl_handshake};
 use server::security::{
@@ -40,11 +40,10 @@ static ALL_HANDLERS: [&HandlerTable; 3] = [
     &ADMIN_HANDLERS,
 ];
 
-/// The admin APIs and those of a connection's handshake, in key order.
+/// The admin APIs and those of SASL, in key order.
 #[rustfmt::skip] // One line each.
 static ADMIN_HANDLERS: HandlerTable = &[
     (ApiKey::SaslHandshake, |raw| raw.run_sync(sasl_handshake::handle)),
-    (ApiKey::ApiVersions, |raw| raw.run_sync(|call, request| api_versions::handle(call, request, advertised_apis(&ALL_HANDLERS, &call.image)))),
     (ApiKey::CreateTopics, |raw| raw.run_async(create_topics::handle)),
     (ApiKey::DeleteTopics, |raw| raw.run_async(delete_topics::handle)),
     (ApiKey::DescribeAcls, |raw| raw.run_async_or_close(describe_acls::has_unknown_enum, describe_acls::handle)),
@@ -88,6 +87,9 @@ pub fn dispatcher(services: &Arc<Services>) -> Dispatcher {
 
 #[cfg(test)]
 mod tests {
+    use broker_data_path::request::dispatch::advertised_apis;
+    use server::cluster::api_versions;
+
     use super::*;
 
     #[test]

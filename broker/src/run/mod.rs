@@ -19,6 +19,7 @@ use broker_node::controller_client::{ControllerClient, cluster_id};
 use broker_node::coordinator::Coordinators;
 use broker_node::metrics::BrokerMonitor;
 use broker_node::node::{Node, NodeParts};
+use broker_services::gauges::register_gauges;
 use broker_services::services::Services;
 use broker_services::tiering::{OpenStore, RemoteStorage};
 use broker_storage::dirs::{self, LogDirs, LogDirsError};
@@ -33,7 +34,6 @@ use tracing::{info, warn};
 use self::addresses::{ClientPorts, advertised_endpoints, bind, bind_metrics, local_hostname};
 use self::running::RunningBroker;
 use self::security::{Security, warn_if_brokers_anonymous};
-use crate::gauges::register_gauges;
 
 /// Runs a broker until a stop is requested.
 pub fn run(config: NodeConfig) -> ExitReason {

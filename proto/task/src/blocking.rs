@@ -11,7 +11,7 @@ use crate::join::join;
 use crate::time::sleep;
 use crate::{executor, guard};
 
-type Work<T> = Box<dyn FnOnce() -> T + Send>;
+type Closure<T> = Box<dyn FnOnce() -> T + Send>;
 type AnyResult = Box<dyn Any + Send>;
 
 /// Starts work on a blocking thread without waiting for it. Its panic aborts the process.
@@ -35,7 +35,7 @@ pub fn block_in_place<T>(work: impl FnOnce() -> T) -> T {
 }
 
 #[track_caller]
-fn spawn_boxed(work: Work<()>) {
+fn spawn_boxed(work: Closure<()>) {
     if let Some(executor) = executor::current() {
         return detach(sleep(executor.blocking_time()).map(|()| work()));
     }
@@ -43,7 +43,7 @@ fn spawn_boxed(work: Work<()>) {
     tokio::task::spawn_blocking(move || guard::call_from(origin, work));
 }
 
-fn run_boxed(work: Work<AnyResult>) -> BoxFuture<'static, AnyResult> {
+fn run_boxed(work: Closure<AnyResult>) -> BoxFuture<'static, AnyResult> {
     if executor::current().is_none() {
         return join(tokio::task::spawn_blocking(work)).boxed();
     }

@@ -3,6 +3,7 @@
 //! ```text
 //! cargo show path                      every check
 //! cargo show path --only kill          checks whose name has this prefix
+//! cargo show path --skip clean         all but the checks whose name has this prefix
 //! cargo show path --mutant NAME        the tests that must catch a mutant
 //! cargo show whole                     what a user's first application needs, including its mutants
 //! cargo show access                    every SASL mechanism, and tool output compared with Apache Kafka
@@ -83,10 +84,12 @@ fn main() -> ExitCode {
         return consumer_groups::librdkafka_member::run(&args.collect::<Vec<_>>());
     }
     let (mut only, mut mutant, mut minutes) = (Vec::new(), None, None);
+    let mut skipped = Vec::new();
     let mut size_percent = 100;
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next()) {
             ("--only", Some(prefix)) => only.push(prefix),
+            ("--skip", Some(prefix)) => skipped.push(prefix),
             ("--mutant", Some(chosen)) => mutant = Some(chosen),
             ("--minutes", Some(count)) => match count.parse() {
                 Ok(count) => minutes = Some(count),
@@ -99,7 +102,7 @@ fn main() -> ExitCode {
             _ => return usage(),
         }
     }
-    let mut report = Report::new(only);
+    let mut report = Report::new(only).without(skipped);
     let mounts = matches!(name.as_str(), "balancer" | "hosts" | "network")
         || name == "drills" && report.is_selected(drills::ON_PROCESSES);
     if mounts && !namespace::is_inside() {
@@ -162,5 +165,6 @@ fn usage() -> ExitCode {
     eprintln!("cargo show mutants [--only PREFIX]…");
     eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");
     eprintln!("cargo show tiered [--only PREFIX]… [--size PERCENT]");
+    eprintln!("Every suite also takes [--skip PREFIX]…");
     ExitCode::from(2)
 }

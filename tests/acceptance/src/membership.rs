@@ -56,8 +56,9 @@ pub fn run_suite(report: &mut Report) {
     report.check("probes", probes);
     report.check("sim reassignments", reassignments);
     report.check("sim voters", || {
+        // A `--config` after the subcommand replaces the one that `.ci/cargo` puts before it.
         test_output_line(
-            "--config env.TURMOIL_SEEDS='30' --test turmoil seeds_keep -- --nocapture",
+            "--config .ci/optimised.toml --config env.TURMOIL_SEEDS='30' --test turmoil seeds_keep -- --nocapture",
             "no law broken",
         )
     });

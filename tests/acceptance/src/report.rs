@@ -10,6 +10,7 @@ use anyhow::Result;
 /// The results of the checks so far.
 pub struct Report {
     only: Vec<String>,
+    skipped: Vec<String>,
     passed: usize,
     failed: Vec<String>,
     started: Instant,
@@ -20,19 +21,38 @@ impl Report {
     pub fn new(only: Vec<String>) -> Report {
         Report {
             only,
+            skipped: Vec::new(),
             passed: 0,
             failed: Vec::new(),
             started: Instant::now(),
         }
     }
 
+    /// Leaves out the checks whose name starts with one of `prefixes`.
+    pub fn without(mut self, prefixes: Vec<String>) -> Report {
+        self.skipped = prefixes;
+        self
+    }
+
+    fn is_skipped(&self, name: &str) -> bool {
+        self.skipped
+            .iter()
+            .any(|prefix| name.starts_with(prefix.as_str()))
+    }
+
     /// Returns true if the check with this name is selected.
     pub fn is_selected(&self, name: &str) -> bool {
+        if self.is_skipped(name) {
+            return false;
+        }
         self.only.is_empty() || self.only.iter().any(|prefix| name.starts_with(prefix.as_str()))
     }
 
     /// Returns true if a check with the prefix `group` may be selected, so that callers can skip needless setup.
     pub fn selects_any(&self, group: &str) -> bool {
+        if self.is_skipped(group) {
+            return false;
+        }
         let overlaps = |prefix: &String| prefix.starts_with(group) || group.starts_with(prefix.as_str());
         self.only.is_empty() || self.only.iter().any(overlaps)
     }
@@ -88,6 +108,9 @@ impl Report {
         let (passed, failed) = (self.passed, self.failed.len());
         println!("{passed} held, {failed} not held, {minutes:.1} minutes");
         self.failed.iter().for_each(|name| println!("  not held: {name}"));
+        for prefix in &self.skipped {
+            println!("  skipped: {prefix}…");
+        }
         failed == 0 && passed > 0
     }
 }
@@ -125,6 +148,14 @@ mod tests {
         let mut report = Report::new(vec!["other".to_owned()]);
         report.check("one", || Ok("1".to_owned()));
         assert!(!report.finish());
+    }
+
+    #[test]
+    fn a_skipped_prefix_leaves_out_its_checks_and_their_setup() {
+        let report = Report::new(Vec::new()).without(vec!["speed".to_owned()]);
+        assert!(!report.is_selected("speed: lag"));
+        assert!(!report.selects_any("speed"));
+        assert!(report.is_selected("faults"));
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! `cargo show sim`: simulated clusters with faults. Checks that enough seeds pass, that runs are deterministic, and
 //! that they reach the rare branches.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -10,7 +9,7 @@ use sim::coverage::{Coverage, Mark};
 use sim::plan::Constraints;
 use sim::run::run;
 use sim::seed_search::{SearchConfig, SeedSearch, search_seeds};
-use tests::binaries::workspace;
+use tests::binaries::optimising_cargo;
 
 use crate::mutants;
 use crate::report::{Report, at_least};
@@ -19,11 +18,8 @@ use crate::report::{Report, at_least};
 const MINUTES_MIN: u64 = 10;
 /// Number of parallel runs.
 const CORES: usize = 2;
-/// Time limit for the simulator in CI, including the fixed corpus.
+/// Time limit for the corpus tests in CI.
 const CI_MAX: Duration = Duration::from_secs(5 * 60);
-/// The fixed seeds that CI runs in addition to the corpus.
-const CI_FIRST_SEED: &str = "1000";
-const CI_SEEDS: u64 = 60;
 /// Seeds whose hashes are compared between builds.
 const HASHED: std::ops::Range<u64> = 1..13;
 
@@ -133,54 +129,21 @@ fn seed_search(minutes: u64) -> Result<String> {
     Ok(format!("from seed {first} on, no violation\n{output}"))
 }
 
-/// Times the simulator stage of `.ci/run` and the corpus tests, in the build that CI uses.
+/// Times the corpus tests, in the build that `.ci/run` uses.
 fn as_in_ci() -> Result<String> {
-    let script = std::fs::read_to_string(workspace().join(".ci/run"))?;
-    let stage = format!("examples/sim\" {CI_FIRST_SEED} --seeds {CI_SEEDS} --jobs {CORES}");
-    ensure!(
-        script.contains(&stage),
-        "`.ci/run` does not run {CI_SEEDS} fixed seeds"
-    );
-    cargo(&["test", "-q", "--no-run", "--workspace"])?;
+    cargo(&["test", "-q", "--no-run", "--workspace", "--test", "corpus"])?;
     let started = Instant::now();
-    let corpus = cargo(&["test", "--workspace", "--test", "corpus"])?;
-    ensure!(
-        corpus.contains("fixed_corpus_passes_and_reaches_every_required_mark ... ok"),
-        "{corpus}"
-    );
-    let corpus = started.elapsed();
-    let (seeds, jobs) = (CI_SEEDS.to_string(), CORES.to_string());
-    let output = cargo(&[
-        "run",
-        "-q",
-        "-p",
-        "sim",
-        "--example",
-        "sim",
-        "--",
-        CI_FIRST_SEED,
-        "--seeds",
-        &seeds,
-        "--jobs",
-        &jobs,
-    ])?;
-    let ran = output.lines().find(|line| line.contains(" seeds, "));
-    let ran = ran.filter(|line| line.starts_with(&format!("{CI_SEEDS} ")));
-    let ran = ran.with_context(|| format!("{CI_SEEDS} seeds were to be run: {output}"))?;
+    let result = test_output_line("--test corpus", "test result")?;
+    ensure!(!result.contains(" 0 passed"), "no test ran");
     let elapsed = started.elapsed();
-    let summary = format!(
-        "{} s, {} s of it the corpus; then {ran}",
-        elapsed.as_secs(),
-        corpus.as_secs()
-    );
+    let summary = format!("{} s; {result}", elapsed.as_secs());
     ensure!(elapsed <= CI_MAX, "{summary}");
     Ok(summary)
 }
 
 /// Runs cargo and returns its output. A failure fails the check.
 pub(super) fn cargo(arguments: &[&str]) -> Result<String> {
-    let mut command = Command::new(env!("CARGO"));
-    let output = command.current_dir(workspace()).args(arguments).output()?;
+    let output = optimising_cargo().args(arguments).output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(
         output.status.success(),

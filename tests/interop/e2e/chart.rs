@@ -2,7 +2,6 @@
 
 use config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
 use interop::chart::{helm, kustomize, objects, path, render, run_checker, values};
-use metadata::balancer::BalancerSettings;
 use serde_json::{Value, json};
 
 /// Returns value sets that together cover every template branch.

@@ -1,4 +1,4 @@
-//! The second tier of tests, which need outside clients or tools. A module has the name of the one in `tests/e2e` that
+//! The interop tests, which need outside clients or tools. A module has the name of the one in `tests/e2e` that
 //! tests the same subject without them.
 
 mod admin;

@@ -1,5 +1,5 @@
 //! The harness for programs that others wrote: librdkafka, kcat, Apache Kafka's tools, Python and Go clients, MinIO, Azurite,
-//! Helm and Chromium. The second tier of tests and the acceptance suites use it.
+//! Helm and Chromium. The interop tests and the acceptance suites use it.
 #![deny(clippy::unwrap_used)]
 
 pub mod azurite;

@@ -19,6 +19,29 @@ pub enum Role {
     Broker,
 }
 
+impl Role {
+    /// Returns the value of `process.roles`.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Role::Controller => "controller",
+            Role::Broker => "broker",
+        }
+    }
+
+    /// Returns the name of a node's first listener.
+    pub(super) fn listener(self) -> &'static str {
+        match self {
+            Role::Controller => "CONTROLLER",
+            Role::Broker => "PLAINTEXT",
+        }
+    }
+
+    /// Returns the name of the program.
+    pub(super) fn binary(self) -> String {
+        format!("millrace-{}", self.name())
+    }
+}
+
 impl NodeId {
     /// Returns the role of the node with this ID.
     pub fn role(self) -> Role {

@@ -6,7 +6,9 @@
 
 pub mod hosts_file;
 mod id;
+pub mod launch;
 pub mod node;
+pub mod node_log;
 pub mod ports;
 pub mod proxy;
 mod store_guard;
@@ -220,14 +222,10 @@ impl ClusterBuilder {
                 self.binaries.clone().map_or_else(apache_kafka::jars, Ok)?,
             ));
         }
-        let name = if id.0 > 100 {
-            "millrace-controller"
-        } else {
-            "millrace-broker"
-        };
+        let name = id.role().binary();
         Ok(Program::Millrace(match &self.binaries {
             Some(dir) => dir.join(name),
-            None => crate::binaries::binary(name)?,
+            None => crate::binaries::binary(&name)?,
         }))
     }
 }
@@ -353,7 +351,7 @@ impl Cluster {
 
     /// Returns the log of `id` so far.
     pub fn log(&self, id: NodeId) -> Result<String> {
-        self.node(id)?.log_text()
+        node_log::read(&self.node(id)?.log)
     }
 
     /// Returns the kernel's statistics for the process of `id`.
@@ -503,9 +501,8 @@ impl Cluster {
     /// Waits for `id` to exit.
     pub fn wait_for_exit(&mut self, id: NodeId) -> Result<ExitStatus> {
         let process = self.running_mut(id)?;
-        let status = wait::until(&format!("the end of {id}"), Duration::from_secs(40), || {
-            process.exit_status().context("still running")
-        })?;
+        let exited = process.wait_for_exit(Duration::from_secs(40));
+        let status = exited.with_context(|| format!("node {id}"))?;
         self.node_mut(id)?.process = None;
         Ok(status)
     }
@@ -621,7 +618,7 @@ impl Cluster {
     pub fn unexpected_log_lines(&self) -> Vec<String> {
         let mut found = Vec::new();
         for (id, node) in &self.nodes {
-            let text = node.log_text().unwrap_or_default();
+            let text = node_log::read(&node.log).unwrap_or_default();
             let bad = text.lines().filter(|line| node::is_error_line(line));
             let unexpected = bad.filter(|line| !self.expected_errors.iter().any(|part| line.contains(part)));
             found.extend(unexpected.map(|line| format!("{id}: {line}")));
@@ -657,7 +654,9 @@ impl Drop for Cluster {
             self.unexpected_log_lines()
         };
         if std::thread::panicking() || !unexpected.is_empty() {
-            self.nodes.values().for_each(Node::print_tail);
+            self.nodes
+                .values()
+                .for_each(|node| node_log::print_tail(&node.log));
             self.keep_if_requested();
         }
         if !std::thread::panicking() {

@@ -1,8 +1,4 @@
 //! One node: its directory, configuration file, log, and process while it runs.
-#![allow(
-    clippy::print_stderr,
-    reason = "the tail of a failed node's log belongs on the terminal"
-)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -10,12 +6,10 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{NodeId, Role, hosts_file, ports, store_guard};
+use super::launch::{NodeSettings, set_environment, with_launcher};
+use super::{NodeId, Role, hosts_file, ports};
 use crate::apache_kafka;
 use crate::process::Process;
-
-/// Lines of a log that are shown when a test fails.
-const TAIL_LINES: usize = 25;
 
 /// Timers that a busy machine does not trip. With the defaults, a debug build that waits a few hundred milliseconds for a core
 /// loses an election, and one that waits a few seconds is fenced.
@@ -93,42 +87,24 @@ impl Node {
     ) -> Result<Node> {
         let is_controller = id.0 > 100;
         let directories = directories(dir, id, if is_controller { 1 } else { defaults.directories })?;
-        let log_dirs: Vec<String> = directories
-            .iter()
-            .map(|directory| directory.display().to_string())
-            .collect();
-        let (role, name) = if is_controller {
-            ("controller", "CONTROLLER")
-        } else {
-            ("broker", "PLAINTEXT")
-        };
         let metrics_port = ports::free()?;
-        let mut pairs = vec![
-            ("process.roles".to_owned(), role.to_owned()),
-            ("node.id".to_owned(), id.to_string()),
-            ("controller.quorum.voters".to_owned(), voters.to_owned()),
-            ("listeners".to_owned(), format!("{name}://127.0.0.1:{inner}")),
-            ("log.dirs".to_owned(), log_dirs.join(",")),
-        ];
+        let mut settings = NodeSettings::new(id, voters, inner, &directories);
         if !is_controller {
-            pairs.push((
-                "advertised.listeners".to_owned(),
-                format!("{name}://127.0.0.1:{outer}"),
-            ));
+            settings.set("advertised.listeners", &format!("PLAINTEXT://127.0.0.1:{outer}"));
         }
+        let pairs = &mut settings.pairs;
         pairs.extend(program_settings(&program, defaults, is_controller, metrics_port));
         if defaults.tls {
-            enable_tls(&mut pairs, is_controller);
+            enable_tls(pairs, is_controller);
         }
         let ports = if is_controller {
             Vec::new()
         } else {
-            add_listeners(&mut pairs, &defaults.listeners)?
+            add_listeners(pairs, &defaults.listeners)?
         };
         pairs.extend(defaults.settings.iter().cloned());
         let properties = dir.join(format!("node-{id}.properties"));
-        let lines = pairs.iter().map(|(key, value)| format!("{key}={value}\n"));
-        fs::write(&properties, lines.collect::<String>())?;
+        fs::write(&properties, settings.properties())?;
         Ok(Node {
             id,
             program,
@@ -186,8 +162,7 @@ impl Node {
             Some(hosts_file) => hosts_file::with_hosts_file(hosts_file, &inner),
             None => inner,
         };
-        store_guard::confine(&mut command, &String::from_utf8_lossy(&fs::read(properties)?))?;
-        command.env("NO_COLOR", "1").env("RUST_BACKTRACE", "1");
+        set_environment(&mut command, &String::from_utf8_lossy(&fs::read(properties)?))?;
         command.current_dir(data.parent().context("a data directory stands in a folder")?);
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         Ok(command)
@@ -207,11 +182,7 @@ impl Node {
     /// Makes the node listen on `host` from its next start.
     pub fn listen_on(&mut self, host: &str) -> Result<()> {
         ensure!(self.process.is_none(), "node {} still runs", self.id);
-        let name = if self.id.0 > 100 {
-            "CONTROLLER"
-        } else {
-            "PLAINTEXT"
-        };
+        let name = self.id.role().listener();
         let text = self.properties_with(&[("listeners", format!("{name}://{host}:{}", self.port))])?;
         fs::write(&self.properties, text)?;
         host.clone_into(&mut self.host);
@@ -245,24 +216,6 @@ impl Node {
         let log = dir.join(format!("twin-{}.log", self.id));
         Process::start(self.command(&properties, &data)?, &log)
     }
-
-    /// Returns the log so far.
-    pub fn log_text(&self) -> Result<String> {
-        if !self.log.exists() {
-            return Ok(String::new());
-        }
-        Ok(String::from_utf8_lossy(&fs::read(&self.log)?).into_owned())
-    }
-
-    /// Prints the last lines of the log.
-    pub fn print_tail(&self) {
-        let text = self.log_text().unwrap_or_default();
-        let lines: Vec<&str> = text.lines().collect();
-        eprintln!("--- node {}, last of {} lines", self.id, lines.len());
-        for line in &lines[lines.len().saturating_sub(TAIL_LINES)..] {
-            eprintln!("{line}");
-        }
-    }
 }
 
 /// Enables TLS between nodes.
@@ -290,17 +243,6 @@ fn add_listeners(
         value.extend(more);
     }
     Ok(ports)
-}
-
-/// Wraps `command` in the launcher, if there is one.
-fn with_launcher(launcher: &[String], command: Command) -> Command {
-    let Some((program, arguments)) = launcher.split_first() else {
-        return command;
-    };
-    let mut wrapped = Command::new(program);
-    wrapped.args(arguments);
-    wrapped.arg(command.get_program()).args(command.get_args());
-    wrapped
 }
 
 /// Creates `count` sibling log directories for a node.
@@ -337,7 +279,7 @@ fn program_settings(
     if is_controller && !apache && defaults.slow_timers {
         pairs.extend(SLOW_TIMERS.map(|(key, value)| (key.to_owned(), value.to_owned())));
     }
-    if is_controller || apache || defaults.tls {
+    if !is_controller && (apache || defaults.tls) {
         pairs.push(("controller.listener.names".to_owned(), "CONTROLLER".to_owned()));
     }
     if apache {

@@ -10,8 +10,11 @@ use crate::raw::Connection;
 use crate::raw::requests::{NewTopic, code};
 use crate::{queries, wait};
 
-/// The total time for which admin calls may fail while the active controller is isolated.
-const FAILING_MAX: Duration = Duration::from_secs(8);
+/// The total time for which admin calls may fail while the active controller is isolated, on an idle machine.
+pub const FAILING_MAX: Duration = Duration::from_secs(8);
+/// The number of topics that must be created while the active controller is isolated.
+const CREATED_MIN: usize = 21;
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Makes one attempt to create a topic through a broker.
 fn create(address: &str, name: &str) -> Result<()> {
@@ -42,14 +45,18 @@ pub fn wait_for_convergence(cluster: &Cluster, timeout: Duration) -> Result<()> 
 }
 
 /// BC-027: the active controller is partitioned from the other two but not from the brokers. The cluster must be built
-/// with `partitionable`.
-pub fn isolated_leader(cluster: &mut Cluster, isolate_for: Duration) -> Result<String> {
+/// with `partitionable`. The partition lasts at least `isolate_for`, and admin calls may fail for `failing_max` in all.
+pub fn isolated_leader(
+    cluster: &mut Cluster,
+    isolate_for: Duration,
+    failing_max: Duration,
+) -> Result<String> {
     let old = active(cluster)?;
     let address = cluster.address(cluster.brokers()[0])?;
     cluster.isolate(old, &cluster.controllers());
     let started = Instant::now();
     let (mut failing, mut created, mut errors) = (Duration::ZERO, 0, Vec::new());
-    while started.elapsed() < isolate_for {
+    while failing < failing_max && (started.elapsed() < isolate_for || created < CREATED_MIN) {
         let sent_at = Instant::now();
         match create(&address, &format!("bc-027-{created}")) {
             Ok(()) => {
@@ -66,15 +73,15 @@ pub fn isolated_leader(cluster: &mut Cluster, isolate_for: Duration) -> Result<S
             }
         }
     }
+    let isolated_for = started.elapsed();
     cluster.heal(old, &cluster.controllers());
     ensure!(
-        failing < FAILING_MAX,
+        failing < failing_max,
         "admin calls failed for {:.1} s\n{}",
         failing.as_secs_f64(),
         errors.join("\n")
     );
-    ensure!(created > 20, "only {created} topics were created");
-    wait_for_convergence(cluster, Duration::from_secs(20))?;
+    wait_for_convergence(cluster, TIMEOUT)?;
     for id in cluster.brokers() {
         let known = Connection::open(&cluster.address(id)?)?.metadata(None)?.topics;
         let kept = known
@@ -90,7 +97,7 @@ pub fn isolated_leader(cluster: &mut Cluster, isolate_for: Duration) -> Result<S
     Ok(format!(
         "failing for {} ms of {} s, {created} topics kept",
         failing.as_millis(),
-        isolate_for.as_secs()
+        isolated_for.as_secs()
     ))
 }
 

@@ -68,8 +68,8 @@ pub fn quick_restart(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Re
     Ok(format!("back after {} ms; its twin {end}", elapsed.as_millis()))
 }
 
-/// BC-009: a broker is unfenced although the metadata log keeps growing.
-pub fn busy_metadata(cluster: &mut Cluster, id: NodeId) -> Result<String> {
+/// BC-009: a broker is unfenced within `timeout` although the metadata log keeps growing.
+pub fn busy_metadata(cluster: &mut Cluster, id: NodeId, timeout: Duration) -> Result<String> {
     let other_address = other_broker(cluster, id)?;
     let (stop, created) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
     let (ended, counted) = (Arc::clone(&stop), Arc::clone(&created));
@@ -84,7 +84,7 @@ pub fn busy_metadata(cluster: &mut Cluster, id: NodeId) -> Result<String> {
         }
         Ok(())
     });
-    let elapsed = timed_restart(cluster, id, RESTART_TIMEOUT);
+    let elapsed = timed_restart(cluster, id, timeout);
     stop.store(true, Ordering::Relaxed);
     writer
         .join()

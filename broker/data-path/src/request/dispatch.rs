@@ -7,12 +7,13 @@ use broker_node::telemetry::has_subscriptions;
 use broker_services::services::Services;
 use metadata::image::Image;
 use server::cluster::api_versions;
+use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, Reader, RequestHeader};
 
 use super::audited;
 use super::context::{ConnectionContext, RequestContext};
 use super::decode::RawRequest;
-use super::response::{HandlerResult, HandlerState, respond};
+use super::response::{HandlerResult, HandlerState, respond, respond_throttled};
 
 /// APIs with the entry points of their handlers. A table must be a `static`, so that its handlers are compiled in their own
 /// crate, with that crate's optimisation.
@@ -39,29 +40,34 @@ impl Dispatcher {
         let has_version = api.stable_versions().contains(&header.api_version)
             || api_versions::supported_versions(api, &self.services.node.config)
                 .contains(&header.api_version);
-        if api == ApiKey::ApiVersions && !has_version {
-            return HandlerState::Completed(respond(
-                header,
-                ApiVersion(0),
-                &api_versions::unsupported_version_response(),
-            ));
+        if !has_version && api == ApiKey::ApiVersions {
+            let response = api_versions::unsupported_version_response();
+            return HandlerState::Completed(respond(header, ApiVersion(0), &response));
         }
-        let handler = self
-            .tables
-            .iter()
-            .flat_map(|table| table.iter())
-            .find(|(served, _)| *served == api);
-        match handler {
-            Some((_, handler)) if has_version => audited::run(
-                *handler,
-                RawRequest {
-                    ctx: RequestContext::new(&self.services, client, header, meter),
-                    header: header.clone(),
-                    body,
-                },
-            ),
-            _ => HandlerState::Completed(HandlerResult::Close),
+        if !has_version {
+            return HandlerState::Completed(HandlerResult::Close);
         }
+        let request = RawRequest {
+            ctx: RequestContext::new(&self.services, client, header, meter),
+            header: header.clone(),
+            body,
+        };
+        if api == ApiKey::ApiVersions {
+            return self.list_apis(request);
+        }
+        let mut handlers = self.tables.iter().flat_map(|table| table.iter());
+        match handlers.find(|(served, _)| *served == api) {
+            Some((_, handler)) => audited::run(*handler, request),
+            None => HandlerState::Completed(HandlerResult::Close),
+        }
+    }
+
+    /// Handles ApiVersions, which is in no table because it lists them.
+    fn list_apis(&self, request: RawRequest) -> HandlerState {
+        request.dispatch(|ctx, header, request: ApiVersionsRequest| {
+            let response = api_versions::handle(&ctx, &request, advertised_apis(self.tables, &ctx.image));
+            HandlerState::Completed(respond_throttled(&header, ctx.version, &ctx.meter, response))
+        })
     }
 }
 
@@ -75,6 +81,7 @@ pub fn advertised_apis(tables: &[&HandlerTable], image: &Image) -> impl Iterator
     if !has_subscriptions(image) {
         apis.retain(|api| !matches!(api, ApiKey::GetTelemetrySubscriptions | ApiKey::PushTelemetry));
     }
+    apis.push(ApiKey::ApiVersions);
     apis.sort_unstable();
     apis.into_iter()
 }

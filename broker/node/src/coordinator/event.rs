@@ -84,6 +84,7 @@ impl CoordinatorHandle {
         self.report(CoordinatorReport::MarkersWritten(marker_result));
     }
 
+    /// Sends a report to the lane of this coordinator.
     pub fn report(&self, report: CoordinatorReport) {
         // A lane only stops when the process exits.
         let _ = self

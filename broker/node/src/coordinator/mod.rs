@@ -167,12 +167,14 @@ impl Coordinators {
         replies.into_iter().flatten().flatten().flatten().collect()
     }
 
+    /// Sends an event to the lane that owns the partition.
     pub fn send(&self, partition_id: PartitionId, event: Event) {
         let lane = usize::try_from(partition_id.index.0).unwrap_or(0) % self.lanes.len();
         // A lane only stops when the process exits.
         let _ = self.lanes[lane].send(event);
     }
 
+    /// Sends an event to every lane.
     pub fn broadcast(&self, mut event: impl FnMut() -> Event) {
         for lane in &self.lanes {
             let _ = lane.send(event());

@@ -92,6 +92,7 @@ groups: GroupMetrics::new(&metrics),
         })
     }
 
+    /// Passes an event to the observer, if there is one.
     pub fn observe(&self, event: Observed<'_>) {
         if let Some(observer) = self.observer.get() {
             observer.observe(event);

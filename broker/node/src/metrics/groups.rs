@@ -62,6 +62,7 @@ impl GroupMetrics {
 pub struct GroupCounts(BTreeMap<(GroupType, &'static str), usize>);
 
 impl GroupCounts {
+    /// Counts the groups by type and state.
     pub fn new(groups: &[GroupListing]) -> Self {
         let mut counts = Self::default();
         for group in groups {
@@ -70,6 +71,7 @@ impl GroupCounts {
         counts
     }
 
+    /// Adds the counts to a scrape.
     pub fn collect(&self, collected: &mut Collected) {
         let types = [
             (

@@ -1,5 +1,7 @@
 //! Tests of activation, proposals and the timing of replies.
 
+use std::time::Duration;
+
 use controller_core::command::{Command, CreateTopics, NewTopic, Reply};
 use controller_core::driver::event::{CommandId, Effect, Entry, Event};
 use controller_core::refusal::Refusal;
@@ -8,7 +10,6 @@ use metadata::batch::{MetadataBatch, Provenance};
 use metadata::feature;
 use metadata::image::Image;
 use metadata::record::Record;
-use std::time::Duration;
 
 use crate::fixture::{CommitMode, Fixture, settings};
 
@@ -91,7 +92,6 @@ fn commands_are_queued_while_too_many_proposals_are_in_flight() {
         .map(|at| fixture.send(create(&format!("topic{at}"))))
         .collect();
     assert_eq!(fixture.proposed.len(), 1024);
-    fixture.commit_mode = CommitMode::Immediate;
     fixture.commit_all();
     assert!(ids.iter().all(|id| is_created(&fixture, *id)));
 }

@@ -5,13 +5,12 @@ use std::process::Output;
 use std::sync::Arc;
 use std::time::Duration;
 
+use certificates::{IssuedCertificate, TestCa, cert_params, valid_for};
 use config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
-use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use tempfile::TempDir;
 use tls::Tls;
 use tokio::process::Command;
 use wire::ApiKey;
-use x509_parser::time::ASN1Time;
 
 use crate::fake_broker::FakeBroker;
 use crate::{err, json, out};
@@ -24,52 +23,18 @@ const APIS: &[ApiKey] = &[
     ApiKey::DescribeGroups,
 ];
 
-/// A CA for tests.
-struct TestCa {
-    issuer: Issuer<'static, KeyPair>,
-    pem: String,
+/// Issues a certificate for `address` that is valid for `days` from now.
+fn issue(ca: &TestCa, name: &str, address: &str, days: u64) -> IssuedCertificate {
+    let time = Duration::from_hours(days * 24);
+    ca.issue(&valid_for(cert_params(name, &[address]), time))
 }
 
-/// A key and its certificate, as PEM.
-struct KeyAndChain {
-    key: String,
-    chain: String,
-}
-
-impl TestCa {
-    fn new(name: &str) -> Self {
-        let mut params = CertificateParams::default();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(DnType::CommonName, name);
-        let key = KeyPair::generate().unwrap();
-        let pem = params.self_signed(&key).unwrap().pem();
-        let issuer = Issuer::new(params, key);
-        Self { issuer, pem }
-    }
-
-    /// Issues a certificate for `address` that is valid for `days` from now.
-    fn issue(&self, name: &str, address: &str, days: u64) -> KeyAndChain {
-        let mut params = CertificateParams::new([address.to_owned()]).unwrap();
-        params.distinguished_name.push(DnType::CommonName, name);
-        params.not_after = ASN1Time::now().to_datetime() + Duration::from_secs(days * 24 * 60 * 60);
-        let key = KeyPair::generate().unwrap();
-        let certificate = params.signed_by(&key, &self.issuer).unwrap();
-        KeyAndChain {
-            key: key.serialize_pem(),
-            chain: certificate.pem(),
-        }
-    }
-}
-
-fn server(identity: &KeyAndChain, trusted: Option<&TestCa>) -> Arc<Tls> {
+fn server(identity: &IssuedCertificate, trusted: Option<&TestCa>) -> Arc<Tls> {
     let settings = TlsSettings {
         prefix: String::new(),
-        key_store: Some(Store::Inline(Secret::new(format!(
-            "{}\n{}",
-            identity.key, identity.chain
-        )))),
+        key_store: Some(Store::Inline(Secret::new(identity.key_and_certificate()))),
         key_password: None,
-        trust_store: trusted.map(|one| Store::Inline(Secret::new(one.pem.clone()))),
+        trust_store: trusted.map(|ca| Store::Inline(Secret::new(ca.pem()))),
         client_auth: trusted.map_or(ClientAuth::None, |_| ClientAuth::Required),
         versions: vec![TlsVersion::V1_2, TlsVersion::V1_3],
         cipher_suites: Vec::new(),
@@ -127,14 +92,14 @@ fn tls_properties(text: &str) -> String {
 #[tokio::test]
 async fn truststore_can_be_a_file_or_inline() {
     let ca = TestCa::new("ca");
-    let broker = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
+    let broker = FakeBroker::serving_tls(APIS, server(&issue(&ca, "broker", "127.0.0.1", 4000), None)).await;
     let by_file = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
     let inline = format!(
         "ssl.truststore.type=PEM\nssl.truststore.certificates={}\n",
-        property_value(&ca.pem)
+        property_value(&ca.pem())
     );
     for text in [by_file, tls_properties(&inline)] {
-        let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+        let client = Client::with_files(&[("ca.pem", &ca.pem()), ("client.properties", &text)]);
         let listed = client
             .command(&["topic", "list", "--bootstrap", &broker.address])
             .await;
@@ -148,17 +113,17 @@ async fn truststore_can_be_a_file_or_inline() {
 #[tokio::test]
 async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
     let ca = TestCa::new("ca");
-    let identity = ca.issue("alice", "localhost", 4000);
+    let identity = issue(&ca, "alice", "localhost", 4000);
     let broker =
-        FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
+        FakeBroker::serving_tls(APIS, server(&issue(&ca, "broker", "127.0.0.1", 4000), Some(&ca))).await;
     let text = tls_properties(&format!(
         "bootstrap.servers={}\nssl.truststore.type=PEM\nssl.truststore.location=ca.pem\nssl.keystore.type=PEM\n\
          ssl.keystore.key={}\nssl.keystore.certificate.chain={}\n",
         broker.address,
         property_value(&identity.key),
-        property_value(&identity.chain)
+        property_value(&identity.certificate)
     ));
-    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let client = Client::with_files(&[("ca.pem", &ca.pem()), ("client.properties", &text)]);
     let (code, reason) = client.run_failing(&["group", "describe", "g"]).await;
     assert_eq!(code, Some(1));
     assert!(reason.contains("there is no such group"), "{reason}");
@@ -168,9 +133,9 @@ async fn bootstrap_servers_and_tls_from_the_file_apply_to_every_connection() {
 async fn missing_client_certificate_is_reported() {
     let ca = TestCa::new("ca");
     let broker =
-        FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), Some(&ca))).await;
+        FakeBroker::serving_tls(APIS, server(&issue(&ca, "broker", "127.0.0.1", 4000), Some(&ca))).await;
     let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
-    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let client = Client::with_files(&[("ca.pem", &ca.pem()), ("client.properties", &text)]);
     let (code, reason) = client
         .run_failing(&["topic", "list", "--bootstrap", &broker.address])
         .await;
@@ -183,11 +148,11 @@ async fn untrusted_or_mismatched_broker_certificate_is_rejected() {
     let (ca, other) = (TestCa::new("ca"), TestCa::new("other"));
     let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
     let unchecked = format!("{text}ssl.endpoint.identification.algorithm=\n");
-    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let client = Client::with_files(&[("ca.pem", &ca.pem()), ("client.properties", &text)]);
     for (pair, part) in [
-        (other.issue("broker", "127.0.0.1", 4000), "ssl.truststore"),
+        (issue(&other, "broker", "127.0.0.1", 4000), "ssl.truststore"),
         (
-            ca.issue("broker", "10.0.0.1", 4000),
+            issue(&ca, "broker", "10.0.0.1", 4000),
             "ssl.endpoint.identification.algorithm",
         ),
     ] {
@@ -201,8 +166,9 @@ async fn untrusted_or_mismatched_broker_certificate_is_rejected() {
             "{reason}"
         );
     }
-    let elsewhere = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "10.0.0.1", 4000), None)).await;
-    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &unchecked)]);
+    let elsewhere =
+        FakeBroker::serving_tls(APIS, server(&issue(&ca, "broker", "10.0.0.1", 4000), None)).await;
+    let client = Client::with_files(&[("ca.pem", &ca.pem()), ("client.properties", &unchecked)]);
     let listed = client
         .command(&["topic", "list", "--bootstrap", &elsewhere.address])
         .await;
@@ -212,7 +178,8 @@ async fn untrusted_or_mismatched_broker_certificate_is_rejected() {
 #[tokio::test]
 async fn security_protocol_mismatch_suggests_the_fix() {
     let ca = TestCa::new("ca");
-    let protected = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
+    let protected =
+        FakeBroker::serving_tls(APIS, server(&issue(&ca, "broker", "127.0.0.1", 4000), None)).await;
     let refused = protected.command(&["topic", "list"]).await;
     assert_eq!(refused.status.code(), Some(1));
     assert!(
@@ -223,7 +190,7 @@ async fn security_protocol_mismatch_suggests_the_fix() {
 
     let plain = FakeBroker::serving(APIS).await;
     let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
-    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
+    let client = Client::with_files(&[("ca.pem", &ca.pem()), ("client.properties", &text)]);
     let (code, reason) = client
         .run_failing(&["topic", "list", "--bootstrap", &plain.address])
         .await;
@@ -268,8 +235,8 @@ async fn invalid_client_properties_exit_with_2_and_name_the_key() {
 async fn status_shows_certificate_expiry_and_check_warns_early() {
     let ca = TestCa::new("ca");
     let text = tls_properties("ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\n");
-    let client = Client::with_files(&[("ca.pem", &ca.pem), ("client.properties", &text)]);
-    let broker = FakeBroker::serving_tls(APIS, server(&ca.issue("broker", "127.0.0.1", 4000), None)).await;
+    let client = Client::with_files(&[("ca.pem", &ca.pem()), ("client.properties", &text)]);
+    let broker = FakeBroker::serving_tls(APIS, server(&issue(&ca, "broker", "127.0.0.1", 4000), None)).await;
     let checked = client
         .command(&["status", "--check", "--json", "--bootstrap", &broker.address])
         .await;
@@ -283,7 +250,7 @@ async fn status_shows_certificate_expiry_and_check_warns_early() {
     assert_eq!(broker_certs[0]["days_left"], 3_999, "a moment has passed");
     assert!(!err(&checked).contains("certificate"), "{}", err(&checked));
 
-    let late = FakeBroker::serving_tls(APIS, server(&ca.issue("late", "127.0.0.1", 12), None)).await;
+    let late = FakeBroker::serving_tls(APIS, server(&issue(&ca, "late", "127.0.0.1", 12), None)).await;
     let line = ["status", "--check", "--bootstrap", &late.address];
     let (code, reason) = client.run_failing(&line).await;
     assert_eq!(code, Some(1));

@@ -3,53 +3,36 @@
 use std::io;
 use std::time::Duration;
 
+use certificates::TestCa;
 use config::{ClientAuth, Secret, Store, TlsSettings, TlsVersion};
 use metadata::principal::Principal;
 use net::{InboundConnection, Listener, NodeAuthError, NodeAuthenticator, NodeSecurity, Stream};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustls::AlertDescription;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-struct TestCa(CertifiedIssuer<'static, KeyPair>);
-
-impl TestCa {
-    fn new() -> TestCa {
-        let mut params = CertificateParams::new(Vec::new()).unwrap();
-        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        params.distinguished_name.push(DnType::CommonName, "authority");
-        TestCa(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
-    }
-
-    /// Returns the settings of `CN=name`, which accepts `CN=node` and `CN=other node` as nodes.
-    fn node_security(&self, name: &str, versions: &[TlsVersion]) -> NodeSecurity {
-        let mut params = CertificateParams::new(vec!["127.0.0.1".into()]).unwrap();
-        params.distinguished_name.push(DnType::CommonName, name);
-        let key = KeyPair::generate().unwrap();
-        let certificate = params.signed_by(&key, &self.0).unwrap();
-        let settings = TlsSettings {
-            prefix: String::new(),
-            key_store: Some(Store::Inline(Secret::new(
-                key.serialize_pem() + &certificate.pem(),
-            ))),
-            key_password: None,
-            trust_store: Some(Store::Inline(Secret::new(self.0.pem()))),
-            client_auth: ClientAuth::Required,
-            versions: versions.to_vec(),
-            cipher_suites: Vec::new(),
-            verify_hostname: true,
-            principal_mapping_rules: "DEFAULT".to_owned(),
-            allow_dn_changes: false,
-            allow_san_changes: false,
-        };
-        NodeSecurity::open(
-            &settings,
-            &[Principal::user("CN=node"), Principal::user("CN=other node")],
-        )
-        .unwrap()
-    }
+/// Returns the settings of `CN=name`, which accepts `CN=node` and `CN=other node` as nodes.
+fn node_security(ca: &TestCa, name: &str, versions: &[TlsVersion]) -> NodeSecurity {
+    let settings = TlsSettings {
+        prefix: String::new(),
+        key_store: Some(Store::Inline(Secret::new(ca.keystore(name, &["127.0.0.1"])))),
+        key_password: None,
+        trust_store: Some(Store::Inline(Secret::new(ca.pem()))),
+        client_auth: ClientAuth::Required,
+        versions: versions.to_vec(),
+        cipher_suites: Vec::new(),
+        verify_hostname: true,
+        principal_mapping_rules: "DEFAULT".to_owned(),
+        allow_dn_changes: false,
+        allow_san_changes: false,
+    };
+    NodeSecurity::open(
+        &settings,
+        &[Principal::user("CN=node"), Principal::user("CN=other node")],
+    )
+    .unwrap()
 }
 
 /// Connects `client` to the authenticator, and returns the results of both sides.
@@ -88,11 +71,11 @@ const TLS_VERSIONS: &[&[TlsVersion]] = &[&[TlsVersion::V1_2], &[TlsVersion::V1_3
 
 #[tokio::test]
 async fn node_is_accepted_with_its_principal() {
-    let authority = TestCa::new();
+    let authority = TestCa::new("authority");
     for versions in TLS_VERSIONS {
         let (node, authenticator) = (
-            authority.node_security("node", versions),
-            authority.node_security("other node", versions),
+            node_security(&authority, "node", versions),
+            node_security(&authority, "other node", versions),
         );
         let client = async |stream| drop(node.connect_tls(stream, "127.0.0.1").await.unwrap());
         let (admitted, ()) = run_handshake(NodeAuthenticator::new(Some(authenticator)), client).await;
@@ -104,11 +87,11 @@ async fn node_is_accepted_with_its_principal() {
 /// Without the alert, the client would see a network failure and retry forever.
 #[tokio::test]
 async fn client_certificate_from_the_same_ca_gets_access_denied() {
-    let authority = TestCa::new();
+    let authority = TestCa::new("authority");
     for versions in TLS_VERSIONS {
         let (shop, authenticator) = (
-            authority.node_security("shop", versions),
-            authority.node_security("node", versions),
+            node_security(&authority, "shop", versions),
+            node_security(&authority, "node", versions),
         );
         let (admitted, received) =
             run_handshake(NodeAuthenticator::new(Some(authenticator)), async |stream| {
@@ -131,7 +114,7 @@ async fn client_certificate_from_the_same_ca_gets_access_denied() {
 
 #[tokio::test]
 async fn tls_on_a_plaintext_listener_gets_an_alert() {
-    let node = TestCa::new().node_security("node", TLS_VERSIONS[1]);
+    let node = node_security(&TestCa::new("authority"), "node", TLS_VERSIONS[1]);
     let (admitted, received) = run_handshake(NodeAuthenticator::new(None), async |stream| {
         connect_and_read(&node, stream).await
     })
@@ -148,8 +131,8 @@ async fn tls_on_a_plaintext_listener_gets_an_alert() {
 
 #[tokio::test]
 async fn plaintext_on_a_tls_listener_is_distinguished_from_a_probe() {
-    let authority = TestCa::new();
-    let authenticator = || NodeAuthenticator::new(Some(authority.node_security("node", TLS_VERSIONS[1])));
+    let authority = TestCa::new("authority");
+    let authenticator = || NodeAuthenticator::new(Some(node_security(&authority, "node", TLS_VERSIONS[1])));
     let speaking = async |mut stream: TcpStream| {
         stream.write_all(b"PRI * HTTP/2.0\r\n\r\n").await.unwrap();
         stream

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use certificates::{cert_params, self_signed};
 use config::{ClientAuth, Store, StoreType, TlsVersion};
-use rcgen::{CertificateParams, DnType, KeyPair, date_time_ymd};
+use rcgen::date_time_ymd;
 use tempfile::TempDir;
 
 use super::*;
@@ -12,13 +13,11 @@ const DAY: i64 = 24 * 60 * 60;
 
 /// Returns a self-signed certificate with this validity period, and its key.
 fn self_signed_pem(from: (i32, u8, u8), until: (i32, u8, u8)) -> String {
-    let mut params = CertificateParams::new(["a.example".to_owned()]).unwrap();
-    params.distinguished_name = rcgen::DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, "a");
+    let mut params = cert_params("a", &["a.example"]);
     params.not_before = date_time_ymd(from.0, from.1, from.2);
     params.not_after = date_time_ymd(until.0, until.1, until.2);
-    let key = KeyPair::generate().unwrap();
-    params.self_signed(&key).unwrap().pem() + &key.serialize_pem()
+    let issued = self_signed(&params);
+    issued.certificate + &issued.key
 }
 
 fn at(year: i32, month: u8, day: u8) -> i64 {

@@ -2,11 +2,12 @@
 
 use std::io;
 
+use certificates::{TestCa, cert_params};
 use config::{ClientAuth, TlsSettings, TlsVersion};
 use rustls::ServerConnection;
 use tls::{Tls, describe_error};
 
-use crate::pki::{TestCa, cert_params, handshake, inline, open_endpoint, settings};
+use crate::pki::{handshake, inline, open_endpoint, settings};
 
 #[test]
 fn untrusted_certificate_is_reported_on_both_sides() {

@@ -1,4 +1,4 @@
-//! Test helpers: CAs, certificates, settings and in-memory handshakes. The tests in `tests/interop` share them.
+//! Test helpers: settings, stores and in-memory handshakes. The tests in `tests/interop` share them.
 #![allow(dead_code, reason = "each tier of tests uses its part")]
 
 use std::io;
@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
+use certificates::{IssuedCertificate, TestCa};
 use config::{ClientAuth, Secret, Store, StoreType, TlsSettings, TlsVersion};
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair, SanType};
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
@@ -15,82 +15,6 @@ use rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConnection};
 use tempfile::TempDir;
 use tls::{Peer, Tls, TlsError, describe_error};
-
-/// A test CA.
-pub struct TestCa(CertifiedIssuer<'static, KeyPair>);
-
-/// A certificate with its key, as PEM.
-pub struct IssuedCertificate {
-    pub certificate: String,
-    pub key: String,
-}
-
-impl IssuedCertificate {
-    pub fn key_and_certificate(&self) -> String {
-        format!("{}{}", self.key, self.certificate)
-    }
-}
-
-pub fn cert_params(subject: &str, names: &[&str]) -> CertificateParams {
-    let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
-    let (uris, hosts): (Vec<String>, Vec<String>) =
-        names.into_iter().partition(|name| name.contains("millrace:"));
-    let mut params = CertificateParams::new(hosts).unwrap();
-    let uris = uris.into_iter().map(|uri| SanType::URI(uri.try_into().unwrap()));
-    params.subject_alt_names.extend(uris);
-    params.distinguished_name = rcgen::DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, subject);
-    params
-}
-
-pub fn ca_params(name: &str) -> CertificateParams {
-    let mut params = cert_params(name, &[]);
-    params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    params
-}
-
-impl TestCa {
-    pub fn new(name: &str) -> TestCa {
-        TestCa(CertifiedIssuer::self_signed(ca_params(name), KeyPair::generate().unwrap()).unwrap())
-    }
-
-    pub fn intermediate(&self, name: &str) -> TestCa {
-        self.intermediate_with(ca_params(name))
-    }
-
-    pub fn intermediate_with(&self, params: CertificateParams) -> TestCa {
-        let key = KeyPair::generate().unwrap();
-        TestCa(CertifiedIssuer::signed_by(params, key, &self.0).unwrap())
-    }
-
-    /// Returns the CA's own certificate and key.
-    pub fn identity(&self) -> IssuedCertificate {
-        IssuedCertificate {
-            certificate: self.pem(),
-            key: self.0.key().serialize_pem(),
-        }
-    }
-
-    pub fn pem(&self) -> String {
-        self.0.pem()
-    }
-
-    pub fn issue(&self, params: &CertificateParams) -> IssuedCertificate {
-        let key = KeyPair::generate().unwrap();
-        IssuedCertificate {
-            certificate: params.signed_by(&key, &self.0).unwrap().pem(),
-            key: key.serialize_pem(),
-        }
-    }
-}
-
-pub fn self_signed(params: &CertificateParams) -> IssuedCertificate {
-    let key = KeyPair::generate().unwrap();
-    IssuedCertificate {
-        certificate: params.self_signed(&key).unwrap().pem(),
-        key: key.serialize_pem(),
-    }
-}
 
 /// Returns the default settings, except that client certificates are required.
 pub fn settings() -> TlsSettings {

@@ -5,13 +5,11 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::sync::Arc;
 
+use certificates::{IssuedCertificate, TestCa, cert_params};
 use config::{StoreType, TlsSettings};
 use tls::Tls;
 
-use crate::pki::{
-    IssuedCertificate, TestCa, WorkDir, cert_params, connect, file, handshake, open_endpoint,
-    resuming_client, settings,
-};
+use crate::pki::{WorkDir, connect, file, handshake, open_endpoint, resuming_client, settings};
 
 fn file_settings(identity: &Path, trusted: &Path) -> TlsSettings {
     TlsSettings {

@@ -1,8 +1,9 @@
 //! Tests for the check of a node's own certificate.
 
+use certificates::{TestCa, cert_params, self_signed};
 use rcgen::ExtendedKeyUsagePurpose;
 
-use crate::pki::{TestCa, cert_params, open_endpoint, self_signed};
+use crate::pki::open_endpoint;
 
 #[test]
 fn a_foreign_ca_or_a_missing_purpose_is_named() {

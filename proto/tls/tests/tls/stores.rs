@@ -1,8 +1,9 @@
 //! Key stores and trust stores in PEM format.
 
+use certificates::{TestCa, cert_params};
 use config::StoreType;
 
-use crate::pki::{TestCa, WorkDir, cert_params, file, inline, open_error, self_connects, stores};
+use crate::pki::{WorkDir, file, inline, open_error, self_connects, stores};
 
 #[test]
 fn pem_is_read_despite_reordering_and_whitespace_changes() {

@@ -1,14 +1,12 @@
 //! Tests that certificate verification matches Java's.
 
+use certificates::{IssuedCertificate, TestCa, ca_params, cert_params, self_signed};
 use config::{ClientAuth, NodeId, Role, TlsSettings};
 use metadata::principal::Principal;
 use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, date_time_ymd};
 use tls::Tls;
 
-use crate::pki::{
-    IssuedCertificate, TestCa, ca_params, cert_params, connect, handshake, inline, open_endpoint,
-    resuming_client, self_signed, settings,
-};
+use crate::pki::{connect, handshake, inline, open_endpoint, resuming_client, settings};
 
 #[test]
 fn each_side_learns_the_peers_principal() {
@@ -84,21 +82,11 @@ fn a_certificate_in_the_trust_store_is_trusted_itself() {
 /// Otherwise any directly trusted client could issue a certificate for another name.
 #[test]
 fn trusted_leaf_certificate_cannot_issue_certificates() {
-    let key = rcgen::KeyPair::generate().unwrap();
-    let params = cert_params("alice", &[]);
-    let alice = params.self_signed(&key).unwrap().pem();
-    let issuer = rcgen::Issuer::new(params, key);
-    let forged_key = rcgen::KeyPair::generate().unwrap();
-    let forged = IssuedCertificate {
-        certificate: cert_params("admin", &["localhost"])
-            .signed_by(&forged_key, &issuer)
-            .unwrap()
-            .pem(),
-        key: forged_key.serialize_pem(),
-    };
+    let alice = TestCa::from_identity(self_signed(&cert_params("alice", &[])));
+    let forged = alice.issue(&cert_params("admin", &["localhost"]));
     let shop = TestCa::new("shop");
     let server = shop.issue(&cert_params("server", &["localhost"]));
-    let server = open_endpoint(&server, &alice);
+    let server = open_endpoint(&server, &alice.pem());
 
     let handshake_result = handshake(&open_endpoint(&forged, &shop.pem()), &server, "localhost");
 

@@ -7,22 +7,30 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use interop::kcat;
-use tests::binaries::workspace;
+use tests::binaries::{binary, workspace};
 use tests::cluster::ports;
 use tests::process::Process;
 use tests::raw::requests::NewTopic;
 use tests::{queries, wait};
 
-use crate::report::Report;
+use crate::report::{Report, at_most};
 
-/// Time limit for `.ci/run` with nothing built before.
-const CI_MAX: Duration = Duration::from_secs(25 * 60);
+/// Time limit for `.ci/run` with nothing built before, on two cores of a 2 GHz Xeon.
+const CI_MAX: Duration = Duration::from_secs(40 * 60);
 
-/// Size limit for the three release binaries together.
-const PROGRAMS_MAX: u64 = 30_000_000;
+/// Size limit for the three release binaries together, which catches unnoticed growth. It is a tenth above their size
+/// in the profile `release`, whose unoptimised crates trade size for build time.
+const PROGRAMS_MAX: u64 = 130_000_000;
 
 /// Runs the clean clone checks.
 pub fn checks(report: &mut Report) {
+    report.check("size of the programs", || {
+        check_size(
+            binary("millrace")?
+                .parent()
+                .context("the program has no folder")?,
+        )
+    });
     if !report.selects_any("clean") {
         return;
     }
@@ -86,11 +94,22 @@ pub fn continuous_integration(clone: &Path) -> Result<String> {
 
 /// Runs the named tests in an already built clone and returns those that passed.
 pub fn passed_tests(clone: &Path, names: &[&str]) -> Result<BTreeSet<String>> {
-    let output = in_clone("cargo", clone)
-        .args(["test", "--workspace", "--no-fail-fast", "--"])
+    let output = in_clone(".ci/cargo", clone)
+        .args([
+            "test",
+            "--workspace",
+            "--lib",
+            "--test=e2e",
+            "--test=interop",
+            "--test=smoke",
+            "--test=it",
+            "--no-fail-fast",
+            "--",
+        ])
         .args(names)
-        // Match `.ci/run`, because another value would rebuild everything.
-        .env("CARGO_INCREMENTAL", "0")
+        // Match `.ci/run`, because other values would rebuild everything.
+        .env("RUSTC_WORKSPACE_WRAPPER", clone.join(".ci/clippy"))
+        .env("MILLRACE_TEST_BINARIES", clone.join("target/debug"))
         .env("CARGO_TARGET_DIR", clone.join("target"))
         .output()?;
     let text = String::from_utf8_lossy(&output.stdout);
@@ -114,6 +133,15 @@ fn build_and_serve(clone: &Path) -> Result<String> {
     Ok(format!("built in {built} s, {used}"))
 }
 
+fn check_size(dir: &Path) -> Result<String> {
+    let mut size_bytes = 0;
+    for name in ["millrace", "millrace-broker", "millrace-controller"] {
+        size_bytes += dir.join(name).metadata()?.len();
+    }
+    at_most("bytes of programs", size_bytes, &PROGRAMS_MAX)?;
+    Ok(format!("programs of {} MB", size_bytes / 1_000_000))
+}
+
 /// Checks that the archive from `deploy/package/make` works without the checkout.
 fn check_package(clone: &Path) -> Result<String> {
     let elsewhere = tempfile::tempdir()?;
@@ -129,11 +157,9 @@ fn check_package(clone: &Path) -> Result<String> {
     let mut unpack = in_clone("tar", dir);
     unpack.args(["--strip-components=1", "-xzf", archive.context("no archive")?]);
     ensure!(unpack.status()?.success(), "the archive is broken");
-    let programs = std::fs::read_dir(dir.join("bin"))?.map(|program| Ok(program?.metadata()?.len()));
-    let bytes = programs.sum::<Result<u64>>()?;
-    ensure!(bytes <= PROGRAMS_MAX, "the programs take {bytes} bytes");
+    let size = check_size(&dir.join("bin"))?;
     let used = smoke_test("bin/millrace", dir)?;
-    Ok(format!("programs of {} MB, {used}", bytes / 1_000_000))
+    Ok(format!("{size}, {used}"))
 }
 
 /// `cargo install` without the name of a package.
@@ -145,14 +171,7 @@ fn check_install(clone: &Path) -> Result<String> {
     install.args(["install", "--quiet", "--locked", "--root", ".", "--git"]);
     let address = format!("file://{}", clone.display());
     ensure!(install.arg(address).status()?.success(), "cargo install failed");
-    let programs = std::fs::read_dir(elsewhere.path().join("bin"))?;
-    let size_bytes = programs
-        .map(|entry| Ok(entry?.metadata()?.len()))
-        .sum::<Result<u64>>()?;
-    ensure!(
-        size_bytes <= PROGRAMS_MAX,
-        "the installed programs take {size_bytes} bytes"
-    );
+    check_size(&elsewhere.path().join("bin"))?;
     smoke_test("bin/millrace", elsewhere.path())
 }
 

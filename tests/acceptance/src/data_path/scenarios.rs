@@ -41,7 +41,7 @@ const THREE_BROKERS: &[Scenario] = &[
         rolling_restart::quick_restart(cluster, broker(1), rolling_restart::RESTART_TIMEOUT)
     }),
     ("case BC-009 busy metadata", |cluster| {
-        rolling_restart::busy_metadata(cluster, broker(2))
+        rolling_restart::busy_metadata(cluster, broker(2), rolling_restart::RESTART_TIMEOUT)
     }),
     ("case BC-013 complete at once", |cluster| {
         rolling_restart::metadata_complete_at_startup(cluster, 2)
@@ -107,7 +107,7 @@ pub fn checks(report: &mut Report) {
             .brokers(3)
             .partitionable()
             .start()?;
-        quorum::isolated_leader(&mut cluster, Duration::from_secs(20))
+        quorum::isolated_leader(&mut cluster, Duration::from_secs(20), quorum::FAILING_MAX)
     });
     report.check("case BC-034 purge races", || {
         let small = "metadata.log.max.record.bytes.between.snapshots";

@@ -2,13 +2,12 @@
 //! never lost, and no store starts with a hole or below its store floor.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tests::binaries::workspace;
+use tests::binaries::optimising_cargo;
 use tests::cluster::{Cluster, controller};
 use tests::quorum::{active, status};
 use tests::raw::Connection;
@@ -33,11 +32,8 @@ pub fn checks(report: &mut Report) {
 
 /// Runs workspace tests and returns the number that passed.
 pub fn cargo_tests(arguments: &[&str]) -> Result<u64> {
-    let mut command = Command::new(env!("CARGO"));
-    command
-        .current_dir(workspace())
-        .args(["test", "--workspace"])
-        .args(arguments);
+    let mut command = optimising_cargo();
+    command.args(["test", "--workspace"]).args(arguments);
     let output = command.output()?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -93,7 +93,11 @@ fn scenarios(report: &mut Report) {
     report.check("BC-025", || elections::unclean_at_run_time(&mut nodes().start()?));
     report.check("BC-026", || store::snapshots_deleted(2_000));
     report.check("BC-027", || {
-        quorum::isolated_leader(&mut nodes().partitionable().start()?, Duration::from_secs(20))
+        quorum::isolated_leader(
+            &mut nodes().partitionable().start()?,
+            Duration::from_secs(20),
+            quorum::FAILING_MAX,
+        )
     });
     report.check("BC-032", store::huge_requests);
     report.check("BC-034", || {
@@ -110,7 +114,14 @@ fn scenarios(report: &mut Report) {
         "BC-133 on processes",
         tests::scenarios::versions::levels::upgrade_and_downgrade,
     );
-    report.check("BC-161", || store::store_stays_small(50_000, 5_000));
+    report.check("BC-161", || {
+        store::store_stays_small(&store::Churn {
+            changes: 50_000,
+            change_size_bytes: 1_000,
+            topics: 5_000,
+            quiet_period: Duration::ZERO,
+        })
+    });
 }
 
 /// Runs `count` seeds with these faults. Each rare branch must be reached at least `min` times.

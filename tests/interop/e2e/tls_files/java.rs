@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use certificates::{IssuedCertificate, TestCa, ca_params, cert_params};
 use config::{TlsSettings, TlsVersion};
 use rcgen::{
     BasicConstraints, CertificateParams, CustomExtension, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa,
@@ -16,8 +17,7 @@ use rustls::{SignatureAlgorithm, SignatureScheme};
 use tls::Tls;
 
 use super::pki::{
-    IssuedCertificate, TestCa, WorkDir, ca_params, cert_params, client_presenting, connect, handshake,
-    inline, open_endpoint, resuming_client, settings,
+    WorkDir, client_presenting, connect, handshake, inline, open_endpoint, resuming_client, settings,
 };
 
 const RSA: &str = "rsa:2048";

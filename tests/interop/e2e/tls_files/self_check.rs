@@ -1,6 +1,8 @@
 //! An endpoint's check of its own certificate names what openssl made and it cannot use.
 
-use super::pki::{IssuedCertificate, WorkDir, open_endpoint};
+use certificates::IssuedCertificate;
+
+use super::pki::{WorkDir, open_endpoint};
 
 #[test]
 fn an_unsupported_ca_key_or_digest_is_named() {

@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
+use certificates::{TestCa, cert_params};
 use config::{Secret, StoreType};
 use tls::Tls;
 
-use super::pki::{
-    TestCa, WorkDir, cert_params, file, handshake, inline, open_endpoint, open_error, self_connects, stores,
-};
+use super::pki::{WorkDir, file, handshake, inline, open_endpoint, open_error, self_connects, stores};
 
 const PASSWORD: &str = "store-secret";
 

@@ -244,15 +244,27 @@ fn size(path: &Path) -> u64 {
     }
 }
 
+/// A history that leaves no state behind. It is written in ten bursts.
+pub struct Churn {
+    /// The number of config changes. Half of them must far exceed the 4 MiB of log that a controller keeps behind a snapshot.
+    pub changes: u32,
+    pub change_size_bytes: usize,
+    /// The number of topics that are created and deleted.
+    pub topics: u32,
+    /// The time without changes after each burst.
+    pub quiet_period: Duration,
+}
+
 /// BC-161: disk and memory use grow with the state, not with the number of changes.
-pub fn store_stays_small(changes: u32, topics: u32) -> Result<String> {
+pub fn store_stays_small(churn: &Churn) -> Result<String> {
+    let Churn { changes, topics, .. } = *churn;
     let cluster = with_snapshots_every(100_000)
         .set("metadata.max.retention.bytes", 200_000)
         .start()?;
     let mut connection = Connection::open(&cluster.address(broker(1))?)?;
     let mut seen = Vec::new();
     for part in 0..10 {
-        churn_configs(&cluster, changes / 10, 1_000)?;
+        churn_configs(&cluster, changes / 10, churn.change_size_bytes)?;
         let names: Vec<String> = (0..topics / 10).map(|n| format!("t{part}-{n}")).collect();
         for names in names.chunks(100) {
             let created = connection.create_topics(
@@ -267,6 +279,7 @@ pub fn store_stays_small(changes: u32, topics: u32) -> Result<String> {
                 "{created:?} {deleted:?}"
             );
         }
+        wait::sleep(churn.quiet_period);
         seen.push((
             size(&cluster.data_dir(controller(1))?) >> 10,
             cluster.process_stats(controller(1))?.resident_bytes >> 10,

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use broker_services::outages::report;
-use broker_services::services::Services;
 use observe::Metrics;
+
+use crate::outages::report;
+use crate::services::Services;
 
 pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
     let services = Arc::downgrade(services);

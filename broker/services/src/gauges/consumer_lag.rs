@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use broker_node::metrics::groups::GroupCounts;
 use broker_node::node::Node;
-use broker_services::replication::leader_offsets::{self, Offsets};
 use coordinators::coordinator::{CoordinatorType, ListGroups, local_coordinator_partition};
 use coordinators::group::{FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
 use ids::{Moment, Offset, PartitionId, PartitionIndex};
@@ -17,6 +16,8 @@ use metadata::image::Image;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
+
+use crate::replication::leader_offsets::{self, Offsets};
 
 /// The maximum number of series per broker.
 const SERIES_MAX: usize = 1_000;

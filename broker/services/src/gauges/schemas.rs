@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use broker_services::schemas::problems;
-use broker_services::services::Services;
 use observe::Metrics;
+
+use crate::schemas::problems;
+use crate::services::Services;
 
 /// Registers the metrics for the lifetime of the node.
 pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use broker_services::mirror::report::{self, Detail};
-use broker_services::services::Services;
 use millrace_proto::v1::MirrorReport;
 use observe::{Collected, Metrics};
+
+use crate::mirror::report::{self, Detail};
+use crate::services::Services;
 
 /// Registers the metrics for the lifetime of the node.
 pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use broker_services::services::Services;
 use observe::Metrics;
+
+use crate::services::Services;
 
 /// The most share partitions that get a series. Those with the most records in flight come first.
 const SERIES_MAX: usize = 1_000;

@@ -16,13 +16,13 @@ use std::time::Duration;
 use broker_core::replica::ServingState;
 use broker_node::metrics::idle::IdleRatio;
 use broker_node::node::Node;
-use broker_services::services::Services;
 use broker_storage::partition_handle::PartitionHandle;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
 use self::partitions::IsrStatus;
+use crate::services::Services;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
 /// A transaction is late, and no coordinator is expected to end it, once it exceeds the maximum timeout by this much
