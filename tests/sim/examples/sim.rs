@@ -6,9 +6,10 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
+use sim::arguments::PlanArguments;
 use sim::coverage::Mark;
-use sim::plan::{Constraints, Extension, FaultKind, Topology};
-use sim::run::{RunOutcome, replay_command, run, run_with_trace, shrink};
+use sim::plan::Constraints;
+use sim::run::{RunOutcome, replay_command, run, run_with_timeline, run_with_trace, shrink};
 use sim::seed_search::{SearchConfig, SeedSearch, search_seeds_with};
 
 /// A search prints its progress after this many seeds.
@@ -31,39 +32,8 @@ struct Arguments {
     /// Print the hash of every run.
     #[arg(long)]
     hashes: bool,
-    /// Inject only these kinds of fault, by name.
-    #[arg(long, value_delimiter = ',')]
-    only: Vec<String>,
-    /// Controllers and brokers, as in `3+5`.
-    #[arg(long)]
-    topology: Option<String>,
-    /// Keep only the faults at these indexes of the plan. An empty list keeps none.
-    #[arg(long, value_delimiter = ',')]
-    faults: Option<Vec<String>>,
-    /// Maximum duration of the safety phase, in milliseconds.
-    #[arg(long)]
-    safety_ms: Option<u64>,
-    /// Leave out these later extensions of the plan, so that a seed behaves as it did before they were added.
-    #[arg(long, value_delimiter = ',')]
-    without: Vec<String>,
-    /// Run a minute of benign faults in which no host is lost and no running broker may be fenced.
-    #[arg(long)]
-    trouble: bool,
-    /// Give every run tiered topics.
-    #[arg(long)]
-    tiered: bool,
-    /// Give every run diskless topics.
-    #[arg(long)]
-    diskless: bool,
-    /// Give every run a mirror.
-    #[arg(long)]
-    mirror: bool,
-    /// Give every run a mirror of a compacted topic.
-    #[arg(long)]
-    compacted_mirror: bool,
-    /// Give every run a balancer, and four to six brokers.
-    #[arg(long)]
-    balancer: bool,
+    #[command(flatten)]
+    plan: PlanArguments,
     /// Enable this mutant. Needs a build with the feature `mutants`.
     #[arg(long)]
     mutant: Option<String>,
@@ -79,58 +49,14 @@ struct Arguments {
     /// Print the whole trace of a single seed first.
     #[arg(long)]
     full_trace: bool,
-}
-
-fn parse_limits(arguments: &Arguments) -> Result<Constraints, String> {
-    let mut limits = Constraints::default();
-    if !arguments.only.is_empty() {
-        let kinds = arguments.only.iter().map(|name| {
-            let names: Vec<&str> = FaultKind::ALL.iter().map(|kind| kind.name()).collect();
-            FaultKind::from_name(name)
-                .ok_or_else(|| format!("no fault {name}; there are {}", names.join(", ")))
-        });
-        limits.only = Some(kinds.collect::<Result<_, _>>()?);
-    }
-    if let Some(text) = &arguments.topology {
-        let invalid = || format!("{text} is no topology: 3+5 is 3 controllers and 5 brokers");
-        let (controllers, brokers) = text.split_once('+').ok_or_else(invalid)?;
-        let controllers: usize = controllers.parse().map_err(|_| invalid())?;
-        let brokers: usize = brokers.parse().map_err(|_| invalid())?;
-        if !(1..=5).contains(&controllers) || !(1..=7).contains(&brokers) {
-            return Err("1 to 5 controllers and 1 to 7 brokers".to_owned());
-        }
-        limits.topology = Some(Topology { controllers, brokers });
-    }
-    if let Some(indexes) = &arguments.faults {
-        let indexes = indexes
-            .iter()
-            .filter(|index| !index.is_empty())
-            .map(|index| index.parse());
-        limits.faults = Some(
-            indexes
-                .collect::<Result<_, _>>()
-                .map_err(|_| "faults are numbers".to_owned())?,
-        );
-    }
-    limits.tiered = arguments.tiered;
-    limits.diskless = arguments.diskless;
-    limits.mirror = arguments.mirror;
-    limits.compacted_mirror = arguments.compacted_mirror;
-    limits.balancer = arguments.balancer;
-    limits.benign_faults = arguments.trouble;
-    limits.safety_max = arguments.safety_ms.map(Duration::from_millis);
-    let extras = arguments.without.iter().map(|name| {
-        let names: Vec<&str> = Extension::ALL.iter().map(|extra| extra.name()).collect();
-        Extension::from_name(name)
-            .ok_or_else(|| format!("{name} cannot be left out; {} can", names.join(", ")))
-    });
-    limits.without = extras.collect::<Result<_, _>>()?;
-    Ok(limits)
+    /// Print the timeline of a single seed, in which the regression tests look for their situations.
+    #[arg(long)]
+    timeline: bool,
 }
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let limits = match parse_limits(&arguments) {
+    let limits = match arguments.plan.constraints() {
         Ok(limits) => limits,
         Err(reason) => {
             println!("{reason}");
@@ -214,6 +140,10 @@ fn run_single(config: &SearchConfig, arguments: &Arguments) -> ExitCode {
     if arguments.full_trace {
         let trace = run_with_trace(config.first, &config.limits, usize::MAX).trace;
         trace.iter().for_each(|line| println!("{line}"));
+    }
+    if arguments.timeline {
+        let timeline = run_with_timeline(config.first, &config.limits).timeline;
+        timeline.iter().for_each(|entry| println!("{entry}"));
     }
     let outcome = run(config.first, &config.limits);
     if outcome.violation.is_some() {

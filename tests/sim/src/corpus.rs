@@ -143,9 +143,9 @@ pub const NOT_REQUIRED: &[Mark] = &[
     Mark::ManifestRebuilt,
 ];
 
-/// The names of the required marks that were not reached.
+/// Returns the marks that the seeds of the corpus must reach: all that no list above has.
 #[must_use]
-pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
+pub fn required() -> Vec<Mark> {
     let is_required = |mark: &Mark| {
         ![
             NOT_REQUIRED,
@@ -166,6 +166,13 @@ pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
         .concat()
         .contains(mark)
     };
-    let missing = coverage.missing().filter(is_required);
+    Mark::ALL.iter().copied().filter(is_required).collect()
+}
+
+/// The names of the required marks that were not reached.
+#[must_use]
+pub fn missing(coverage: &Coverage) -> Vec<&'static str> {
+    let required = required();
+    let missing = coverage.missing().filter(|mark| required.contains(mark));
     missing.map(Mark::name).collect()
 }

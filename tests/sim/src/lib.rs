@@ -4,6 +4,8 @@
 //! This crate must not hold cluster logic of its own.
 #![deny(clippy::unwrap_used)]
 
+pub mod arguments;
+pub mod assertions;
 pub mod broker;
 pub mod client;
 pub mod consumer_protocol;
@@ -24,6 +26,7 @@ mod named_enum;
 pub mod network;
 pub mod node;
 pub mod observation;
+pub mod pattern;
 pub mod plan;
 mod ports;
 pub mod quorum;
@@ -36,5 +39,6 @@ pub mod share_event;
 pub mod store;
 pub mod streams;
 pub mod streams_event;
+pub mod timeline;
 pub mod watch;
 pub mod world;

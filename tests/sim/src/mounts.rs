@@ -11,7 +11,7 @@ use host::{DirEntry, Disk, File, LockGuard, OpenMode, SimDisk};
 pub struct Mounts(pub Vec<SimDisk>);
 
 /// Returns the index of the disk that holds a path. The root directory is on the first.
-fn disk_index(path: &Path) -> usize {
+pub fn disk_index(path: &Path) -> usize {
     let mount = path.iter().nth(1).and_then(|name| name.to_str()?.parse().ok());
     mount.unwrap_or_default()
 }

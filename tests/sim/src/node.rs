@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use controller_core::driver::event::Entry;
-use ids::{ControllerId, MetadataOffset, Term};
+use ids::{ControllerId, MetadataOffset, PartitionId, Term};
 
 use crate::coverage::Mark;
 use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse, StreamKey, StreamMessage, StreamPurpose};
 use crate::observation::Observation;
 use crate::store::StoreCall;
+use crate::timeline::TimelineEvent;
 
 /// The time of an input, as a process sees it.
 #[derive(Clone, Copy, Debug)]
@@ -118,6 +119,8 @@ pub enum Output {
     Log(String),
     /// A rare branch was reached.
     Mark(Mark),
+    /// An event for the timeline, with the partition that it concerns.
+    Note(TimelineEvent, Option<PartitionId>),
     /// The process ends.
     Exit(Exit),
 }

@@ -27,6 +27,7 @@ use crate::node::{Output, SimTime};
 use crate::observation::{Incarnation, Observation};
 use crate::rng::Rng;
 use crate::store::{StoreCall, StoreError};
+use crate::timeline::Fact;
 use crate::{controller, controller_api};
 
 /// A call without a response after this time counts as a broken connection.
@@ -116,6 +117,16 @@ impl Ports {
     /// Records that a rare branch was reached.
     pub fn mark(&self, mark: Mark) {
         self.emit(Output::Mark(mark));
+    }
+
+    /// Adds a fact about this broker to the timeline.
+    pub fn note(&self, fact: Fact) {
+        self.emit(Output::Note(fact.into(), None));
+    }
+
+    /// Adds a fact about one of this broker's replicas to the timeline.
+    pub fn note_replica(&self, fact: Fact, partition: ids::PartitionId) {
+        self.emit(Output::Note(fact.into(), Some(partition)));
     }
 
     /// Reports something that no fault explains.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use crate::coverage::Coverage;
 use crate::plan::{Constraints, Extension, Plan};
+use crate::timeline::TimelineEntry;
 use crate::watch::log_lines;
 use crate::world::{RunStats, Violation, World};
 
@@ -23,6 +24,8 @@ pub struct RunOutcome {
     pub coverage: Coverage,
     /// The last lines of the trace.
     pub trace: Vec<String>,
+    /// Empty, except after [`run_with_timeline`].
+    pub timeline: Vec<TimelineEntry>,
 }
 
 /// Number of trace lines kept.
@@ -37,9 +40,19 @@ pub fn run(seed: u64, limits: &Constraints) -> RunOutcome {
 /// Like [`run`], but keeps this many lines of the trace.
 #[must_use]
 pub fn run_with_trace(seed: u64, limits: &Constraints, trace_lines: usize) -> RunOutcome {
-    let plan = Plan::generate(seed, limits);
-    log_lines::start(TRACE_LINES < trace_lines);
-    let mut world = World::new(plan);
+    run_world(World::new(Plan::generate(seed, limits)), trace_lines)
+}
+
+/// Like [`run`], but also records the timeline, which takes more time.
+#[must_use]
+pub fn run_with_timeline(seed: u64, limits: &Constraints) -> RunOutcome {
+    let mut world = World::new(Plan::generate(seed, limits));
+    world.start_timeline();
+    run_world(world, TRACE_LINES)
+}
+
+fn run_world(mut world: World, trace_lines: usize) -> RunOutcome {
+    log_lines::start(trace_lines > TRACE_LINES);
     let panicked = catch_unwind(AssertUnwindSafe(|| world.run())).err();
     let violation = match panicked {
         None => world.violation().cloned(),
@@ -62,6 +75,7 @@ pub fn run_with_trace(seed: u64, limits: &Constraints, trace_lines: usize) -> Ru
         violation,
         coverage: world.coverage.clone(),
         trace: world.trace(trace_lines),
+        timeline: world.take_timeline(),
     }
 }
 
@@ -146,6 +160,13 @@ pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     }
     if let Some(longest) = limits.safety_max {
         command += &format!(" --safety-ms {}", longest.as_millis());
+    }
+    if !limits.script.is_empty() {
+        let faults: Vec<String> = limits.script.iter().map(ToString::to_string).collect();
+        command += &format!(" --script {}", faults.join(","));
+    }
+    if limits.order > 0 {
+        command += &format!(" --order {}", limits.order);
     }
     if limits.tiered {
         command += " --tiered";

@@ -39,7 +39,7 @@ pub fn controller_id(index: usize) -> i32 {
 /// Returns the ID of the broker with this index.
 #[must_use]
 pub fn broker_id(index: usize) -> i32 {
-    i32::try_from(index).expect("few") + 101
+    i32::try_from(index).expect("few") + i32::from(crate::plan::FIRST_BROKER_ID)
 }
 
 /// The key for the ISR size that an acknowledgement requires.

@@ -112,6 +112,22 @@ fn an_emptied_pointer_moves_the_log_start_but_a_stale_one_does_not() {
     assert_eq!(starts(&log), (4, 4));
 }
 
+/// A leader that had restarted copied a segment without the abort whose marker was above its high watermark.
+#[test]
+fn a_remote_segment_has_the_aborts_that_were_not_committed_at_a_restart() {
+    let (_, mut log) = new_log(config(copied_to(0)));
+    append(&mut log, &txn_batch(9, 0));
+    append(&mut log, &values(1));
+    append_marker(&mut log, &marker(9, 0));
+    // Recovery has replayed the marker, and the checkpointed high watermark is below it.
+    log.publish(Offset(2), Offset(2));
+    assert_eq!(log.bounds().high_watermark, Offset(2));
+
+    let excerpt = log.view().excerpt(Offset::ZERO, 1000).unwrap().unwrap();
+
+    assert_eq!(excerpt.aborted[0].last_offset, Offset(2));
+}
+
 #[test]
 fn a_segment_is_copied_after_its_transaction_ends_and_lists_the_later_abort() {
     let (_, mut log) = new_log(config(copied_to(0)));

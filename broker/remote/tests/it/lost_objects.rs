@@ -5,16 +5,17 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, Offset};
-use metadata::remote::{RemoteChange, RemoteLog};
+use metadata::remote::{ObjectId, RemoteChange, RemoteLog};
+use metadata::wal::WalId;
 use partition_log::{LogConfig, RemoteTier};
 use proptest::prelude::*;
-use remote_log::format::FormatError;
-use remote_log::keys::{PACKS, TOPICS};
+use remote_log::format::{CopyJob, FormatError, WalObject, WalSlice};
+use remote_log::keys::{PACKS, TOPICS, wal_object};
 use remote_log::{
     Outcome, RebuildClient, RebuildError, RebuildPlan, StoreRequest, VerifiedSegments, remote_tier,
 };
 
-use crate::fixture::{Fixture, PARTITION, copied, diskless};
+use crate::fixture::{BATCH_BYTES, Fixture, PARTITION, copied, diskless};
 
 impl RebuildClient for Fixture {
     fn list(&mut self, prefix: &str) -> Result<Vec<(String, u64)>, RebuildError> {
@@ -225,6 +226,70 @@ fn packed_segments_are_found_without_the_pack_of_their_manifest() {
 
     assert_eq!(fixture.pointer().packs, None);
     assert_eq!([0, 3].map(|offset| first_read(&mut fixture, offset)), [0, 3]);
+}
+
+/// Uploads a segment that no manifest lists.
+fn upload_segment(fixture: &mut Fixture, offsets: Range<u32>) {
+    let job = CopyJob {
+        partition: PARTITION,
+        id: ObjectId {
+            written_at: fixture.image.next_offset,
+            random: offsets.start.into(),
+        },
+        from: Offset(offsets.start.into()),
+        max_bytes: (offsets.end - offsets.start) * BATCH_BYTES as u32,
+        chunk_bytes: 100,
+        is_diskless: fixture.image.is_diskless(PARTITION.topic),
+        is_packed: false,
+    };
+    let excerpt = fixture.log.view().excerpt(job.from, job.max_bytes);
+    let (parts, _) = job.encode(excerpt.unwrap().unwrap());
+    fixture.put(&job.key(), parts).unwrap();
+}
+
+/// Two leaders had copied the same records into segments with different bounds, and the rebuilt log had them twice.
+#[test]
+fn a_rebuilt_log_has_no_overlapping_segments() {
+    let mut fixture = Fixture::new(9);
+    upload_segment(&mut fixture, 0..5);
+    upload_segment(&mut fixture, 3..8);
+    fixture.restore(Arc::clone(&fixture.image));
+
+    let log = plan(&mut fixture).write(&mut fixture, 1, 0).unwrap();
+
+    assert_eq!((log.end, log.segments), (Offset(8), 2));
+    assert_eq!(log.size_bytes, 8 * BATCH_BYTES);
+}
+
+/// A rebuilt manifest skipped records that a write-ahead log still had, to reach a segment that was never committed.
+#[test]
+fn a_rebuild_leaves_no_gap_where_a_write_ahead_log_has_the_records() {
+    let mut fixture = diskless(9);
+    let wal = WalId {
+        opened_at: fixture.image.next_offset,
+        writer: 1,
+    };
+    upload_segment(&mut fixture, 0..2);
+    upload_segment(&mut fixture, 4..8);
+    fixture.restore(Arc::clone(&fixture.image));
+    let gap = Offset(2)..Offset(4);
+    assert_eq!(plan(&mut fixture).gaps, [gap]);
+    let slice = WalSlice {
+        partition: PARTITION,
+        leader_epoch: LeaderEpoch(0),
+        epoch_start: Offset(0),
+        committed: Offset(0)..Offset(2),
+        offsets: Offset(2)..Offset(8),
+        size_bytes: 7,
+        crc: 0,
+    };
+    let object = WalObject::new(vec![(slice, "batches".into())]);
+    fixture.objects.insert(wal_object(wal, 0), object.bytes);
+
+    let plan = plan(&mut fixture);
+
+    assert_eq!(plan.offsets, Offset(0)..Offset(2));
+    assert_eq!(plan.gaps, []);
 }
 
 proptest! {

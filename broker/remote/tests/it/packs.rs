@@ -299,6 +299,29 @@ fn the_newest_packed_manifest_is_found_after_a_rollback_and_no_pack_is_deleted_m
     assert_readable(&mut fixture, 3);
 }
 
+/// The recovery chose an uncommitted manifest whose pack was below the pack floor, and the controller rejected it for ever.
+#[test]
+fn a_recovery_ignores_a_manifest_below_the_pack_floor() {
+    let recovered_end = |is_below_floor| {
+        let mut fixture = flushed(0);
+        let backup = Arc::clone(&fixture.image);
+        flush(&mut fixture, 1);
+        let floor = fixture.image.next_offset;
+        fixture.image = backup;
+        if is_below_floor {
+            Arc::make_mut(&mut fixture.image).wal.pack_floor = floor;
+        }
+        fixture.restore(Arc::clone(&fixture.image));
+        scan_packs(&mut fixture);
+        fixture.run(5);
+        assert!(!fixture.image.is_remote_log_stale(PARTITION));
+        fixture.pointer().end
+    };
+
+    assert_eq!(recovered_end(false), Offset(1));
+    assert_eq!(recovered_end(true), Offset(0));
+}
+
 proptest! {
     #[test]
     fn a_damaged_pack_directory_is_detected_and_never_panics(at in 0_usize..62, flip in 1_u8..) {

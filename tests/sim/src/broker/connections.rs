@@ -18,6 +18,7 @@ use crate::message::{
 };
 use crate::node::Output;
 use crate::observation::Observation;
+use crate::timeline::Fact;
 
 impl Broker {
     pub(super) fn on_peer_request(&mut self, call: CallKey, request: NodeRequest) {
@@ -98,6 +99,7 @@ impl Broker {
     /// Applies an event and all that follow from it, and reads the requests that the pipeline then accepts.
     fn step_pipeline(&mut self, key: StreamKey, event: Option<Event>) {
         let mut events = VecDeque::from_iter(event);
+        let mut has_responded = false;
         while let Some(connection) = self.connections.get_mut(&key)
             && let Some(event) = events.pop_front().or_else(|| read_request(connection))
         {
@@ -110,6 +112,10 @@ impl Broker {
                 match effect {
                     Effect::Start(request) => self.start_request(key, request),
                     Effect::Send(request) => {
+                        if has_responded {
+                            self.ports.note(Fact::ResponsesSentTogether);
+                        }
+                        has_responded = true;
                         self.send_response(key, request);
                         events.push_back(Event::Sent(request));
                     }

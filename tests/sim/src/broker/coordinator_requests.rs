@@ -24,6 +24,7 @@ use crate::consumer_protocol;
 use crate::coverage::Mark;
 use crate::message::{CONSUMER_GROUP, ClientError, GroupRequest, ResponseBody, TxnIdentity, TxnOffsetCommit};
 use crate::observation::{Observation, OffsetKey};
+use crate::timeline::Fact;
 
 /// The longest that a rebalance of simulated members takes: their rebalance timeout twice, and a session timeout.
 const REBALANCE_MAX: Duration = Duration::from_secs(7);
@@ -72,6 +73,8 @@ impl RequestScope {
         {
             timeout += REBALANCE_MAX;
         }
+        let is_streams_heartbeat =
+            matches!(request, coordinator::Request::Group(Request::StreamsHeartbeat(_)));
         let started = self.ports.now();
         let mut call = pin!(self.services.node.coordinators.call(Some(partition), request));
         let mut wait = timeout;
@@ -80,6 +83,9 @@ impl RequestScope {
                 return reply;
             }
             self.ports.mark(Mark::OffsetWriteOverdue);
+            if is_streams_heartbeat {
+                self.ports.note_replica(Fact::StreamsHeartbeatTimedOut, partition);
+            }
             let deadline = started.max(self.ports.lock().resumed_at) + timeout;
             if let Some(overdue_by) = self.ports.now().checked_sub(deadline) {
                 self.ports.observe(Observation::RequestOverdue {

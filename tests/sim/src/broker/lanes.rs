@@ -171,6 +171,11 @@ impl Lanes {
             .any(|driven| driven.step(now, &mut self.disk, &self.watcher))
     }
 
+    /// Returns true if a sync job waits for the disk.
+    pub fn has_running_job(&self) -> bool {
+        self.running_jobs.next_at().is_some()
+    }
+
     /// Returns the time at which the next batch, tick or sync job is due.
     pub fn next_step_at(&self) -> Option<Duration> {
         let lanes = self
@@ -226,6 +231,7 @@ impl DrivenLane {
             if let Event::Metadata { image, .. } = &event {
                 self.image = Arc::clone(image);
             }
+            watcher.note_event(&self.lane, &event);
             watcher.before_event(&self.lane, &self.image, &event);
             self.lane.handle(event);
             watcher.report_log_starts(&self.lane);

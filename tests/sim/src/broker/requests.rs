@@ -30,6 +30,7 @@ use crate::observation::Observation;
 use crate::plan::Plan;
 use crate::ports::Ports;
 use crate::setup::{FETCH_WAIT_MS, PARTITION_BYTES_MAX};
+use crate::timeline::Fact;
 use crate::watch::Watcher;
 
 /// The `timeout.ms` of every Produce request.
@@ -126,6 +127,8 @@ impl RequestScope {
             timeout_ms: PRODUCE_TIMEOUT_MS,
             topic_data: vec![topic],
         };
+        self.ports.note_replica(Fact::ProduceArrived, partition);
+        let arrived_at = self.ports.now();
         let result = self
             .call(version, request)
             .await?
@@ -134,6 +137,9 @@ impl RequestScope {
             .partition_responses
             .pop()?;
         if result.error_code.is_error() {
+            if (self.ports.now() - arrived_at).as_millis() >= 100 {
+                self.ports.note_replica(Fact::ProduceFailedAfterWait, partition);
+            }
             return Some(Err(self.write_error(result.error_code)));
         }
         let is_committed = acks == Acks::All || self.image().is_diskless(partition.topic);

@@ -20,6 +20,7 @@ use crate::coverage::Mark;
 use crate::message::{NodeId, StreamKey, StreamMessage, StreamPurpose};
 use crate::node::{Exit, Output};
 use crate::observation::Observation;
+use crate::timeline::Fact;
 use crate::{controller, setup};
 
 impl Broker {
@@ -29,6 +30,7 @@ impl Broker {
         }
         if let Some(epoch) = self.epoch() {
             self.node.set_epoch(epoch);
+            self.session.has_registered = true;
         }
     }
 
@@ -143,6 +145,11 @@ impl Broker {
             has_object_store: self.services.remote.is_some(),
             is_ephemeral: diskless.is_some_and(|plan| plan.is_exclusive()),
         };
+        if let Some(logs) = &self.session.rejoin_logs
+            && logs.is_incomplete
+        {
+            self.ports.note(Fact::IncompleteLogsReported);
+        }
         self.send_command(match self.session.rejoin_logs.clone() {
             Some(logs) => Command::RejoinBroker(RejoinBroker {
                 registration,
@@ -212,6 +219,9 @@ impl Broker {
                 Event::ControllerMoved(active)
             }
             StreamMessage::Refused(refusal, active) => {
+                if matches!(*refusal, Refusal::RejoinRequired(_)) && !self.image().is_empty() {
+                    self.ports.note(Fact::RejoinRequiredWithMetadata);
+                }
                 Event::Rejected(self.convert_refusal(&refusal, active))
             }
             other => unreachable!("a controller never sends {other:?} in a session"),
@@ -288,6 +298,9 @@ impl Broker {
     fn close_logs(&mut self, cause: StopCause) {
         if cause == StopCause::Released {
             self.ports.mark(Mark::CleanShutdown);
+        }
+        if self.lanes.has_running_job() {
+            self.ports.note(Fact::ClosedWithQueuedSync);
         }
         self.phase = Phase::Closing;
         let node = Arc::clone(&self.node);

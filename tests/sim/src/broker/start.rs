@@ -54,7 +54,10 @@ pub struct Config {
 
 impl Config {
     fn rng(&self, purpose: &str) -> Rng {
-        Rng::new(self.plan.seed, &format!("{purpose} of {:?}", self.incarnation))
+        Rng::new(
+            self.plan.order_seed(),
+            &format!("{purpose} of {:?}", self.incarnation),
+        )
     }
 }
 
@@ -154,6 +157,7 @@ fn new_session(config: Config, id: IncarnationId, inputs: UnboundedReceiver<Life
         inputs,
         stream: None,
         next_controller: config.incarnation.boot as usize,
+        has_registered: false,
         rejoin_logs: None,
         witness_reports: Vec::new(),
     }

@@ -27,7 +27,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use super::lanes::Lanes;
 use super::lineage_file::LineageFile;
 use crate::executor::Executor;
-use crate::message::{ClientRequest, ResponseBody, SHARE_GROUP, StreamKey};
+use crate::message::{ClientRequest, RequestBody, ResponseBody, SHARE_GROUP, StreamKey};
 use crate::node::Exit;
 use crate::observation::Observation;
 use crate::plan::Plan;
@@ -90,6 +90,8 @@ pub(super) struct Session {
     pub levels: SupportedFeatures,
     pub lineage: LineageFile,
     pub lifecycle: BrokerLifecycle,
+    /// The process has had a broker epoch at some time.
+    pub has_registered: bool,
     pub inputs: UnboundedReceiver<LifecycleInput>,
     pub stream: Option<StreamKey>,
     pub next_controller: usize,
@@ -178,6 +180,22 @@ impl Broker {
             .as_ref()
             .is_some_and(|logs| logs.is_incomplete);
         is_incomplete || !self.node.dirs.offline_dirs().is_empty()
+    }
+
+    /// Returns true if this process has never learned a broker epoch.
+    #[must_use]
+    pub fn has_never_registered(&self) -> bool {
+        !self.session.has_registered
+    }
+
+    /// Returns true if a consumer waits for a response.
+    #[must_use]
+    pub fn has_waiting_fetch(&self) -> bool {
+        let mut requests = self
+            .connections
+            .values()
+            .flat_map(|connection| connection.requests.values());
+        requests.any(|request| matches!(request.body, RequestBody::Fetch { .. }))
     }
 
     /// Returns the lifecycle state.

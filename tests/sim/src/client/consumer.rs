@@ -14,6 +14,7 @@ use crate::coverage::Mark;
 use crate::message::{ClientError, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 use crate::rng::Rng;
+use crate::timeline::Fact;
 
 /// Far above the size of any decompressed batch in the simulation.
 const BODY_BYTES_MAX: usize = 1 << 20;
@@ -108,13 +109,20 @@ impl Consumer {
     }
 
     /// A real consumer fetches all partitions in one request. Here, the long poll of each idle one delays the others.
-    fn favour_backlog(&mut self, partition: PartitionId, is_empty: bool, now: Duration) {
+    fn favour_backlog(
+        &mut self,
+        partition: PartitionId,
+        is_empty: bool,
+        now: Duration,
+        out: &mut Vec<Output>,
+    ) {
         if !is_empty {
             self.with_backlog.insert(partition);
             return;
         }
         self.with_backlog.remove(&partition);
         if self.is_settling && !self.with_backlog.is_empty() {
+            out.push(Output::Note(Fact::IdlePartitionPostponed.into(), Some(partition)));
             self.pause_until.insert(partition, now + Duration::from_secs(2));
         }
     }
@@ -187,7 +195,7 @@ impl Process for Consumer {
                                     .insert(partition, at.elapsed + Duration::from_millis(50));
                             }
                             self.consumed.extend(seen);
-                            self.favour_backlog(partition, is_empty, at.elapsed);
+                            self.favour_backlog(partition, is_empty, at.elapsed, &mut out);
                         }
                         Err(ClientError::OffsetOutOfRange { log_start })
                             if self.resets_to_log_start && self.position(partition) < log_start =>

@@ -363,3 +363,45 @@ impl Process for Member {
             .next_tick(next_commit.into_iter().chain([self.next_heartbeat]))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A simulated group leader kept an empty assignment that its earlier SyncGroup request had stored.
+    #[test]
+    fn a_group_leader_rejoins_if_an_outdated_assignment_has_won() {
+        let partition = PartitionId {
+            topic: ids::TopicId::default(),
+            index: ids::PartitionIndex(0),
+        };
+        let proposed = encode_assignment([partition].iter());
+        let rejoins_after = |assignment| {
+            let config = MemberConfig {
+                session_timeout_ms: 1000,
+                commit_interval: HEARTBEAT_INTERVAL,
+                disruption_per_mille: 0,
+            };
+            let info = crate::message::PartitionInfo {
+                topic: "orders".to_owned(),
+                leader: None,
+                leader_epoch: ids::LeaderEpoch(0),
+                replicas: Vec::new(),
+            };
+            let mut leader = Member::new(1, "group", vec![BrokerId(1)], config, 0);
+            leader.link.connections.partitions.insert(partition, info);
+            leader.is_leader = true;
+            leader.known = vec![partition];
+            leader.state = MemberState::Syncing(vec![(leader.member.clone(), proposed.clone())]);
+            let synced = coordinators::group::SyncGroupResult {
+                protocol_type: String::new(),
+                protocol: String::new(),
+                assignment,
+            };
+            leader.on_group_reply(Duration::ZERO, Reply::Sync(Ok(synced)));
+            matches!(leader.next_request(Duration::ZERO), Some(GroupRequest::Join(_)))
+        };
+        assert!(rejoins_after(Bytes::new()));
+        assert!(!rejoins_after(proposed.clone()));
+    }
+}

@@ -222,3 +222,22 @@ impl Process for StreamThread {
         self.link.next_tick([self.next_heartbeat])
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The members time out and the group expires, while one of them still runs.
+    #[test]
+    fn a_member_of_an_expired_group_joins_again() {
+        let mut thread = StreamThread::new(2, 0, Topology::default(), vec![BrokerId(1)], 0);
+        thread.epoch = coordinators::group::Generation(5);
+
+        thread.on_heartbeat(Duration::ZERO, Err(Refusal::NoStreamsGroup), &mut Vec::new());
+
+        assert_eq!(
+            thread.next_request(Duration::ZERO, &mut Vec::new()).epoch,
+            Epoch::JOIN
+        );
+    }
+}

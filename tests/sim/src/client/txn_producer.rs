@@ -31,6 +31,7 @@ use crate::message::{
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 use crate::observation::{Observation, TransactionName, TransactionPart};
 use crate::rng::Rng;
+use crate::timeline::Fact;
 
 /// `transaction.timeout.ms`
 const TXN_TIMEOUT_MS: i32 = 2_000;
@@ -323,6 +324,18 @@ impl TxnProducer {
         }
     }
 
+    fn note_response(&self, task: Task, response: &ResponseBody, out: &mut Vec<Output>) {
+        if !matches!(task, Task::End(_)) {
+            return;
+        }
+        let is_old = self.txn_config.version != TransactionVersion::Two;
+        if is_old && matches!(response, ResponseBody::Transaction(Ok(_))) {
+            out.push(Output::Note(Fact::OldTransactionEnded.into(), None));
+        } else if !is_old && is_fatal(response) {
+            out.push(Output::Note(Fact::EndTxnFenced.into(), None));
+        }
+    }
+
     fn on_response(
         &mut self,
         now: Duration,
@@ -330,6 +343,7 @@ impl TxnProducer {
         response: ResponseBody,
         out: &mut Vec<Output>,
     ) {
+        self.note_response(request.purpose, &response, out);
         match (request.purpose, response) {
             (Task::Init, ResponseBody::Transaction(Ok(TxnResponse::Producer(producer)))) => {
                 self.producer = Some(producer)

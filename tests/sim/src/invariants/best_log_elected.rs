@@ -57,6 +57,21 @@ mod tests {
 
     use super::*;
 
+    /// The invariant preferred a shorter log to one that retention had emptied, because only the former has a leader epoch.
+    #[test]
+    fn an_emptied_log_may_win_against_a_shorter_one() {
+        let emptied = LogEndPosition {
+            last_epoch: None,
+            end_offset: 50,
+        };
+        let other = |end_offset| LogEndPosition {
+            last_epoch: Some(LeaderEpoch(3)),
+            end_offset,
+        };
+        assert!(!is_better(&other(49), &emptied));
+        assert!(is_better(&other(51), &emptied));
+    }
+
     #[test]
     fn a_longer_log_of_an_older_epoch_is_rejected() {
         let log = |broker, epoch, end| {

@@ -111,6 +111,17 @@ named_enum! {
     }
 }
 
+impl std::str::FromStr for FaultKind {
+    type Err = String;
+
+    fn from_str(name: &str) -> Result<Self, String> {
+        Self::from_name(name).ok_or_else(|| {
+            let names: Vec<&str> = Self::ALL.iter().map(|kind| kind.name()).collect();
+            format!("no fault {name}; there are {}", names.join(", "))
+        })
+    }
+}
+
 impl FaultKind {
     /// Returns true for an operator's action. These are selected from their own random stream.
     pub(super) fn is_operator_action(self) -> bool {

@@ -10,7 +10,9 @@ mod extension;
 mod fault_kind;
 mod long_outage;
 mod mirror;
+mod overrides;
 mod retention;
+mod script;
 mod share_group;
 mod streams_group;
 mod tiering;
@@ -29,6 +31,7 @@ pub use self::extension::Extension;
 pub use self::fault_kind::FaultKind;
 pub use self::mirror::MirrorPlan;
 pub use self::retention::RetentionPlan;
+pub use self::script::{FIRST_BROKER_ID, ScriptedFault};
 pub use self::share_group::ShareGroupPlan;
 pub use self::streams_group::StreamsGroupPlan;
 pub use self::tiering::{TieringMode, TieringPlan};
@@ -143,6 +146,10 @@ pub struct Constraints {
     pub compacted_mirror: bool,
     /// Give every run a balancer, and enough brokers for it.
     pub balancer: bool,
+    /// These faults replace the seed's, unless the list is empty.
+    pub script: Vec<ScriptedFault>,
+    /// Selects one of the orders in which the events of the same plan can happen.
+    pub order: u64,
 }
 
 impl Constraints {
@@ -155,6 +162,8 @@ impl Constraints {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Plan {
     pub seed: u64,
+    /// Selects one of the orders in which the events can happen.
+    pub order: u64,
     pub topology: Topology,
     /// Partitions of each topic.
     pub topics: Vec<usize>,
@@ -240,6 +249,7 @@ impl Plan {
         let millis = Duration::from_millis;
         let mut plan = Self {
             seed,
+            order: limits.order,
             topology,
             topics: (0..count(&mut rng, 1, 2))
                 .map(|_| count(&mut rng, 1, 3))
@@ -426,16 +436,6 @@ impl Plan {
                 group.batch_bytes_max = DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN;
             }
         }
-    }
-
-    fn restricted(mut self, limits: &Constraints) -> Self {
-        if let Some(kept) = &limits.faults {
-            let faults = std::mem::take(&mut self.faults).into_iter().enumerate();
-            let kept = faults.filter(|(index, _)| kept.contains(index));
-            self.faults = kept.map(|(_, fault)| fault).collect();
-        }
-        self.safety = self.safety.min(limits.safety_max.unwrap_or(Duration::MAX));
-        self
     }
 
     /// Allows unclean elections, with only clients that tolerate data loss, and with short timeouts.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ids::{Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use metadata::remote::{ObjectRef, PackPosition, PackUsage, REMOTE_STORAGE_ENABLE, RemoteLog};
+use metadata::remote::{ObjectId, ObjectRef, PackPosition, PackUsage, REMOTE_STORAGE_ENABLE, RemoteLog};
 use remote_log::format::{Cleaned, Manifest, PackDirectory, PackedManifest, Page, SegmentEntry};
 use remote_log::keys::{self, ObjectKind, ObjectName};
 
@@ -114,6 +114,34 @@ impl Bucket {
             resolved.segments.push((entry, bytes));
         }
         Ok(resolved)
+    }
+
+    /// Returns every stored manifest of a partition, with the key of the object or the pack that has it.
+    #[must_use]
+    pub fn manifests(&self, partition: PartitionId) -> BTreeMap<ObjectId, (String, Manifest)> {
+        let mut manifests = BTreeMap::new();
+        for key in self.keys_under(&keys::partition_prefix(partition)) {
+            if let Some(name) = ObjectName::parse(key)
+                && name.kind == ObjectKind::Manifest
+                && let Ok(manifest) = Manifest::decode(&self.objects[key])
+            {
+                manifests.insert(name.id, (key.clone(), manifest));
+            }
+        }
+        let all_packed = self.packed_manifests.values().flatten();
+        for packed in all_packed.filter(|packed| packed.partition == partition) {
+            let name = ObjectKind::Manifest.named(packed.object.id);
+            let (key, range) = name.locate(
+                partition,
+                Some(packed.position),
+                0..packed.object.size_bytes.into(),
+            );
+            let bytes = &self.objects[&key][range.start as usize..range.end as usize];
+            if let Ok(manifest) = Manifest::decode(bytes) {
+                manifests.insert(name.id, (key, manifest));
+            }
+        }
+        manifests
     }
 
     /// Returns the highest end offset of a partition's manifests whose objects all exist.

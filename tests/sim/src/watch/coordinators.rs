@@ -15,6 +15,7 @@ use crate::coverage::Mark;
 use crate::message::{CONSUMER_GROUP, STREAMS_GROUP};
 use crate::observation::{Observation, OffsetKey};
 use crate::streams_event::{StreamsEvent, active_tasks};
+use crate::timeline::Fact;
 
 impl Watcher {
     /// Returns the leader epoch in which a coordinator sent its latest reply.
@@ -72,6 +73,7 @@ impl Watcher {
 
     pub(super) fn on_effects(&self, partition: PartitionId, epoch: LeaderEpoch, effects: &[Effect]) {
         self.state.lock().coordinator_epochs.insert(partition, epoch);
+        self.note_effects(partition, effects);
         let is_expiry = effects.iter().any(|effect| matches!(effect, Effect::Expired(_)));
         for effect in effects {
             match effect {
@@ -180,15 +182,22 @@ impl Watcher {
         let Some(stored) = state.stored_members.get_mut(&replica.partition()) else {
             return;
         };
+        let count_before = stored.members().len();
         match stored.replay(record) {
             Some(GroupType::Streams) => self.ports.observe(Observation::Streams(StreamsEvent::Stored(
                 epoch,
                 stored.streams.clone(),
             ))),
-            Some(_) => self.ports.observe(Observation::MembersStored {
-                epoch,
-                members: stored.members(),
-            }),
+            Some(_) => {
+                self.ports.note_replica(Fact::MemberStored, replica.partition());
+                if stored.members().len() < count_before {
+                    self.ports.note_replica(Fact::MemberRemoved, replica.partition());
+                }
+                self.ports.observe(Observation::MembersStored {
+                    epoch,
+                    members: stored.members(),
+                });
+            }
             None => {}
         }
     }

@@ -15,6 +15,7 @@ use crate::coverage::Mark;
 use crate::node::Output;
 use crate::observation::Observation;
 use crate::store::TieringEvent;
+use crate::timeline::TimelineEvent;
 
 /// The starts of the messages that show a rare branch.
 const MARKS: &[(&str, Mark)] = &[
@@ -59,6 +60,8 @@ struct Line {
     fields: String,
     /// The name of the partition that the line is about.
     partition: String,
+    /// The operation and the error of a disk fault.
+    fault: String,
 }
 
 /// Starts to collect the lines of a run on this thread. A full trace has informational lines too.
@@ -93,7 +96,26 @@ impl Watcher {
             if let Some(observation) = self.evidence_in(&line) {
                 self.ports.observe(observation);
             }
+            let partition = self.replica_named(&line.partition);
+            let event = TimelineEvent::Logged(line.message + &line.fault);
+            self.ports.emit(Output::Note(event, partition));
         }
+    }
+
+    /// Also finds a replica whose topic was deleted.
+    fn replica_named(&self, name: &str) -> Option<PartitionId> {
+        let name = TopicPartition::parse(name)?;
+        let index = PartitionIndex(name.partition);
+        if let Some(topic) = self.image().topic_by_name(&name.topic) {
+            return Some(PartitionId {
+                topic: topic.id,
+                index,
+            });
+        }
+        let state = self.state.lock();
+        let mut replicas = state.replicas.iter();
+        let (id, _) = replicas.find(|(id, watched)| id.index == index && watched.topic == name.topic)?;
+        Some(*id)
     }
 
     fn evidence_in(&self, line: &Line) -> Option<Observation> {
@@ -133,13 +155,17 @@ impl Watcher {
 
 impl Visit for Line {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
-        if field.name() == "message" {
-            self.message = format!("{value:?}");
-        } else if self.is_traced {
-            write!(self.fields, " {field}={value:?}").expect("a string takes any text");
-            if matches!(field.name(), "partition" | "whom") {
-                self.partition = format!("{value:?}");
+        match field.name() {
+            "message" => {
+                self.message = format!("{value:?}");
+                return;
             }
+            "partition" | "whom" => self.partition = format!("{value:?}"),
+            "what" | "last" | "fault" => self.fault += &format!(": {value:?}"),
+            _ => {}
+        }
+        if self.is_traced {
+            write!(self.fields, " {field}={value:?}").expect("a string takes any text");
         }
     }
 }
@@ -148,15 +174,18 @@ struct Collector;
 
 impl Subscriber for Collector {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
-        metadata.is_event() && *metadata.level() <= Level::INFO
+        // A disk fault that repeats is logged at the debug level.
+        let is_disk_fault = metadata.fields().field("whom").is_some();
+        metadata.is_event() && (*metadata.level() <= Level::INFO || is_disk_fault)
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {
-        Some(LevelFilter::INFO)
+        Some(LevelFilter::DEBUG)
     }
 
     fn event(&self, event: &Event<'_>) {
-        let is_traced = *event.metadata().level() <= Level::WARN || TRACES_INFO.get();
+        let level = *event.metadata().level();
+        let is_traced = level <= Level::WARN || (level == Level::INFO && TRACES_INFO.get());
         let mut line = Line {
             is_traced,
             ..Line::default()

@@ -4,6 +4,7 @@
 
 mod batches;
 mod coordinators;
+mod facts;
 mod lane_events;
 pub mod log_lines;
 mod partitions;

@@ -21,6 +21,7 @@ use crate::store::TieringEvent;
 
 impl PartitionObserver for Watcher {
     fn observe(&self, replica: &Replica, log: &Log, change: Change<'_>) {
+        self.note_change(replica, log, &change);
         match change {
             Change::Opened(report) => self.on_opened(replica, log, report),
             Change::Applied(effect) => self.on_effect(replica, log, effect),

@@ -56,3 +56,26 @@ impl StoredMembers {
         self.classic.as_ref().unwrap_or(&self.consumer).clone()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Only the first batch of a member's removal reached the log, and the invariant still counted the member as an owner.
+    #[test]
+    fn a_removal_takes_effect_with_its_first_tombstone() {
+        let assignment = |value| {
+            coordinator::Record::Group(Record::Consumer {
+                group: CONSUMER_GROUP.into(),
+                record: ConsumerRecord::Current("a".into(), value),
+            })
+        };
+        let mut stored = StoredMembers::default();
+        stored.replay(&assignment(Some(Default::default())));
+        assert_eq!(stored.members().len(), 1);
+
+        assert_eq!(stored.replay(&assignment(None)), Some(GroupType::Consumer));
+
+        assert!(stored.members().is_empty());
+    }
+}

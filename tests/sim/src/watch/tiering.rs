@@ -15,6 +15,7 @@ use crate::store::{RetentionCheck, TieringEvent};
 
 impl Watcher {
     pub(super) fn on_leader_step(&self, partition: PartitionId, step: &LeaderStep) {
+        self.note_leader_step(partition, step);
         match step {
             LeaderStep::Commit(change) => {
                 self.report_retention_check(partition, &self.image());

@@ -15,6 +15,7 @@ use crate::node::Input;
 use crate::observation::Observation;
 use crate::plan::{Fault, FaultKind};
 use crate::rng::Rng;
+use crate::timeline::Fact;
 
 use super::{World, WorldEvent};
 
@@ -95,6 +96,7 @@ impl World {
 
     pub(super) fn lose_unsynced(&mut self, broker: i32, entropy: u64) {
         self.may_exit.remove(&(broker, None));
+        self.note_broker(Fact::PowerLost, broker);
         for (entropy, disk) in (entropy..).zip(&self.disks[&broker]) {
             disk.crash(entropy);
         }
@@ -111,7 +113,13 @@ impl World {
         let mut rng = Rng::new(fault.entropy, "cramped-disk");
         let free_bytes = rng.below(FREE_BYTES_MAX);
         disk.set_capacity(Some(disk.used_bytes() + free_bytes));
-        disk.set_inodes_exhausted(rng.per_mille(400));
+        let lacks_inodes = rng.per_mille(400);
+        disk.set_inodes_exhausted(lacks_inodes);
+        if lacks_inodes {
+            self.timeline.brokers_without_inodes.insert(broker);
+        } else {
+            self.timeline.brokers_without_inodes.remove(&broker);
+        }
         let deletes = rng.per_mille(500);
         if deletes {
             self.queue
@@ -149,6 +157,7 @@ impl World {
             _ => {
                 disk.set_capacity(None);
                 disk.set_inodes_exhausted(false);
+                self.timeline.brokers_without_inodes.remove(&broker);
             }
         }
         self.may_exit.remove(&(broker, Some(fault.entropy)));
@@ -157,6 +166,7 @@ impl World {
 
     pub(super) fn repair_disks(&mut self) {
         self.power_cuts.clear();
+        self.timeline.brokers_without_inodes.clear();
         for disk in self.disks.values().flatten() {
             disk.set_capacity(None);
             disk.set_inodes_exhausted(false);

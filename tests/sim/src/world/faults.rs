@@ -16,6 +16,7 @@ use crate::observation::Observation;
 use crate::plan::{Fault, FaultKind};
 use crate::setup;
 use crate::streams::Address;
+use crate::timeline::Fact;
 
 use super::{World, WorldEvent};
 
@@ -27,6 +28,7 @@ impl World {
         let fault = self.plan.faults[index];
         if let Some(description) = self.apply_fault(fault) {
             self.stats.faults += 1;
+            self.note(fault.kind.into(), None, None);
             self.log_trace(format!("fault {index}: {description}"));
             self.queue
                 .schedule(self.now + fault.duration, WorldEvent::FaultEnd(index));
@@ -173,6 +175,7 @@ impl World {
             FaultKind::FullDisk => {
                 self.may_exit.remove(&(broker, Some(fault.entropy)));
                 self.pick_disk(broker, fault).set_capacity(None);
+                self.note_broker(Fact::SpaceFreed, broker);
             }
             FaultKind::NearlyFullDisk | FaultKind::BrokenDisk => self.repair_disk(broker, fault),
             FaultKind::Reassign if !self.healed => {
@@ -280,10 +283,13 @@ impl World {
                 let Some(slot) = self.brokers.get_mut(&id) else {
                     return false;
                 };
-                if slot.process.take().is_none() {
+                let Some(process) = slot.process.take() else {
                     return false;
+                };
+                if process.has_waiting_fetch() {
+                    self.note_broker(Fact::KilledDuringFetch, id);
                 }
-                slot.boot
+                self.brokers[&id].boot
             }
             NodeId::Client(_) => return false,
         };
@@ -323,6 +329,7 @@ impl World {
     }
 
     fn wipe(&mut self, broker: i32, fault: Fault) -> Option<String> {
+        self.note_broker(Fact::WipeAttempted, broker);
         if !self.may_lose_data(broker) || !self.crash(NodeId::Broker(broker), fault.duration) {
             return None;
         }
@@ -336,6 +343,7 @@ impl World {
         let disks = self.disks.get_mut(&broker).expect("each broker has some");
         disks.iter_mut().for_each(|disk| *disk = SimDisk::new());
         self.lineages.insert(broker, Default::default());
+        self.timeline.brokers_without_inodes.remove(&broker);
         self.coverage.hit(Mark::DiskWiped);
         if self.corrupted.remove(&broker) {
             let broker = BrokerId(broker);
@@ -372,6 +380,11 @@ impl World {
     }
 
     fn jump_clock(&mut self, node: NodeId, by_ms: i64) {
+        if let NodeId::Broker(id) = node
+            && by_ms < 0
+        {
+            self.note_broker(Fact::ClockJumpedBack, id);
+        }
         match node {
             NodeId::Controller(id) => {
                 if let Some(slot) = self.controllers.get_mut(&id) {
@@ -498,6 +511,7 @@ impl World {
         }
         let before = std::mem::replace(&mut self.latest_image, Arc::clone(image));
         self.clear_recovered(image);
+        self.note_image(&before, image);
         self.track_levels(&before, image);
         self.track_adoption(&before, image);
         self.track_unclean(&before, image);

@@ -19,7 +19,7 @@ impl World {
             return;
         };
         let config = groups.member_config;
-        let seed = self.plan.seed;
+        let seed = self.plan.order_seed();
         let group_sizes = groups.members.iter().enumerate();
         let classic = group_sizes.flat_map(|(group, count)| std::iter::repeat_n(group, *count));
         for (id, group) in (200..).zip(classic) {

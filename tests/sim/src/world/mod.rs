@@ -8,10 +8,12 @@ mod checkpoint_loss;
 mod cleaner_crash;
 mod client_failures;
 mod client_requests;
+mod conditions;
 mod config_changes;
 mod crash_all;
 mod diskless;
 mod disks;
+mod facts;
 mod faults;
 mod final_checks;
 mod group_members;
@@ -31,9 +33,11 @@ mod share_group;
 mod status;
 mod steps;
 mod stop_all;
+mod stored_objects;
 mod streams_group;
 mod tiering;
 mod tiering_state;
+mod timeline_state;
 mod txn_clients;
 mod upgrade;
 mod whole_logs;
@@ -54,6 +58,7 @@ use wire::batch::BatchHeader;
 use self::client_failures::ClientFailures;
 use self::node_slot::{Admission, NodeSlot, admit, step, take_stalled};
 use self::tiering_state::{StoreArrival, TieringState};
+use self::timeline_state::TimelineState;
 use crate::broker::{self, Broker, LineageFile};
 use crate::client::{Consumer, GroupClient, Producer, ProducerKind, TxnClient};
 use crate::controller::Controller;
@@ -71,6 +76,7 @@ use crate::quorum::{self, Quorum};
 use crate::rng::Rng;
 use crate::setup;
 use crate::streams::{Address, Delivery, Streams};
+use crate::timeline::Fact;
 
 /// Far more events than a correct run needs. Turns an endless run into a failure.
 const EVENTS_MAX: u64 = 2_000_000;
@@ -205,13 +211,14 @@ pub struct World {
     /// Rare branches that were reached.
     pub coverage: Coverage,
     trace: Vec<(Duration, String)>,
+    timeline: TimelineState,
 }
 
 impl World {
     /// Creates the initial world of a plan.
     #[must_use]
     pub fn new(plan: Plan) -> Self {
-        let seed = plan.seed;
+        let seed = plan.order_seed();
         let ids: Vec<i32> = (0..plan.topology.controllers).map(setup::controller_id).collect();
         let mut world = Self {
             now: Duration::ZERO,
@@ -265,6 +272,7 @@ impl World {
             stats: RunStats::default(),
             coverage: Coverage::default(),
             trace: Vec::new(),
+            timeline: TimelineState::default(),
             plan,
         };
         world.populate(&ids);
@@ -293,7 +301,7 @@ impl World {
 
     fn populate_clients(&mut self) {
         let brokers: Vec<_> = self.brokers.keys().map(|id| BrokerId(*id)).collect();
-        let seed = self.plan.seed;
+        let seed = self.plan.order_seed();
         let interval = self.plan.produce_interval;
         let is_trimmed = self.plan.tiering.is_some() || self.plan.deletions.is_some();
         let kinds = [
@@ -651,6 +659,7 @@ impl World {
                 };
                 self.queue.schedule(now, WorldEvent::Tick(to));
                 self.log_trace(format!("broker {id} starts as process {boot}"));
+                self.note_broker(Fact::Started, id);
             }
             Err(error) => {
                 self.log_trace(format!("broker {id} cannot start: {error}"));

@@ -15,6 +15,7 @@ use crate::coverage::Mark;
 use crate::message::LEDGER;
 use crate::observation::Observation;
 use crate::store::{StoreCall, TieringEvent};
+use crate::timeline::Fact;
 
 /// The time after healing in which a leader gets past objects that were damaged until then.
 const REBUILD_DELAY: Duration = Duration::from_secs(15);
@@ -52,6 +53,7 @@ impl World {
             }
         }
         if !partitions.is_empty() {
+            self.note(Fact::UncleanElectionRequested.into(), None, None);
             let request = ElectLeaders {
                 kind: ElectionType::Unclean,
                 partitions: Some(partitions),

@@ -7,6 +7,7 @@ use crate::message::{CallKey, NodeId, NodeResponse, OPERATOR, StreamKey};
 use crate::node::{Exit, Input, Output, StreamEnd};
 use crate::observation::Observation;
 use crate::streams::{Address, Buffered, Delivery, StreamEvent};
+use crate::timeline::Fact;
 
 use super::{World, WorldEvent};
 
@@ -54,7 +55,11 @@ impl World {
             }
             Output::Observe(observation) => self.observe(&observation),
             Output::Log(line) => self.log_trace(format!("{:?} logs: {line}", from.node)),
-            Output::Mark(mark) => self.hit_mark(from, mark),
+            Output::Mark(mark) => {
+                self.hit_mark(from, mark);
+                self.note_from(from.node, mark.into(), None);
+            }
+            Output::Note(event, partition) => self.note_from(from.node, event, partition),
             Output::Exit(exit) => self.on_exit(from, exit),
         }
     }
@@ -156,11 +161,13 @@ impl World {
             self.record_violation(&property, details);
         }
         self.track(observation);
+        self.note_observation(observation);
     }
 
     fn on_exit(&mut self, from: Address, exit: Exit) {
         let NodeId::Broker(id) = from.node else { return };
         let is_clean = matches!(exit, Exit::Stopped(_));
+        self.note_broker(if is_clean { Fact::Stopped } else { Fact::Failed }, id);
         let (message, reason) = match exit {
             Exit::Stopped(reason) => ("stopped", reason),
             Exit::Failed(reason) => {

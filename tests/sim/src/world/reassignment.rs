@@ -1,10 +1,11 @@
 //! Reassigns partitions in use to more or fewer replicas, and cancels or redirects some reassignments.
 
 use controller_core::command::{AlterPartitionReassignments, Command, Reassignment};
-use ids::BrokerId;
+use ids::{BrokerId, PartitionId};
 use metadata::image::Partition;
 
 use crate::rng::Rng;
+use crate::timeline::Fact;
 
 use super::World;
 
@@ -17,13 +18,24 @@ impl World {
         let active = self.active()?;
         let mut rng = Rng::new(entropy, "reassign");
         let mut partitions = Vec::new();
-        for topic in self.latest_image.topics.values() {
+        let image = self.latest_image.clone();
+        for topic in image.topics.values() {
             for (index, state) in topic.partitions.iter().filter(|(_, state)| filter(state)) {
                 let is_cancelled = state.is_reassigning() && rng.per_mille(500);
+                let target = (!is_cancelled).then(|| self.random_replicas(&mut rng));
+                if let Some([first, ..]) = target.as_deref()
+                    && !image.is_replica_online(state, *first)
+                {
+                    let id = PartitionId {
+                        topic: topic.id,
+                        index: *index,
+                    };
+                    self.note_replica(Fact::OfflineReplicaRequested, *first, id);
+                }
                 partitions.push(Reassignment {
                     topic: topic.name.clone(),
                     partition: index.0,
-                    target: (!is_cancelled).then(|| self.random_replicas(&mut rng)),
+                    target,
                 });
             }
         }

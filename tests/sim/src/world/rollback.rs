@@ -23,6 +23,7 @@ use crate::plan::Fault;
 use crate::rng::Rng;
 use crate::setup;
 use crate::streams::Address;
+use crate::timeline::Fact;
 
 const OPERATOR_RETRY: Duration = Duration::from_millis(400);
 /// The time that the operator takes to check the retention settings.
@@ -100,6 +101,7 @@ impl World {
         self.upgrade_all_brokers();
         self.tiering.rolled_back_topics = self.diskless_topics_missing_in(&image);
         let offset = image.next_offset;
+        self.note_rollback(&image);
         self.latest_image = Arc::new(image);
         self.unaccepted_rollback = Some(offset);
         self.observe(&Observation::RolledBack(Arc::clone(&self.latest_image)));
@@ -143,18 +145,13 @@ impl World {
         };
         if is_accepted_since(&self.latest_image, offset) {
             self.unaccepted_rollback = None;
+            self.note(Fact::RollbackAccepted.into(), None, None);
             self.restart_one_producer();
             self.queue
                 .schedule(self.now + RESUME_DELAY, WorldEvent::ResumeRetention);
             return self.log_trace("the rollback is accepted".to_owned());
         }
-        let brokers = self.brokers.values();
-        let inventories: Option<Vec<_>> = brokers
-            .map(|slot| Some(self.without_unrecognisable_leftovers(slot.process.as_ref()?.inventory())))
-            .map(|inventory| {
-                inventory.filter(|inventory| !may_have_unlisted_topics(&self.latest_image, inventory))
-            })
-            .collect();
+        let inventories = self.collect_inventories();
         if let Some((active, inventories)) = self.active().zip(inventories) {
             let policy = AdoptionPolicy {
                 adopts_served: true,
@@ -167,6 +164,25 @@ impl World {
         }
         self.queue
             .schedule(self.now + OPERATOR_RETRY, WorldEvent::AcceptRollback);
+    }
+
+    /// Returns `None` if a broker is down, or may have topics that it cannot list.
+    fn collect_inventories(&mut self) -> Option<Vec<Inventory>> {
+        let mut inventories = Vec::new();
+        for id in self.brokers.keys().copied().collect::<Vec<_>>() {
+            let inventory = self.brokers[&id].process.as_ref()?.inventory();
+            let inventory = self.without_unrecognisable_leftovers(inventory);
+            if may_have_unlisted_topics(&self.latest_image, &inventory) {
+                self.note_broker(Fact::AcceptancePostponed, id);
+                return None;
+            }
+            let mut logs = inventory.logs.found.iter();
+            if logs.any(|log| !log.is_stray && self.deleted_topics.contains(&log.partition.topic)) {
+                self.note_broker(Fact::LeftoverLogReported, id);
+            }
+            inventories.push(inventory);
+        }
+        Some(inventories)
     }
 
     /// Makes a producer ask for an ID, which must not be one from the lost history.

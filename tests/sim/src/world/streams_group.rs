@@ -47,7 +47,7 @@ impl World {
                 id / group.threads_per_process,
                 self.streams_topology(),
                 brokers.to_vec(),
-                self.plan.seed,
+                self.plan.order_seed(),
             );
             self.members
                 .insert(id, NodeSlot::running(GroupClient::Streams(Box::new(thread))));

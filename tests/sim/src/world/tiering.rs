@@ -29,7 +29,7 @@ impl World {
                 LATE_READER,
                 brokers.to_vec(),
                 self.plan.follower_reads_per_mille,
-                self.plan.seed,
+                self.plan.order_seed(),
             );
             reader.starts_at = self.plan.safety * plan.late_reader_percent / 100;
             reader.resets_to_log_start = true;

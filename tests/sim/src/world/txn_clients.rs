@@ -18,7 +18,7 @@ impl World {
         let Some(transactions) = &self.plan.transactions else {
             return;
         };
-        let seed = self.plan.seed;
+        let seed = self.plan.order_seed();
         for (id, txn_config) in (300..).zip(&transactions.producers) {
             let writer = TxnProducer::new(id, brokers.to_vec(), *txn_config, seed);
             self.txn_clients

@@ -177,3 +177,37 @@ impl World {
         None
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use ids::{BrokerId, PartitionIndex, TopicId};
+
+    use super::*;
+    use crate::plan::{Constraints, Plan};
+
+    /// A rollback lost a log start offset that had moved past unflushed records, so a rebuild left them out.
+    #[test]
+    fn a_consumer_may_pass_expired_records_in_an_accepted_gap() {
+        let partition = PartitionId {
+            topic: TopicId::default(),
+            index: PartitionIndex(0),
+        };
+        let record = |offset| ConsumedRecord {
+            partition,
+            offset,
+            payload: Vec::new(),
+        };
+        let mut world = World::new(Plan::generate(1, &Constraints::default()));
+        world.tiering.committed = (0..4).map(|offset| ((partition, offset), Vec::new())).collect();
+        world.tiering.deleted_below.insert(partition, Offset(2));
+        world
+            .tiering
+            .accepted_gaps
+            .push((partition, Offset(1)..Offset(3)));
+        let mut consumer = Consumer::new(100, vec![BrokerId(1)], 0, 1);
+        consumer.consumed = vec![record(0), record(3)];
+
+        // Offset 2 has not expired, so the oracle must still miss it.
+        assert_eq!(world.consumed_or_deleted(&consumer), [0, 1, 3].map(record));
+    }
+}

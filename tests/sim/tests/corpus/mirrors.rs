@@ -1,61 +1,42 @@
-//! Seeds with a mirror.
+//! Mirrors.
 
-use sim::corpus;
-use sim::coverage::Coverage;
-use sim::plan::{Constraints, Extension};
+use sim::assertions::assert_reaches;
+use sim::pattern::{Pattern, logged};
+use sim::timeline::Condition::*;
+use sim::timeline::Fact::*;
 
-use super::{assert_passes_as_given, assert_passes_with_all_faults, assert_reached};
-
+/// This run shows only a gap. `the_write_ahead_log_can_read_across_a_gap_and_a_batch_without_records` tests both directly.
 #[test]
 fn a_diskless_mirror_writes_gaps_and_empty_batches_to_its_wal() {
-    for seed in [20_108_644, 20_109_621] {
-        assert_passes_as_given(seed, &Constraints::default());
-    }
-}
-
-#[test]
-fn mirrors_survive_faults_on_both_sides_and_reach_every_mark() {
-    let mut coverage = Coverage::default();
-    for seed in 1..=22 {
-        let tiered = seed % 6 == 0;
-        // After a rollback, a tiered leader that has lost its log start offset waits for an operator. See the README.
-        let rollback = tiered.then_some(Extension::Rollback);
-        let limits = Constraints {
-            without: [Extension::Groups].into_iter().chain(rollback).collect(),
-            mirror: true,
-            tiered,
-            diskless: seed % 6 == 1,
-            ..Constraints::default()
-        };
-        coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
-    }
-    for seed in (1..=12).chain([21, 22]) {
-        let limits = Constraints {
-            without: [Extension::Groups].into_iter().collect(),
-            compacted_mirror: true,
-            tiered: seed % 4 == 0,
-            diskless: seed % 4 == 1 && seed < 12,
-            ..Constraints::default()
-        };
-        coverage.merge(&assert_passes_as_given(seed, &limits).coverage);
-    }
-    assert_reached(&coverage, corpus::MIRROR_MARKS);
+    assert_reaches(
+        "10 --topology 1+1 --diskless --mirror --without groups,directories,leases \
+         --script pause@2000+12000/101",
+        Pattern::of(GapCopied).during(Mirrored).during(Diskless),
+    );
 }
 
 /// The broker was paused for longer than tombstones last, and its wall clock jumped back meanwhile.
 #[test]
 fn a_clock_that_jumps_back_hides_no_missed_tombstone() {
-    let limits = Constraints {
-        without: [Extension::Groups].into_iter().collect(),
-        compacted_mirror: true,
-        diskless: true,
-        ..Constraints::default()
-    };
-    assert_passes_as_given(56, &limits);
+    assert_reaches(
+        "2555 --topology 1+1 --diskless --compacted-mirror --without groups,directories,leases \
+         --script pause@4000+4000/101,clock-jump@5000+100/101",
+        Pattern::of(ClockJumpedBack)
+            .during(Paused)
+            .then(logged("may have missed tombstones")),
+    );
 }
 
-/// The broker was killed before it stored that the source had truncated, and retention then emptied its copy.
+/// The cache evicted a mirror's downloads between its retries, so it never found its last batch.
 #[test]
-fn a_truncated_source_may_be_noticed_by_a_missing_marker() {
-    assert_passes_with_all_faults(20_202_311);
+fn a_mirror_continues_after_a_last_batch_that_is_remote() {
+    assert_reaches(
+        "540 --topology 1+1 --diskless --mirror --without groups,directories,leases \
+         --script clean-stop@5000+4000",
+        Pattern::of(BecameLeader)
+            .during(Mirrored)
+            .during(OnlyRemote)
+            .then(Appended)
+            .without(BecameLeader),
+    );
 }

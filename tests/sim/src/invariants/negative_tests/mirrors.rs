@@ -122,3 +122,12 @@ fn a_key_that_only_the_promoted_copy_has_is_rejected() {
     );
     assert!(rejected_by(&history(&["bob"])).is_empty());
 }
+
+/// The broker was killed before it stored that the source had truncated, and retention then emptied its copy.
+#[test]
+fn a_truncated_source_may_be_noticed_by_a_missing_marker() {
+    let truncated = Observation::MirrorSource(SourceEvent::Truncated(PARTITION.index, Offset(3)));
+    let stopped = || mirror_image(Some(StopCause::MissedMarker(Offset(5))));
+    assert!(rejected_by(&[truncated, stopped()]).is_empty());
+    assert_eq!(rejected_by(&[stopped()]), INVARIANT);
+}

@@ -6,6 +6,7 @@ mod consumer_groups;
 mod coordinators;
 mod diskless;
 mod mirrors;
+mod outdated_brokers;
 mod restarts;
 mod share_groups;
 mod streams_groups;

@@ -361,3 +361,26 @@ fn deleting_the_only_copy_of_a_record_is_rejected() {
         ["no intact committed record is deleted before its retention"]
     );
 }
+
+/// The disk of a new leader fails, so the checker does not learn of the batches that this leader commits.
+#[test]
+fn retention_may_pass_batches_that_the_checker_could_not_read() {
+    let checked_at = |high_watermark| {
+        Tiering(TieringEvent::RetentionChecked(RetentionCheck {
+            partition: PARTITION,
+            limits: RetentionLimits {
+                bytes: Some(size_of_batches(3)),
+                ms: None,
+            },
+            high_watermark: Offset(high_watermark),
+            uncommitted_bytes: 0,
+            wall_ms: 5000,
+        }))
+    };
+    // The checker knows the batches below offset 5.
+    assert_eq!(after_copy(&[checked_at(6), starts(3, 3)]), ACCEPTED);
+    assert_eq!(
+        after_copy(&[checked_at(5), starts(3, 3)]),
+        ["no log start passes retained records"]
+    );
+}

@@ -1,6 +1,7 @@
 //! Synthetic histories of transactions and their readers that the invariants must reject.
 
 use coordinators::transaction::TxnResult;
+use ids::Offset;
 
 use super::rejected_by;
 use crate::observation::{Observation, TransactionName, TransactionPart};
@@ -88,4 +89,28 @@ fn partially_visible_transaction_is_rejected() {
         name,
         "it is duplicated"
     );
+}
+
+/// The oracle missed the expired records that a reader had passed in the gap of a rebuilt manifest.
+#[test]
+fn expired_records_in_an_accepted_gap_do_not_count_as_lost() {
+    let with_gap = |offsets| {
+        rejected_by(&[
+            Observation::RecordWritten {
+                name: FIRST,
+                partition: 1,
+                offset: Offset(5),
+            },
+            commit_requested(),
+            record_read(0),
+            offset_read(Some(FIRST)),
+            Observation::GapAccepted {
+                partition: 1,
+                offsets,
+            },
+            Observation::ReadToEnd { reader: 400 },
+        ])
+    };
+    assert_eq!(with_gap(Offset(3)..Offset(6)), [""; 0]);
+    assert_eq!(with_gap(Offset(3)..Offset(5)), ["atomic across partitions"]);
 }

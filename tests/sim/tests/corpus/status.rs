@@ -1,0 +1,35 @@
+//! Outages that the status must name.
+
+use sim::assertions::{assert_marks, assert_reaches};
+use sim::pattern::{Pattern, status};
+
+#[test]
+fn the_status_names_a_long_outage() {
+    assert_marks(&["6 --only long-outage --diskless"], sim::corpus::OUTAGE_MARKS);
+}
+
+/// The leader cannot reach the transaction coordinator, and the producer gives up before a request is overdue.
+#[test]
+fn the_status_names_requests_that_clients_abandon() {
+    assert_reaches(
+        "11279 --topology 1+2 --without directories,leases \
+         --script cut-brokers@3000+34000/101,cut-brokers@3000+34000/102",
+        Pattern::of(status("a transactional write waits for its coordinator")),
+    );
+}
+
+/// Each attempt to send a marker fails after a few seconds, before it is overdue.
+#[test]
+fn the_status_names_attempts_that_fail_slowly() {
+    assert_reaches(
+        "14718 --topology 1+3 --without directories,leases \
+         --script cut-brokers@3000+34000/101,cut-brokers@3000+34000/102",
+        Pattern::of(status("a transaction marker for")),
+    );
+}
+
+/// The producer's next transaction writes to other partitions, which have leaders.
+#[test]
+fn the_status_names_a_marker_for_a_partition_without_a_leader() {
+    assert_reaches("20206549", Pattern::of(status("which has no leader")));
+}
