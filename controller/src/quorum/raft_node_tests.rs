@@ -53,6 +53,7 @@ impl TestNode {
         dir: &Path,
         voters: BTreeMap<ControllerId, String>,
         listener: TcpListener,
+        timing: RaftTiming,
     ) -> TestNode {
         let disk: Arc<dyn Disk> = Arc::new(OsDisk);
         let adopt = Box::new(|_: &str| Ok(()));
@@ -74,7 +75,7 @@ impl TestNode {
             .expect("the store is free");
         let (sender, committed) = mpsc::unbounded_channel();
         let entropy = Arc::new(OsEntropy);
-        let (quorum, snapshot) = RaftNode::start(storage, Arc::new(peers), TIMING, entropy, sender)
+        let (quorum, snapshot) = RaftNode::start(storage, Arc::new(peers), timing, entropy, sender)
             .await
             .unwrap();
         let start = AppliedState {
@@ -153,6 +154,7 @@ struct TestQuorum {
     dir: tempfile::TempDir,
     voters: BTreeMap<ControllerId, String>,
     members: Vec<Option<TestNode>>,
+    timing: RaftTiming,
     /// Keeps the port of a stopped member from being given to another test.
     _reserved_ports: [TcpSocket; 3],
 }
@@ -168,6 +170,10 @@ fn reserve_port() -> TcpSocket {
 
 impl TestQuorum {
     async fn start() -> TestQuorum {
+        TestQuorum::start_with(TIMING).await
+    }
+
+    async fn start_with(timing: RaftTiming) -> TestQuorum {
         let dir = tempfile::tempdir().unwrap();
         let mut voters = BTreeMap::new();
         let mut listeners = Vec::new();
@@ -181,11 +187,12 @@ impl TestQuorum {
             dir,
             voters,
             members: Vec::new(),
+            timing,
             _reserved_ports: reserved_ports,
         };
         for (id, listener) in (0_i32..).zip(listeners) {
             let (dir, voters) = (cluster.dir.path().join(id.to_string()), cluster.voters.clone());
-            let member = TestNode::start(id, &format!("disk-{id}"), &dir, voters, listener).await;
+            let member = TestNode::start(id, &format!("disk-{id}"), &dir, voters, listener, timing).await;
             cluster.members.push(Some(member));
         }
         cluster
@@ -243,7 +250,8 @@ impl TestQuorum {
         let address = self.voters[&ControllerId(id)].clone();
         let listener = TcpListener::bind(address).await.unwrap();
         let dir = self.dir.path().join(id.to_string());
-        self.members[at] = Some(TestNode::start(id, directory, &dir, self.voters.clone(), listener).await);
+        self.members[at] =
+            Some(TestNode::start(id, directory, &dir, self.voters.clone(), listener, self.timing).await);
     }
 }
 
@@ -610,4 +618,30 @@ async fn commit_after_the_driver_exits_is_not_an_error() {
         .applied_index_at_least(Some(end - 1), "it goes on")
         .await
         .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_log_is_purged_although_a_snapshot_is_always_due() {
+    let timing = RaftTiming {
+        snapshot_bytes: 0,
+        retained_entries: 1_000_000,
+        ..TIMING
+    };
+    let cluster = TestQuorum::start_with(timing).await;
+    // This exceeds the 4 MiB that the log keeps behind a snapshot.
+    for _ in 0..80 {
+        cluster.commit("x".repeat(64 << 10)).await;
+    }
+    let member = cluster.running().next().unwrap();
+    member.wait_for_batches(80).await;
+    let commit_until_purged = async {
+        while member.quorum.raft.metrics().borrow_watched().purged.is_none() {
+            cluster.commit("more".into()).await;
+        }
+    };
+
+    tokio::select! {
+        () = member.quorum.run_snapshot_policy() => panic!("the Raft core has stopped"),
+        purged = tokio::time::timeout(TEST_TIMEOUT, commit_until_purged) => purged.expect("the log is purged"),
+    }
 }

@@ -56,15 +56,17 @@ impl RaftNode {
             if !is_done || *self.is_quarantined.borrow() {
                 continue;
             }
-            pending = None;
-            let done = if snapshot < purge_index || self.snapshot_is_due(age).await {
+            let purgeable = snapshot
+                .and_then(|end| self.store.purgeable_index(end))
+                .max(if purged < purge_index { purge_index } else { None });
+            // Under load a snapshot is due at every check, so the purge that follows one goes first.
+            let follows_snapshot = matches!(pending.take(), Some(PendingAction::Snapshot(_)));
+            let purges_first = follows_snapshot && purgeable.is_some();
+            let done = if snapshot < purge_index || (!purges_first && self.snapshot_is_due(age).await) {
                 age = Duration::ZERO;
                 pending = Some(PendingAction::Snapshot(snapshot));
                 self.raft.trigger().snapshot().await
-            } else if let Some(upto) = snapshot
-                .and_then(|end| self.store.purgeable_index(end))
-                .max(if purged < purge_index { purge_index } else { None })
-            {
+            } else if let Some(upto) = purgeable {
                 pending = Some(PendingAction::Purge(upto));
                 self.raft.trigger().purge_log(upto).await
             } else {
