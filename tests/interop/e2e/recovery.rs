@@ -169,6 +169,8 @@ fn a_topic_created_just_before_every_node_crashes_is_adopted() {
     let output = with_controllers(&cluster, &restore).unwrap();
 
     assert!(output.contains("Adopted newest."), "{output}");
+    // The broker opens its listener just after it is unfenced.
+    cluster.wait_until_serving().unwrap();
     assert_eq!(records(&cluster, "newest"), ["acknowledged"]);
 }
 
@@ -192,6 +194,8 @@ fn a_restore_waits_for_a_log_that_cannot_be_read() {
     std::fs::rename(&hidden, &topic_id).unwrap();
     cluster.start(broker(1)).unwrap();
     with_controllers(&cluster, "metadata restore --execute").unwrap();
+    // The broker opens its listener just after it is unfenced.
+    cluster.wait_until_serving().unwrap();
     assert_eq!(records(&cluster, "newest"), ["acknowledged"]);
 }
 

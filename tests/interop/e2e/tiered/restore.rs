@@ -24,6 +24,8 @@ fn restore(tiered: &mut TieredCluster, backup: &Path) {
         .cli
         .run(&format!("metadata restore {} --execute", backup.display()))
         .unwrap();
+    // The broker opens its listener just after it is unfenced.
+    tiered.cluster.wait_until_serving().unwrap();
 }
 
 #[test]
