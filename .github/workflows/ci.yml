@@ -20,7 +20,7 @@ jobs:
       image: rust:1.95.0-bookworm
       # Some tests create mount namespaces.
       options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
         with:

@@ -1,0 +1,105 @@
+name: Nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}
+
+env:
+  NIGHTLY_LOGS: target/nightly
+
+jobs:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "parts=$(.ci/nightly --list | jq -Rnc '[inputs] - ["kubernetes"]')" >>"$GITHUB_OUTPUT"
+
+  # One release build serves all parts.
+  programs:
+    runs-on: ubuntu-24.04
+    container: rust:1.95.0-bookworm
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: cargo build --locked --release -p millrace
+      - uses: actions/upload-artifact@v4
+        with:
+          name: programs
+          path: |
+            target/release/millrace
+            target/release/millrace-broker
+            target/release/millrace-controller
+          retention-days: 7
+
+  part:
+    name: ${{ matrix.part }}
+    needs: [list, programs]
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
+    runs-on: ubuntu-24.04
+    # Debian, because the missing tools come from its packages.
+    container:
+      image: rust:1.95.0-bookworm
+      # Some suites create network namespaces and mount loop devices.
+      options: --init --privileged --volume /dev:/dev
+    timeout-minutes: 300
+    env:
+      CARGO_TARGET_DIR: target
+      MILLRACE_TEST_BINARIES: target/programs
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+          # The suites with upgrades build older commits.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - uses: actions/download-artifact@v4
+        with:
+          name: programs
+          path: target/programs
+      - run: chmod +x target/programs/*
+      - run: .ci/nightly ${{ matrix.part }}
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: log-${{ matrix.part }}
+          path: |
+            target/nightly
+            target/fuzz/*.log
+            target/fuzz/*-*
+
+  # This part needs a runner with a disposable cluster, and with the variables that tests/README.md lists for it.
+  kubernetes:
+    if: vars.KUBERNETES_RUNNER != ''
+    runs-on: ${{ vars.KUBERNETES_RUNNER }}
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: .ci/nightly kubernetes
+      - if: always()
+        uses: actions/upload-artifact@v4
+        with:
+          name: log-kubernetes
+          path: target/nightly
