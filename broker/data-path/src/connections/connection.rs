@@ -415,7 +415,9 @@ impl Connection {
                     dispatcher: &self.dispatcher,
                     client: &self.client,
                 };
-                let Some(session) = authenticator.reauthenticate(&mut peer, request).await? else {
+                // Boxed, so that the state of this rare exchange takes no memory in every connection.
+                let exchange = Box::pin(authenticator.reauthenticate(&mut peer, request));
+                let Some(session) = exchange.await? else {
                     return Ok(Some(RequestOutcome::Close));
                 };
                 self.client.session = Arc::new(session);
