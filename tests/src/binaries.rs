@@ -67,7 +67,9 @@ fn build_mutants() -> Result<PathBuf> {
     std::fs::create_dir_all(&mutants_dir)?;
     let features = "millrace/mutants,sim/mutants,tests/mutants";
     // Most mutants are caught by a seed search, which is too slow without optimisation.
-    let mut build = build_into(optimising_cargo(), &profile_dir)?;
+    let mut cargo = optimising_cargo();
+    cargo.args(["--config", ".ci/long-searches.toml"]);
+    let mut build = build_into(cargo, &profile_dir)?;
     build.args(MUTANT_TARGETS).args([
         "--workspace",
         "--features",

@@ -1,15 +1,12 @@
-//! `cargo show membership`: adding and removing controllers and brokers, on processes, in both simulators and on
+//! `cargo show membership`: adding and removing controllers and brokers, on processes, in the simulated quorum and on
 //! Kubernetes.
 
 use anyhow::{Context, Result, ensure};
 use interop::conformance;
 use interop::scenarios::{reassignment, voters};
-use sim::coverage::Mark;
-use sim::plan::Constraints;
-use sim::seed_search::{SearchConfig, search_seeds};
 
-use crate::report::{Report, at_least};
-use crate::simulator::{expect_no_failure, test_output_line};
+use crate::report::Report;
+use crate::simulator::test_output_line;
 use crate::{kubernetes, mutants};
 
 const MUTANTS: [&str; 4] = [
@@ -54,7 +51,6 @@ pub fn run_suite(report: &mut Report) {
     });
     report.check("BC-051", voters::renamed);
     report.check("probes", probes);
-    report.check("sim reassignments", reassignments);
     report.check("sim voters", || {
         // A `--config` after the subcommand replaces the one that `.ci/cargo` puts before it.
         test_output_line(
@@ -75,31 +71,4 @@ fn probes() -> Result<String> {
         "{output}"
     );
     Ok(output)
-}
-
-fn reassignments() -> Result<String> {
-    let found = search_seeds(&SearchConfig {
-        first: 1,
-        count: 1_000,
-        until: None,
-        jobs: 2,
-        limits: Constraints::default(),
-    });
-    expect_no_failure(&found)?;
-    let reached = |mark: Mark| {
-        Ok(format!(
-            "{} {}",
-            mark.name(),
-            at_least(mark.name(), found.coverage.count(mark), 20)?
-        ))
-    };
-    let marks: Result<Vec<String>> = [Mark::Reassigned, Mark::ReassignmentCancelled, Mark::DiskWiped]
-        .into_iter()
-        .map(reached)
-        .collect();
-    Ok(format!(
-        "{} seeds with all faults: {}",
-        found.runs.len(),
-        marks?.join(", ")
-    ))
 }

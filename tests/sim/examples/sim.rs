@@ -40,6 +40,9 @@ struct Arguments {
     /// Stop a search at the first failing seed.
     #[arg(long)]
     fail_fast: bool,
+    /// Also fail if a search reaches the rare branches too seldom. Use it with all faults and at least 1,000 seeds.
+    #[arg(long)]
+    check_coverage: bool,
     /// Report a failure in one line, without shrinking it.
     #[arg(long)]
     brief: bool,
@@ -104,7 +107,14 @@ fn main() -> ExitCode {
         results.runs.len()
     );
     results.failures.iter().for_each(|failure| println!("{failure}"));
-    if results.failures.is_empty() {
+    let mut passed = results.failures.is_empty();
+    if arguments.check_coverage {
+        for shortfall in results.marks_below_min_rate() {
+            println!("{shortfall}");
+            passed = false;
+        }
+    }
+    if passed {
         ExitCode::SUCCESS
     } else {
         ExitCode::FAILURE

@@ -133,6 +133,27 @@ pub const BALANCER_MARKS: &[Mark] = &[
     Mark::BalancerMoveEnded,
 ];
 
+/// How often a long search with all faults must reach these marks, per 1,000 seeds.
+pub const MIN_RATES: &[(&[Mark], u64)] = &[
+    (
+        &[Mark::Reassigned, Mark::ReassignmentCancelled, Mark::DiskWiped],
+        20,
+    ),
+    (&[Mark::LogCleaned], 4),
+    (CLEANER_MARKS, 4),
+    (VERSION_MARKS, 17),
+    (TRANSACTION_MARKS, 334),
+];
+
+const TRANSACTION_MARKS: &[Mark] = &[
+    Mark::TransactionTimedOut,
+    Mark::ProducerFenced,
+    Mark::NotInTransaction,
+    Mark::MarkerRetried,
+    Mark::AbortedSkipped,
+    Mark::OffsetUnstable,
+];
+
 /// Marks too rare for the corpus, listed so that they are not mistaken for covered.
 pub const NOT_REQUIRED: &[Mark] = &[
     Mark::TwoQuorumLeaders,

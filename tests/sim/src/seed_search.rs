@@ -8,6 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use crate::corpus::MIN_RATES;
 use crate::coverage::Coverage;
 use crate::plan::Constraints;
 use crate::run::{RunOutcome, replay_command, run};
@@ -214,6 +215,25 @@ impl SeedSearch {
             None => Ok(()),
         }
     }
+
+    /// Describes each mark that the runs reached less often than [`MIN_RATES`] requires.
+    #[must_use]
+    pub fn marks_below_min_rate(&self) -> Vec<String> {
+        let mut shortfalls = Vec::new();
+        for (marks, rate) in MIN_RATES {
+            let needed = rate * self.runs.len() as u64 / 1_000;
+            for mark in *marks {
+                let count = self.coverage.count(*mark);
+                if count < needed {
+                    shortfalls.push(format!(
+                        "{} was reached {count} times, {needed} are needed",
+                        mark.name()
+                    ));
+                }
+            }
+        }
+        shortfalls
+    }
 }
 
 fn acknowledged(stats: &RunStats) -> u64 {
@@ -235,6 +255,20 @@ mod tests {
             runs: (0..).zip(events.iter().map(|events| stats(*events))).collect(),
             ..SeedSearch::default()
         }
+    }
+
+    #[test]
+    fn a_longer_search_must_reach_each_mark_more_often() {
+        let mut search = search_with_events(&[1; 2_000]);
+        for (marks, rate) in MIN_RATES {
+            for mark in *marks {
+                (0..2 * rate).for_each(|_| search.coverage.hit(*mark));
+            }
+        }
+        assert!(search.marks_below_min_rate().is_empty());
+        search.runs.extend_from_within(..50);
+        let shortfall = "disk_wiped was reached 40 times, 41 are needed".to_owned();
+        assert!(search.marks_below_min_rate().contains(&shortfall));
     }
 
     #[test]

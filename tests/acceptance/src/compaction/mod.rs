@@ -86,12 +86,7 @@ pub fn run_suite(report: &mut Report) {
             " 1 passed",
         )
     });
-    report.check("sim cleanings, with crashes", || {
-        simulate_compaction(100, Some(vec![FaultKind::CleanerCrash]), 10)
-    });
-    report.check("sim cleanings, with all faults", || {
-        simulate_compaction(300, None, 1)
-    });
+    report.check("sim cleanings, with crashes", simulate_cleaner_crashes);
     mutants::checks_by_name(report, &MUTANTS);
     speed::checks(report);
 }
@@ -156,15 +151,15 @@ fn upgraded() -> Result<String> {
     ))
 }
 
-/// Runs `count` seeds with these faults. Each kind of cleaner crash must occur at least `min` times.
-fn simulate_compaction(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Result<String> {
+/// Each kind of cleaner crash must occur often.
+fn simulate_cleaner_crashes() -> Result<String> {
     let found = search_seeds(&SearchConfig {
         first: 1,
-        count,
+        count: 100,
         until: None,
         jobs: 2,
         limits: Constraints {
-            only,
+            only: Some(vec![FaultKind::CleanerCrash]),
             ..Constraints::default()
         },
     });
@@ -176,7 +171,7 @@ fn simulate_compaction(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Re
         Mark::CrashAtCleanerRename,
     ];
     let reached = marks.into_iter().map(|mark| {
-        let count = at_least(mark.name(), found.coverage.count(mark), min)?;
+        let count = at_least(mark.name(), found.coverage.count(mark), 10)?;
         Ok(format!("{} {count}", mark.name()))
     });
     let reached = reached.collect::<Result<Vec<_>>>()?.join(", ");

@@ -14,16 +14,13 @@ use anyhow::{Result, ensure};
 use interop::conformance;
 use interop::scenarios::rolling_restart;
 use interop::scenarios::transactions::{epochs, hanging, keys, peers, reading};
-use sim::coverage::Mark;
-use sim::plan::Constraints;
-use sim::seed_search::{SearchConfig, search_seeds};
 use tests::cluster::Cluster;
 use tests::scenarios::produce;
 use tests::scenarios::transactions::{acls, coordinator, offsets};
 
 use crate::mutants;
 use crate::report::{Report, at_least};
-use crate::simulator::{expect_no_failure, test_output_line};
+use crate::simulator::test_output_line;
 
 /// Name prefixes of the transaction and Produce probes.
 const PROBES: [&str; 10] = [
@@ -131,32 +128,5 @@ fn simulated(report: &mut Report) {
     report.check("sim made-up torn transaction", || {
         test_output_line("--lib partially_visible_transaction_is_rejected", " 1 passed")
     });
-    report.check("sim with all faults", seeds);
     mutants::checks_by_name(report, &MUTANTS);
-}
-
-/// Runs seeds, half of which have transactions. Each rare transaction branch must be reached often.
-fn seeds() -> Result<String> {
-    let found = search_seeds(&SearchConfig {
-        first: 1,
-        count: 300,
-        until: None,
-        jobs: 2,
-        limits: Constraints::default(),
-    });
-    expect_no_failure(&found)?;
-    let marks = [
-        Mark::TransactionTimedOut,
-        Mark::ProducerFenced,
-        Mark::NotInTransaction,
-        Mark::MarkerRetried,
-        Mark::AbortedSkipped,
-        Mark::OffsetUnstable,
-    ];
-    let reached = marks.into_iter().map(|mark| {
-        let count = at_least(mark.name(), found.coverage.count(mark), 100)?;
-        Ok(format!("{} {count}", mark.name()))
-    });
-    let reached = reached.collect::<Result<Vec<_>>>()?.join(", ");
-    Ok(format!("{} seeds: {reached}", found.runs.len()))
 }

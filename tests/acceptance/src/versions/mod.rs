@@ -51,18 +51,7 @@ pub fn run_suite(report: &mut Report) {
     report.check("scale 100,000", scale::hundred_thousand);
     report.check("scale 1,000,000", scale::million);
     scenarios(report);
-    report.check("sim with all faults", || seeds(300, None, 5));
-    report.check("sim upgrades and unclean elections", || {
-        seeds(
-            100,
-            Some(vec![
-                FaultKind::Upgrade,
-                FaultKind::LoseIsr,
-                FaultKind::TransferLeadership,
-            ]),
-            20,
-        )
-    });
+    report.check("sim upgrades and unclean elections", simulate_upgrades);
     mutants::checks_by_name(report, &MUTANTS);
 }
 
@@ -124,10 +113,15 @@ fn scenarios(report: &mut Report) {
     });
 }
 
-/// Runs `count` seeds with these faults. Each rare branch must be reached at least `min` times.
-fn seeds(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Result<String> {
+/// Each rare branch of upgrades and unclean elections must be reached often.
+fn simulate_upgrades() -> Result<String> {
+    let count = 100;
     let limits = Constraints {
-        only,
+        only: Some(vec![
+            FaultKind::Upgrade,
+            FaultKind::LoseIsr,
+            FaultKind::TransferLeadership,
+        ]),
         ..Constraints::default()
     };
     let found = search_seeds(&SearchConfig {
@@ -142,7 +136,7 @@ fn seeds(count: u64, only: Option<Vec<FaultKind>>, min: u64) -> Result<String> {
         Ok(format!(
             "{} {}",
             mark.name(),
-            at_least(mark.name(), found.coverage.count(*mark), min)?
+            at_least(mark.name(), found.coverage.count(*mark), 20)?
         ))
     });
     Ok(format!(
