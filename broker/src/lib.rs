@@ -10,6 +10,6 @@ mod audit_topic;
 
 pub mod balancer;
 
-pub mod handlers;
+pub mod admin_apis;
 
 pub mod run;

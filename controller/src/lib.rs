@@ -1,11 +1,12 @@
 //! The controller's shell: it applies the decisions of `controller-core`.
 //!
 //! Reading order: [`node`] (startup and shutdown), [`quorum`] (the replicated log), [`driver`] (the task around the
-//! decisions), [`inbox`] and [`published`] (its input and output), [`services`] (the gRPC API).
+//! decisions), [`inbox`] and [`published`] (its input and output), [`apis`] (the gRPC API).
 //!
 //! Never here: a decision about the cluster, the Kafka protocol, any broker code.
 #![deny(clippy::unwrap_used)]
 
+pub mod apis;
 mod caller_identity;
 mod credentials;
 pub mod disk_space;
@@ -30,7 +31,6 @@ mod restart_lease;
 mod restore;
 pub mod run;
 mod security;
-pub mod services;
 pub mod settings;
 mod snapshot_chunks;
 mod startup_recovery;

@@ -24,6 +24,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
 use tonic::transport::Server;
 
+use crate::apis::{self, ControllerAcceptor, KafkaSettings, ServiceContext};
 use crate::credentials::NodeCredentials;
 use crate::disk_space::{DiskSpace, monitor};
 use crate::driver::{DriverOutputs, DriverTask, image_from_snapshot};
@@ -39,7 +40,6 @@ use crate::quorum::{self, Committed, RaftNode, SnapshotContents, StoreOpenError}
 use crate::restart_lease::RestartLeaseClient;
 use crate::restore::{self, RestoreTarget};
 use crate::security::Security;
-use crate::services::{self, ControllerAcceptor, KafkaSettings, ServiceContext};
 use crate::settings;
 use crate::startup_recovery::{DirectoryContents, LOG_DIR, RecoveryError, StartupRecovery};
 use crate::tasks::{abort_and_join, spawn_critical};
@@ -561,28 +561,19 @@ async fn serve(
     restore: Arc<RestoreTarget>,
     mut stop: watch::Receiver<bool>,
 ) {
-    let incoming = services::accept_connections(acceptor, context.clone(), stop.clone());
+    let incoming = apis::accept_connections(acceptor, context.clone(), stop.clone());
     let stopped = async move {
         // A closed channel means that the node was dropped, so stop too.
         let _ = stop.wait_for(|stop| *stop).await;
     };
     let served = Server::builder()
         .http2_keepalive_interval(Some(Duration::from_secs(5)))
-        .add_service(services::rollback(context.clone()))
+        .add_service(apis::rollback(context.clone()))
         .add_service(quorum::server(context.quorum.clone()))
-        .add_service(services::metadata(context.clone()))
-        .add_service(services::for_own_cluster(
-            &context,
-            services::session(context.clone()),
-        ))
-        .add_service(services::for_own_cluster(
-            &context,
-            services::admin(context.clone()),
-        ))
-        .add_service(services::for_own_cluster(
-            &context,
-            services::restart(context.clone()),
-        ))
+        .add_service(apis::metadata(context.clone()))
+        .add_service(apis::for_own_cluster(&context, apis::session(context.clone())))
+        .add_service(apis::for_own_cluster(&context, apis::admin(context.clone())))
+        .add_service(apis::for_own_cluster(&context, apis::restart(context.clone())))
         .add_service(restore::server(restore))
         .serve_with_incoming_shutdown(incoming, stopped)
         .await;

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use grpc::v1::restart_client::RestartClient;
+use grpc::v1::{LeaseRequest, RestartReply};
 use metadata::feature::RequiredLevel;
 use metadata::restart::ClusterNode;
-use millrace_proto::v1::restart_client::RestartClient;
-use millrace_proto::v1::{LeaseRequest, RestartReply};
 use net::ChannelTimeouts;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use crate::services::{LeaseAction, ServiceContext, decide_lease};
+use crate::apis::{LeaseAction, ServiceContext, decide_lease};
 
 const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);

@@ -1,8 +1,8 @@
 //! Splits an image into chunks for followers and for the history.
 
+use grpc::v1;
 use metadata::image::Image;
 use metadata::snapshot::snapshot_records;
-use millrace_proto::v1;
 
 /// The target size of the records in one chunk.
 const CHUNK_BYTES: usize = 256 * 1024;

@@ -5,6 +5,10 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use grpc::v1;
+use grpc::v1::admin_server::{Admin, AdminServer};
+use grpc::v1::metadata_server::{Metadata, MetadataServer};
+use grpc::v1::session_server::{Session, SessionServer};
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
     PartitionId, PartitionIndex, ProducerId, Term, TopicId, Uuid,
@@ -15,10 +19,6 @@ use metadata::record::{
     BrokerRegistered, BrokerRegistrationChanged, ConfigResource, Endpoint, LeaderRecovery, LevelRange,
     PartitionCreated, Record, SecurityProtocol,
 };
-use millrace_proto::v1;
-use millrace_proto::v1::admin_server::{Admin, AdminServer};
-use millrace_proto::v1::metadata_server::{Metadata, MetadataServer};
-use millrace_proto::v1::session_server::{Session, SessionServer};
 use parking_lot::Mutex;
 use tokio::net::TcpListener;
 use tokio::sync::watch;

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use millrace_proto::v1;
+use grpc::v1;
 use rustix::process::Signal;
 use rustls::{ClientConfig, ClientConnection};
 use tempfile::TempDir;

@@ -5,12 +5,12 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+use grpc::backup::Backup;
+use grpc::v1;
+use grpc::v1::admin_client::AdminClient;
+use grpc::v1::restore_client::RestoreClient;
 use metadata::image::Image;
 use metadata::record::{ConfigResource, Record};
-use millrace_proto::backup::Backup;
-use millrace_proto::v1;
-use millrace_proto::v1::admin_client::AdminClient;
-use millrace_proto::v1::restore_client::RestoreClient;
 use serde_json::Value;
 
 use crate::support::{Controllers, Session, eventually, registration};

@@ -3,10 +3,10 @@
 use std::time::Instant;
 
 use crate::support::{Controllers, Session, eventually, follow, registration, truncate};
-use millrace_proto::v1;
-use millrace_proto::v1::admin_client::AdminClient;
-use millrace_proto::v1::controller_says::Says;
-use millrace_proto::v1::follow_event::Event;
+use grpc::v1;
+use grpc::v1::admin_client::AdminClient;
+use grpc::v1::controller_says::Says;
+use grpc::v1::follow_event::Event;
 use rustix::process::Signal;
 
 /// Extracts the batches from follow events.

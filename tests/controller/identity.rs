@@ -3,10 +3,10 @@
 use std::fs::File;
 use std::path::Path;
 
-use millrace_proto::v1;
-use millrace_proto::v1::broker_says::Says as SessionMessage;
-use millrace_proto::v1::controller_says::Says;
-use millrace_proto::v1::follow_event::Event;
+use grpc::v1;
+use grpc::v1::broker_says::Says as SessionMessage;
+use grpc::v1::controller_says::Says;
+use grpc::v1::follow_event::Event;
 
 use crate::support::{Controllers, Session, eventually, follow, registration};
 

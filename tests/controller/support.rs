@@ -4,9 +4,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use millrace_proto::v1;
-use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::session_client::SessionClient;
+use grpc::v1;
+use grpc::v1::metadata_client::MetadataClient;
+use grpc::v1::session_client::SessionClient;
 use net::{ChannelTimeouts, NodeSecurity};
 use rustix::process::Signal;
 use tests::cluster::launch::NodeSettings;

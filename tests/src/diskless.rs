@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use millrace_proto::backup::Backup;
+use grpc::backup::Backup;
 
 use crate::cluster::{Cluster, NodeId, broker};
 use crate::raw::requests::NewTopic;

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
+use grpc::v1::follow_event::Event;
+use grpc::v1::metadata_client::MetadataClient;
+use grpc::v1::{FollowRequest, StatusReply, StatusRequest};
 use ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
-use millrace_proto::v1::follow_event::Event;
-use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::{FollowRequest, StatusReply, StatusRequest};
 use tonic::transport::Endpoint;
 
 use crate::cluster::{Cluster, NodeId};

@@ -13,7 +13,7 @@ const SIMULATED: &[&str] = &[
     "broker/services/src/",
     "broker/data-path/src/",
     "broker/handlers/src/",
-    "broker/storage/src/",
+    "broker/partitions/src/",
 ];
 
 const NOT_SIMULATED: &[&str] = &[
@@ -22,8 +22,8 @@ const NOT_SIMULATED: &[&str] = &[
     "broker/services/src/cleaner/",
     // It passes frames to the handlers without a socket.
     "broker/data-path/src/connections/",
-    "broker/node/src/net/connection_limits.rs",
-    "broker/node/src/net/reader.rs",
+    "broker/node/src/sockets/connection_limits.rs",
+    "broker/node/src/sockets/reader.rs",
     // It has its own streams to the controllers.
     "broker/services/src/lifecycle/lifecycle_manager.rs",
     "broker/services/src/lifecycle/metadata_loader.rs",
@@ -39,7 +39,7 @@ pub const EXCEPTIONS: &[(&str, &str)] = &[
     ("broker/node/src/coordinator/mod.rs", "spawn_thread"),
     // No simulated client sends DescribeLogDirs.
     (
-        "broker/src/handlers/cluster/describe_log_dirs.rs",
+        "broker/src/admin_apis/cluster/describe_log_dirs.rs",
         "Handle::current",
     ),
     // A client's regular expression must not be able to abort the broker. The simulator does not use this handler.
@@ -48,10 +48,10 @@ pub const EXCEPTIONS: &[(&str, &str)] = &[
         "spawn_isolated",
     ),
     // A client's schema must not be able to abort the broker. No simulated broker has a schema registry.
-    ("broker/services/src/schemas/http.rs", "spawn_isolated"),
-    ("broker/services/src/schemas/service.rs", "spawn_isolated"),
+    ("broker/services/src/schema_registry/http.rs", "spawn_isolated"),
+    ("broker/services/src/schema_registry/service.rs", "spawn_isolated"),
     // The simulator sets `close_parallelism` to 1, which starts no thread.
-    ("broker/storage/src/closing.rs", "spawn"),
+    ("broker/partitions/src/closing.rs", "spawn"),
 ];
 
 const TOKIO_TIME: &str = "tokio::time";

@@ -56,8 +56,11 @@ fn crates_have_no_import_cycles() {
 
 #[test]
 fn import_cycle_is_caught_in_every_import_form() {
-    let root = ("broker/log/src/lib.rs", "mod a;\nmod b;\npub use b::B;\n");
-    let b = ("broker/log/src/b.rs", "use super::a::A;\npub struct B(A);\n");
+    let root = ("broker/local-log/src/lib.rs", "mod a;\nmod b;\npub use b::B;\n");
+    let b = (
+        "broker/local-log/src/b.rs",
+        "use super::a::A;\npub struct B(A);\n",
+    );
     for a in [
         "use crate::b::B;\npub struct A(Vec<B>);\n",
         "use super::{b::{self, C}, x};\npub struct A(Vec<b::B>);\n",
@@ -66,17 +69,20 @@ fn import_cycle_is_caught_in_every_import_form() {
         "use super::b;\npub struct A(Vec<b::B>);\n",
         "use super::b::*;\npub struct A(Vec<B>);\n",
     ] {
-        let tree = Tree::from_files(&[root, ("broker/log/src/a.rs", a), b]);
+        let tree = Tree::from_files(&[root, ("broker/local-log/src/a.rs", a), b]);
         assert_eq!(cycles::import_cycles(&tree).len(), 1, "{a}");
     }
     let above_its_parts = [
-        ("deploy/cli/src/main.rs", "mod up;\nfn main() { up::run() }\n"),
         (
-            "deploy/cli/src/up/mod.rs",
+            "deploy/cli/millrace/src/main.rs",
+            "mod up;\nfn main() { up::run() }\n",
+        ),
+        (
+            "deploy/cli/millrace/src/up/mod.rs",
             "mod stop;\npub struct Up;\npub fn run() { stop::stop(&Up) }\n",
         ),
         (
-            "deploy/cli/src/up/stop.rs",
+            "deploy/cli/millrace/src/up/stop.rs",
             "use super::Up;\npub fn stop(up: &Up) {}\n",
         ),
     ];
@@ -106,14 +112,14 @@ fn cycle_between_top_level_modules_is_caught() {
 fn reexports_and_test_imports_do_not_form_cycles() {
     let tree = Tree::from_files(&[
         (
-            "broker/log/src/lib.rs",
+            "broker/local-log/src/lib.rs",
             "mod a;\nmod b;\npub use a::A;\npub use b::B;\n",
         ),
         (
-            "broker/log/src/a.rs",
+            "broker/local-log/src/a.rs",
             "pub struct A;\n#[cfg(test)]\nmod tests {\n    use crate::B;\n}\n",
         ),
-        ("broker/log/src/b.rs", "use crate::A;\npub struct B(A);\n"),
+        ("broker/local-log/src/b.rs", "use crate::A;\npub struct B(A);\n"),
     ]);
     assert_eq!(cycles::import_cycles(&tree), Vec::<String>::new());
 }
@@ -178,8 +184,8 @@ fn cli_does_not_import_node_crates() {
     assert_no_violations(imports::node_imports_in_cli(Tree::workspace()));
     let inside = "//! x\nuse broker::run;\n";
     let planted = |path| imports::node_imports_in_cli(&Tree::from_file(path, inside)).len();
-    assert_eq!(planted("deploy/cli/src/up/nodes.rs"), 1);
-    assert_eq!(planted("deploy/cli/src/bin/millrace-broker.rs"), 0);
+    assert_eq!(planted("deploy/cli/millrace/src/up/nodes.rs"), 1);
+    assert_eq!(planted("deploy/cli/millrace/src/bin/millrace-broker.rs"), 0);
 }
 
 #[test]
@@ -189,7 +195,7 @@ fn protobuf_is_used_only_in_allowed_crates() {
 
 #[test]
 fn protobuf_in_a_handler_is_caught() {
-    let tree = Tree::from_file("broker/src/handlers.rs", "//! x\nuse prost::Message;\n");
+    let tree = Tree::from_file("broker/src/admin_apis.rs", "//! x\nuse prost::Message;\n");
     assert_eq!(imports::protobuf_outside_its_crates(&tree).len(), 1);
 }
 
@@ -224,7 +230,7 @@ fn synchronous_crates_have_no_async() {
 
 #[test]
 fn async_in_the_log_is_caught() {
-    let tree = Tree::from_file("broker/log/src/segment.rs", "//! x\nasync fn append() {}\n");
+    let tree = Tree::from_file("broker/local-log/src/segment.rs", "//! x\nasync fn append() {}\n");
     assert_eq!(purity::async_outside_shells(&tree).len(), 1);
 }
 
@@ -311,7 +317,7 @@ fn nondeterministic_code_is_caught_only_where_it_is_simulated() {
         "struct Members(HashSet<u8>);",
     ] {
         assert_eq!(count("broker/services/src/share/a.rs", planted), 1, "{planted}");
-        assert_eq!(count("broker/storage/src/a.rs", planted), 1, "{planted}");
+        assert_eq!(count("broker/partitions/src/a.rs", planted), 1, "{planted}");
         assert_eq!(
             count("broker/data-path/src/connections/a.rs", planted),
             0,

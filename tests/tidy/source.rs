@@ -52,7 +52,7 @@ impl File {
 }
 
 /// Generated code. Its source is checked instead.
-const GENERATED: &[&str] = &["proto/src/v1.rs"];
+const GENERATED: &[&str] = &["proto/grpc/src/v1.rs"];
 
 /// All files that the rules check.
 pub struct Tree {

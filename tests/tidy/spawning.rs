@@ -13,7 +13,7 @@ const FORBIDDEN: &[&str] = &["JoinSet", "tokio::task;", "tokio::spawn", "thread:
 pub fn unguarded_spawns(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     for file in tree.rust_below(SHIPPED) {
-        if !file.path.contains("/src/") || file.path.starts_with("proto/task/") {
+        if !file.path.contains("/src/") || file.path.starts_with("proto/libs/task/") {
             continue;
         }
         for (number, line) in (1..).zip(file.shipped.lines()) {

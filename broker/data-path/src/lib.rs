@@ -12,6 +12,6 @@ pub mod replica_fetcher;
 
 pub mod request;
 
-pub mod records;
+pub mod produce_fetch;
 
 pub mod connections;

@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use ids::Offset;
-use partition_log::mirrored_header;
+use local_log::mirrored_header;
 use wire::batch::{Batch, BatchBuilder, BatchHeader};
 
 /// The result of the comparison.

@@ -73,7 +73,7 @@ pub enum Step {
     Stop(StopCause),
 }
 
-/// Batches to pass to [`partition_log::Log::append_mirrored`].
+/// Batches to pass to [`local_log::Log::append_mirrored`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Write {
     /// The write must fail if the log has another end offset.

@@ -11,7 +11,7 @@ pub mod metrics;
 
 pub mod quotas;
 
-pub mod net;
+pub mod sockets;
 
 pub mod peers;
 

@@ -9,7 +9,7 @@ pub mod cleaner;
 
 pub mod log_mover;
 
-pub mod tiering;
+pub mod remote_log;
 
 pub mod transactions;
 
@@ -19,7 +19,7 @@ pub mod share;
 
 pub mod mirror;
 
-pub mod schemas;
+pub mod schema_registry;
 
 pub mod lifecycle;
 

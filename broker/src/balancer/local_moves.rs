@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use broker_node::node::Node;
+use broker_partitions::dirs::DirIndex;
+use broker_partitions::partition_handle::PartitionHandle;
 use broker_services::log_mover::start_move_or_report;
-use broker_storage::dirs::DirIndex;
-use broker_storage::partition_handle::PartitionHandle;
 use ids::PartitionId;
+use local_log::LogDir;
 use metadata::image::Image;
-use partition_log::LogDir;
 
 /// The moves that this process has taken up. Each starts only once, so that one that fails is not repeated.
 #[derive(Default)]

@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use broker_node::node::Node;
+use grpc::v1;
 use ids::{LeaderEpoch, Moment, PartitionId};
-use millrace_proto::v1;
 
 use super::local_moves::LocalMoves;
 

@@ -19,16 +19,16 @@ use broker_node::controller_client::{ControllerClient, cluster_id};
 use broker_node::coordinator::Coordinators;
 use broker_node::metrics::BrokerMonitor;
 use broker_node::node::{Node, NodeParts};
+use broker_partitions::dirs::{self, LogDirs, LogDirsError};
+use broker_partitions::settings::TopicConfigs;
 use broker_services::gauges::register_gauges;
+use broker_services::remote_log::{OpenStore, RemoteStorage};
 use broker_services::services::Services;
-use broker_services::tiering::{OpenStore, RemoteStorage};
-use broker_storage::dirs::{self, LogDirs, LogDirsError};
-use broker_storage::settings::TopicConfigs;
 use config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
+use local_log::{DirOwner, LogHost};
 use net::SecurityHealth;
 use observe::{HealthSource, Signals};
-use partition_log::{DirOwner, LogHost};
 use tracing::{info, warn};
 
 use self::addresses::{ClientPorts, advertised_endpoints, bind, bind_metrics, local_hostname};
@@ -103,9 +103,9 @@ fn select(name: &str) -> Result<(), String> {
     let known = [
         broker_core::mutants::select(name),
         coordinators::mutants::select(name),
-        broker_storage::mutants::select(name),
+        broker_partitions::mutants::select(name),
         broker_services::share::mutants::select(name),
-        partition_log::mutants::select(name),
+        local_log::mutants::select(name),
         metadata::mutants::select(name),
     ];
     known

@@ -13,12 +13,12 @@ use broker_data_path::replica_fetcher;
 use broker_node::metrics::HealthStatus;
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;
+use broker_partitions::event::LaneHandle;
 use broker_services::cleaner;
 use broker_services::lifecycle::events::LifecycleInput;
 use broker_services::lifecycle::lifecycle_manager::LifecycleStatus;
-use broker_services::schemas::http::HttpListener;
+use broker_services::schema_registry::http::HttpListener;
 use broker_services::services::{self, Services};
-use broker_storage::event::LaneHandle;
 use host::ExitReason;
 use ids::{IncarnationId, Moment};
 use net::BoundSockets;
@@ -32,9 +32,9 @@ use super::addresses::ClientPorts;
 use super::exit;
 use super::security::Security;
 use super::start;
+use crate::admin_apis;
 use crate::audit_topic;
 use crate::balancer;
-use crate::handlers;
 
 /// The interval for checkpointing recovery points and log start offsets (L-23).
 const RECOVERY_POINT_INTERVAL: Duration = Duration::from_secs(60);
@@ -161,7 +161,7 @@ impl RunningBroker {
                     .iter()
                     .map(|address| format!("{name}://{address}")),
             );
-            let dispatcher = handlers::dispatcher(&self.services);
+            let dispatcher = admin_apis::dispatcher(&self.services);
             accept::start(client_listener, listener, dispatcher, self.stopping.subscribe());
         }
         if let Some(bound) = bound.schema_registry {

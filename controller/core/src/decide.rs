@@ -14,7 +14,7 @@ use crate::mirror;
 use crate::policies;
 use crate::reassignment;
 use crate::refusal::Refusal;
-use crate::remote;
+use crate::remote_log;
 use crate::restart::{expiry, lease, maintenance, shutdown};
 use crate::rollback::{accept, deferred, rejoin, reset, retention};
 use crate::security::{
@@ -87,7 +87,7 @@ fn dispatch(
             broker,
             epoch,
             changes,
-        } => remote::commit(context.image, *broker, *epoch, changes),
+        } => remote_log::commit(context.image, *broker, *epoch, changes),
         Command::AlterMirror { command, entropy } => mirror::alter(context, command, *entropy),
         Command::ReportLoad(report) => balancer::commit::acknowledge(context, report),
         Command::ApplyBalancerSteps(steps) => Ok(balancer::commit::apply(context, steps)),
@@ -95,7 +95,7 @@ fn dispatch(
         Command::AcceptRollback(command) => accept::accept(context, liveness, command),
         Command::ResumeRetention => Ok(retention::resume(context.image)),
         Command::AcknowledgeLosses(command) => Ok(losses::acknowledge(context.image, command)),
-        Command::ReplaceRemoteLog { partition, log } => remote::replace(context.image, *partition, log),
+        Command::ReplaceRemoteLog { partition, log } => remote_log::replace(context.image, *partition, log),
         Command::ElectDeferredLeaders => Ok(deferred::elect(context)),
     }
 }

@@ -39,7 +39,7 @@ mod losses;
 mod mirror;
 mod policies;
 pub mod reassignment;
-mod remote;
+mod remote_log;
 pub mod restart;
 pub mod rollback;
 pub mod routine_heartbeat;

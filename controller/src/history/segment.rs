@@ -4,13 +4,13 @@
 use std::io;
 use std::path::Path;
 
+use grpc::Message;
+use grpc::v1::FollowEvent;
+use grpc::v1::follow_event::Event;
 use host::{Disk, OpenMode};
 use ids::MetadataOffset;
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
-use millrace_proto::Message;
-use millrace_proto::v1::FollowEvent;
-use millrace_proto::v1::follow_event::Event;
 
 use crate::frames::{FrameReader, FrameWriter};
 use crate::snapshot_chunks::snapshot_chunks;

@@ -4,12 +4,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use config::HistorySettings;
+use grpc::v1::follow_event::Event;
 use host::{OsClock, OsDisk};
 use ids::Term;
 use metadata::batch::{MetadataBatch, Provenance};
 use metadata::image::Image;
 use metadata::record::{ConfigResource, Record};
-use millrace_proto::v1::follow_event::Event;
 use tokio::sync::watch;
 
 use super::writer::HistoryWriter;

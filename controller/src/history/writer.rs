@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use config::HistorySettings;
+use grpc::v1::Progress;
+use grpc::v1::follow_event::Event;
 use host::{Clock, Disk};
 use metadata::image::Image;
 use metadata::snapshot::SnapshotHeader;
-use millrace_proto::v1::Progress;
-use millrace_proto::v1::follow_event::Event;
 use tokio::sync::watch;
 
 use super::segment::{HistorySegment, SegmentReader};

@@ -7,8 +7,8 @@ use observe::{Collected, Metrics};
 
 use super::counters::ControllerMetrics;
 use super::raft;
+use crate::apis::ServiceContext;
 use crate::disk_space::DiskSpace;
-use crate::services::ServiceContext;
 
 /// Partition counts for the whole cluster.
 #[derive(Default)]

@@ -8,9 +8,9 @@ use host::Clock;
 use observe::{HealthSource, NotReady};
 
 use super::counters::ControllerMetrics;
+use crate::apis::ServiceContext;
 use crate::disk_space::DiskSpace;
 use crate::quorum::NotReadyReason;
-use crate::services::ServiceContext;
 
 /// A controller counts as stalled after it misses this many of the active controller's idle writes.
 const MISSED_WRITES_MAX: u32 = 6;

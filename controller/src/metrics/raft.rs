@@ -6,8 +6,8 @@ use metadata::image::Image;
 use observe::{Collected, Metrics};
 
 use super::counters::ControllerMetrics;
+use crate::apis::ServiceContext;
 use crate::quorum::{RaftNode, RaftRole};
-use crate::services::ServiceContext;
 
 const PREFIX: &str = "kafka_server_raftmetrics";
 const LEGACY_PREFIX: &str = "kafka_server_raft_metrics";

@@ -12,8 +12,8 @@ use observe::{HealthSource, NotReady};
 use tokio::sync::watch;
 
 use super::*;
+use crate::apis::testing::test_context;
 use crate::disk_space::DiskSpace;
-use crate::services::testing::test_context;
 
 fn metrics() -> Arc<ControllerMetrics> {
     ControllerMetrics::new(Arc::new(SimClock::new(WallMs(1_000))))

@@ -8,10 +8,10 @@ use std::path::{Path, PathBuf};
 
 use bytes::{Buf, BufMut, Bytes};
 use config::split_host_port;
+use grpc::backup::Backup;
+use grpc::{Message, v1};
 use host::Disk;
 use ids::{ControllerId, DirectoryId, Uuid};
-use millrace_proto::backup::Backup;
-use millrace_proto::{Message, v1};
 
 const SEED_FILE: &str = "metadata.seed";
 /// Stored in the log directory, and so replaced together with the log that it describes.

@@ -7,19 +7,19 @@ use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use config::ControllerSettings;
+use grpc::backup::{Backup, PREAMBLE_BYTES, file_size_bytes};
+use grpc::v1;
+use grpc::v1::restore_server::{Restore, RestoreServer};
 use host::Disk;
 use ids::MetadataOffset;
 use metadata::image::Image;
-use millrace_proto::backup::{Backup, PREAMBLE_BYTES, file_size_bytes};
-use millrace_proto::v1;
-use millrace_proto::v1::restore_server::{Restore, RestoreServer};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::replaceable::check_replaceable;
 use super::seed::{Seed, read_restore_point};
-use crate::services::{DirectCaller, ServiceContext};
+use crate::apis::{DirectCaller, ServiceContext};
 
 /// Returns the server of [`Restore`].
 pub fn server(target: Arc<RestoreTarget>) -> RestoreServer<impl Restore> {

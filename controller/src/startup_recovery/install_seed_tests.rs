@@ -3,11 +3,11 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use grpc::backup::Backup;
+use grpc::v1;
 use ids::{MetadataOffset, Term, Uuid};
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
-use millrace_proto::backup::Backup;
-use millrace_proto::v1;
 
 use super::tests::{copy, initialized_dir, recovery, settings};
 use super::*;

@@ -16,7 +16,7 @@ use crate::image::{Broker, Image, Partition, Topic};
 use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorImage;
 use crate::record::ConfigResource;
-use crate::remote::{AttachedStore, RemoteLog};
+use crate::remote_log::{AttachedStore, RemoteLog};
 pub use crate::replay::ChangedKeys;
 use crate::restart::RestartImage;
 use crate::rollback::{RollbackImage, TermHistory};

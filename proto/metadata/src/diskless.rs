@@ -5,11 +5,11 @@ use ids::{MetadataOffset, PartitionId, StorageMode, TopicId};
 use crate::feature::RequiredLevel;
 use crate::image::{Image, Topic};
 use crate::record::{ConfigResource, Record};
-use crate::remote::COMMIT_CHANGES_MAX;
+use crate::remote_log::COMMIT_CHANGES_MAX;
 use crate::tiering::is_enabled;
 use crate::wal::{Handover, WalChange, WalImage};
 
-pub use crate::remote::DISKLESS_ENABLE;
+pub use crate::remote_log::DISKLESS_ENABLE;
 
 /// The topic key that keeps leaders in one rack.
 pub const LEADER_RACK: &str = "diskless.leader.rack";

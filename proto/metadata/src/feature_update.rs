@@ -16,7 +16,7 @@ use crate::min_isr;
 use crate::mirror::MirrorImage;
 use crate::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use crate::record::{ConfigResource, LevelRange, PartitionChanged, Record};
-use crate::remote::{REMOTE_STORAGE_ENABLE, RemoteImage, RemoteLog};
+use crate::remote_log::{REMOTE_STORAGE_ENABLE, RemoteImage, RemoteLog};
 use crate::schema_registry;
 use crate::snapshot::snapshot_records;
 use crate::tiering::{is_enabled, pointer_records};

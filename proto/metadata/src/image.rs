@@ -15,7 +15,7 @@ use crate::mirror::MirrorImage;
 pub use crate::partition::{LogEndPosition, LogReport, Partition};
 use crate::partition_index::PartitionLookup;
 use crate::record::{ConfigResource, Endpoint, LevelRange};
-use crate::remote::RemoteImage;
+use crate::remote_log::RemoteImage;
 use crate::restart::RestartImage;
 use crate::rollback::{Counters, Lineage, RollbackImage, TermHistory};
 use crate::security::SecurityImage;

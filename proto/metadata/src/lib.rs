@@ -32,7 +32,7 @@ pub mod readiness;
 pub mod reassignment_keys;
 pub mod record;
 pub mod recovery_quorum;
-pub mod remote;
+pub mod remote_log;
 pub mod replay;
 pub mod restart;
 pub mod rollback;

@@ -8,7 +8,7 @@ use crate::balancer::BalancerMove;
 use crate::loss::{Loss, LossScope};
 use crate::mirror::MirrorChange;
 use crate::partition::Partition;
-use crate::remote::{AttachedStore, COMMIT_CHANGES_MAX, RemoteLog};
+use crate::remote_log::{AttachedStore, COMMIT_CHANGES_MAX, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, ReportedLogs, Rollback, TermHistory};
 use crate::security::{Acl, DelegationToken, QuotaEntity, QuotaKey, Rate, ScramCredential, ScramMechanism};

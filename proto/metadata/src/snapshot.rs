@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use crate::diskless::wal_records;
 use crate::image::{Broker, Image, Topic};
 use crate::record::{BrokerRegistered, ConfigResource, PartitionCreated, Record, loss_records};
-use crate::remote::COMMIT_CHANGES_MAX;
+use crate::remote_log::COMMIT_CHANGES_MAX;
 use crate::replay::{ChangedKeys, ReplayError};
 use crate::security::SecurityImage;
 use crate::tiering::pointer_records;

@@ -7,7 +7,7 @@ use ids::{MetadataOffset, PartitionId, PartitionIndex, StorageMode, TopicId};
 use crate::image::{Image, Topic};
 pub use crate::internal_topics::INTERNAL_TOPICS;
 use crate::record::{ConfigResource, Record};
-use crate::remote::{COMMIT_CHANGES_MAX, DISKLESS_ENABLE, REMOTE_STORAGE_ENABLE, RemoteLog};
+use crate::remote_log::{COMMIT_CHANGES_MAX, DISKLESS_ENABLE, REMOTE_STORAGE_ENABLE, RemoteLog};
 
 /// Returns true if a topic's overrides set a boolean key to true.
 #[must_use]

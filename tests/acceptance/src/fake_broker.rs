@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use futures::SinkExt;
+use grpc::v1::session_client::SessionClient;
+use grpc::v1::{self, broker_says, controller_says};
 use ids::Uuid;
-use millrace_proto::v1::session_client::SessionClient;
-use millrace_proto::v1::{self, broker_says, controller_says};
 
 /// Twenty times as frequent as a real broker's, to see every pause.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);

@@ -1,4 +1,4 @@
-//! The schema registry in running brokers. Its rules are tested in `broker/registry`.
+//! The schema registry in running brokers. Its rules are tested in `broker/schema-registry`.
 
 mod commands;
 mod security;

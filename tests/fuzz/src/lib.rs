@@ -3,17 +3,17 @@
 //! A target fails if it panics, if what it decoded cannot be written and read back, or if its memory is out of proportion.
 #![deny(clippy::unwrap_used)]
 
-#[path = "../../../proto/wire/tests/protocol/counting_allocator.rs"]
+#[path = "../../../proto/kafka/wire/tests/protocol/counting_allocator.rs"]
 mod counting_allocator;
 mod input;
 #[allow(dead_code, reason = "shared with the tests of the wire protocol")]
-#[path = "../../../proto/wire/tests/protocol/rng.rs"]
+#[path = "../../../proto/kafka/wire/tests/protocol/rng.rs"]
 mod rng;
 #[allow(dead_code, reason = "shared with the tests of the wire protocol")]
-#[path = "../../../proto/wire/tests/protocol/samples.rs"]
+#[path = "../../../proto/kafka/wire/tests/protocol/samples.rs"]
 mod samples;
 #[allow(dead_code, reason = "shared with the generator of the wire protocol")]
-#[path = "../../../proto/wire/build/schema.rs"]
+#[path = "../../../proto/kafka/wire/build/schema.rs"]
 mod schema;
 mod target;
 mod targets;

@@ -6,14 +6,14 @@ use controller_core::command::{
     AlterPartition, AlterPartitionEntry, AssignDirectories, Command, IsrMember, PartitionOutcome, Reply,
 };
 use controller_core::refusal::Refusal;
+use grpc::Message;
+use grpc::v1::{self, RefusalKind};
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId,
 };
 use metadata::mirror::MirrorCommand;
 use metadata::record::LeaderRecovery;
-use metadata::remote::RemoteChange;
-use millrace_proto::Message;
-use millrace_proto::v1::{self, RefusalKind};
+use metadata::remote_log::RemoteChange;
 
 /// Decodes the request of a method. Returns `None` for the creation of topics, which a run leaves to its operator.
 #[must_use]

@@ -19,9 +19,9 @@ use coordinators::transaction::{self, ProducerIdAndEpoch, TransactionVersion, Tr
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, ProducerId, Term,
 };
+use local_log::AbortedTransaction;
 use metadata::batch::MetadataBatch;
 use metadata::rollback::{BrokerLineage, TermStart};
-use partition_log::AbortedTransaction;
 use wire::ErrorCode;
 
 use crate::store::StoreError;

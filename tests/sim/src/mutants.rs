@@ -9,10 +9,10 @@ pub fn select(name: &str) -> bool {
         controller_core::mutants::select(name),
         broker_core::mutants::select(name),
         coordinators::mutants::select(name),
-        broker_storage::mutants::select(name),
+        broker_partitions::mutants::select(name),
         broker_services::outages::mutants::select(name),
         broker_services::share::mutants::select(name),
-        partition_log::mutants::select(name),
+        local_log::mutants::select(name),
         remote_log::mutants::select(name),
         mirror::mutants::select(name),
     ]

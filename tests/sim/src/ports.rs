@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use broker_node::controller_client::CommandNetwork;
 use broker_node::peers::broker_client::{BrokerAddress, Network};
-use broker_services::tiering::ObjectStore;
+use broker_services::remote_log::ObjectStore;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt as _};
+use grpc::backup::Backup;
 use ids::ControllerId;
 use metadata::rollback::BrokerLineage;
-use millrace_proto::backup::Backup;
+use object_store_client::StoreErrorKind;
 use parking_lot::{Mutex, MutexGuard};
 use remote_log::{Outcome, StoreRequest};
-use store::StoreErrorKind;
 use tokio::sync::oneshot;
 use wire::{ApiKey, Encoded};
 
@@ -207,13 +207,13 @@ impl Ports {
         Some(controller_api::encode_reply(*result))
     }
 
-    async fn call_store(&self, request: &StoreRequest) -> Result<Outcome, store::StoreError> {
+    async fn call_store(&self, request: &StoreRequest) -> Result<Outcome, object_store_client::StoreError> {
         let response = self.call(|call| Output::Store(call, store_call(request)));
         let result = match response.await {
             Ok(NodeResponse::Store(result)) => *result,
             _ => Err(StoreError::Failed),
         };
-        result.map_err(|error| store::StoreError {
+        result.map_err(|error| object_store_client::StoreError {
             kind: match error {
                 StoreError::Throttled => StoreErrorKind::Throttled,
                 StoreError::Failed => StoreErrorKind::Unavailable,
@@ -264,7 +264,10 @@ impl CommandNetwork for Ports {
 }
 
 impl ObjectStore for Ports {
-    fn execute<'a>(&'a self, request: &'a StoreRequest) -> BoxFuture<'a, Result<Outcome, store::StoreError>> {
+    fn execute<'a>(
+        &'a self,
+        request: &'a StoreRequest,
+    ) -> BoxFuture<'a, Result<Outcome, object_store_client::StoreError>> {
         self.call_store(request).boxed()
     }
 }

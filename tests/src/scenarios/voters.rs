@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use millrace_proto::v1::StatusReply;
+use grpc::v1::StatusReply;
 
 use crate::cluster::{Cluster, NodeId, controller, ports};
 use crate::{http_probe, quorum, wait};

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, anyhow};
 use bytes::Bytes;
 use config::{NodeConfig, ObjectStoreSettings, StoreLocation};
-use store::Store;
+use object_store_client::Store;
 use tempfile::TempDir;
 use tokio::runtime::{Builder, Runtime};
 

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use grpc::backup::Backup;
 use ids::PartitionId;
-use metadata::remote::RemoteLog;
-use millrace_proto::backup::Backup;
+use metadata::remote_log::RemoteLog;
 use remote_log::format::{Manifest, Page};
 use remote_log::keys::{self, ObjectKind};
 

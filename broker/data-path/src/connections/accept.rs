@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_node::net::socket::Socket;
+use broker_node::sockets::socket::Socket;
 use host::FdHeadroom;
 use net::Listener;
 use observe::Acceptor;

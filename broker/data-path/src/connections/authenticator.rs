@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_node::metrics::{AuthCounters, AuthenticationMetrics, BrokerMetrics};
-use broker_node::net::reader::FrameReader;
-use broker_node::net::response::Response;
-use broker_node::net::socket::Socket;
-use broker_node::net::writer;
+use broker_node::sockets::reader::FrameReader;
+use broker_node::sockets::response::Response;
+use broker_node::sockets::socket::Socket;
+use broker_node::sockets::writer;
 use net::PendingHandshakes;
 use sasl::SaslServer;
 use server::sasl::{AuthFailure, AuthFailureReason};

@@ -14,15 +14,15 @@ use broker_core::pipeline::{
     Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestId, RequestKind, RequestOutcome,
 };
 use broker_node::metrics::{GaugeGuard, RequestTimings, SentResponse};
-use broker_node::net::memory_pool::{Reservation, SMALL_REQUEST_BYTES};
-use broker_node::net::reader::{FrameReader, ReadOutcome};
-use broker_node::net::response::{Response, ResponsePart};
-use broker_node::net::socket::Socket;
-use broker_node::net::writer;
 use broker_node::node::Node;
 use broker_node::node::clients::Registration;
 use broker_node::peers::broker_client;
 use broker_node::quotas::{self, ClientQuotas, QuotaMeter};
+use broker_node::sockets::memory_pool::{Reservation, SMALL_REQUEST_BYTES};
+use broker_node::sockets::reader::{FrameReader, ReadOutcome};
+use broker_node::sockets::response::{Response, ResponsePart};
+use broker_node::sockets::socket::Socket;
+use broker_node::sockets::writer;
 use bytes::Bytes;
 use futures::FutureExt;
 use ids::Moment;

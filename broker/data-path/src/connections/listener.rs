@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use audit::Event;
 use broker_node::metrics::BrokerMetrics;
-use broker_node::net::reader::FrameReader;
-use broker_node::net::socket::Socket;
+use broker_node::sockets::reader::FrameReader;
+use broker_node::sockets::socket::Socket;
 use net::{PendingHandshakes, TlsAcceptError};
 use tls::{Peer, Tls};
 use tokio::net::TcpStream;

@@ -6,9 +6,9 @@
 use std::io;
 use std::time::Duration;
 
-use broker_node::net::reader::{FrameReader, ReadOutcome};
-use broker_node::net::socket::Socket;
-use broker_node::net::writer;
+use broker_node::sockets::reader::{FrameReader, ReadOutcome};
+use broker_node::sockets::socket::Socket;
+use broker_node::sockets::writer;
 use tokio::net::TcpStream;
 use tracing::debug;
 use wire::{Reader, RequestHeader};

@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use broker_node::net::socket::Socket;
 use broker_node::peers::broker_client;
+use broker_node::sockets::socket::Socket;
 use bytes::Bytes;
 use wire::{Reader, RequestHeader};
 

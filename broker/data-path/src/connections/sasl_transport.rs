@@ -4,11 +4,11 @@ use std::io;
 use std::sync::Arc;
 
 use audit::Event;
-use broker_node::net::reader::{FrameReader, ReadOutcome};
-use broker_node::net::response::Response;
-use broker_node::net::socket::Socket;
-use broker_node::net::writer;
 use broker_node::quotas::QuotaMeter;
+use broker_node::sockets::reader::{FrameReader, ReadOutcome};
+use broker_node::sockets::response::Response;
+use broker_node::sockets::socket::Socket;
+use broker_node::sockets::writer;
 use bytes::Bytes;
 use sasl::SaslServer;
 use server::cluster::api_versions;

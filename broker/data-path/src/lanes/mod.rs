@@ -1,4 +1,4 @@
-//! The threads that drive the lanes of [`broker_storage`] and its syncs.
+//! The threads that drive the lanes of [`broker_partitions`] and its syncs.
 //!
 //! This module must not know what an event does to a partition.
 
@@ -14,9 +14,9 @@ use std::io;
 use std::sync::Arc;
 
 use broker_node::metrics::BrokerMetrics;
-use broker_storage::event::LaneHandle;
-use broker_storage::shared::LaneContext;
-use broker_storage::sync::DiskQueue;
+use broker_partitions::event::LaneHandle;
+use broker_partitions::shared::LaneContext;
+use broker_partitions::sync::DiskQueue;
 use parking_lot::Mutex;
 
 use self::stall_watchdog::StallWatchdog;

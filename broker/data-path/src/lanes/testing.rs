@@ -12,14 +12,14 @@ use broker_core::replica::{MinIsr, ReplicaAssignment, ServingState};
 use broker_core::replica_changes::ReplicaChange;
 use broker_core::replica_fetcher::{LocalLog, LogWriteOutcome};
 use broker_node::metrics::BrokerMetrics;
-use broker_storage::dirs::{CheckpointOffsets, DirIndex, LogDirs};
-use broker_storage::event::{Event, LaneHandle};
-use broker_storage::fetched_data::{FetchedData, FollowerOp};
-use broker_storage::outbox::Outbox;
-use broker_storage::partition_handle::PartitionRegistry;
-use broker_storage::settings::TopicConfigs;
-use broker_storage::shared::LaneContext;
-use broker_storage::sync::{DiskQueue, SyncQueues};
+use broker_partitions::dirs::{CheckpointOffsets, DirIndex, LogDirs};
+use broker_partitions::event::{Event, LaneHandle};
+use broker_partitions::fetched_data::{FetchedData, FollowerOp};
+use broker_partitions::outbox::Outbox;
+use broker_partitions::partition_handle::PartitionRegistry;
+use broker_partitions::settings::TopicConfigs;
+use broker_partitions::shared::LaneContext;
+use broker_partitions::sync::{DiskQueue, SyncQueues};
 use bytes::Bytes;
 use config::{NodeConfig, NodeId, Role};
 use host::{Disk, SeededEntropy, SimClock, SimDisk, WallMs};
@@ -27,10 +27,10 @@ use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, Offset, PartitionEpoch, PartitionId,
     PartitionIndex, TopicId, Uuid,
 };
+use local_log::{DirOwner, Log, LogConfig, LogHost, TopicPartition};
 use metadata::image::{Image, Partition, Topic};
 use metadata::record::{ConfigResource, LeaderRecovery};
 use parking_lot::Mutex;
-use partition_log::{DirOwner, Log, LogConfig, LogHost, TopicPartition};
 use tokio::sync::oneshot;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
@@ -76,7 +76,7 @@ pub(super) fn dirs_on(disk: &SimDisk) -> LogDirs {
         node_id: 1,
     };
     let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
-    let locked = broker_storage::dirs::lock(host_on(disk), &[PathBuf::from("/logs")]).unwrap();
+    let locked = broker_partitions::dirs::lock(host_on(disk), &[PathBuf::from("/logs")]).unwrap();
     LogDirs::open(locked, clock, &owner).unwrap()
 }
 

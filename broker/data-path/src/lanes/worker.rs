@@ -1,6 +1,6 @@
 //! A lane exclusively owns a subset of the partitions, and applies the events of each partition one at a time. Its worker
 //! thread takes events from a queue; while the queue is empty, senders run small events inline. Reads bypass the lane (see
-//! [`broker_storage::partition_handle`]).
+//! [`broker_partitions::partition_handle`]).
 //!
 //! A thread takes a partition out of the lane while it works on it, so a write that stalls blocks only that partition. If
 //! the worker stalls, the watchdog starts a temporary worker for the other partitions.
@@ -13,10 +13,10 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use broker_node::metrics::BrokerMetrics;
-use broker_storage::AppendCost;
-use broker_storage::event::{Event, InlineLane, LaneHandle};
-use broker_storage::lane::{Lane, TICK};
-use broker_storage::shared::LaneContext;
+use broker_partitions::AppendCost;
+use broker_partitions::event::{Event, InlineLane, LaneHandle};
+use broker_partitions::lane::{Lane, TICK};
+use broker_partitions::shared::LaneContext;
 use ids::{Moment, PartitionId};
 use parking_lot::{Mutex, MutexGuard};
 use tracing::warn;

@@ -20,18 +20,18 @@ use broker_core::replica_fetcher::{
 };
 use broker_node::node::Node;
 use broker_node::peers::broker_client::{BrokerAddress, BrokerClient};
+use broker_partitions::event::Event;
+use broker_partitions::fetched_data::{FetchedData, FollowerOp};
+use broker_partitions::fetcher_command::FetcherCommand;
+use broker_services::remote_log::RemoteStorage;
+use broker_services::remote_log::restart::restart_follower;
 use broker_services::replication::leader_offsets::{EARLIEST, EARLIEST_LOCAL, LATEST};
-use broker_services::tiering::RemoteStorage;
-use broker_services::tiering::restart::restart_follower;
-use broker_storage::event::Event;
-use broker_storage::fetched_data::{FetchedData, FollowerOp};
-use broker_storage::fetcher_command::FetcherCommand;
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, PartitionIndex};
-use partition_log::TopicPartition;
+use local_log::TopicPartition;
 use task::SmallFutureSet;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
@@ -368,8 +368,8 @@ impl FetcherTask {
     fn local_epoch_end(&self, partition: PartitionId, epoch: LeaderEpoch) -> Option<EpochEndOffset> {
         let handle = self.node.partitions.get(partition)?;
         match handle.log.end_offset_for_epoch(epoch) {
-            partition_log::EpochEnd::Undefined => None,
-            partition_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
+            local_log::EpochEnd::Undefined => None,
+            local_log::EpochEnd::At { epoch, end } => Some(EpochEndOffset { epoch, end }),
         }
     }
 

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_node::node::Node;
+use broker_partitions::fetcher_command::FetcherCommand;
+use broker_services::remote_log::RemoteStorage;
 use broker_services::services::Services;
-use broker_services::tiering::RemoteStorage;
-use broker_storage::fetcher_command::FetcherCommand;
 use ids::{BrokerId, PartitionId};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 

@@ -8,7 +8,7 @@ use broker_core::fetch_session::SessionId;
 use broker_core::replica_fetcher::{FetchPlan, PartitionError};
 use broker_node::node::Node;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, TopicId};
-use partition_log::TopicPartition;
+use local_log::TopicPartition;
 use wire::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchTopic, ForgottenTopic, ReplicaState,
 };

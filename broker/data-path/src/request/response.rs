@@ -7,9 +7,9 @@ use std::pin::Pin;
 use std::time::Duration;
 
 use broker_node::metrics::Requester;
-use broker_node::net::response::Response;
 use broker_node::quotas::QuotaMeter;
-use partition_log::FileSlice;
+use broker_node::sockets::response::Response;
+use local_log::FileSlice;
 use smallvec::{SmallVec, smallvec};
 use wire::{ApiVersion, Encoded, Message, RequestHeader, frame};
 

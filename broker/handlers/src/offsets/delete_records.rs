@@ -8,7 +8,7 @@ use std::time::Duration;
 use broker_data_path::request::context::RequestContext;
 use broker_data_path::request::partitions;
 use broker_node::errors;
-use broker_storage::event::{DelayedDeleteRecords, Event};
+use broker_partitions::event::{DelayedDeleteRecords, Event};
 use ids::{Moment, PartitionId, PartitionIndex};
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse, topic_names};

@@ -9,11 +9,11 @@ use broker_core::replica::ServingState;
 use broker_data_path::request::context::RequestContext;
 use broker_data_path::request::partitions;
 use broker_node::errors;
-use broker_storage::partition_handle::{PartitionHandle, ReplicaSnapshot};
+use broker_partitions::partition_handle::{PartitionHandle, ReplicaSnapshot};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
+use local_log::TimestampedOffset;
 use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
-use partition_log::TimestampedOffset;
 use server::{Authorize as _, ErrorResponse};
 use wire::ErrorCode;
 use wire::messages::list_offsets::{

@@ -6,7 +6,7 @@ use std::time::Duration;
 use broker_data_path::request::context::RequestContext;
 use futures::future::join_all;
 use ids::{PartitionId, PartitionIndex};
-use partition_log::TimestampedOffset;
+use local_log::TimestampedOffset;
 use wire::ErrorCode;
 use wire::messages::list_offsets::{ListOffsetsPartitionResponse, ListOffsetsRequest, ListOffsetsResponse};
 

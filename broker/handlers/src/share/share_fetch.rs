@@ -13,7 +13,7 @@ use bytes::Bytes;
 use coordinator_records::partition_ids;
 use coordinators::share::{AcquireBudget, AcquireMode, SessionEpoch, SessionKey, SessionRefusal};
 use ids::{PartitionId, PartitionIndex, TopicId};
-use partition_log::FileSlice;
+use local_log::FileSlice;
 use server::ErrorResponse;
 use wire::messages::share_fetch::{
     AcquiredRecords, FetchPartition, LeaderIdAndEpoch, NodeEndpoint, PartitionData, ShareFetchRequest,

@@ -3,8 +3,8 @@
 use broker_data_path::request::context::RequestContext;
 use broker_services::auto_create;
 use coordinators::group::{InternalTopic, StreamsStatus, TopologyProblem};
+use grpc::v1;
 use metadata::security::{Operation, ResourceType};
-use millrace_proto::v1;
 use server::{AdminContext as _, Authorize as _};
 
 /// Starts to create the topics that a status reports as missing.

@@ -3,11 +3,11 @@
 use broker_data_path::request::context::RequestContext;
 use broker_data_path::request::partitions;
 use broker_node::errors;
-use broker_storage::event::Event;
+use broker_partitions::event::Event;
 use ids::{PartitionId, PartitionIndex};
+use local_log::ActiveProducer;
 use metadata::image::Topic;
 use metadata::security::Operation;
-use partition_log::ActiveProducer;
 use server::{ErrorResponse, topic_names};
 use tokio::sync::oneshot;
 use wire::ErrorCode;

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use ids::{Moment, Offset};
-use partition_log::LogBounds;
+use local_log::LogBounds;
 use wire::batch::BatchHeader;
 
 /// The time for which the source's `delete.retention.ms` is not requested again.

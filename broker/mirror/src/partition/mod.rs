@@ -20,8 +20,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, Offset, TopicId};
+use local_log::LogBounds;
 use metadata::mirror::StopCause;
-use partition_log::LogBounds;
 
 use self::gaps::{GapWatch, Risk};
 use self::phase::{PendingWrite, Phase, Position};

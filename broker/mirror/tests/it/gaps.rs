@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset};
+use local_log::LogBounds;
 use metadata::mirror::StopCause;
 use mirror::{Fetched, LocalEnd, MirrorPartition, SourceLeader, SourceOffsets, SourcePartition, Step};
-use partition_log::LogBounds;
 use wire::batch::{Batch, BatchBuilder};
 use wire::codec::Codec;
 

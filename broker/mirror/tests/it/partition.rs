@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset};
+use local_log::LogBounds;
 use metadata::mirror::StopCause;
 use mirror::{
     Fetched, LocalEnd, MirrorPartition, Problem, SourceLeader, SourceOffsets, SourcePartition, Step, StepId,
 };
-use partition_log::LogBounds;
 use wire::batch::{Batch, BatchBuilder, Batches};
 use wire::codec::Codec;
 

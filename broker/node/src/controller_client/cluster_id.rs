@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use grpc::cluster_identity::{ClusterIdentity, ClusterTally};
+use grpc::v1::StatusReply;
 use host::Clock;
-use millrace_proto::cluster_identity::{ClusterIdentity, ClusterTally};
-use millrace_proto::v1::StatusReply;
 use tracing::{debug, info};
 
 use super::ControllerClient;

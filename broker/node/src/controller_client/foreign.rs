@@ -5,8 +5,8 @@
 
 use std::time::Duration;
 
-use millrace_proto::cluster_identity::{ClusterIdentity, is_foreign_rejection};
-use millrace_proto::v1;
+use grpc::cluster_identity::{ClusterIdentity, is_foreign_rejection};
+use grpc::v1;
 use tonic::Status;
 use tracing::warn;
 

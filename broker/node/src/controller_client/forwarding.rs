@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::BoxFuture;
-use millrace_proto::Message as _;
-use millrace_proto::encoded_call::call_admin;
-use millrace_proto::v1::{Refusal, RefusalKind};
+use grpc::Message as _;
+use grpc::encoded_call::call_admin;
+use grpc::v1::{Refusal, RefusalKind};
 use server::forwarding::{ControllerRequest, ControllerTimeout, ForwardError};
 use tonic::Status;
 use tonic::client::Grpc;

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use grpc::v1;
 use host::{Disk, replace_file};
 use metadata::image::Image;
 use metadata::rollback::{BrokerLineage, Lineage};
-use millrace_proto::v1;
 use parking_lot::Mutex;
 use tracing::debug;
 

@@ -5,9 +5,9 @@
 
 use std::path::Path;
 
+use grpc::v1;
 use host::Disk;
 use ids::properties::{parse_properties, render_property};
-use millrace_proto::v1;
 
 /// The name of the file that an operator may delete.
 pub const LINEAGE_FILE: &str = "metadata.lineage";

@@ -20,11 +20,11 @@ use std::time::Duration;
 
 use config::{ControllerAddress, format_host_port};
 use futures::future::BoxFuture;
+use grpc::cluster_identity::ClusterIdentity;
+use grpc::v1;
+use grpc::v1::metadata_client::MetadataClient;
 use host::Disk;
 use ids::{ControllerId, Moment};
-use millrace_proto::cluster_identity::ClusterIdentity;
-use millrace_proto::v1;
-use millrace_proto::v1::metadata_client::MetadataClient;
 use net::{ChannelTimeouts, NodeSecurity};
 use parking_lot::Mutex;
 use server::forwarding::MESSAGE_BYTES_MAX;

@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::{RelayedStatus, StatusRequest};
+use grpc::v1::metadata_client::MetadataClient;
+use grpc::v1::{RelayedStatus, StatusRequest};
 
 use super::{ControllerClient, describe_status};
 

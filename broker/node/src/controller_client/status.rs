@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use millrace_proto::v1::StatusReply;
+use grpc::v1::StatusReply;
 use server::forwarding::ControllerTimeout;
 use tracing::debug;
 

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use coordinators::coordinator::{Record, WriteEntry};
 use coordinators::shard::{BatchLimit, WriteId};
-use partition_log::TxnAppend;
+use local_log::TxnAppend;
 use wire::EncodeError;
 use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;

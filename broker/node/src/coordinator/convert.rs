@@ -1,7 +1,7 @@
 //! Converts the transaction coordinator's types to those of the log.
 
 use coordinators::transaction::{TransactionVersion, TxnMarker, TxnResult, VerificationToken};
-use partition_log::{EpochPolicy, TxnAppend};
+use local_log::{EpochPolicy, TxnAppend};
 use wire::batch::Batch;
 
 /// Returns the producer epoch policy of a transaction version.
@@ -14,7 +14,7 @@ pub fn epoch_policy(version: TransactionVersion) -> EpochPolicy {
 
 /// Converts a verification token to the log's transactional append.
 pub fn verified_records(guard: VerificationToken) -> TxnAppend {
-    TxnAppend::Records(partition_log::VerificationGuard(guard.0))
+    TxnAppend::Records(local_log::VerificationGuard(guard.0))
 }
 
 /// Builds the batch for a transaction marker, with `wall_ms` (Unix time) as its timestamp.

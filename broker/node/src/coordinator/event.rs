@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use config::SkipOffsets;
 use coordinators::coordinator::{CoordinatorType, CoordinatorUnavailable, Reply, Request, Shard};
 use coordinators::group::{ComputedAssignment, ShareStateJob, ShareStateResult};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender};
 use std::time::Duration;
 
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use config::NodeConfig;
 use coordinators::coordinator::{
     self, CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, Settings,

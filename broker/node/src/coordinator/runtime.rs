@@ -8,9 +8,9 @@ use std::sync::Arc;
 
 use broker_core::outage::Activity;
 use broker_core::produce::Acks;
-use broker_storage::delayed_produce::DelayedProduce;
-use broker_storage::event::{AppendOptions, Event as StorageEvent};
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::delayed_produce::DelayedProduce;
+use broker_partitions::event::{AppendOptions, Event as StorageEvent};
+use broker_partitions::partition_handle::PartitionHandle;
 use coordinators::coordinator::{
     CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, WriteEntry,
 };
@@ -19,7 +19,7 @@ use coordinators::shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOu
 use coordinators::share::PruneStep;
 use coordinators::transaction::{TxnNotice, TxnResult};
 use ids::{Offset, TopicId};
-use partition_log::AppendOrigin;
+use local_log::AppendOrigin;
 use tokio::sync::oneshot;
 use tracing::{info, warn};
 

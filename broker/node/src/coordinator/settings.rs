@@ -10,8 +10,8 @@ use coordinators::group::{
     Assignor, ConsumerSettings, GroupConfig, ShareSettings, StreamsConfig, StreamsSettings,
 };
 use coordinators::{group, share, transaction};
+use grpc::v1;
 use ids::BrokerId;
-use millrace_proto::v1;
 use tracing::warn;
 use wire::codec::Codec;
 

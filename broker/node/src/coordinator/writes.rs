@@ -6,12 +6,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_storage::delayed_produce::{AppendState, DelayedProduce};
-use broker_storage::metrics::StorageMetrics;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
+use broker_partitions::metrics::StorageMetrics;
+use broker_partitions::partition_handle::PartitionHandle;
 use coordinators::coordinator;
 use coordinators::shard::{WriteError, WriteId, WriteOutcome};
-use partition_log::{AppendError, AppendInfo, AppendRefusal};
+use local_log::{AppendError, AppendInfo, AppendRefusal};
 
 use super::event::{CoordinatorHandle, CoordinatorReport};
 use super::load;

@@ -4,9 +4,9 @@ use broker_core::fetch::FetchRefusal;
 use broker_core::fetch_session::SessionRefusal;
 use broker_core::produce::{ProduceRefusal, WaitOutcome};
 use broker_core::replica::DeleteRecordsRefusal;
-use broker_storage::event::DeletionFailure;
-use broker_storage::partition_handle::PartitionUnavailable;
-use partition_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
+use broker_partitions::event::DeletionFailure;
+use broker_partitions::partition_handle::PartitionUnavailable;
+use local_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 use wire::ErrorCode;
 
 /// Returns the code for a partition that this broker does not serve. The client then looks up the leader again, or

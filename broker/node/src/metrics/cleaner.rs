@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use host::Clock;
 use ids::Moment;
+use local_log::CleanerStats;
 use observe::{Collected, Counter, Metrics};
 use parking_lot::Mutex;
-use partition_log::CleanerStats;
 
 /// The log cleaner's counters and gauges.
 pub struct CleanerMetrics {

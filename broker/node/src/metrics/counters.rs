@@ -5,7 +5,7 @@
 use std::sync::{Arc, OnceLock};
 
 use audit::AuditLog;
-use broker_storage::metrics::StorageMetrics;
+use broker_partitions::metrics::StorageMetrics;
 use host::Clock;
 use observe::{Counter, DenialLog, Metrics, RejectedConnections};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use config::SkipOffsets;
+use grpc::v1;
 use ids::{Offset, PartitionId};
-use millrace_proto::v1;
 use parking_lot::Mutex;
 
 /// A log that a newer release wrote may have any number of them, and a few examples show that.

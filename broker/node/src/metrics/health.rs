@@ -4,12 +4,12 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerState, Fencing};
-use broker_storage::recovery::RecoveryProgress;
+use broker_partitions::recovery::RecoveryProgress;
+use grpc::v1;
 use host::Clock;
 use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use metadata::readiness::Shortfall;
-use millrace_proto::v1;
 use net::SecurityHealth;
 use observe::{HealthSource, Metrics, NotReady};
 use parking_lot::Mutex;

@@ -11,8 +11,8 @@ use metadata::image::Image;
 use metadata::record::ConfigResource;
 
 use super::Node;
-use crate::net::connection_limits::ConnectionLimits;
 use crate::quotas::ConnectionRateLimits;
+use crate::sockets::connection_limits::ConnectionLimits;
 
 const MAX: &str = "max.connections";
 const RATE: &str = "max.connection.creation.rate";

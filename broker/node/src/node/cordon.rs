@@ -1,6 +1,6 @@
 //! Cordoned log directories, which receive no new replicas (R3.83).
 
-use broker_storage::dirs::DirIndex;
+use broker_partitions::dirs::DirIndex;
 use config::cordoned_indexes;
 use ids::DirectoryId;
 use metadata::feature::RequiredLevel;

@@ -10,7 +10,7 @@ use broker_core::fetch_session::{
     ChangedPartitions, FetchContext, FetchSessionCache, PartitionKey, PartitionReadResult, ResponseInclusion,
     SessionFetchRequest, SessionId, SessionRefusal, TopicKey,
 };
-use broker_storage::delayed_fetch::FetchWatcher;
+use broker_partitions::delayed_fetch::FetchWatcher;
 use ids::{MetadataOffset, Moment};
 use metadata::image::Image;
 use parking_lot::Mutex;

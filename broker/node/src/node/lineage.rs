@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use millrace_proto::v1;
+use grpc::v1;
 
 use super::Node;
 use crate::controller_client::LineageFile;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::producer_ids::{Effect, NoProducerIdAvailable, ProducerIdManager, ProducerIdsBlock};
+use grpc::v1;
 use host::Clock;
 use ids::{BrokerEpoch, BrokerId, Moment, ProducerId};
 use metadata::image::Image;
-use millrace_proto::v1;
 use parking_lot::Mutex;
 use tracing::warn;
 

@@ -19,10 +19,10 @@ use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiVersion, CorrelationId, Encoded, Request, frame};
 
 use super::identity::verify_broker;
-use crate::net::reader::{FrameReader, ReadOutcome};
-use crate::net::response::Response;
-use crate::net::socket::Socket;
-use crate::net::writer;
+use crate::sockets::reader::{FrameReader, ReadOutcome};
+use crate::sockets::response::Response;
+use crate::sockets::socket::Socket;
+use crate::sockets::writer;
 
 /// The client ID that brokers use with each other.
 pub const CLIENT_ID: &str = "millrace-replica";

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use millrace_proto::Message as _;
-use millrace_proto::otlp::{DELTA, DataPoint, KeyValue, MetricsData, Points};
+use grpc::Message as _;
+use grpc::otlp::{DELTA, DataPoint, KeyValue, MetricsData, Points};
 
 /// The prefix of every exported name. It keeps clients from imitating the broker's own metrics.
 const NAME_PREFIX: &str = "kafka_client_";

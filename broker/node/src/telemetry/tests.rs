@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use grpc::Message as _;
+use grpc::otlp::*;
 use ids::{Moment, Uuid};
 use metadata::image::Image;
 use metadata::record::{ConfigResource, Record};
-use millrace_proto::Message as _;
-use millrace_proto::otlp::*;
 use proptest::prelude::*;
 
 use super::*;

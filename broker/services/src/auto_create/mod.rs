@@ -12,7 +12,7 @@ use broker_node::coordinator;
 use broker_node::node::Node;
 use coordinators::coordinator::CoordinatorType;
 use futures::future::{self, BoxFuture};
-use millrace_proto::v1;
+use grpc::v1;
 use tracing::{debug, warn};
 
 /// The timeout for an auto-creation, which no client waits for.

@@ -6,7 +6,7 @@
 //!  pass ─────── one compaction pass: the log's lane starts it and installs its result
 //!  throttler ── limits the number of threads and their I/O rate
 //! ```
-//! This module must not decide which records are kept. [`partition_log::CleaningPass`] decides that. This module also
+//! This module must not decide which records are kept. [`local_log::CleaningPass`] decides that. This module also
 //! must not block a lane.
 
 mod pass;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_node::node::Node;
-use broker_storage::event::LaneHandle;
+use broker_partitions::event::LaneHandle;
 use config::CleanerSettings;
 use metadata::image::Image;
 use metadata::record::ConfigResource;

@@ -6,11 +6,11 @@ use std::thread::{Scope, ScopedJoinHandle};
 use std::time::Duration;
 
 use broker_node::node::Node;
-use broker_storage::cleaning::CleaningStep;
-use broker_storage::event::Event;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::cleaning::CleaningStep;
+use broker_partitions::event::Event;
+use broker_partitions::partition_handle::PartitionHandle;
 use config::CleanerSettings;
-use partition_log::{
+use local_log::{
     CancelToken, CleanableRange, CleanerLimits, CleanerStats, CleaningError, CleaningPass, CleaningProgress,
     LogFault, OffsetMapSize, ReplacedFiles, SegmentReplacement,
 };
@@ -97,7 +97,7 @@ pub(super) fn clean(
 fn run_pass(
     handle: &PartitionHandle,
     cleaning: &mut CleaningPass,
-    pacer: partition_log::ThrottleFn<'_>,
+    pacer: local_log::ThrottleFn<'_>,
 ) -> Result<CleanerStats, CleaningError> {
     std::thread::scope(|scope| {
         let mut removing = None;

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_node::node::Node;
-use broker_storage::cleaning::UncleanableLog;
-use broker_storage::event::{Event, LaneHandle};
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::cleaning::UncleanableLog;
+use broker_partitions::event::{Event, LaneHandle};
+use broker_partitions::partition_handle::PartitionHandle;
 use ids::{Moment, PartitionId};
-use partition_log::{CleaningError, LogFault, TopicPartition};
+use local_log::{CleaningError, LogFault, TopicPartition};
 use tokio::sync::oneshot;
 use tracing::{error, info};
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 use config::CleanerSettings;
 use host::Clock;
 use ids::Moment;
+use local_log::CancelToken;
 use parking_lot::{Condvar, Mutex};
-use partition_log::CancelToken;
 
 /// The interval at which a throttled thread checks for cancellation. Also the maximum idle time that counts as credit.
 const THROTTLE_CHECK_INTERVAL: Duration = Duration::from_millis(100);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use millrace_proto::v1::MirrorReport;
+use grpc::v1::MirrorReport;
 use observe::{Collected, Metrics};
 
 use crate::mirror::report::{self, Detail};

@@ -16,7 +16,7 @@ use std::time::Duration;
 use broker_core::replica::ServingState;
 use broker_node::metrics::idle::IdleRatio;
 use broker_node::node::Node;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};

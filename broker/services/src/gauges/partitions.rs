@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use broker_core::replica::{ReplicaAssignment, ServingState};
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use observe::Collected;
 
 /// The maximum number of partitions with labeled series.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use observe::Metrics;
 
-use crate::schemas::problems;
+use crate::schema_registry::problems;
 use crate::services::Services;
 
 /// Registers the metrics for the lifetime of the node.

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use broker_node::node::Node;
-use broker_storage::metrics::LABELED_TOPICS_MAX;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::metrics::LABELED_TOPICS_MAX;
+use broker_partitions::partition_handle::PartitionHandle;
 use metadata::image::Image;
 use observe::{Collected, Metrics};
 use remote_log::RequestKind;
 
+use crate::remote_log::RemoteStorage;
+use crate::remote_log::problems::{partition_problem, store_problem};
 use crate::services::Services;
-use crate::tiering::RemoteStorage;
-use crate::tiering::problems::{partition_problem, store_problem};
 
 /// Kafka's gauges of the partitions that a broker leads, in the order of [`leader_values`].
 const GAUGES: [(&str, &str); 6] = [

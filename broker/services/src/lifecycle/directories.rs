@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_storage::dirs::LogDirs;
-use broker_storage::event::{Event, LaneHandle};
+use broker_partitions::dirs::LogDirs;
+use broker_partitions::event::{Event, LaneHandle};
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::error;
 
@@ -83,9 +83,9 @@ mod tests {
 
     use std::path::PathBuf;
 
-    use broker_storage::dirs::DirIndex;
+    use broker_partitions::dirs::DirIndex;
     use host::{SeededEntropy, SimClock, SimDisk, WallMs};
-    use partition_log::{DirOwner, LogFault, LogHost};
+    use local_log::{DirOwner, LogFault, LogHost};
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
@@ -103,7 +103,7 @@ mod tests {
         };
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
         let paths = [PathBuf::from("/a"), PathBuf::from("/b")];
-        let locked = broker_storage::dirs::lock(host, &paths).unwrap();
+        let locked = broker_partitions::dirs::lock(host, &paths).unwrap();
         let dirs = Arc::new(LogDirs::open(locked, Arc::clone(&clock) as _, &owner).unwrap());
         let (lifecycle_tx, mut lifecycle_rx) = unbounded_channel();
         let watching = tokio::spawn(watch_space(Arc::clone(&dirs), lifecycle_tx));

@@ -13,13 +13,13 @@ use broker_core::lifecycle::{
 use broker_core::log_reports;
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;
+use grpc::v1::session_client::SessionClient;
+use grpc::v1::{self, RefusalKind, broker_says::Says, controller_says};
 use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::rollback::StoredLogs;
 use metadata::witness_report::WitnessReport;
-use millrace_proto::v1::session_client::SessionClient;
-use millrace_proto::v1::{self, RefusalKind, broker_says::Says, controller_says};
 use server::forwarding::MESSAGE_BYTES_MAX;
 use tokio::sync::mpsc::{Sender, UnboundedReceiver, UnboundedSender, channel, unbounded_channel};
 use tokio::sync::watch;
@@ -358,7 +358,7 @@ impl LifecycleManager {
             cluster_id: self.node.known_cluster_id(),
             incarnation: self.incarnation.to_string(),
             endpoints: self.node.endpoints.iter().map(endpoint).collect(),
-            features: millrace_proto::convert::supported_features(),
+            features: grpc::convert::supported_features(),
             rack: self.node.settings.rack.clone(),
             min_insync_replicas: Some(self.node.config.min_isr()),
             has_object_store: self.node.settings.object_store.is_some(),

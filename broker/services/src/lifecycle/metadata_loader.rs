@@ -10,14 +10,14 @@ use broker_core::metadata_loader::{
 };
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;
-use broker_storage::event::LaneHandle;
+use broker_partitions::event::LaneHandle;
+use grpc::v1;
+use grpc::v1::metadata_client::MetadataClient;
 use ids::{ControllerId, MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
-use millrace_proto::v1;
-use millrace_proto::v1::metadata_client::MetadataClient;
 use server::forwarding::MESSAGE_BYTES_MAX;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinHandle;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use broker_core::{replica_changes, rollback};
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;
-use broker_storage::event::{Event, LaneHandle};
-use broker_storage::shared::configured_min_isr;
+use broker_partitions::event::{Event, LaneHandle};
+use broker_partitions::shared::configured_min_isr;
 use config::OverriddenKeys;
 use metadata::image::Image;
 

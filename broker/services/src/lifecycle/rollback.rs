@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use broker_core::rollback::inventory_records;
 use broker_node::node::Node;
+use grpc::v1;
+use grpc::v1::rollback_client::RollbackClient;
+use local_log::{LogFault, TopicPartition};
 use metadata::rollback::StoredLog;
-use millrace_proto::v1;
-use millrace_proto::v1::rollback_client::RollbackClient;
-use partition_log::{LogFault, TopicPartition};
 use tracing::{debug, warn};
 
 /// The interval of offers while the broker has no session.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use broker_node::controller_client::forwarding;
 use broker_node::node::Node;
-use millrace_proto::v1;
+use grpc::v1;
 use tracing::debug;
 
 const REPLICAS_PER_REQUEST: usize = 2_000;

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_node::node::Node;
-use broker_storage::dirs::DirIndex;
-use broker_storage::event::Event;
-use broker_storage::moves::{FinishMove, LogMove};
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::dirs::DirIndex;
+use broker_partitions::event::Event;
+use broker_partitions::moves::{FinishMove, LogMove};
+use broker_partitions::partition_handle::PartitionHandle;
 use config::broker_value;
 use ids::PartitionId;
+use local_log::{CopyProgress, FutureLog, LogFault};
 use metadata::record::ConfigResource;
-use partition_log::{CopyProgress, FutureLog, LogFault};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 

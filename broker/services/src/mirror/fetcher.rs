@@ -11,20 +11,20 @@ use broker_core::offsets::LogStart;
 use broker_core::replica_fetcher::PartitionFetch;
 use broker_node::coordinator::wait_for_high_watermark;
 use broker_node::node::Node;
-use broker_storage::event::{Event, MirrorWrite};
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::event::{Event, MirrorWrite};
+use broker_partitions::partition_handle::PartitionHandle;
 use futures::future::join_all;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
+use local_log::{FirstBatch, ListLimits};
 use mirror::{LocalEnd, Problem, Step, StepId, Write};
-use partition_log::{FirstBatch, ListLimits};
 use tokio::sync::oneshot;
 
 use super::fetch_session::FetchSession;
 use super::queries;
 use super::state::{LedPartition, RunningMirror};
+use crate::remote_log::RemoteStorage;
+use crate::remote_log::reads::TieredLog;
 use crate::replication::leader_offsets::{EARLIEST, LATEST};
-use crate::tiering::RemoteStorage;
-use crate::tiering::reads::TieredLog;
 
 /// All partitions are visited at this interval. In between, a request costs only as much as it returns.
 const SCAN_INTERVAL: Duration = Duration::from_millis(100);

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use broker_node::node::Node;
+use grpc::v1::{MirrorPartitionReport, MirrorReport, MirrorTopicReport};
 use ids::PartitionId;
 use metadata::image::Image;
 use metadata::mirror::Mirror;
-use millrace_proto::v1::{MirrorPartitionReport, MirrorReport, MirrorTopicReport};
 
 use super::state::RunningMirror;
 use super::state::RunningMirrors;

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use broker_node::peers::Connector;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use ids::{LeaderEpoch, PartitionId, TopicId};
 use metadata::mirror::Mirror;
 use mirror::{MirrorPartition, Throttle};
 use parking_lot::Mutex;
 
 use super::source::Source;
-use crate::tiering::RemoteStorage;
+use crate::remote_log::RemoteStorage;
 
 /// The mirrors that run on this broker, by name.
 pub type RunningMirrors = Mutex<BTreeMap<String, Arc<RunningMirror>>>;

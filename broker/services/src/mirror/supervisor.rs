@@ -11,7 +11,7 @@ use tracing::info;
 
 use super::state::{RunningMirror, RunningMirrors};
 use super::{router, sync};
-use crate::tiering::RemoteStorage;
+use crate::remote_log::RemoteStorage;
 
 /// Runs until it is cancelled.
 pub async fn run(node: Arc<Node>, remote: Option<Arc<RemoteStorage>>, mirrors: Arc<RunningMirrors>) {

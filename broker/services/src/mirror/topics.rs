@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use broker_node::controller_client::forwarding;
 use broker_node::node::Node;
+use grpc::v1;
 use metadata::image::Image;
 use metadata::mirror::{MirrorAction, MirrorCommand};
-use millrace_proto::v1;
 use mirror::changes::{self, DescribedTopic, SourceAcls};
 
 use super::queries;

@@ -14,7 +14,7 @@ use metadata::readiness::Shortfall;
 use tracing::{info, warn};
 
 use super::report;
-use crate::tiering::RemoteStorage;
+use crate::remote_log::RemoteStorage;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

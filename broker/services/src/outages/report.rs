@@ -6,12 +6,12 @@ use std::collections::BTreeSet;
 use broker_core::outage::{Activity, Failure, Outage};
 use broker_node::node::Node;
 use coordinators::coordinator::CoordinatorType;
+use grpc::v1;
 use metadata::image::Image;
-use millrace_proto::v1;
 
 use super::mutants::{self, Mutant};
-use crate::tiering::RemoteStorage;
-use crate::tiering::problems::partition_problem;
+use crate::remote_log::RemoteStorage;
+use crate::remote_log::problems::partition_problem;
 
 const PARTITION: &str = "partition";
 const COORDINATOR: &str = "coordinator";

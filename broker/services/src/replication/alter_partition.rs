@@ -11,9 +11,9 @@ use broker_core::alter_partition::AlterPartitionManager;
 use broker_core::replica::{AlterPartitionResult, IsrProposal, IsrRefusal, LeaderAndIsr};
 use broker_node::controller_client::forwarding;
 use broker_node::node::Node;
-use broker_storage::event::Event;
+use broker_partitions::event::Event;
+use grpc::v1::{self, RefusalKind};
 use ids::{BrokerId, LeaderEpoch, PartitionEpoch, PartitionId, PartitionIndex, TopicId, Uuid};
-use millrace_proto::v1::{self, RefusalKind};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{debug, warn};
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use broker_core::lifecycle::CleanShutdownMarker;
 use broker_node::node::Node;
-use broker_storage::dirs::LogLoading;
-use broker_storage::event::{Event, LaneHandle};
+use broker_partitions::dirs::LogLoading;
+use broker_partitions::event::{Event, LaneHandle};
 use ids::IncarnationId;
-use partition_log::LogFault;
+use local_log::LogFault;
 use task::TaskGuard;
 use tokio::sync::oneshot;
 

@@ -10,7 +10,7 @@ use broker_node::coordinator::event::{
 };
 use broker_node::metrics::damaged_records::DamagedRecords;
 use broker_node::node::Node;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use config::SkipOffsets;
 use coordinators::coordinator::{self, CoordinatorChange, CoordinatorContexts};
 use coordinators::group::ShareStateJob;
@@ -19,9 +19,9 @@ use ids::{LeaderEpoch, PartitionId, ProducerId, TopicId};
 use metadata::delta::Delta;
 use metadata::image::Image;
 
+use crate::remote_log::scan;
 use crate::share::registry::ShareRegistry;
 use crate::share::state_client;
-use crate::tiering::scan;
 use crate::transactions::markers;
 
 /// Implements [`CoordinatorServices`] on the node.

@@ -5,9 +5,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_storage::dirs::{CheckpointOffsets, LogDirs};
-use broker_storage::event::{Event, LaneHandle};
-use broker_storage::outbox::PendingDeletion;
+use broker_partitions::dirs::{CheckpointOffsets, LogDirs};
+use broker_partitions::event::{Event, LaneHandle};
+use broker_partitions::outbox::PendingDeletion;
 use ids::Moment;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
@@ -75,7 +75,7 @@ async fn collect_offsets(
 
 async fn write_checkpoint(
     dirs: &Arc<LogDirs>,
-    write: impl FnOnce(&LogDirs) -> Result<(), partition_log::LogFault> + Send + 'static,
+    write: impl FnOnce(&LogDirs) -> Result<(), local_log::LogFault> + Send + 'static,
 ) {
     let dirs = Arc::clone(dirs);
     // Disk errors are reported where they occur.
@@ -187,9 +187,9 @@ mod tests {
 
     use std::path::{Path, PathBuf};
 
-    use broker_storage::dirs::DirIndex;
+    use broker_partitions::dirs::DirIndex;
     use host::{Disk, OpenMode, SimClock, SimDisk, WallMs};
-    use partition_log::{DirOwner, LogFault, LogHost};
+    use local_log::{DirOwner, LogFault, LogHost};
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
@@ -206,7 +206,7 @@ mod tests {
             node_id: 1,
         };
         let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
-        let locked = broker_storage::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
+        let locked = broker_partitions::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
         Arc::new(LogDirs::open(locked, clock, &owner).unwrap())
     }
 

@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use ::coordinators::share::ShareConfig;
 use broker_node::node::Node;
-use broker_storage::event::LaneHandle;
-use broker_storage::fetcher_command::FetcherCommand;
-use broker_storage::outbox::{OutboxReceivers, PendingDeletion};
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::event::LaneHandle;
+use broker_partitions::fetcher_command::FetcherCommand;
+use broker_partitions::outbox::{OutboxReceivers, PendingDeletion};
+use broker_partitions::partition_handle::PartitionHandle;
 use task::TaskGuard;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
@@ -25,12 +25,12 @@ use crate::log_mover;
 use crate::mirror;
 use crate::mirror::state::RunningMirrors;
 use crate::outages;
+use crate::remote_log;
+use crate::remote_log::RemoteStorage;
+use crate::remote_log::reads::TieredLog;
 use crate::replication::{alter_partition, witness};
-use crate::schemas::SchemaRegistry;
+use crate::schema_registry::SchemaRegistry;
 use crate::share::registry::ShareRegistry;
-use crate::tiering;
-use crate::tiering::RemoteStorage;
-use crate::tiering::reads::TieredLog;
 
 /// Everything that a request can use.
 pub struct Services {
@@ -98,7 +98,9 @@ impl Services {
             Arc::clone(node),
         )));
         if let Some(remote) = &self.remote {
-            tasks.push(task::spawn_guarded(tiering::supervisor::run(Arc::clone(remote))));
+            tasks.push(task::spawn_guarded(remote_log::supervisor::run(Arc::clone(
+                remote,
+            ))));
         }
         tasks
     }

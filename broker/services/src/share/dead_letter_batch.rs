@@ -4,7 +4,7 @@ use broker_node::peers::produce::ProduceBatch;
 use coordinators::group::GroupId;
 use coordinators::share::{DeadLetterCause, DeadLetters};
 use ids::Offset;
-use partition_log::{BatchList, FirstBatch, ListLimits, ListedBatch, TopicPartition};
+use local_log::{BatchList, FirstBatch, ListLimits, ListedBatch, TopicPartition};
 use wire::batch::{Batch, BatchBuilder};
 use wire::codec::Codec;
 
@@ -173,7 +173,7 @@ pub fn encode(
 
 #[cfg(test)]
 mod tests {
-    use partition_log::BatchBuffer;
+    use local_log::BatchBuffer;
     use wire::batch::update_checksum;
 
     use super::*;

@@ -8,9 +8,9 @@ use broker_node::node::Node;
 use broker_node::peers::broker_client::BrokerAddress;
 use coordinators::share::DeadLetters;
 use ids::PartitionIndex;
+use local_log::TopicPartition;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use partition_log::TopicPartition;
 use tracing::warn;
 use wire::ErrorCode;
 

@@ -8,8 +8,8 @@ use broker_core::fetch::FetchIsolation;
 use broker_core::replica::ServingState;
 use broker_node::errors;
 use broker_node::node::Node;
-use broker_storage::delayed_fetch::FetchWatcher;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::delayed_fetch::FetchWatcher;
+use broker_partitions::partition_handle::PartitionHandle;
 use coordinators::coordinator;
 use coordinators::share::{
     DeadLetters, EpochStarts, OffsetReset, Operation, Refusal, Reply, SharePartition, StoredState,

@@ -10,20 +10,20 @@ use broker_core::fetch::IsolationLevel;
 use broker_core::outage::Activity;
 use broker_node::errors;
 use broker_node::metrics::LockChange;
-use broker_node::net::disk_read;
+use broker_node::sockets::disk_read;
 use coordinators::share::{
     AcquireBudget, AcquiredRecords, Availability, FetchBounds, LogBatch, LogBatches, ShareConfig,
     SharePartition,
 };
 use ids::{Moment, Offset, PartitionId};
-use partition_log::{FileSlice, FirstBatch, ListLimits, ListedBatch};
+use local_log::{FileSlice, FirstBatch, ListLimits, ListedBatch};
 use tokio::sync::Notify;
 use wire::ErrorCode;
 
 use super::driver;
 use super::handle::{Inactive, Session, SharePartitionHandle};
 use super::registry::ShareRegistry;
-use crate::tiering::reads::{AWAITS_STORE, TieredList, TieredLog};
+use crate::remote_log::reads::{AWAITS_STORE, TieredList, TieredLog};
 
 /// How long a fetch waits for a share partition's load, lease or download, even if its own wait is shorter. A client that polls
 /// without waiting would otherwise never get a record from a slow cluster.

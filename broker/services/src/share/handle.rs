@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use broker_core::fetch::IsolationLevel;
 use broker_core::outage::Activity;
 use broker_node::metrics::{BrokerMetrics, LockChange, Observed};
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use coordinators::group::MemberId;
 use coordinators::share::{
     AcknowledgeRefusal, Acknowledgement, ChangeId, DeliveryCounts, FetchBounds, MemoryPressure, SessionKey,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use broker_node::node::Node;
 use broker_node::peers::PeerQueues;
 use broker_node::peers::produce::ProduceBatch;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::partition_handle::PartitionHandle;
 use coordinators::group::GroupId;
 use coordinators::share::{
     DeliverySettings, SessionKey, SessionRefusal, ShareConfig, SharePartitionKey, ShareSessions,
@@ -21,8 +21,8 @@ use tokio::sync::watch;
 
 use super::handle::{Session, SharePartitionHandle};
 use super::state_api::StateQueues;
-use crate::tiering::RemoteStorage;
-use crate::tiering::reads::TieredLog;
+use crate::remote_log::RemoteStorage;
+use crate::remote_log::reads::TieredLog;
 
 type GroupPartitions = BTreeMap<PartitionId, Arc<SharePartitionHandle>>;
 

@@ -14,16 +14,16 @@ use broker_node::errors;
 use broker_node::node::Node;
 use broker_node::peers::broker_client::BrokerAddress;
 use broker_node::peers::transactions::{PartitionErrors, WriteMarkers};
-use broker_storage::delayed_produce::{AppendState, DelayedProduce};
-use broker_storage::event::{AppendOptions, Event};
+use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
+use broker_partitions::event::{AppendOptions, Event};
 use coordinators::coordinator::{CompleteTxn, GROUP_METADATA_TOPIC};
 use coordinators::transaction::{
     self, MarkerRequest, MarkerResult, TopicPartition, TransactionalId, TxnMarker,
 };
 use futures::future::join_all;
 use ids::{BrokerId, PartitionId, PartitionIndex};
+use local_log::AppendOrigin;
 use metadata::image::Image;
-use partition_log::AppendOrigin;
 use tracing::warn;
 use wire::ErrorCode;
 

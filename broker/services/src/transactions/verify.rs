@@ -13,17 +13,17 @@ use broker_node::node::Node;
 use broker_node::peers::PeerError;
 use broker_node::peers::broker_client::BrokerAddress;
 use broker_node::peers::transactions::{PartitionErrors, Verification};
-use broker_storage::event::Event;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::event::Event;
+use broker_partitions::partition_handle::PartitionHandle;
 use config::{Value, broker_value};
 use coordinators::coordinator::{self, AddToTransaction, CoordinatorRequest, CoordinatorType};
 use coordinators::transaction::{
     AddMode, AddPartitions, ProducerIdAndEpoch, Refusal, TopicPartition, TransactionVersion, TransactionalId,
 };
 use ids::ProducerId;
+use local_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use partition_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 

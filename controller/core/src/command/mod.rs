@@ -20,7 +20,7 @@ use ids::{BrokerEpoch, BrokerId, PartitionId, ProducerId};
 use metadata::balancer::BalancerSettings;
 use metadata::load_report::LoadReport;
 use metadata::mirror::MirrorCommand;
-use metadata::remote::{RemoteChange, RemoteLog};
+use metadata::remote_log::{RemoteChange, RemoteLog};
 use metadata::restart::ClusterNode;
 
 use crate::refusal::{PartitionName, Refusal};

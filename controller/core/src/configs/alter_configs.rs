@@ -23,7 +23,7 @@ use crate::features::gate;
 use crate::leaders::broker_changes;
 use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
-use crate::remote;
+use crate::remote_log;
 use crate::schema_registry;
 
 /// The maximum length of a value, in bytes (R4.13).
@@ -93,7 +93,7 @@ fn alter_one(
             .or_insert_with(|| true.to_string());
     }
     if let ConfigResource::Topic(name) = resource {
-        remote::drop_unfinalised_keys(context.image, &mut after)?;
+        remote_log::drop_unfinalised_keys(context.image, &mut after)?;
         schema_registry::check_overrides(context.image, name, &mut after)?;
         gate::check_leader_rack(context.image, &mut after)?;
     }
@@ -120,7 +120,7 @@ fn alter_one(
         })
         .collect();
     if let ConfigResource::Topic(name) = resource {
-        records.extend(remote::alter_topic(context.image, name, before, &after)?);
+        records.extend(remote_log::alter_topic(context.image, name, before, &after)?);
     }
     if changed.keys().any(|key| *key == MIN_ISR_CONFIG) {
         records.extend(clear_elr_record(context.image, resource));

@@ -11,7 +11,7 @@ use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::mirror::{Mirror, MirrorChange, MirrorState, RECOPY_PARTITIONS_MAX, Recopy};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
-use metadata::remote::RemoteLog;
+use metadata::remote_log::RemoteLog;
 use metadata::tiering::pointer_records;
 
 use crate::command::Reply;

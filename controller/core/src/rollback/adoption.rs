@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ids::{BrokerId, DirectoryId, PartitionId, PartitionIndex, TopicId};
 use metadata::image::{Image, Partition};
 use metadata::record::{ConfigResource, LeaderRecovery, PartitionChanged, PartitionCreated, Record};
-use metadata::remote::REMOTE_STORAGE_ENABLE;
+use metadata::remote_log::REMOTE_STORAGE_ENABLE;
 use metadata::rollback::{LogReport, ReportedLogs, StoredLog};
 
 use super::admission::{followed_lost_history, has_diverged};

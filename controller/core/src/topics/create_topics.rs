@@ -22,7 +22,7 @@ use crate::features::gate;
 use crate::mutation_quota::QuotaUsage;
 use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
-use crate::remote;
+use crate::remote_log;
 use crate::rng::SeededRng;
 use crate::schema_registry;
 use crate::time::check_timeout;
@@ -137,9 +137,9 @@ fn create_one<'a>(
     normalised.check_collision(&topic.name)?;
     let mut configs = validate_topic(&topic.configs, &context.settings.node)
         .map_err(|refusal| Refusal::InvalidConfig(refusal.to_string()))?;
-    remote::apply_diskless_default(image, &context.settings.node, &mut configs);
-    remote::check_available(image, &configs)?;
-    remote::drop_unfinalised_keys(image, &mut configs)?;
+    remote_log::apply_diskless_default(image, &context.settings.node, &mut configs);
+    remote_log::check_available(image, &configs)?;
+    remote_log::drop_unfinalised_keys(image, &mut configs)?;
     schema_registry::check_overrides(image, &topic.name, &mut configs)?;
     gate::check_leader_rack(image, &mut configs)?;
     let diskless_id = is_enabled(&configs, DISKLESS_ENABLE).then(|| new_topic_id(image, rng));

@@ -6,7 +6,7 @@ use controller_core::command::{Command, RegisterBroker, Reply};
 use ids::{BrokerId, MetadataOffset, Offset, PartitionId};
 use metadata::delta::Delta;
 use metadata::image::Image;
-use metadata::remote::{ObjectId, ObjectRef, PackPosition, PackUsage, RemoteChange, RemoteLog};
+use metadata::remote_log::{ObjectId, ObjectRef, PackPosition, PackUsage, RemoteChange, RemoteLog};
 use metadata::snapshot::snapshot_records;
 use metadata::wal::{LeaderRequest, StoreReport, WalId, WalRequest};
 

@@ -9,7 +9,7 @@ use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, Uuid};
 use metadata::delta::Delta;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use metadata::remote::{AttachedStore, ObjectId, ObjectRef, RemoteChange, RemoteImage, RemoteLog};
+use metadata::remote_log::{AttachedStore, ObjectId, ObjectRef, RemoteChange, RemoteImage, RemoteLog};
 use metadata::snapshot::snapshot_records;
 
 use crate::fixture::{Fixture, settings};

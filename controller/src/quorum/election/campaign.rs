@@ -8,8 +8,8 @@
 
 use std::time::Duration;
 
+use grpc::v1;
 use ids::ControllerId;
-use millrace_proto::v1;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;

@@ -7,8 +7,8 @@ use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use controller_core::voters::members::{MemberRole, QuorumMembers};
+use grpc::v1;
 use ids::ControllerId;
-use millrace_proto::v1;
 use openraft::EntryPayload;
 use parking_lot::Mutex;
 use tokio::sync::watch;

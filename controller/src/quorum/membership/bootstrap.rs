@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use config::split_host_port;
 use futures::StreamExt;
+use grpc::v1;
 use ids::Uuid;
-use millrace_proto::v1;
 
 use crate::quorum::raft_node::RaftNode;
 use crate::quorum::transport::probe::{ProbeResult, locate_all, probe_bootstrap_servers};

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use controller_core::voters::members::{DesiredRole, MemberRole, QuorumMember, QuorumMembers};
 use futures::StreamExt;
+use grpc::v1;
 use ids::{ControllerId, Term};
 use metadata::feature::RequiredLevel;
 use metadata::rollback::recovery_term;
-use millrace_proto::v1;
 use openraft::async_runtime::WatchReceiver;
 use openraft::entry::RaftEntry;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};

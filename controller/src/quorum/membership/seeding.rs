@@ -5,8 +5,8 @@ use std::io;
 
 use bytes::Bytes;
 use controller_core::voters::members::{DesiredRole, MemberRole, QuorumMember};
+use grpc::v1;
 use ids::ControllerId;
-use millrace_proto::v1;
 use openraft::EntryPayload;
 use openraft::storage::RaftLogStorage;
 

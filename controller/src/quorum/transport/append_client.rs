@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use futures::FutureExt;
-use millrace_proto::v1::{Acknowledged, Addressed};
+use grpc::v1::{Acknowledged, Addressed};
 use openraft::async_runtime::Instant;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft::type_config::TypeConfigExt;

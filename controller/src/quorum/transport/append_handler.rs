@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use millrace_proto::v1;
+use grpc::v1;
 use openraft::errors::RaftError;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use openraft::type_config::TypeConfigExt;

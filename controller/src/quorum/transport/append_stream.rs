@@ -8,8 +8,8 @@ use std::collections::VecDeque;
 
 use futures::future::TryFutureExt;
 use futures::stream::{BoxStream, StreamExt};
-use millrace_proto::v1::quorum_client::QuorumClient;
-use millrace_proto::v1::{Addressed, Answer};
+use grpc::v1::quorum_client::QuorumClient;
+use grpc::v1::{Addressed, Answer};
 use openraft::type_config::TypeConfigExt;
 use parking_lot::Mutex;
 use tokio::sync::mpsc;

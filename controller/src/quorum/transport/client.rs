@@ -11,8 +11,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt;
-use millrace_proto::v1::quorum_client::QuorumClient;
-use millrace_proto::v1::{Addressed, Answer, SnapshotChunk};
+use grpc::v1::quorum_client::QuorumClient;
+use grpc::v1::{Addressed, Answer, SnapshotChunk};
 use net::ChannelTimeouts;
 use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};

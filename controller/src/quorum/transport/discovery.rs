@@ -6,8 +6,8 @@
 use std::time::Duration;
 
 use futures::StreamExt;
+use grpc::{convert, v1};
 use ids::ControllerId;
-use millrace_proto::{convert, v1};
 use openraft::async_runtime::{Instant, WatchReceiver};
 use openraft::type_config::TypeConfigExt;
 

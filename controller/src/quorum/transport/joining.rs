@@ -3,8 +3,8 @@
 //! Without this check, the first leader to send a message would get the controller. This module must not adopt an
 //! identity: it only rejects the other clusters' messages.
 
-use millrace_proto::cluster_identity::{ClusterIdentity, ClusterTally};
-use millrace_proto::v1;
+use grpc::cluster_identity::{ClusterIdentity, ClusterTally};
+use grpc::v1;
 
 use super::address_book::QuorumConfig;
 

@@ -8,9 +8,9 @@ use std::error::Error as _;
 use std::io;
 use std::sync::Arc;
 
+use grpc::cluster_identity::ClusterIdentity;
+use grpc::v1;
 use ids::ControllerId;
-use millrace_proto::cluster_identity::ClusterIdentity;
-use millrace_proto::v1;
 use net::{ChannelTimeouts, NodeSecurity};
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;

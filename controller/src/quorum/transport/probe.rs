@@ -10,9 +10,9 @@ use controller_core::voters::members::QuorumMember;
 use futures::future::join_all;
 use futures::stream::FuturesUnordered;
 use futures::{Stream, StreamExt};
+use grpc::v1::quorum_client::QuorumClient;
+use grpc::{convert, v1};
 use ids::ControllerId;
-use millrace_proto::v1::quorum_client::QuorumClient;
-use millrace_proto::{convert, v1};
 use net::ChannelTimeouts;
 use tonic::Status;
 

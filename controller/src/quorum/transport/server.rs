@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::stream::{BoxStream, StreamExt};
+use grpc::v1;
+use grpc::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
 use host::OpenMode;
-use millrace_proto::v1;
-use millrace_proto::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
 use openraft::Snapshot;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
 use serde::Serialize;

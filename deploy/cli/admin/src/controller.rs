@@ -15,9 +15,9 @@ use cli_io::error::{CliError, MAY_STILL_APPLY};
 use cli_io::parse::{CommaList, flatten_lists, parse_duration};
 use cli_io::terminal::table::format_ids;
 use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use grpc::v1::quorum_client::QuorumClient;
+use grpc::v1::{RecoverReply, RecoverRequest, VoterChange};
 use metadata::security::Operation;
-use millrace_proto::v1::quorum_client::QuorumClient;
-use millrace_proto::v1::{RecoverReply, RecoverRequest, VoterChange};
 
 /// A controller queries all other controllers before it responds.
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);

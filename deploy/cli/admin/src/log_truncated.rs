@@ -7,7 +7,7 @@ use cli_io::terminal::table::{format_bytes, table};
 use cli_io::terminal::times::format_time;
 use cli_io::terminal::{Style, escape_control, print, print_json};
 use host::{Disk as _, EntryKind, OsDisk};
-use partition_log::TruncatedFile;
+use local_log::TruncatedFile;
 use serde_json::json;
 
 /// Prints the files in these directories and in the partition directories under them.

@@ -12,9 +12,9 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::terminal::{Style, eprint, print, print_json};
+use grpc::v1::AcknowledgeLossesRequest;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
-use millrace_proto::v1::AcknowledgeLossesRequest;
 use serde_json::json;
 
 /// The next step for any loss.
@@ -60,7 +60,7 @@ pub fn run(command: &LossCommand, style: Style) -> CommandFuture<'_> {
 
 /// Returns the unacknowledged losses of an image.
 pub fn losses_in(image: &Image) -> Vec<LossView> {
-    millrace_proto::convert::losses(image).map(Into::into).collect()
+    grpc::convert::losses(image).map(Into::into).collect()
 }
 
 async fn load_image(quorum: &Quorum) -> Result<Image, CliError> {

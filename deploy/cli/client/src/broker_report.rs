@@ -1,8 +1,8 @@
 //! Requests a broker's report on itself and on the controllers. It is a Millrace extension of DescribeQuorum.
 
 use cli_io::error::ClientError;
-use millrace_proto::Message as _;
-use millrace_proto::v1::BrokerReport;
+use grpc::Message as _;
+use grpc::v1::BrokerReport;
 use wire::messages::DescribeQuorumRequest;
 
 use super::client::Client;

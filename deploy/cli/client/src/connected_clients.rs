@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cli_io::error::CliError;
-use millrace_proto::v1::{BrokerReport, ClientConnection};
+use grpc::v1::{BrokerReport, ClientConnection};
 use serde::Serialize;
 use wire::ApiKey;
 use wire::messages::DescribeQuorumRequest;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cli_io::address::Address;
 use cli_io::error::CliError;
-use millrace_proto::v1::{BrokerReport, RelayedStatus, StatusReply};
+use grpc::v1::{BrokerReport, RelayedStatus, StatusReply};
 use serde::Serialize;
 
 use super::broker_report::{self, ReportScope};

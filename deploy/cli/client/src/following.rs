@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use futures::future::join_all;
+use grpc::v1::BrokerReport;
 use ids::PartitionId;
-use millrace_proto::v1::BrokerReport;
 use tokio::time::timeout;
 use wire::messages::ApiVersionsRequest;
 
@@ -124,7 +124,7 @@ fn add_report(broker: &mut BrokerView, report: BrokerReport) {
 async fn metadata_end(client: &mut Client) -> Option<i64> {
     let request = ApiVersionsRequest {
         client_software_name: "millrace".to_owned(),
-        client_software_version: millrace_proto::RELEASE.to_owned(),
+        client_software_version: grpc::RELEASE.to_owned(),
         ..Default::default()
     };
     let (_, response) = client.call(3, &request).await.ok()?;

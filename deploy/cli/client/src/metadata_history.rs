@@ -5,15 +5,15 @@ use std::time::Duration;
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use futures::future::join_all;
+use grpc::v1::follow_event::Event;
+use grpc::v1::metadata_client::MetadataClient;
+use grpc::v1::{FollowEvent, FollowRequest, SnapshotPiece};
 use ids::{MetadataOffset, Term};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
 use metadata::record::Record;
 use metadata::snapshot::SnapshotHeader;
 use metadata_history::history::Step;
-use millrace_proto::v1::follow_event::Event;
-use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::{FollowEvent, FollowRequest, SnapshotPiece};
 use tonic::Streaming;
 
 use super::connection_config::ConnectionConfig;
@@ -59,7 +59,7 @@ impl MetadataHistory {
     pub async fn open(quorum: &Quorum, depth: HistoryDepth) -> Result<MetadataHistory, CliError> {
         let end = quorum.members.iter().map(|(_, reply)| reply.committed_end).max();
         // A partitioned or quarantined controller would never reach the end offset.
-        let has_leader = |member: &&(Address, millrace_proto::v1::StatusReply)| {
+        let has_leader = |member: &&(Address, grpc::v1::StatusReply)| {
             member.1.quarantine.is_none() && member.1.leader.is_some() && quorum.active().is_some()
         };
         let usable = quorum

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use cli_io::error::CliError;
+use grpc::v1::{MirrorPartitionReport, MirrorReport};
 use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState, StopCause};
-use millrace_proto::v1::{MirrorPartitionReport, MirrorReport};
 use serde::Serialize;
 use wire::messages::{DescribeQuorumRequest, IncrementalAlterConfigsRequest};
 

@@ -2,7 +2,7 @@
 
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
-use millrace_proto::v1;
+use grpc::v1;
 use serde::Serialize;
 
 /// A partition, coordinator or share partition that its leader has been unable to serve for some seconds.

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_proto::v1::PositionLag;
+use grpc::v1::PositionLag;
 use wire::ApiKey;
 use wire::messages::DescribeQuorumRequest;
 

@@ -2,10 +2,10 @@
 
 use cli_io::address::Address;
 use cli_io::error::CliError;
+use grpc::convert::controller_features;
+use grpc::v1::{StatusReply, VoterStatus};
 use ids::ControllerId;
 use metadata::feature_update::ControllerFeatures;
-use millrace_proto::convert::controller_features;
-use millrace_proto::v1::{StatusReply, VoterStatus};
 
 use super::client::Client;
 use super::connection_config::ConnectionConfig;

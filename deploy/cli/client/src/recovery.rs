@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use cli_io::error::CliError;
+use grpc::v1::rollback_client::RollbackClient;
+use grpc::v1::{AcceptReply, AcknowledgeLossesRequest, ReplaceRemoteLogRequest, ResumeRetentionRequest};
 use ids::{LeaderEpoch, PartitionId};
-use metadata::remote::{RemoteChange, RemoteLog};
-use millrace_proto::v1::rollback_client::RollbackClient;
-use millrace_proto::v1::{
-    AcceptReply, AcknowledgeLossesRequest, ReplaceRemoteLogRequest, ResumeRetentionRequest,
-};
+use metadata::remote_log::{RemoteChange, RemoteLog};
 use tonic::transport::Channel;
 
 use super::controllers;

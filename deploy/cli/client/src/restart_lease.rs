@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use cli_io::error::CliError;
 use cli_io::terminal::times::format_time;
+use grpc::v1::restart_client::RestartClient;
+use grpc::v1::{LeaseRequest, MaintenanceRequest, RefusalKind, RestartReply};
 use host::{Clock as _, OsClock};
 use metadata::restart::ClusterNode;
-use millrace_proto::v1::restart_client::RestartClient;
-use millrace_proto::v1::{LeaseRequest, MaintenanceRequest, RefusalKind, RestartReply};
 use tonic::transport::Channel;
 
 use super::connection_config::ConnectionConfig;

@@ -1,7 +1,7 @@
 //! The producers that their own settings slow down on a diskless topic.
 
 use cli_io::terminal::table::format_bytes;
-use millrace_proto::v1;
+use grpc::v1;
 use serde::Serialize;
 
 /// A producer that keeps waiting at its limit of requests in flight.

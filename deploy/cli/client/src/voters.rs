@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use cli_io::error::CliError;
+use grpc::v1::admin_client::AdminClient;
+use grpc::v1::{ChangeVoterRequest, RefusalKind, VoterChange};
 use ids::Uuid;
-use millrace_proto::v1::admin_client::AdminClient;
-use millrace_proto::v1::{ChangeVoterRequest, RefusalKind, VoterChange};
 use wire::ErrorCode;
 use wire::messages::add_raft_voter::Listener;
 use wire::messages::describe_quorum::{Node, RequestPartitionData, RequestTopicData, ResponsePartitionData};

@@ -1,7 +1,7 @@
 //! `millrace console`: a web console that shows the cluster live, explains its problems, and makes everyday changes.
 //!
 //! From the top layer down: `http` authenticates requests and routes them; `pages` has one module per page; `request`
-//! is what a page gets; `access` applies the ACLs to what `monitor` has observed; `records` reads records; `ui` renders.
+//! is what a page gets; `access` applies the ACLs to what `monitor` has observed; `record_browser` reads records; `ui` renders.
 //!
 //! This crate must not have its own version of anything that a command does. It calls the commands' code.
 #![deny(clippy::unwrap_used)]
@@ -13,7 +13,7 @@ mod command_line;
 mod http;
 mod monitor;
 mod pages;
-mod records;
+mod record_browser;
 mod request;
 mod sessions;
 pub mod settings;

@@ -16,7 +16,7 @@ use parking_lot::MutexGuard;
 use super::access::Access;
 use super::command_line::CommandLine;
 use super::monitor::state::{ClusterState, Monitor};
-use super::records::cache::ScanCache;
+use super::record_browser::cache::ScanCache;
 use super::sessions::{Session, Sessions};
 use super::settings::ConsoleSettings;
 use super::ui::form::{ENCODED_SUFFIX, Field};

@@ -9,7 +9,9 @@ use super::error::{DecodeError, malformed};
 use super::fields::FieldReader;
 use super::wal;
 use crate::record::Record;
-use crate::remote::{AttachedStore, ObjectId, ObjectRef, PackPosition, PackUsage, RemoteChange, RemoteLog};
+use crate::remote_log::{
+    AttachedStore, ObjectId, ObjectRef, PackPosition, PackUsage, RemoteChange, RemoteLog,
+};
 
 const LOG_FIELDS: FieldReader = FieldReader {
     kind: RecordType::RemoteLogsChanged,

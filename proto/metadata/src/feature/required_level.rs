@@ -7,7 +7,7 @@ use super::levels::{METADATA_VERSION, MILLRACE_VERSION, TRANSACTION_VERSION};
 use crate::image::Image;
 use crate::mirror::MirrorChange;
 use crate::record::Record;
-use crate::remote::RemoteLog;
+use crate::remote_log::RemoteLog;
 use crate::security::{HostKind, SecurityImage};
 use crate::wal::WalChange;
 

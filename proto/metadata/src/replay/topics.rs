@@ -10,7 +10,7 @@ use crate::balancer::BalancerMove;
 use crate::image::{Image, Partition, Topic};
 use crate::loss::LossScope;
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
-use crate::remote::RemoteLog;
+use crate::remote_log::RemoteLog;
 
 impl Image {
     pub(super) fn replay_topic_created(

@@ -5,9 +5,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
+use grpc::v1::admin_client::AdminClient;
+use grpc::v1::{self, new_topic_result};
 use host::{Entropy, SeededEntropy};
-use millrace_proto::v1::admin_client::AdminClient;
-use millrace_proto::v1::{self, new_topic_result};
 use tests::cluster::{Cluster, controller};
 use tests::wait;
 use tokio::runtime::Runtime;

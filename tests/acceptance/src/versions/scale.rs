@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use millrace_proto::v1;
-use millrace_proto::v1::admin_client::AdminClient;
+use grpc::v1;
+use grpc::v1::admin_client::AdminClient;
 use tests::cluster::{Cluster, NodeId};
 use tests::quorum::{active, status};
 use tests::scenarios::versions::store::snapshots;

@@ -41,7 +41,7 @@ const SETTINGS: Settings = Settings {
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let mut rng = Rng::new(1);
     let mut records = Vec::new();
-    for text in input::read_files("proto/wire/records", "schema") {
+    for text in input::read_files("proto/kafka/wire/records", "schema") {
         let kind = schema::parse_record(&text).expect("a valid schema");
         // All records are about one owner, so that they interact.
         let owner = samples::body_with_value(&kind.key, 0, &[&kind.key.fields[0]], b"\0\x01g");

@@ -5,7 +5,7 @@ use metadata::batch::MetadataBatch;
 use metadata::image::Image;
 use metadata::mirror::{Mirror, MirrorCommand};
 use metadata::record::Record;
-use metadata::remote::RemoteChange;
+use metadata::remote_log::RemoteChange;
 use metadata::snapshot::snapshot_records;
 
 use crate::input;

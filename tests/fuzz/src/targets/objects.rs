@@ -4,7 +4,7 @@ use std::hint::black_box;
 
 use bytes::Bytes;
 use ids::{LeaderEpoch, MetadataOffset, Offset, PartitionId, PartitionIndex, TopicId};
-use metadata::remote::{ObjectId, PackPosition};
+use metadata::remote_log::{ObjectId, PackPosition};
 use remote_log::format::{
     Manifest, PackDirectory, Page, SegmentEntry, SegmentIndex, StoreIdentity, WalDirectory, WalObject,
     WalSlice, decode_snapshot, directory_bytes,
@@ -19,7 +19,7 @@ const PACK: ObjectId = ObjectId {
 
 /// An input is a frame without its checksum, which the fuzzer would hardly ever find.
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let golden = input::read_files("broker/remote/tests/it", "txt");
+    let golden = input::read_files("broker/remote-log/tests/it", "txt");
     let lines = golden.iter().flat_map(|text| text.lines());
     let mut frames = Vec::new();
     for object in lines.filter_map(|line| input::unhex(line.split_once(' ')?.1)) {

@@ -9,7 +9,7 @@ use crate::{input, samples, schema};
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let mut rng = Rng::new(1);
     let mut seeds = Vec::new();
-    for text in input::read_files("proto/wire/schema", "schema") {
+    for text in input::read_files("proto/kafka/wire/schema", "schema") {
         let api = schema::parse(&text).expect("a valid schema");
         for version in api.request.versions.first..=api.request.versions.last {
             let header = RequestHeader {

@@ -1,7 +1,7 @@
 //! The payload of a PushTelemetry request.
 
-use millrace_proto::Message as _;
-use millrace_proto::otlp::{
+use grpc::Message as _;
+use grpc::otlp::{
     AnyValue, DataPoint, KeyValue, Metric, MetricsData, Points, Resource, ResourceMetrics, ScopeMetrics,
 };
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, ensure};
-use millrace_proto::backup::Backup;
+use grpc::backup::Backup;
 use tests::cluster::{broker, controller};
 use tests::fixtures::tiered::{ORDERS, TIMEOUT, create, on_directory, write, write_remote};
 use tests::scenarios::transactions::brokers;

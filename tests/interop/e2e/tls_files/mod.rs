@@ -2,7 +2,7 @@
 
 mod cli;
 mod java;
-#[path = "../../../../proto/tls/tests/tls/pki.rs"]
+#[path = "../../../../proto/libs/tls/tests/tls/pki.rs"]
 mod pki;
 mod self_check;
 mod stores;

@@ -3,11 +3,11 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use broker_storage::cleaning::CleaningStep;
-use broker_storage::event::Event;
+use broker_partitions::cleaning::CleaningStep;
+use broker_partitions::event::Event;
 use host::{DiskOp, SimDisk};
 use ids::{Offset, PartitionId};
-use partition_log::{CleaningError, CleaningProgress, LogFault, SegmentReplacement};
+use local_log::{CleaningError, CleaningProgress, LogFault, SegmentReplacement};
 use tokio::sync::oneshot;
 
 use super::state::{Broker, CleanerPass};

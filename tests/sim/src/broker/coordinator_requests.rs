@@ -4,9 +4,9 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_partitions::event::Event;
+use broker_partitions::partition_handle::PartitionHandle;
 use broker_services::transactions::verify::{self, TxnWriter};
-use broker_storage::event::Event;
-use broker_storage::partition_handle::PartitionHandle;
 use coordinators::coordinator::{self, CoordinatorType, CoordinatorUnavailable};
 use coordinators::group::{
     CommittedOffset, FetchedTopic, Generation, GroupId, MemberId, OffsetCommit, OffsetFetch,

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use broker_data_path::request::context::ConnectionContext;
 use broker_data_path::request::response::{HandlerResult, HandlerState, HandlerStep};
-use broker_node::net::response::Response;
 use broker_node::quotas::QuotaMeter;
+use broker_node::sockets::response::Response;
 use broker_services::services::Services;
 use bytes::Bytes;
 use futures::future;
@@ -21,7 +21,7 @@ pub(super) fn new_connection() -> ConnectionContext {
 /// Starts to handle a request.
 pub(super) fn start(services: &Arc<Services>, connection: &ConnectionContext, frame: Bytes) -> HandlerState {
     let (header, body) = frames::split_request(frame);
-    broker::handlers::dispatcher(services).start(connection, &header, body, QuotaMeter::default())
+    broker::admin_apis::dispatcher(services).start(connection, &header, body, QuotaMeter::default())
 }
 
 /// Waits for the response, or returns `None` if there is none. A Produce request calls `on_appended` on the way.

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use broker_core::replica_changes::lane_for;
 use broker_node::node::Node;
-use broker_storage::dirs::DirIndex;
-use broker_storage::event::{Event, LaneHandle};
-use broker_storage::lane::{Lane, TICK};
-use broker_storage::outbox::OutboxReceivers;
-use broker_storage::shared::LaneContext;
-use broker_storage::sync::{DiskJob, DiskQueue, SyncQueues};
-use broker_storage::{AppendCost, LocalPartition};
+use broker_partitions::dirs::DirIndex;
+use broker_partitions::event::{Event, LaneHandle};
+use broker_partitions::lane::{Lane, TICK};
+use broker_partitions::outbox::OutboxReceivers;
+use broker_partitions::shared::LaneContext;
+use broker_partitions::sync::{DiskJob, DiskQueue, SyncQueues};
+use broker_partitions::{AppendCost, LocalPartition};
 use ids::PartitionId;
 use metadata::image::Image;
 

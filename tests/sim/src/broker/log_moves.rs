@@ -1,10 +1,10 @@
 //! An operator's moves of logs between log directories.
 
-use broker_storage::dirs::DirIndex;
-use broker_storage::event::Event;
-use broker_storage::moves::{FinishMove, LogMove};
-use broker_storage::partition_handle::PartitionHandle;
-use partition_log::{CopyProgress, FutureLog, LogFault};
+use broker_partitions::dirs::DirIndex;
+use broker_partitions::event::Event;
+use broker_partitions::moves::{FinishMove, LogMove};
+use broker_partitions::partition_handle::PartitionHandle;
+use local_log::{CopyProgress, FutureLog, LogFault};
 use tokio::sync::oneshot;
 
 use super::state::Broker;

@@ -10,10 +10,10 @@ use broker_services::lifecycle::events::LifecycleInput;
 use controller_core::command::{Command, Heartbeat, RegisterBroker, RejoinBroker};
 use controller_core::refusal::Refusal;
 use ids::{ControllerId, PartitionId};
+use local_log::TopicPartition;
 use metadata::image::Image;
 use metadata::inventory::Inventory;
 use metadata::rollback::{BrokerLineage, Lineage};
-use partition_log::TopicPartition;
 
 use super::state::{Broker, Phase, Signal};
 use crate::coverage::Mark;

@@ -16,11 +16,11 @@ use broker_services::lifecycle::events::LifecycleInput;
 use broker_services::services::Services;
 use host::{SimClock, SimDisk};
 use ids::{BrokerEpoch, IncarnationId, MetadataOffset, Moment, Offset, PartitionId};
+use local_log::{CleaningPass, Log, SegmentReplacement};
 use metadata::feature::SupportedFeatures;
 use metadata::image::Image;
 use metadata::rollback::StoredLogs;
 use metadata::witness_report::WitnessReport;
-use partition_log::{CleaningPass, Log, SegmentReplacement};
 use task::TaskGuard;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
@@ -143,7 +143,7 @@ pub(super) struct CleanerPass {
 impl Broker {
     /// Returns what this broker reports as unserved.
     #[must_use]
-    pub fn outages(&self) -> Vec<millrace_proto::v1::Outage> {
+    pub fn outages(&self) -> Vec<grpc::v1::Outage> {
         broker_services::outages::report::outages(&self.node, self.services.remote.as_deref())
     }
 

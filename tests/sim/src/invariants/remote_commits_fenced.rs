@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use ids::{LeaderEpoch, PartitionId};
-use metadata::remote::{RemoteChange, RemoteLog};
+use metadata::remote_log::{RemoteChange, RemoteLog};
 
 use super::Invariant;
 use super::newest_image::NewestImage;

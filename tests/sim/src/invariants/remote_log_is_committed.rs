@@ -7,7 +7,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset, PartitionId};
-use metadata::remote::RemoteLog;
+use metadata::remote_log::RemoteLog;
 use wire::batch::{Batch, BatchHeader, Batches, HEADER_SIZE};
 
 use super::Invariant;

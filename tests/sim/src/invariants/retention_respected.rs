@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use ids::{LeaderEpoch, Offset, PartitionId};
-use partition_log::RetentionLimits;
+use local_log::RetentionLimits;
 use wire::batch::BatchHeader;
 
 use super::Invariant;

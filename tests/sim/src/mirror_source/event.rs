@@ -1,7 +1,7 @@
 //! The events at a mirror's source, for the checkers.
 
 use ids::{Offset, PartitionIndex};
-use partition_log::mirrored_header;
+use local_log::mirrored_header;
 use wire::batch::Batch;
 
 /// Identifies a batch of the source by the fields that it has in a mirror's log.

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use controller_core::feed;
 use coordinators::transaction::TransactionVersion;
-use partition_log::{CleanerLimits, OffsetMapSize};
+use local_log::{CleanerLimits, OffsetMapSize};
 
 pub use self::balancer::BalancerPlan;
 pub use self::consumer_group::ConsumerGroupPlan;
@@ -117,7 +117,7 @@ pub struct CompactionPlan {
     /// Their `segment.bytes`.
     pub segment_bytes: u32,
     /// The thresholds that trigger compaction.
-    pub policy: partition_log::CompactionConfig,
+    pub policy: local_log::CompactionConfig,
     /// The cleaner's memory limits.
     pub limits: CleanerLimits,
 }
@@ -755,7 +755,7 @@ fn compaction(seed: u64, limits: &Constraints) -> Option<CompactionPlan> {
     let is_selected = rng.per_mille(400) && !limits.without.contains(&Extension::Compaction);
     (is_requested || is_selected).then(|| CompactionPlan {
         segment_bytes: *rng.pick(&[1024, 2048]),
-        policy: partition_log::CompactionConfig {
+        policy: local_log::CompactionConfig {
             min_dirty_ppm: *rng.pick(&[0, 100_000, 500_000]),
             min_lag_ms: 0,
             // Records are as old as the run, so after this lag every cleaner check rolls the active segment.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use ids::{Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use metadata::remote::{ObjectId, ObjectRef, PackPosition, PackUsage, REMOTE_STORAGE_ENABLE, RemoteLog};
+use metadata::remote_log::{ObjectId, ObjectRef, PackPosition, PackUsage, REMOTE_STORAGE_ENABLE, RemoteLog};
 use remote_log::format::{Cleaned, Manifest, PackDirectory, PackedManifest, Page, SegmentEntry};
 use remote_log::keys::{self, ObjectKind, ObjectName};
 

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ids::{Offset, PartitionId};
+use local_log::RetentionLimits;
 use metadata::image::Image;
-use metadata::remote::RemoteChange;
-use partition_log::RetentionLimits;
+use metadata::remote_log::RemoteChange;
 use remote_log::format::WalDirectory;
 use remote_log::keys::WAL;
 use remote_log::{RemoteSettings, WalSettings, WalStatus};

@@ -4,10 +4,10 @@ use std::ops::Range;
 
 use coordinators::share::{LogBatch, LogBatches};
 use ids::{LeaderEpoch, Offset, ProducerId};
-use metadata::image::LogEndPosition;
-use partition_log::{
+use local_log::{
     AbortedTxn, BatchBuffer, BatchList, FirstBatch, ListLimits, Log, LogFault, ReadError, ReadView,
 };
+use metadata::image::LogEndPosition;
 use wire::batch::{Batch, Batches};
 
 use crate::digest::Digest;

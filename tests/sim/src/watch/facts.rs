@@ -1,17 +1,17 @@
 //! Derives the facts of the timeline from what the lanes, the coordinators and the leaders of remote logs do.
 
 use broker_core::replica::{Replica, Role};
-use broker_storage::event::{Event, MirrorWrite};
-use broker_storage::fetched_data::{FetchedData, FollowerOp};
-use broker_storage::lane::Lane;
-use broker_storage::observer::Change;
+use broker_partitions::event::{Event, MirrorWrite};
+use broker_partitions::fetched_data::{FetchedData, FollowerOp};
+use broker_partitions::lane::Lane;
+use broker_partitions::observer::Change;
 use bytes::Bytes;
 use coordinators::coordinator::{Effect, Reply};
 use coordinators::group;
 use ids::{Offset, PartitionId};
+use local_log::{AppendOutcome, Log};
 use metadata::image::Image;
-use metadata::remote::RemoteChange;
-use partition_log::{AppendOutcome, Log};
+use metadata::remote_log::RemoteChange;
 use remote_log::{LeaderStep, StoreRequest};
 use wire::batch::{Batches, EndTxnMarker};
 

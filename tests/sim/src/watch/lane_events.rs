@@ -1,9 +1,9 @@
 //! Observes the events that a lane is about to handle.
 
 use broker_core::replica_changes::ReplicaChange;
-use broker_storage::event::{Event, MirrorWrite};
-use broker_storage::fetched_data::FollowerOp;
-use broker_storage::lane::Lane;
+use broker_partitions::event::{Event, MirrorWrite};
+use broker_partitions::fetched_data::FollowerOp;
+use broker_partitions::lane::Lane;
 use coordinators::coordinator::SHARE_STATE_TOPIC;
 use ids::{Offset, PartitionId};
 use metadata::image::Image;

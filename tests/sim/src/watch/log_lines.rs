@@ -5,7 +5,7 @@ use std::fmt::{Debug, Write as _};
 use std::sync::Once;
 
 use ids::{Offset, PartitionId, PartitionIndex};
-use partition_log::TopicPartition;
+use local_log::TopicPartition;
 use tracing::field::{Field, Visit};
 use tracing::level_filters::LevelFilter;
 use tracing::{Event, Level, Metadata, Subscriber, span};

@@ -2,12 +2,12 @@
 
 use broker_core::produce::WaitOutcome;
 use broker_core::replica::{Effect, IsrProposal, Replica, Role};
-use broker_storage::LocalPartition;
-use broker_storage::observer::{Change, PartitionObserver};
+use broker_partitions::LocalPartition;
+use broker_partitions::observer::{Change, PartitionObserver};
 use coordinators::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
 use host::SimDisk;
 use ids::{Offset, PartitionId};
-use partition_log::{AppendInfo, AppendOutcome, Log, OpenReport, TopicPartition};
+use local_log::{AppendInfo, AppendOutcome, Log, OpenReport, TopicPartition};
 use wire::batch::{Batch, BatchHeader, HEADER_SIZE};
 
 use super::batches::{self, keyed_batch};

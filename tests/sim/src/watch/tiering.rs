@@ -1,11 +1,11 @@
 //! Observes the leaders of remote logs, and the deletions from tiered and diskless replicas.
 
 use broker_node::node::Node;
-use broker_storage::lane::Lane;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::lane::Lane;
+use broker_partitions::partition_handle::PartitionHandle;
 use ids::{Offset, PartitionId};
+use local_log::RetentionLimits;
 use metadata::image::Image;
-use partition_log::RetentionLimits;
 use remote_log::{LeaderStep, LeaderTask, TopicPolicy};
 
 use super::watcher::Watcher;

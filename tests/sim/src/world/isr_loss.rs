@@ -9,9 +9,9 @@ use std::time::Duration;
 use broker_core::lifecycle::BrokerState;
 use controller_core::command::UncleanElection;
 use ids::{BrokerId, PartitionId};
+use local_log::FirstBatch;
 use metadata::delta::Delta;
 use metadata::image::{Image, LogEndPosition};
-use partition_log::FirstBatch;
 
 use super::steps::IsrLossStep as Step;
 use super::{World, WorldEvent};
@@ -145,7 +145,7 @@ impl World {
         });
     }
 
-    pub(super) fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&partition_log::Log> {
+    pub(super) fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&local_log::Log> {
         let mut hosted = self.brokers.get(&broker.0)?.process.as_ref()?.partitions();
         hosted.find(|(id, ..)| *id == partition).map(|(.., log)| log)
     }

@@ -6,13 +6,13 @@ use std::time::Duration;
 use config::Secret;
 use controller_core::command::Command;
 use ids::{LeaderEpoch, Offset, PartitionId};
+use local_log::{Log, mirrored_header};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::mirror::{
     MirrorAction, MirrorCommand, MirrorSettings, MirrorState, Promotion, SourceChanges, SourceTopic,
     StopCause,
 };
-use partition_log::{Log, mirrored_header};
 use wire::batch::{Batch, BatchHeader};
 
 use super::{World, WorldEvent};

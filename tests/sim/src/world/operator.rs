@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use controller_core::command::{Command, ElectLeaders, ElectionType};
 use ids::{Offset, PartitionId};
-use metadata::remote::RemoteChange;
+use metadata::remote_log::RemoteChange;
 use remote_log::{RebuildClient, RebuildError, RebuildPlan, StoreRequest, VerifiedSegments};
 
 use super::World;

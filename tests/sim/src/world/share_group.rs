@@ -2,9 +2,9 @@
 
 use broker_services::share::dead_letters::is_dead_letter_topic;
 use ids::{BrokerId, PartitionId};
+use local_log::Log;
 use metadata::feature::SHARE_VERSION;
 use metadata::image::Image;
-use partition_log::Log;
 
 use super::{NodeSlot, World};
 use crate::broker::Broker;

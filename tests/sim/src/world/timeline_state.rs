@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ids::{BrokerId, Offset, PartitionId};
+use local_log::LogBounds;
 use metadata::image::Image;
-use metadata::remote::ObjectId;
-use partition_log::LogBounds;
+use metadata::remote_log::ObjectId;
 
 use crate::observation::Incarnation;
 use crate::timeline::TimelineEntry;

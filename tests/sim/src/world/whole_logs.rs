@@ -5,7 +5,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use coordinators::share::LogBatches;
 use ids::{Offset, PartitionId};
-use partition_log::{BatchBuffer, FirstBatch, Log};
+use local_log::{BatchBuffer, FirstBatch, Log};
 use remote_log::format::{SegmentEntry, SegmentIndex};
 use wire::batch::{Batch, Batches};
 

@@ -1,8 +1,8 @@
 //! The frequent checkpoint of the high watermarks changes only the entries that it is given.
 
 use broker_core::offsets::{HighWatermark, LogStart};
-use broker_storage::event::Event;
-use broker_storage::fetched_data::FollowerOp;
+use broker_partitions::event::Event;
+use broker_partitions::fetched_data::FollowerOp;
 use host::{Disk, SimDisk};
 use ids::Offset;
 use tokio::sync::oneshot;

@@ -5,8 +5,8 @@ use broker_core::offsets::{HighWatermark, LogStart};
 use broker_core::replica::ServingState;
 use broker_core::replica_changes::ReplicaChange;
 use broker_core::replica_fetcher::LogWriteOutcome;
-use broker_storage::dirs::{DirIndex, LogLoading};
-use broker_storage::fetched_data::FollowerOp;
+use broker_partitions::dirs::{DirIndex, LogLoading};
+use broker_partitions::fetched_data::FollowerOp;
 use host::SyncFault;
 use ids::Offset;
 

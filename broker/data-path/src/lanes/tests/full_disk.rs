@@ -6,13 +6,13 @@ use std::sync::Arc;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::ServingState;
 use broker_core::replica_changes::ReplicaChange;
-use broker_storage::dirs::{DirIndex, LogLoading};
-use broker_storage::fetched_data::FollowerOp;
-use broker_storage::partition_handle::PartitionUnavailable;
+use broker_partitions::dirs::{DirIndex, LogLoading};
+use broker_partitions::fetched_data::FollowerOp;
+use broker_partitions::partition_handle::PartitionUnavailable;
 use host::{Disk, OpenMode, SimDisk};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionEpoch};
+use local_log::LogFault;
 use metadata::image::Image;
-use partition_log::LogFault;
 
 use super::super::testing::{EPOCH, Follower, ORDERS, batch, clean_shutdown_marker, dirs_on, image, name};
 

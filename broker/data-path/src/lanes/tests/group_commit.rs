@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use broker_core::produce::Acks;
 use broker_core::replica_changes::ReplicaChange;
-use broker_storage::delayed_produce::{AppendState, DelayedProduce};
-use broker_storage::event::{AppendOptions, Event};
+use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
+use broker_partitions::event::{AppendOptions, Event};
 use futures::FutureExt as _;
 use host::SimDisk;
 use ids::{BrokerId, Offset};
-use partition_log::AppendOrigin;
+use local_log::AppendOrigin;
 use wire::batch::Batches;
 
 use super::super::testing::{Follower, ORDERS, batch, image};

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use broker_core::offsets::{HighWatermark, LogStart};
-use broker_storage::fetched_data::FollowerOp;
+use broker_partitions::fetched_data::FollowerOp;
 use ids::Offset;
 
 use super::super::testing::{Follower, ORDERS, batch};

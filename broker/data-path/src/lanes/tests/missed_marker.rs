@@ -1,7 +1,7 @@
 //! A follower copies its log again if compaction removed a transaction marker that it still needed.
 
 use broker_core::offsets::{HighWatermark, LogStart};
-use broker_storage::fetched_data::FollowerOp;
+use broker_partitions::fetched_data::FollowerOp;
 use bytes::Bytes;
 use ids::Offset;
 use wire::batch::{BatchBuilder, ProducerState};

@@ -2,11 +2,11 @@
 
 use broker_core::offsets::LogStart;
 use broker_core::replica_changes::ReplicaChange;
-use broker_storage::dirs::{DirIndex, LogLoading};
-use broker_storage::fetched_data::FollowerOp;
+use broker_partitions::dirs::{DirIndex, LogLoading};
+use broker_partitions::fetched_data::FollowerOp;
 use bytes::Bytes;
 use ids::Offset;
-use partition_log::{FirstBatch, Log};
+use local_log::{FirstBatch, Log};
 use wire::batch::Batches;
 
 use super::super::testing::{Follower, batch, clean_shutdown_marker, dirs_on, image, name};

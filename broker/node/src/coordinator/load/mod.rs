@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::fetch::FetchIsolation;
-use broker_storage::delayed_fetch::FetchWatcher;
-use broker_storage::partition_handle::PartitionHandle;
+use broker_partitions::delayed_fetch::FetchWatcher;
+use broker_partitions::partition_handle::PartitionHandle;
 use coordinators::coordinator::{self, CommitStatus, CoordinatorType};
 use ids::{LeaderEpoch, Moment, Offset};
 use tracing::{debug, error, info, warn};

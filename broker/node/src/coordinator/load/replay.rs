@@ -9,7 +9,7 @@ use std::ops::{Range, RangeInclusive};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
-use broker_storage::convert;
+use broker_partitions::convert;
 use bytes::Bytes;
 use coordinators::coordinator::{self, CoordinatorType, Record, Settings, Shard};
 use coordinators::shard::BatchLimit;
@@ -17,7 +17,7 @@ use coordinators::share;
 use coordinators::transaction::TxnResult;
 use futures::StreamExt as _;
 use ids::{Offset, ProducerId};
-use partition_log::{FullScan, LogFault, ReadView};
+use local_log::{FullScan, LogFault, ReadView};
 use tracing::{debug, warn};
 use wire::batch::{Batch, BatchError, Batches, EndTxnMarker};
 

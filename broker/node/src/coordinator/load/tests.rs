@@ -12,7 +12,7 @@ use coordinators::shard::{Now, ReplyId};
 use coordinators::transaction;
 use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
 use ids::Offset;
-use partition_log::{Log, LogConfig, LogHost, OpenOptions};
+use local_log::{Log, LogConfig, LogHost, OpenOptions};
 use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, update_checksum};
 use wire::codec::Codec;
 

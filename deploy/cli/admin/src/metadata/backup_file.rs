@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use cli_io::terminal::escape_control;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
+use grpc::backup::{Backup, PREAMBLE_BYTES, file_size_bytes};
 use host::{Disk as _, EntryKind, OsDisk};
 use metadata::image::Image;
-use millrace_proto::backup::{Backup, PREAMBLE_BYTES, file_size_bytes};
 use serde::Serialize;
 
 /// Backups in a directory are named `metadata-<time>.backup`.

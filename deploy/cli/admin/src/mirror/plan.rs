@@ -15,7 +15,7 @@ use cli_io::terminal::table::{format_bytes, pluralize, table};
 use cli_io::terminal::{Style, print, print_json};
 use metadata::feature::RequiredLevel;
 use metadata::mirror::MirrorSettings;
-use metadata::remote::REMOTE_STORAGE_ENABLE;
+use metadata::remote_log::REMOTE_STORAGE_ENABLE;
 use metadata::security::AclFilter;
 use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
 use serde::Serialize;
@@ -313,7 +313,7 @@ impl Plan {
     ) -> Result<(), CliError> {
         let request = ApiVersionsRequest {
             client_software_name: "millrace".to_owned(),
-            client_software_version: millrace_proto::RELEASE.to_owned(),
+            client_software_version: grpc::RELEASE.to_owned(),
             ..Default::default()
         };
         let features = local.any().call(3, &request).await?.1.finalized_features;

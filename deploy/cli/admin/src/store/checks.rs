@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use host::{Clock as _, Entropy as _, OsClock, OsEntropy};
-use store::{Store, StoreError, StoreErrorKind};
+use object_store_client::{Store, StoreError, StoreErrorKind};
 use tokio::time::timeout;
 
 use super::report::{CheckResult, CheckStatus};

@@ -3,11 +3,11 @@
 use clap::Args;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, escape_control, print, print_json};
-use millrace_proto::backup::Backup;
+use grpc::backup::Backup;
+use object_store_client::{Store, StoreErrorKind};
 use remote_log::format::{FormatError, StoreIdentity};
 use remote_log::keys::{IDENTITY, METADATA, parse_metadata_copy};
 use serde_json::json;
-use store::{Store, StoreErrorKind};
 
 use super::objects::{list_all, read, request_failed};
 use super::open::StoreConfigArgs;

@@ -16,10 +16,10 @@ use cli_io::terminal::{self, Style, escape_control, print, print_json};
 use host::{Clock as _, Entropy as _, OsClock, OsEntropy};
 use ids::{Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
+use object_store_client::{Store, StoreErrorKind};
 use remote_log::keys::IDENTITY;
 use remote_log::{RebuildClient, RebuildError, RebuildPlan, VerifiedSegments};
 use serde_json::{Value, json};
-use store::{Store, StoreErrorKind};
 use tokio::runtime::Handle;
 
 use super::identity::read_identity;

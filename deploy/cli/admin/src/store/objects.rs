@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use cli_io::error::CliError;
-use store::{Store, StoreError};
+use object_store_client::{Store, StoreError};
 
 /// The most keys that S3 lists in one response.
 const PAGE_KEYS: usize = 1000;

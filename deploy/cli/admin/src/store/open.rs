@@ -6,7 +6,7 @@ use clap::Args;
 use cli_io::error::CliError;
 use cli_io::node::load_config;
 use config::{NodeConfig, ObjectStoreSettings, StoreLocation};
-use store::Store;
+use object_store_client::Store;
 
 /// Adds the keys that every node needs to the text of a file that lacks them, so that the store's keys alone are enough.
 pub(super) fn with_node_keys(text: &str) -> String {

@@ -1,8 +1,8 @@
 //! The latest plan of the active controller's balancer, in its output form.
 
 use cli_io::terminal::table::{format_bytes, pluralize};
+use grpc::v1;
 use metadata::balancer::{BalancerMode, Goal};
-use millrace_proto::v1;
 use serde::Serialize;
 
 /// What the balancer is doing.

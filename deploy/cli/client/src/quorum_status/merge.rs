@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_io::address::Address;
-use millrace_proto::v1::{ObserverStatus, StatusReply, VoterStatus};
+use grpc::v1::{ObserverStatus, StatusReply, VoterStatus};
 
 use super::balancer::BalancerView;
 use super::restarts::RestartView;

@@ -1,7 +1,7 @@
 //! The nodes that hold a restart lease or wait for one.
 
+use grpc::v1::RestartingNode;
 use metadata::restart::ClusterNode;
-use millrace_proto::v1::RestartingNode;
 use serde::Serialize;
 
 /// A node that holds a restart lease or waits for one.

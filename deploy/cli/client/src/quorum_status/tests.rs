@@ -1,7 +1,7 @@
 //! Tests of how the responses of controllers become a view, its problems and a remedy.
 
 use cli_io::address::Address;
-use millrace_proto::v1::{ControllerAddress, ObserverStatus, RejectedBroker, StatusReply, VoterStatus};
+use grpc::v1::{ControllerAddress, ObserverStatus, RejectedBroker, StatusReply, VoterStatus};
 use wire::messages::describe_quorum::{Listener, Node, ReplicaState, ResponsePartitionData};
 
 use super::describe_quorum::{from_describe_quorum, new_leader_retry};

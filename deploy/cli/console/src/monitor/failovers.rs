@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use cli_io::terminal::table::pluralize;
+use grpc::v1::StatusReply;
 use ids::BrokerId;
 use metadata::image::Broker;
 use metadata_history::history::{Origin, Step};
-use millrace_proto::v1::StatusReply;
 
 const FAILOVERS_MAX: usize = 50;
 

@@ -198,7 +198,7 @@ fn update_topics(state: &mut ClusterState, Step { after, delta, .. }: &Step) {
 /// Polls the status of each controller over one connection.
 async fn poll_controllers(monitor: &Monitor, progress: &QuorumProgress) {
     let clock = OsClock::new();
-    let on_status = |reply: millrace_proto::v1::StatusReply| {
+    let on_status = |reply: grpc::v1::StatusReply| {
         progress.has_replied.set(true);
         if reply.active {
             progress.committed_end.set(reply.committed_end);
@@ -235,7 +235,7 @@ async fn poll_controllers(monitor: &Monitor, progress: &QuorumProgress) {
     }
 }
 
-fn add_new_voters(monitor: &Monitor, active: &millrace_proto::v1::StatusReply) {
+fn add_new_voters(monitor: &Monitor, active: &grpc::v1::StatusReply) {
     let known = &mut monitor.state.lock().controller_addresses;
     if known.len() < active.voters.len() {
         let voters = active

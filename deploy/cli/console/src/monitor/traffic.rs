@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use millrace_proto::v1::TrafficTotals;
+use grpc::v1::TrafficTotals;
 
 use super::series::Series;
 

@@ -12,9 +12,9 @@ use tokio::sync::{Semaphore, mpsc};
 
 use super::records::{parse_query, time_zone};
 use super::topic::visible_topic;
-use crate::records::export::{Export, ExportFormat};
-use crate::records::query::{RecordQuery, ScanMode};
-use crate::records::scan::Scan;
+use crate::record_browser::export::{Export, ExportFormat};
+use crate::record_browser::query::{RecordQuery, ScanMode};
+use crate::record_browser::scan::Scan;
 use crate::request::{PageRequest, within};
 use crate::ui::page::PageError;
 

@@ -7,13 +7,13 @@ use cli_io::terminal::table::{format_bytes, pluralize};
 use jiff::tz::TimeZone;
 
 use super::topic::{topic_page, visible_topic};
-use crate::records::payload::{Payload, PayloadFormat};
-use crate::records::query::{
+use crate::record_browser::payload::{Payload, PayloadFormat};
+use crate::record_browser::query::{
     COUNT_MAX, DEFAULT_COUNT, RecordFilter, RecordQuery, SCANNED_BYTES_MAX, SCANNED_RECORDS_MAX, ScanMode,
     format_resume, parse_resume,
 };
-use crate::records::record::{SelectedRecord, TransactionState};
-use crate::records::scan::Scan;
+use crate::record_browser::record::{SelectedRecord, TransactionState};
+use crate::record_browser::scan::Scan;
 use crate::request::{PageRequest, Params, within};
 use crate::ui::form::{Control, Field, filter_form};
 use crate::ui::format;

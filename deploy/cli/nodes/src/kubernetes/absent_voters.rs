@@ -10,7 +10,7 @@ use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_client::voters;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
-use millrace_proto::v1::{VoterChange, VoterStatus};
+use grpc::v1::{VoterChange, VoterStatus};
 
 use super::addresses::{parse_pod_name, replicas_of};
 use super::api::KubeApi;

@@ -24,8 +24,8 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::interrupt::Interrupt;
+use grpc::v1::VoterChange;
 use host::{Clock as _, Disk as _, OsClock, OsDisk, replace_file};
-use millrace_proto::v1::VoterChange;
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpListener, TcpStream};
 

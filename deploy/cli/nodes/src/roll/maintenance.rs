@@ -10,11 +10,11 @@ use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use grpc::v1::MaintenanceRequest;
 use ids::{BrokerId, PartitionId};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::readiness::list_partitions;
-use millrace_proto::v1::MaintenanceRequest;
 use planner::diskless::plan;
 use serde_json::json;
 

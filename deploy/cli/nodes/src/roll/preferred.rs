@@ -6,8 +6,8 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_client::controllers;
 use cli_client::quorum::Quorum;
 use cli_io::error::CliError;
-use millrace_proto::v1::admin_client::AdminClient;
-use millrace_proto::v1::{ElectLeadersRequest, ElectionKind};
+use grpc::v1::admin_client::AdminClient;
+use grpc::v1::{ElectLeadersRequest, ElectionKind};
 
 const TIMEOUT_MS: u16 = 60_000;
 

@@ -12,11 +12,11 @@ use cli_io::error::CliError;
 use config::split_host_port;
 use controller_core::command::VoterHealth;
 use controller_core::restart::safety::{BrokerRestart, quorum_objection};
+use grpc::v1::VoterStatus;
 use ids::BrokerId;
 use metadata::image::Image;
 use metadata::readiness::list_partitions;
 use metadata::restart::ClusterNode;
-use millrace_proto::v1::VoterStatus;
 
 use crate::node_control::{broker_node, controller_node};
 

@@ -9,7 +9,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::table::pluralize;
-use millrace_proto::v1::VoterChange;
+use grpc::v1::VoterChange;
 
 use super::layout::Layout;
 use super::nodes::Supervisor;

@@ -8,7 +8,7 @@ mod tokens_and_policies;
 use super::*;
 use crate::image::Partition;
 use crate::record::*;
-use crate::remote::{AttachedStore, ObjectId, ObjectRef, RemoteLog};
+use crate::remote_log::{AttachedStore, ObjectId, ObjectRef, RemoteLog};
 use crate::restart::{ClusterNode, RestartLease};
 use crate::rollback::{Counters, LogReport, ReplicaLog, Rollback, TermHistory, TermStart};
 use crate::security::{
@@ -650,8 +650,8 @@ fn remote_records() -> Vec<(Record, &'static str)> {
         }),
         packs: None,
     };
-    let packs = Some(crate::remote::PackUsage {
-        manifest: crate::remote::PackPosition {
+    let packs = Some(crate::remote_log::PackUsage {
+        manifest: crate::remote_log::PackPosition {
             pack: ObjectId {
                 written_at: MetadataOffset(11),
                 random: 12,

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use ids::{BrokerId, ControllerId, LeaderEpoch, MetadataOffset, Offset};
+use local_log::RetentionLimits;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
-use metadata::remote::{
+use metadata::remote_log::{
     ObjectId, ObjectRef, PackPosition, PackUsage, REMOTE_STORAGE_ENABLE, RemoteChange, RemoteLog,
 };
-use partition_log::RetentionLimits;
 use remote_log::RemoteSettings;
 use remote_log::format::{Cleaned, Manifest, SegmentEntry, Summary};
 use remote_log::keys::{ObjectKind, metadata_copy, pack};

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use cli_io::error::CliError;
 use cli_io::terminal::{self, TrackedStdout};
+use grpc::backup::Backup;
 use host::{Disk as _, OsDisk, PathKind};
-use millrace_proto::backup::Backup;
 use serde::Serialize;
 
 use crate::metadata::backup_file::{

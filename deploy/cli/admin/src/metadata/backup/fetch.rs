@@ -13,13 +13,13 @@ use cli_client::quorum::Quorum;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_io::address::Address;
 use cli_io::error::CliError;
+use grpc::backup::Backup;
+use grpc::v1::follow_event::Event;
+use grpc::v1::metadata_client::MetadataClient;
+use grpc::v1::{FollowEvent, FollowRequest, StatusReply, StatusRequest, VoterStatus};
 use host::{Clock as _, OsClock};
 use ids::{MetadataOffset, Term};
 use metadata::snapshot::SnapshotHeader;
-use millrace_proto::backup::Backup;
-use millrace_proto::v1::follow_event::Event;
-use millrace_proto::v1::metadata_client::MetadataClient;
-use millrace_proto::v1::{FollowEvent, FollowRequest, StatusReply, StatusRequest, VoterStatus};
 use tonic::Streaming;
 
 /// The maximum wait for one response or one chunk.

@@ -11,10 +11,10 @@ use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
+use grpc::v1::rollback_client::RollbackClient;
+use grpc::v1::{AcceptRequest, CollectRequest, Inventory, RefusalKind};
 use ids::BrokerId;
 use metadata::image::Image;
-use millrace_proto::v1::rollback_client::RollbackClient;
-use millrace_proto::v1::{AcceptRequest, CollectRequest, Inventory, RefusalKind};
 
 /// The time for a call, besides any wait that the request specifies.
 const RPC_TIMEOUT: Duration = Duration::from_secs(30);

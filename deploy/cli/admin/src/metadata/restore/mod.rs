@@ -27,10 +27,10 @@ use cli_io::parse::{CommaList, flatten_lists, parse_duration};
 use cli_io::terminal::table::{format_ids, pluralize};
 use cli_io::terminal::{Style, escape_control, print, print_json};
 use controller_core::command::AdoptionPolicy;
+use grpc::backup::Backup;
+use grpc::v1::{AcceptRequest, Inventory};
 use ids::BrokerId;
 use metadata::image::Image;
-use millrace_proto::backup::Backup;
-use millrace_proto::v1::{AcceptRequest, Inventory};
 use serde_json::json;
 
 use losses::{Losses, UnknownTopic};

@@ -9,10 +9,10 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::table::format_ids;
 use cli_io::terminal::times::format_duration;
+use grpc::backup::Backup;
+use grpc::v1::Inventory;
 use host::{Clock as _, OsClock};
 use metadata::image::Image;
-use millrace_proto::backup::Backup;
-use millrace_proto::v1::Inventory;
 use serde_json::{Value, json};
 
 use super::brokers;

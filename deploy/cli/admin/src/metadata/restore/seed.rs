@@ -9,12 +9,12 @@ use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use futures::future::join_all;
+use grpc::backup::Backup;
+use grpc::v1::restore_client::RestoreClient;
+use grpc::v1::{SeedChunk, SeedHeader, SeedReply};
 use host::{Clock as _, Entropy as _, OsClock, OsEntropy};
 use ids::{Term, Uuid};
 use metadata::rollback::recovery_term;
-use millrace_proto::backup::Backup;
-use millrace_proto::v1::restore_client::RestoreClient;
-use millrace_proto::v1::{SeedChunk, SeedHeader, SeedReply};
 
 use super::targets::{self, Target, Targets};
 

@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use cli_io::error::CliError;
+use grpc::backup::Backup;
 use host::PathKind;
 use metadata::image::Image;
-use millrace_proto::backup::Backup;
 
 use crate::metadata::backup_file::{BackupSummary, is_standard_stream, list_backups, read_backup};
 

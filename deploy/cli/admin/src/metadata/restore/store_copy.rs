@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use cli_io::error::CliError;
 use cli_io::terminal::escape_control;
+use grpc::backup::Backup;
 use metadata::image::Image;
-use millrace_proto::backup::Backup;
+use object_store_client::Store;
 use remote_log::format::StoreIdentity;
 use remote_log::keys::{IDENTITY, METADATA, WAL, parse_metadata_copy};
-use store::Store;
 
 use crate::store::identity::read_identity;
 use crate::store::objects::{list_all, read};
@@ -80,7 +80,7 @@ async fn list_copies_and_wals(store: &Store) -> Result<BTreeSet<String>, CliErro
 mod tests {
     use config::StoreLocation;
     use ids::{MetadataOffset, Uuid};
-    use metadata::remote::AttachedStore;
+    use metadata::remote_log::AttachedStore;
     use remote_log::keys::metadata_copy;
 
     use super::*;

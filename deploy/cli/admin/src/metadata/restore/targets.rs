@@ -10,8 +10,8 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_client::controllers;
 use cli_io::address::Address;
 use futures::future::join_all;
-use millrace_proto::v1::restore_client::RestoreClient;
-use millrace_proto::v1::{InspectReply, InspectRequest, SeedVoter};
+use grpc::v1::restore_client::RestoreClient;
+use grpc::v1::{InspectReply, InspectRequest, SeedVoter};
 
 const RPC_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -157,7 +157,7 @@ fn find_separate_quorums(all: &[Target]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use millrace_proto::v1::ControllerAddress;
+    use grpc::v1::ControllerAddress;
 
     use super::*;
 

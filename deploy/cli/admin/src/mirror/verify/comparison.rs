@@ -10,7 +10,7 @@ use std::ops::Range;
 use cli_io::error::CliError;
 use cli_records::consume::record::record_timestamp;
 use cli_records::range::batches::{BatchReader, ReadBatch};
-use partition_log::mirrored_header;
+use local_log::mirrored_header;
 use wire::batch::{BatchError, BatchHeader};
 
 const DECOMPRESSED_BYTES_MAX: usize = 1 << 30;

@@ -1,0 +1,315 @@
+//! The logs in the log directories: their locations, the topic that owns each name, and opening, creating, renaming and
+//! deleting them.
+//!
+//! This module must not hold a log. Each lane holds its own.
+
+use std::path::{Path, PathBuf};
+
+use broker_core::log_ownership::{self, ExistingLog, LogOwners};
+use ids::{DirectoryId, Offset, PartitionId, PartitionIndex, TopicId};
+use local_log::{Log, LogConfig, LogDir, LogFault, OpenReport, TopicPartition};
+use tracing::{debug, warn};
+
+use super::LogDirs;
+use super::directory::DirIndex;
+
+impl LogDirs {
+    /// Returns the directory that holds this partition, or would hold it.
+    pub fn dir_for(&self, partition: &TopicPartition, assigned: DirectoryId) -> DirIndex {
+        let known = self.locations.lock().get(partition).copied();
+        known.unwrap_or_else(|| self.choose_dir(assigned))
+    }
+
+    /// Returns the partitions that have a log on disk.
+    pub fn partitions_on_disk(&self) -> Vec<TopicPartition> {
+        self.locations.lock().keys().cloned().collect()
+    }
+
+    /// Returns true if the broker has a log, or an offline directory that may hold one.
+    pub fn may_have_logs(&self) -> bool {
+        !self.locations.lock().is_empty() || (0..self.dirs.len()).any(|dir| self.is_offline(DirIndex(dir)))
+    }
+
+    /// Opens a partition's log, or creates it in the assigned directory (R3.80) or else in the one with the fewest
+    /// partitions (L-56). A log found in another directory stays there and is reported.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn open_log(
+        &self,
+        partition: &TopicPartition,
+        topic: TopicId,
+        assigned: DirectoryId,
+        config: LogConfig,
+        now: host::WallMs,
+    ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
+        let mut owners = self.owners.lock();
+        if !owners.contains(partition) {
+            self.forget_empty_log(partition);
+            self.promote_future_log(partition, topic, assigned)?;
+        }
+        let known = self.locations.lock().get(partition).copied();
+        if owners.is_owned_by_other(partition, topic) {
+            // The next start removes the files.
+            self.release_name(partition, LogDir::delete_partition)?;
+        } else if let Some(dir) = known {
+            if self.is_offline(dir) {
+                return Err(self.offline_fault(dir));
+            }
+            drop(owners);
+            let (log, report) = self.open_existing_log(partition, dir, &config, now)?;
+            owners = self.owners.lock();
+            let found = log.topic_id();
+            match log_ownership::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
+                ExistingLog::SameTopic => {
+                    owners.claim(partition.clone(), topic);
+                    // A log that lost its tail needs a lower recovery point, because new appends are not durable. If
+                    // the disk is too full to write it now, it is written before the next append.
+                    match self.lower_recovery_point(partition, dir, log.recovery_point()) {
+                        Err(fault) if fault.is_retriable() => {}
+                        lowered => lowered?,
+                    }
+                    let index = PartitionIndex(partition.partition);
+                    if !self.is_in_assigned_dir(PartitionId { topic, index }, dir, assigned) {
+                        self.log_misplaced(partition, dir, assigned);
+                    }
+                    return Ok((log, dir, report));
+                }
+                ExistingLog::Uninitialized => {
+                    drop(log);
+                    if let Some((dir, path)) = self.release_name(partition, LogDir::delete_partition)? {
+                        self.remove(dir, &path)?;
+                    }
+                }
+                ExistingLog::OtherTopic => {
+                    drop(log);
+                    warn!(%partition, %topic, "the existing log belongs to another topic ID; renaming and keeping it as a stray \
+                     log");
+                    self.release_name(partition, LogDir::rename_to_stray)?;
+                }
+            }
+        }
+        self.create_log(&mut owners, partition, topic, assigned, config, now)
+    }
+
+    fn open_existing_log(
+        &self,
+        partition: &TopicPartition,
+        dir: DirIndex,
+        config: &LogConfig,
+        now: host::WallMs,
+    ) -> Result<(Log, OpenReport), LogFault> {
+        let mut log_dir = self.dirs[dir.0].log_dir.lock();
+        log_dir.finish_replay(partition)?;
+        let path = log_dir.partition_path(partition);
+        let options = log_dir.take_open_options(partition);
+        drop(log_dir);
+        let unclean = !self.dirs[dir.0].was_clean;
+        if unclean {
+            self.recovery.start(now);
+        }
+        let (log, report) = Log::open(&self.host, &path, config.clone(), options, now)?;
+        if unclean {
+            self.recovery
+                .record_recovered(report.scanned_bytes, self.clock.wall());
+        }
+        self.log_open_report(partition, &report);
+        if log.log_end() < options.high_watermark && !config.is_diskless() {
+            warn!(%partition, log_end = log.log_end().0, high_watermark = options.high_watermark.0,
+                "the log ends below its checkpointed high watermark; the records between are lost unless another replica has them");
+        }
+        Ok((log, report))
+    }
+
+    fn create_log(
+        &self,
+        owners: &mut LogOwners<TopicPartition>,
+        partition: &TopicPartition,
+        topic: TopicId,
+        assigned: DirectoryId,
+        config: LogConfig,
+        now: host::WallMs,
+    ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
+        let dir = self.choose_dir(assigned);
+        if self.is_offline(dir) {
+            // The assigned directory failed, which is being reported, or all did and the broker is exiting.
+            return Err(self.offline_fault(dir));
+        }
+        self.forget_offsets(partition, dir)?;
+        let path = self.dirs[dir.0].log_dir.lock().partition_path(partition);
+        let count = self.locations.lock().len();
+        let log = if config
+            .lazy_creation_threshold
+            .is_some_and(|threshold| threshold <= count)
+        {
+            self.dirs[dir.0].log_dir.lock().add_empty_log(partition, topic);
+            Log::create_lazily(&self.host, &path, config, topic, now)
+        } else {
+            Log::create(&self.host, &path, config, topic, now)?
+        };
+        self.locations.lock().insert(partition.clone(), dir);
+        owners.claim(partition.clone(), topic);
+        Ok((log, dir, OpenReport::default()))
+    }
+
+    pub(super) fn offline_fault(&self, dir: DirIndex) -> LogFault {
+        LogFault::Io {
+            operation: "use",
+            path: self.dirs[dir.0].path.clone(),
+            source: std::io::Error::other("the log directory is offline"),
+        }
+    }
+
+    /// Warns of each log that had committed records and has no directory now. A clean shutdown lists no deleted log.
+    pub(super) fn warn_of_missing_logs(&self) {
+        for dir in self.dirs.iter().filter(|dir| dir.was_clean) {
+            for (partition, high_watermark) in dir.log_dir.lock().high_watermarks() {
+                if Offset::ZERO < *high_watermark && !self.locations.lock().contains_key(partition) {
+                    warn!(%partition, directory = %dir.path.display(), high_watermark = high_watermark.0,
+                        "the directory of a log is missing; its records are lost unless another replica has them");
+                }
+            }
+        }
+    }
+
+    fn log_open_report(&self, partition: &TopicPartition, report: &OpenReport) {
+        if !report.stray_files.is_empty() {
+            warn!(%partition, files = ?report.stray_files, "renamed and kept files that are not segments of this log");
+        }
+        if 0 < report.rebuilt_txn_indexes {
+            warn!(%partition, segments = report.rebuilt_txn_indexes,
+                "rebuilt transaction indexes that were missing, modified or not checkpointed");
+        }
+        if let Some(truncation) = &report.truncated_tail {
+            warn!(%partition, log_end = truncation.log_end.0, removed_bytes = truncation.removed_bytes, why = %truncation.reason,
+                "truncated a corrupt log tail");
+            if !report.truncated_files.is_empty() {
+                warn!(%partition, files = ?report.truncated_files, "kept the batches after the damage; `millrace log dump` prints them");
+            }
+        } else if 0 < report.scanned_bytes {
+            debug!(%partition, scanned_bytes = report.scanned_bytes, "log recovered");
+        }
+    }
+
+    fn choose_dir(&self, assigned: DirectoryId) -> DirIndex {
+        if let Some(index) = self.dirs.iter().position(|dir| dir.id == assigned) {
+            return DirIndex(index);
+        }
+        if self.count() == 1 {
+            return DirIndex(0);
+        }
+        let failed = self.offline_dirs.lock().clone();
+        let locations = self.locations.lock();
+        let load = |index: usize| locations.values().filter(|dir| dir.0 == index).count();
+        let usable = (0..self.dirs.len()).filter(|index| !failed.contains(&DirIndex(*index)));
+        DirIndex(usable.min_by_key(|index| load(*index)).unwrap_or(0))
+    }
+
+    /// Deletes a partition by renaming its directory, which frees the name immediately. Returns the path for
+    /// [`LogDirs::remove`], or `None` if another topic already owns the name. Call [`LogDirs::sync`] before the removal.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn delete(
+        &self,
+        partition: &TopicPartition,
+        topic: TopicId,
+    ) -> Result<Option<(DirIndex, PathBuf)>, LogFault> {
+        let mut owners = self.owners.lock();
+        if !owners.release(partition, topic) {
+            return Ok(None);
+        }
+        let renamed = self.release_name(partition, LogDir::delete_partition_unsynced)?;
+        self.truncations.lock().forget(partition);
+        self.remove_future_logs(partition, topic);
+        Ok(renamed)
+    }
+
+    /// Makes the deletions in a directory durable.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn sync(&self, dir: DirIndex) -> Result<(), LogFault> {
+        self.dirs[dir.0].log_dir.lock().sync()
+    }
+
+    /// Returns true if this topic owns the name, meaning that no recreated topic has taken it.
+    pub fn owns_name(&self, partition: &TopicPartition, topic: TopicId) -> bool {
+        self.owners.lock().is_owned_by(partition, topic)
+    }
+
+    /// Runs `act` if this topic owns the name, and prevents a recreated topic from taking it meanwhile.
+    pub fn with_name_owned<T>(
+        &self,
+        partition: &TopicPartition,
+        topic: TopicId,
+        act: impl FnOnce() -> T,
+    ) -> Option<T> {
+        let owners = self.owners.lock();
+        owners.is_owned_by(partition, topic).then(act)
+    }
+
+    /// Renames and keeps a log that is not assigned to this broker (L-22).
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn rename_as_stray(&self, partition: &TopicPartition) -> Result<(), LogFault> {
+        let _owners = self.owners.lock();
+        self.release_name(partition, LogDir::rename_to_stray).map(drop)
+    }
+
+    /// Deletes a log that is not open, if it belongs to `topic`. Returns false if it does not.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn discard(&self, partition: &TopicPartition, topic: TopicId) -> Result<bool, LogFault> {
+        let _owners = self.owners.lock();
+        let dir = self.locations.lock().get(partition).copied();
+        if !dir.is_some_and(|dir| self.dirs[dir.0].log_dir.lock().has_log_of(partition, topic)) {
+            return Ok(false);
+        }
+        if let Some((dir, path)) = self.release_name(partition, LogDir::delete_partition)? {
+            self.remove(dir, &path)?;
+        }
+        Ok(true)
+    }
+
+    /// Renames a partition's directory, so that its name is free.
+    fn release_name(
+        &self,
+        partition: &TopicPartition,
+        rename: fn(&mut LogDir, &TopicPartition) -> Result<PathBuf, LogFault>,
+    ) -> Result<Option<(DirIndex, PathBuf)>, LogFault> {
+        let Some(dir) = self.locations.lock().remove(partition) else {
+            return Ok(None);
+        };
+        let renamed = rename(&mut self.dirs[dir.0].log_dir.lock(), partition);
+        if renamed.is_err() {
+            // The log is still in place, so its name stays taken.
+            self.locations.lock().insert(partition.clone(), dir);
+        }
+        Ok(Some((dir, renamed?)))
+    }
+
+    /// Removes a directory that [`LogDirs::delete`] renamed.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn remove(&self, dir: DirIndex, path: &Path) -> Result<(), LogFault> {
+        self.dirs[dir.0].log_dir.lock().remove(path)
+    }
+
+    /// Finishes the deletions that an earlier process started.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn finish_deletions(&self) -> Result<(), LogFault> {
+        for dir in &self.dirs {
+            let log_dir = dir.log_dir.lock();
+            for path in log_dir.pending_deletions()? {
+                log_dir.remove(&path)?;
+            }
+        }
+        Ok(())
+    }
+}

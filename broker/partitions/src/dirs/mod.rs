@@ -1,0 +1,312 @@
+//! This broker's log directories: opens them together and tracks which are offline. Kafka's equivalent is `LogManager`.
+//!
+//! This module must not know what a lane does with a log.
+
+mod assignment;
+mod checkpoint_offsets;
+mod checkpoints;
+mod directory;
+mod duplicates;
+mod empty_logs;
+mod exhaustion;
+mod exhaustion_state;
+mod future_logs;
+mod identity;
+mod logs;
+mod stored_logs;
+mod usage;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI64};
+
+use broker_core::log_ownership::LogOwners;
+use host::Clock;
+use ids::{DirectoryId, Moment, PartitionId};
+use local_log::{DirOwner, Journal, LogDir, LogDirError, LogFault, LogHost, TopicPartition};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tracing::{debug, error, info};
+
+pub use self::checkpoint_offsets::CheckpointOffsets;
+use self::checkpoint_offsets::Truncations;
+pub use self::checkpoints::LogLoading;
+use self::directory::FutureLogs;
+pub use self::directory::{DirIndex, DiskSpace, LogDirStatus};
+use self::exhaustion_state::ExhaustionState;
+pub use self::identity::{LockedDirs, LogDirsError, lock, read_cluster_id};
+use crate::recovery::RecoveryProgress;
+
+struct OpenDir {
+    log_dir: Mutex<LogDir>,
+    id: DirectoryId,
+    path: PathBuf,
+    was_clean: bool,
+}
+
+/// All log directories, open and locked.
+#[doc(alias = "LogManager")]
+pub struct LogDirs {
+    host: LogHost,
+    clock: Arc<dyn Clock>,
+    dirs: Vec<OpenDir>,
+    /// Indexed by directory.
+    journals: Vec<Mutex<Journal>>,
+    /// The directory of each partition.
+    locations: Mutex<BTreeMap<TopicPartition, DirIndex>>,
+    /// Future logs that an earlier process left unfinished.
+    future_logs: Mutex<FutureLogs>,
+    /// The topic that owns each name. Take this lock before all others.
+    owners: Mutex<LogOwners<TopicPartition>>,
+    /// Take this lock after a directory's lock.
+    truncations: Mutex<Truncations>,
+    offline_dirs: Mutex<Vec<DirIndex>>,
+    next_failure: Notify,
+    /// Indexed by directory.
+    exhaustion: Mutex<Vec<ExhaustionState>>,
+    disk_full_notify: Notify,
+    /// Logs that may be outside their assigned directory.
+    misplaced: Mutex<BTreeMap<PartitionId, DirIndex>>,
+    misplaced_notify: Notify,
+    /// Notified when a checkpoint should be written early.
+    checkpoints_due: Notify,
+    /// The failed operations that prevent marking each directory clean.
+    incomplete: Mutex<BTreeSet<(DirIndex, &'static str)>>,
+    /// The progress of recovery after an unclean shutdown.
+    recovery: Arc<RecoveryProgress>,
+    /// The time at which recovery last checkpointed the recovery points.
+    recovery_written_ms: AtomicI64,
+    /// A disk is above the balancer's limit.
+    is_over_limit: AtomicBool,
+}
+
+impl std::fmt::Debug for LogDirs {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_list()
+            .entries(self.dirs.iter().map(|dir| &dir.path))
+            .finish()
+    }
+}
+
+impl LogDirs {
+    /// Opens all log directories.
+    ///
+    /// # Errors
+    /// A directory is unusable, or a partition is stored in several.
+    pub fn open(
+        locked: LockedDirs,
+        clock: Arc<dyn Clock>,
+        owner: &DirOwner,
+    ) -> Result<LogDirs, LogDirsError> {
+        let LockedDirs { host, paths, guards } = locked;
+        let mut dirs: Vec<OpenDir> = Vec::new();
+        let mut found: BTreeMap<TopicPartition, Vec<DirIndex>> = BTreeMap::new();
+        let mut future_logs = FutureLogs::new();
+        for (path, guard) in paths.iter().zip(guards) {
+            let log_dir = LogDir::open_locked(&host, path, guard, owner)?;
+            let index = DirIndex(dirs.len());
+            for entry in log_dir.partitions().map_err(LogDirError::Fault)? {
+                found.entry(entry.partition).or_default().push(index);
+            }
+            for copy in log_dir.future_logs().map_err(LogDirError::Fault)? {
+                let copies = future_logs.entry(copy.partition.clone()).or_default();
+                copies.push((index, copy));
+            }
+            dirs.push(OpenDir {
+                id: log_dir.id(),
+                path: path.clone(),
+                was_clean: log_dir.clean_shutdown().is_some(),
+                log_dir: Mutex::new(log_dir),
+            });
+        }
+        let locations = duplicates::unique_locations(&host, &paths, found, clock.wall())
+            .map_err(LogDirsError::DuplicatePartitions)?;
+        // All directories are usable, so it is now safe to modify them.
+        let mut journals = Vec::new();
+        for dir in &dirs {
+            let mut log_dir = dir.log_dir.lock();
+            log_dir.clear_clean_shutdown().map_err(LogDirError::Fault)?;
+            if log_dir.has_journal() {
+                info!(directory = %dir.path.display(), "replaying the journal");
+            }
+            journals.push(Mutex::new(log_dir.open_journal().map_err(LogDirError::Fault)?));
+        }
+        let is_unclean = |dir: &DirIndex| !dirs[dir.0].was_clean;
+        let to_recover = locations.values().filter(|dir| is_unclean(dir)).count();
+        let mut opened = LogDirs {
+            host,
+            clock,
+            recovery: Arc::new(RecoveryProgress::new(to_recover)),
+            recovery_written_ms: AtomicI64::new(0),
+            is_over_limit: AtomicBool::new(false),
+            exhaustion: Mutex::new(vec![ExhaustionState::default(); dirs.len()]),
+            incomplete: Mutex::default(),
+            misplaced: Mutex::default(),
+            misplaced_notify: Notify::new(),
+            checkpoints_due: Notify::new(),
+            dirs,
+            journals,
+            locations: Mutex::new(locations),
+            future_logs: Mutex::new(future_logs),
+            owners: Mutex::default(),
+            truncations: Mutex::default(),
+            offline_dirs: Mutex::default(),
+            next_failure: Notify::new(),
+            disk_full_notify: Notify::new(),
+        };
+        opened.warn_of_missing_logs();
+        opened.locate_empty_logs();
+        Ok(opened)
+    }
+
+    /// Returns the directory IDs in configured order.
+    pub fn ids(&self) -> Vec<DirectoryId> {
+        self.dirs.iter().map(|dir| dir.id).collect()
+    }
+
+    /// Returns a directory's ID.
+    pub fn id(&self, dir: DirIndex) -> DirectoryId {
+        self.dirs[dir.0].id
+    }
+
+    /// Returns a directory's path.
+    pub fn path(&self, dir: DirIndex) -> &Path {
+        &self.dirs[dir.0].path
+    }
+
+    /// Returns a directory's journal. Its lock is held while it is synced.
+    pub fn journal(&self, dir: DirIndex) -> &Mutex<Journal> {
+        &self.journals[dir.0]
+    }
+
+    /// Removes the journals after the logs are closed. One that stays is replayed at the next start.
+    pub fn close_journals(&self) {
+        for dir in (0..self.count()).map(DirIndex) {
+            if let Err(fault) = self.journal(dir).lock().close() {
+                self.report_fault(dir, "cannot remove a file", &"the journal", &fault);
+            }
+        }
+    }
+
+    /// Finds a directory by its path in `log.dirs`.
+    pub fn find_by_path(&self, path: &Path) -> Option<DirIndex> {
+        self.dirs.iter().position(|dir| dir.path == path).map(DirIndex)
+    }
+
+    /// Returns the current status of every directory. Blocks on the disks.
+    pub fn statuses(&self) -> Vec<(DirIndex, LogDirStatus)> {
+        let failed = self.offline_dirs.lock().clone();
+        let status = |(index, dir): (usize, &OpenDir)| {
+            let is_online = !failed.contains(&DirIndex(index));
+            let space = is_online.then(|| self.space(&dir.path)).flatten();
+            let path = dir.path.clone();
+            (DirIndex(index), LogDirStatus { path, space })
+        };
+        self.dirs.iter().enumerate().map(status).collect()
+    }
+
+    fn space(&self, path: &Path) -> Option<DiskSpace> {
+        let disk = &self.host.disk;
+        Some(DiskSpace {
+            total_bytes: disk.total_bytes(path).ok()?,
+            free_bytes: disk.free_bytes(path).ok()?,
+        })
+    }
+
+    /// Returns the number of directories.
+    pub fn count(&self) -> usize {
+        self.dirs.len()
+    }
+
+    /// Reports that `operation` failed on `subject`. This is the only place that logs a disk error and takes a
+    /// directory offline for it (L-55). A full disk is not a failure: the write is rejected, and that is logged once a
+    /// minute.
+    pub fn report_fault(
+        &self,
+        dir: DirIndex,
+        operation: &'static str,
+        subject: &dyn Display,
+        fault: &LogFault,
+    ) {
+        let directory = self.dirs[dir.0].path.display();
+        if let LogFault::DiskFull { .. } = fault {
+            let to_log = self.exhaustion.lock()[dir.0].record_disk_full(self.now());
+            self.disk_full_notify.notify_one();
+            match to_log {
+                Some(refused) => error!(%directory, refused, last = operation, whom = %subject, %fault,
+                    "the disk is full: writes are rejected until space is freed"),
+                None => {
+                    debug!(%directory, what = operation, whom = %subject, %fault, "operation failed: the disk is full")
+                }
+            }
+            return;
+        }
+        if let LogFault::Exhausted { .. } = fault {
+            return self.report_shortage(dir, operation, subject, fault);
+        }
+        if self.is_offline(dir) {
+            debug!(%directory, what = operation, whom = %subject, %fault, "operation failed in an offline log directory");
+            return;
+        }
+        if fault.is_log_dir_failure() {
+            error!(what = operation, whom = %subject, %fault, "the disk failed");
+            self.mark_offline(dir);
+        } else {
+            error!(what = operation, whom = %subject, %fault, "the data on disk is corrupt")
+        }
+    }
+
+    /// Returns true if the previous process closed the directory cleanly.
+    pub fn was_clean(&self, dir: DirIndex) -> bool {
+        self.dirs[dir.0].was_clean
+    }
+
+    /// Records that a log was not closed cleanly, so that the next start recovers it.
+    pub fn mark_unclean(&self, dir: DirIndex) {
+        self.incomplete.lock().insert((dir, "a log"));
+    }
+
+    /// Returns true if a directory is offline, or the last attempt to close a log or write a checkpoint failed.
+    pub fn has_failed_writes(&self) -> bool {
+        !self.offline_dirs.lock().is_empty() || !self.incomplete.lock().is_empty()
+    }
+
+    /// Returns the monotonic time.
+    pub fn now(&self) -> Moment {
+        self.clock.now()
+    }
+
+    /// Takes a directory offline.
+    fn mark_offline(&self, dir: DirIndex) {
+        let mut failed = self.offline_dirs.lock();
+        if !failed.contains(&dir) {
+            failed.push(dir);
+            error!(directory = %self.dirs[dir.0].path.display(), failed = failed.len(), of = self.dirs.len(),
+                "a log directory is offline: its replicas stay offline until the disk is repaired and \
+                 this broker is restarted");
+            self.next_failure.notify_one();
+        }
+    }
+
+    /// Returns true if the directory is offline.
+    pub fn is_offline(&self, dir: DirIndex) -> bool {
+        self.offline_dirs.lock().contains(&dir)
+    }
+
+    /// Returns the offline directories.
+    pub fn offline_dirs(&self) -> Vec<DirIndex> {
+        self.offline_dirs.lock().clone()
+    }
+
+    /// Waits until another directory goes offline.
+    pub async fn next_failure(&self) {
+        self.next_failure.notified().await;
+    }
+
+    /// Returns the disk and entropy source that the logs use.
+    pub fn host(&self) -> &LogHost {
+        &self.host
+    }
+}

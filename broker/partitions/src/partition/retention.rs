@@ -1,0 +1,98 @@
+//! Deletion from the start of a log: DeleteRecords and retention. Also the expiry of idle producers.
+
+use broker_core::fetch::WakeReason;
+use broker_core::offsets::LogStart;
+use local_log::CleanupPolicy;
+use tokio::sync::oneshot;
+use tracing::info;
+
+use super::LocalPartition;
+use crate::event::{DelayedDeleteRecords, DeletionFailure};
+use crate::outbox::PendingDeletion;
+use crate::shared::LaneContext;
+use crate::waiter::Waiter;
+
+impl LocalPartition {
+    /// Advances the log start offset to `before` (−1 means the high watermark) and starts waiting for the replicas
+    /// (L-27).
+    ///
+    /// # Errors
+    /// [`DeletionFailure`].
+    pub fn delete_records(
+        &mut self,
+        shared: &LaneContext,
+        before: i64,
+    ) -> Result<DelayedDeleteRecords, DeletionFailure> {
+        let start = self
+            .replica
+            .validate_delete_records(before)
+            .map_err(DeletionFailure::Refused)?;
+        if self.log.config().cleanup == CleanupPolicy::Compact || self.replica.check_writable().is_err() {
+            return Err(DeletionFailure::PolicyViolation);
+        }
+        if let Err(error) = self.log.increment_log_start(start.0) {
+            self.on_log_start_error(shared, &error);
+            return Err(DeletionFailure::Fault);
+        }
+        info!(partition = %self.handle.name, log_start = start.0.0, "records deleted");
+        self.on_log_start_moved(shared, start);
+        let waiter = shared.new_waiter_id();
+        let (sender, outcome) = oneshot::channel();
+        self.waiters.insert(waiter, Waiter::DeleteRecords(sender));
+        let effects = self.replica.await_low_watermark(waiter, start);
+        self.apply_effects(shared, effects);
+        if shared.dirs.is_any_full() {
+            // On a full disk, the purpose of the deletion is to free space now.
+            self.apply_retention(shared);
+        }
+        Ok(DelayedDeleteRecords { waiter, outcome })
+    }
+
+    pub(super) fn on_log_start_moved(&mut self, shared: &LaneContext, start: LogStart) {
+        let effects = self.replica.on_log_start_moved(start);
+        self.apply_effects(shared, effects);
+        self.handle.delayed_fetches.wake(WakeReason::StateChanged);
+        if self.replica.assignment().is_diskless() {
+            // The leader's task commits the new offset.
+            self.handle.remote.changed.notify_waiters();
+        }
+    }
+
+    /// Returns the low watermark across the live replicas.
+    pub fn low_watermark(&self) -> Option<LogStart> {
+        self.replica.low_watermark()
+    }
+
+    /// Removes the state of idle producers.
+    pub fn expire_producers(&mut self, shared: &LaneContext) {
+        self.log.expire_producers(shared.wall());
+    }
+
+    /// Deletes segments past their retention.
+    pub fn apply_retention(&mut self, shared: &LaneContext) {
+        if self.is_offline() {
+            return;
+        }
+        let retention = shared.config().millis("log.truncated.retention.ms");
+        if let Err(fault) = self.log.delete_expired_truncated(retention, shared.wall()) {
+            return self.handle_fault(shared, "cannot delete old copies of truncated records", &fault);
+        }
+        let start = self.log.log_start();
+        let deleted = self.log.delete_old_segments(shared.wall());
+        if start < self.log.log_start() {
+            self.on_log_start_moved(shared, LogStart(self.log.log_start()));
+        }
+        match deleted {
+            Ok(deleted) if deleted.is_empty() => {}
+            Ok(deleted) => {
+                info!(partition = %self.handle.name, segments = deleted.len(), log_start = self.log.log_start().0,
+                    "deleting old segments");
+                let paths = deleted.into_iter().flat_map(|segment| segment.paths).collect();
+                shared
+                    .outbox
+                    .remove_later(self.log.config().file_delete_delay, PendingDeletion::Files(paths));
+            }
+            Err(fault) => self.handle_fault(shared, "cannot delete old segments", &fault),
+        }
+    }
+}

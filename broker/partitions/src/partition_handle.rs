@@ -1,0 +1,269 @@
+//! The partitions as seen from outside their lanes: the read view, the role, and the lane handle.
+//!
+//! This module must not change a partition. Only its lane does.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::time::Duration;
+
+use arc_swap::ArcSwap;
+use broker_core::fetch::ReplicaSelector;
+use broker_core::outage::Activity;
+use broker_core::replica::{Replica, ReplicaAssignment, ReplicaView, ServingState};
+use ids::{BrokerId, LeaderEpoch, Offset, PartitionId};
+use local_log::{ReadView, TopicPartition};
+use metadata::image::{LogEndPosition, LogReport, Partition};
+use parking_lot::{Mutex, RwLock};
+
+use crate::delayed_fetch::DelayedFetches;
+use crate::delayed_produce::DelayedProduce;
+use crate::dirs::DirIndex;
+use crate::event::{Event, LaneHandle};
+use crate::metrics::TopicMetrics;
+use crate::outages::Outages;
+use crate::remote_status::RemoteStatus;
+
+/// A request with a shorter timeout can expire on a healthy broker.
+const USUAL_WAIT_MAX: Duration = Duration::from_secs(1);
+
+/// A handle to a partition with a local replica.
+pub struct PartitionHandle {
+    pub id: PartitionId,
+    pub name: TopicPartition,
+    /// The lane that owns the partition.
+    pub lane: LaneHandle,
+    pub log: ReadView,
+    /// The log directory's index; see [`PartitionHandle::dir`].
+    pub(super) dir: AtomicUsize,
+    /// The replica's role, published by the lane.
+    pub snapshot: ArcSwap<ReplicaSnapshot>,
+    pub delayed_fetches: DelayedFetches,
+    /// The followers' state from their fetches. Empty unless fetch from follower is enabled (F-44).
+    pub followers: Mutex<ReplicaSelector>,
+    /// The topic's traffic counters.
+    pub traffic: Arc<TopicMetrics>,
+    /// The bytes from producers and to consumers, for the load reports.
+    pub produced_bytes: AtomicU64,
+    pub consumed_bytes: AtomicU64,
+    /// On a follower, the number of committed records that it lacked after the last fetch.
+    pub lag: AtomicU64,
+    /// The recent number of producers in the log's producer state.
+    pub producers: AtomicUsize,
+    /// The Unix time in ms since which one open transaction has blocked the last stable offset, or `i64::MAX` if none
+    /// does.
+    pub lso_blocked_since_ms: AtomicI64,
+    pub remote: RemoteStatus,
+}
+
+impl PartitionHandle {
+    /// Returns the log's directory.
+    pub fn dir(&self) -> DirIndex {
+        DirIndex(self.dir.load(Ordering::Acquire))
+    }
+
+    /// Counts an appended producer batch.
+    pub fn record_produced(&self, records: u64, bytes: u64) {
+        self.traffic.produced(records, bytes);
+        self.produced_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Counts bytes sent to a consumer.
+    pub fn record_consumed(&self, bytes: u64) {
+        self.traffic.consumed(bytes);
+        self.consumed_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Returns true if this replica serves as the leader.
+    pub fn is_leader(&self) -> bool {
+        matches!(self.snapshot.load().view.serving, ServingState::Leader { .. })
+    }
+
+    /// Returns the log state that an unclean leader election needs.
+    pub fn log_report(&self) -> LogReport {
+        // Read the epoch first: once it is visible, the fetcher has stopped and the log no longer changes.
+        let view = &self.snapshot.load().view;
+        let bounds = self.log.bounds();
+        let epochs = self.log.epochs();
+        let position = |end: Offset| LogEndPosition {
+            last_epoch: epochs.last_written(end).map(|entry| entry.epoch),
+            end_offset: end.0,
+        };
+        let is_leader = matches!(view.serving, ServingState::Leader { .. });
+        let committed_end = match i64::try_from(self.lag.load(Ordering::Relaxed)) {
+            Ok(lag @ 1..) if !is_leader => bounds.log_end.0.saturating_add(lag),
+            _ => bounds.high_watermark.0,
+        };
+        LogReport {
+            leader_epoch: view.leader_epoch,
+            log_end: position(bounds.log_end),
+            before_last_epoch: epochs
+                .last_written(bounds.log_end)
+                .map(|entry| position(entry.start)),
+            committed_end,
+        }
+    }
+
+    pub(super) fn set_dir(&self, dir: DirIndex) {
+        self.dir.store(dir.0, Ordering::Release);
+    }
+}
+
+/// A replica's state as readers see it. Take log offsets from [`ReadView::bounds`], which is newer.
+#[derive(Clone, Debug)]
+pub struct ReplicaSnapshot {
+    /// Role, leader, epoch.
+    pub view: ReplicaView,
+    /// The partition's state in the metadata image.
+    pub assignment: ReplicaAssignment,
+    /// The last epoch in which this broker was the leader since it started, if any.
+    pub last_leader_epoch: Option<LeaderEpoch>,
+}
+
+impl ReplicaSnapshot {
+    /// Takes a snapshot of a replica. `led` is the previous snapshot's `last_leader_epoch`.
+    pub fn new(replica: &Replica, led: Option<LeaderEpoch>) -> ReplicaSnapshot {
+        let view = replica.view();
+        let is_leader = matches!(view.serving, ServingState::Leader { .. });
+        let led = if is_leader { Some(view.leader_epoch) } else { led };
+        ReplicaSnapshot {
+            view,
+            assignment: replica.assignment().clone(),
+            last_leader_epoch: led,
+        }
+    }
+}
+
+/// The reason that this broker does not serve a partition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PartitionUnavailable {
+    /// This broker is the leader but could not open the log.
+    LogOffline,
+    /// This broker has no known replica, or has an unopened one while another broker leads.
+    NotHosted,
+}
+
+/// A replica assigned to this broker.
+enum HostedPartition {
+    /// A lane has its log open.
+    Online(Arc<PartitionHandle>),
+    /// Its log could not be opened.
+    LogOffline,
+}
+
+/// All partitions with a local replica.
+#[derive(Default)]
+pub struct PartitionRegistry {
+    by_id: RwLock<BTreeMap<PartitionId, HostedPartition>>,
+}
+
+impl PartitionRegistry {
+    /// Returns the partition if it has a local replica with an open log.
+    pub fn get(&self, id: PartitionId) -> Option<Arc<PartitionHandle>> {
+        match self.by_id.read().get(&id) {
+            Some(HostedPartition::Online(handle)) => Some(Arc::clone(handle)),
+            Some(HostedPartition::LogOffline) | None => None,
+        }
+    }
+
+    /// Finds a partition whose metadata is `state`. `broker_id` is this broker.
+    ///
+    /// # Errors
+    /// The reason that it is not served here. If another broker leads, the client is sent there even if the local log
+    /// is offline.
+    pub fn find(
+        &self,
+        id: PartitionId,
+        state: &Partition,
+        broker_id: BrokerId,
+    ) -> Result<Arc<PartitionHandle>, PartitionUnavailable> {
+        match self.by_id.read().get(&id) {
+            Some(HostedPartition::Online(handle)) => Ok(Arc::clone(handle)),
+            Some(HostedPartition::LogOffline) if state.leader == Some(broker_id) => {
+                Err(PartitionUnavailable::LogOffline)
+            }
+            Some(HostedPartition::LogOffline) | None => Err(PartitionUnavailable::NotHosted),
+        }
+    }
+
+    /// Waits until every batch of a request completes. Replication waits time out after `timeout`.
+    pub async fn await_completion(&self, delayed: &DelayedProduce, timeout: Duration, outages: &Outages) {
+        // Most requests complete in this first wait, which needs only one timer.
+        let usual = timeout.min(USUAL_WAIT_MAX);
+        if task::timeout(usual, delayed.completion()).await.is_ok() {
+            return;
+        }
+        let rest = async {
+            // Appends can be slow and their outcome must be known, so only replication waits time out.
+            let _ = task::timeout(timeout - usual, delayed.completion()).await;
+            delayed.synced().await;
+        };
+        outages.watch_appends(delayed, rest).await;
+        for (partition, waiter) in delayed.expire() {
+            if usual == USUAL_WAIT_MAX {
+                outages.record(
+                    partition,
+                    Activity::Write,
+                    "writes time out before they are committed",
+                );
+            }
+            if let Some(handle) = self.get(partition) {
+                handle.lane.send(Event::CancelWait(partition, waiter));
+            }
+        }
+    }
+
+    /// Visits each partition with an open log.
+    pub fn for_each(&self, mut visit: impl FnMut(&PartitionHandle)) {
+        online(&self.by_id.read()).for_each(|handle| visit(handle));
+    }
+
+    /// Returns the number of partitions that this broker leads.
+    pub fn leader_count(&self) -> usize {
+        let mut led = 0;
+        self.for_each(|handle| led += usize::from(handle.is_leader()));
+        led
+    }
+
+    /// Returns all partitions with an open log, in no particular order.
+    pub fn all(&self) -> Vec<Arc<PartitionHandle>> {
+        online(&self.by_id.read()).cloned().collect()
+    }
+
+    /// Returns the number of partitions with an open log.
+    pub fn len(&self) -> usize {
+        online(&self.by_id.read()).count()
+    }
+
+    /// Returns true if no partition has an open log.
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Registers an opened partition. Returns true if it had been offline.
+    pub fn insert(&self, handle: Arc<PartitionHandle>) -> bool {
+        let before = self
+            .by_id
+            .write()
+            .insert(handle.id, HostedPartition::Online(handle));
+        matches!(before, Some(HostedPartition::LogOffline))
+    }
+
+    /// Records that a log could not be opened. Returns true if it was not already offline.
+    pub fn mark_offline(&self, id: PartitionId) -> bool {
+        let before = self.by_id.write().insert(id, HostedPartition::LogOffline);
+        !matches!(before, Some(HostedPartition::LogOffline))
+    }
+
+    /// Unregisters a partition.
+    pub fn remove(&self, id: PartitionId) {
+        self.by_id.write().remove(&id);
+    }
+}
+
+fn online(by_id: &BTreeMap<PartitionId, HostedPartition>) -> impl Iterator<Item = &Arc<PartitionHandle>> {
+    by_id.values().filter_map(|entry| match entry {
+        HostedPartition::Online(handle) => Some(handle),
+        HostedPartition::LogOffline => None,
+    })
+}

@@ -1,0 +1,83 @@
+//! Reads the committed records of the registry's topic at its leader. That needs no registry on this broker.
+
+use std::sync::Arc;
+
+use broker_core::replica::ServingState;
+use broker_node::node::Node;
+use broker_node::sockets::disk_read;
+use ids::{LeaderEpoch, Offset, PartitionId};
+use local_log::{EpochEnd, FirstBatch, ListLimits, ListedBatch};
+use wire::messages::describe_quorum::{SchemaFetch, SchemaLog};
+
+use super::topic::SchemasTopic;
+use crate::remote_log::RemoteStorage;
+use crate::remote_log::reads::TieredLog;
+
+const LIMITS: ListLimits = ListLimits {
+    offsets_max: i64::MAX,
+    bytes_max: 4 << 20,
+    first: FirstBatch::Always,
+};
+
+/// Returns the next batches. The result is not served if this broker cannot tell the committed records yet.
+pub async fn read(node: &Node, remote: Option<&Arc<RemoteStorage>>, fetch: &SchemaFetch) -> SchemaLog {
+    let Ok(Some(SchemasTopic { partition, .. })) = SchemasTopic::find(&node.published.load().image) else {
+        return SchemaLog::default();
+    };
+    if partition.topic.0 != fetch.topic_id {
+        return SchemaLog::default();
+    }
+    read_partition(node, remote, partition, fetch)
+        .await
+        .unwrap_or_default()
+}
+
+async fn read_partition(
+    node: &Node,
+    remote: Option<&Arc<RemoteStorage>>,
+    partition: PartitionId,
+    fetch: &SchemaFetch,
+) -> Option<SchemaLog> {
+    let handle = node.partitions.get(partition)?;
+    let view = handle.snapshot.load().view.clone();
+    let bounds = handle.log.bounds();
+    // Until then, the previous leader may have acknowledged records above the high watermark.
+    if !matches!(view.serving, ServingState::Leader { epoch_start, .. } if epoch_start.0 <= bounds.high_watermark)
+    {
+        return None;
+    }
+    let offset = Offset(fetch.offset);
+    let has_last_batch = || {
+        let last = LeaderEpoch(fetch.batch_epoch);
+        matches!(handle.log.end_offset_for_epoch(last), EpochEnd::At { epoch, end } if epoch == last && offset <= end)
+    };
+    let is_new_leader = 0 < fetch.offset && fetch.leader_epoch != view.leader_epoch.0;
+    let mut log = SchemaLog {
+        is_served: true,
+        has_diverged: bounds.log_end < offset || (is_new_leader && !has_last_batch()),
+        leader_epoch: view.leader_epoch.0,
+        next_offset: fetch.offset,
+        high_watermark: bounds.high_watermark.0,
+        ..Default::default()
+    };
+    let offsets = offset.max(bounds.log_start)..bounds.high_watermark;
+    if log.has_diverged || offsets.is_empty() {
+        log.next_offset = offsets.start.0;
+        return Some(log);
+    }
+    disk_read::blocking(|| {
+        let listed = TieredLog {
+            remote,
+            handle: &handle,
+        }
+        .list_batches(offsets, LIMITS)
+        .ok()??;
+        log.next_offset = listed.list.end.0;
+        if let Some(slice) = listed.list.slice(|_: &ListedBatch| true) {
+            log.batches = slice.read().ok()?.into();
+        }
+        // A leader that has resigned meanwhile may have truncated these batches.
+        (handle.snapshot.load().view.leader_epoch == view.leader_epoch).then_some(log)
+    })
+    .await
+}

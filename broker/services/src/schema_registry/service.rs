@@ -1,0 +1,263 @@
+//! Serves the requests of the REST API, wherever they come from.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use audit::{AdminRequest, Resource};
+use broker_node::node::Node;
+use broker_node::peers::PeerQueues;
+use metadata::schema_registry::{SCHEMAS_TOPIC, is_protected};
+use observe::{Counter, LatencyHistogram};
+use schema_registry::api::{self, Request};
+use schema_registry::{ApiError, ErrorKind};
+use tokio::sync::Mutex;
+use wire::messages::describe_quorum::{SchemaRequest, SchemaResponse};
+
+use super::client::{ClientAcls, SchemaClient};
+use super::follower::Follower;
+use super::topic::{self, SchemasTopic};
+use super::{checker, peers, writer};
+use crate::mirror::reserved::find_reserved;
+use crate::mirror::state::RunningMirrors;
+use crate::remote_log::RemoteStorage;
+
+/// A read waits this long for a new leader before it uses an old state.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(3);
+/// No further attempt starts after this time.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// The type of resource in the audit log.
+const PATH: &str = "PATH";
+const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+const PROTECTION_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The schema registry of this broker.
+pub struct SchemaRegistry {
+    pub(super) node: Arc<Node>,
+    pub follower: Follower,
+    /// Set once the listener is bound.
+    pub url: OnceLock<String>,
+    mirrors: Arc<RunningMirrors>,
+    forwarded: PeerQueues<SchemaRequest>,
+    /// Held during a write.
+    writing: Arc<Mutex<()>>,
+    durations: Arc<LatencyHistogram>,
+    /// The responses with the statuses 2xx, 4xx and 5xx.
+    responses: [Counter; 3],
+    /// The produced records that validation has rejected.
+    pub rejected_records: Counter,
+}
+
+/// Converts the outcome of a request.
+pub fn to_response(result: Result<String, ApiError>) -> SchemaResponse {
+    match result {
+        Ok(body) => SchemaResponse {
+            status: 200,
+            code: 0,
+            body: body.into(),
+        },
+        Err(error) => SchemaResponse {
+            status: error.status().cast_signed(),
+            code: error.kind as i32,
+            body: error.body().into(),
+        },
+    }
+}
+
+impl SchemaRegistry {
+    /// Creates a registry that has loaded nothing.
+    pub fn new(
+        node: &Arc<Node>,
+        remote: Option<Arc<RemoteStorage>>,
+        mirrors: &Arc<RunningMirrors>,
+    ) -> Arc<SchemaRegistry> {
+        let metrics = &node.metrics.metrics;
+        let responses = |status| {
+            metrics.counter_with_label(
+                "millrace_schema_registry_requests_total",
+                "Requests to the schema registry, by the class of their status.",
+                ("status", status),
+            )
+        };
+        Arc::new(SchemaRegistry {
+            node: Arc::clone(node),
+            follower: Follower::new(node, remote),
+            url: OnceLock::new(),
+            mirrors: Arc::clone(mirrors),
+            forwarded: PeerQueues::new(&node.connector),
+            writing: Arc::default(),
+            durations: metrics.histogram(
+                "millrace_schema_registry_request_seconds",
+                "The time to serve a request to the schema registry.",
+            ),
+            responses: ["2xx", "4xx", "5xx"].map(responses),
+            rejected_records: metrics.counter(
+                "millrace_schema_validation_rejected_records_total",
+                "Produced records that lacked the ID of a registered schema.",
+            ),
+        })
+    }
+
+    /// Follows the topic, and protects it if this broker leads it. The broker's metadata must be current.
+    pub async fn run(self: Arc<Self>) {
+        let protect = async {
+            loop {
+                let image = Arc::clone(&self.node.published.load().image);
+                let is_leader = matches!(SchemasTopic::find(&image), Ok(Some(topic)) if topic.leader == Some(self.node.id));
+                if is_leader && !is_protected(&image, SCHEMAS_TOPIC) && topic::check_writable(&image).is_ok()
+                {
+                    topic::protect(&self.node).await;
+                }
+                task::sleep(PROTECTION_INTERVAL).await;
+            }
+        };
+        tokio::join!(self.follower.run(), protect);
+    }
+
+    /// Serves a request of a client.
+    pub async fn serve(self: &Arc<Self>, client: &SchemaClient, request: &Request) -> SchemaResponse {
+        let began = self.node.now();
+        let response = match self.look_up_quickly(client, request) {
+            Some(body) => to_response(Ok(body)),
+            None => self
+                .serve_current(client, request)
+                .await
+                .unwrap_or_else(|error| to_response(Err(error))),
+        };
+        if response.status == 200 {
+            let path = request.target.split('?').next().unwrap_or_default();
+            self.node
+                .metrics
+                .audit
+                .record_access(client.for_audit(), &request.method, PATH, path);
+        }
+        self.durations.record(self.node.now().since(began));
+        self.responses[usize::from(400 <= response.status) + usize::from(500 <= response.status)].inc();
+        response
+    }
+
+    fn look_up_quickly(&self, client: &SchemaClient, request: &Request) -> Option<String> {
+        let published = self.node.published.load();
+        let acls = ClientAcls {
+            node: &self.node,
+            image: &published.image,
+            client,
+        };
+        api::look_up_quickly(&self.follower.loaded()?.registry, &acls, request).map(|reply| reply.body)
+    }
+
+    async fn serve_current(
+        self: &Arc<Self>,
+        client: &SchemaClient,
+        request: &Request,
+    ) -> Result<SchemaResponse, ApiError> {
+        let deadline = self.node.now().after(REQUEST_TIMEOUT);
+        let time_left = || deadline.since(self.node.now());
+        let copy = match self.follower.catch_up(FAILOVER_TIMEOUT).await {
+            Ok(copy) => copy,
+            Err(_) => match self.serve_old(client, request).await {
+                Some(result) => return Ok(to_response(result)),
+                None => self.follower.catch_up(time_left()).await?,
+            },
+        };
+        let reply = checker::decide(&self.node, &copy.registry, client, request).await?;
+        if reply.records.is_empty() {
+            return Ok(to_response(Ok(reply.body)));
+        }
+        let resources = vec![Resource::new(PATH, &request.target)];
+        let audited = AdminRequest::new(
+            &self.node.metrics.audit,
+            client.for_audit(),
+            &request.method,
+            resources,
+        );
+        loop {
+            let response = self
+                .submit(client, request)
+                .await
+                .unwrap_or_else(|error| to_response(Err(error)));
+            let is_code = |kind: ErrorKind| response.code == kind as i32;
+            // A deletion that has taken effect would fail the second time.
+            let is_in_doubt = is_code(ErrorKind::Timeout) || is_code(ErrorKind::Forwarding);
+            let is_retriable = is_code(ErrorKind::NoLeader) || (is_in_doubt && request.method != "DELETE");
+            if !is_retriable || deadline <= self.node.now() {
+                if !is_in_doubt {
+                    audited.finish_with(
+                        (400 <= response.status).then(|| format!("error code {}", response.code)),
+                    );
+                }
+                return Ok(response);
+            }
+            task::sleep(RETRY_BACKOFF).await;
+        }
+    }
+
+    /// While the topic cannot be read, what the old state has is still served. That it lacks something proves nothing.
+    async fn serve_old(&self, client: &SchemaClient, request: &Request) -> Option<Result<String, ApiError>> {
+        if request.method != "GET" && request.method != "POST" {
+            return None;
+        }
+        let copy = self.follower.loaded()?;
+        match checker::decide(&self.node, &copy.registry, client, request).await {
+            Ok(reply) => reply.records.is_empty().then_some(Ok(reply.body)),
+            Err(error) => matches!(
+                error.kind,
+                ErrorKind::BadRequest | ErrorKind::UnknownPath | ErrorKind::Forbidden
+            )
+            .then_some(Err(error)),
+        }
+    }
+
+    /// Has the leader make a change.
+    async fn submit(
+        self: &Arc<Self>,
+        client: &SchemaClient,
+        request: &Request,
+    ) -> Result<SchemaResponse, ApiError> {
+        let image = Arc::clone(&self.node.published.load().image);
+        topic::check_writable(&image)?;
+        let Some(topic) = SchemasTopic::find(&image)? else {
+            topic::create(&self.node, find_reserved(&image, &self.mirrors)).await?;
+            return Err(ErrorKind::NoLeader.because(format!(
+                "the controllers have not created the topic {SCHEMAS_TOPIC} yet; run `millrace status`"
+            )));
+        };
+        let leader = topic.require_leader()?;
+        if leader == self.node.id {
+            return Ok(self.write(client.clone(), request.clone()).await);
+        }
+        let forwarded = SchemaRequest {
+            method: request.method.clone(),
+            target: request.target.clone(),
+            body: request.body.clone(),
+            principal: client.principal.to_string(),
+            host: client.host.to_string(),
+        };
+        let response =
+            peers::call_leader(&self.node, &self.forwarded, leader, forwarded, REQUEST_TIMEOUT).await;
+        response.filter(|response| response.status != 0).ok_or_else(|| {
+            ErrorKind::Forwarding.because(format!(
+                "broker {leader}, the leader of {SCHEMAS_TOPIC}, did not respond, so the change may or may not take effect; run `millrace status`"
+            ))
+        })
+    }
+
+    /// Makes a change as the leader.
+    pub async fn write(self: &Arc<Self>, client: SchemaClient, request: Request) -> SchemaResponse {
+        let Ok(turn) = task::timeout(REQUEST_TIMEOUT, Arc::clone(&self.writing).lock_owned()).await else {
+            return to_response(Err(
+                ErrorKind::NoLeader.because("too many changes are waiting; try again")
+            ));
+        };
+        let this = Arc::clone(self);
+        // The task outlives a client that disconnects, so the next write cannot overtake this one's append.
+        let writing = task::spawn_isolated(async move {
+            let _turn = turn;
+            writer::write(&this.node, &this.follower, &client, &request).await
+        });
+        let result = task::join(writing).await;
+        to_response(
+            result
+                .unwrap_or_else(|| Err(ErrorKind::Store.because("the request failed; see the broker's log"))),
+        )
+    }
+}

@@ -1,0 +1,155 @@
+//! Finds, creates and protects the topic `_schemas`.
+//!
+//! The first write creates it, and not the start of a broker, so that a mirror can still bring the topic of another cluster.
+
+use std::time::Duration;
+
+use broker_node::controller_client::forwarding;
+use broker_node::node::Node;
+use grpc::v1;
+use ids::{BrokerId, PartitionId, PartitionIndex};
+use metadata::feature::RequiredLevel;
+use metadata::image::Image;
+use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC};
+use schema_registry::{ApiError, ErrorKind};
+use tracing::info;
+
+use crate::auto_create::{self, FindReserved};
+
+const CONTROLLER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The configs that the controller keeps from being changed.
+const PROTECTION: [(&str, &str); 2] = [(PROTECTED, "true"), ("cleanup.policy", "compact")];
+
+/// The only partition of the topic.
+#[derive(Clone, Copy, Debug)]
+pub struct SchemasTopic {
+    pub partition: PartitionId,
+    pub leader: Option<BrokerId>,
+}
+
+impl SchemasTopic {
+    /// Returns `None` if the topic does not exist.
+    ///
+    /// # Errors
+    /// It has several partitions, so its records have no order.
+    pub fn find(image: &Image) -> Result<Option<SchemasTopic>, ApiError> {
+        let Some(topic) = image.topic_by_name(SCHEMAS_TOPIC) else {
+            return Ok(None);
+        };
+        let index = PartitionIndex(0);
+        match topic.partitions.get(&index) {
+            Some(state) if topic.partitions.len() == 1 => Ok(Some(SchemasTopic { partition: PartitionId { topic: topic.id, index }, leader: state.leader })),
+            _ => Err(ErrorKind::Store.because(format!(
+                "the topic {SCHEMAS_TOPIC} has {} partitions, and a schema registry needs exactly one; if it has no schemas, delete it",
+                topic.partitions.len()
+            ))),
+        }
+    }
+
+    /// Returns the leader.
+    ///
+    /// # Errors
+    /// There is none.
+    pub fn require_leader(&self) -> Result<BrokerId, ApiError> {
+        self.leader.ok_or_else(|| {
+            ErrorKind::NoLeader.because(format!(
+                "the topic {SCHEMAS_TOPIC} has no leader; run `millrace status`"
+            ))
+        })
+    }
+}
+
+/// Checks that the cluster lets the registry write.
+///
+/// # Errors
+/// The feature level is too low, or a mirror owns the topic.
+pub fn check_writable(image: &Image) -> Result<(), ApiError> {
+    let mirror = image
+        .topic_by_name(SCHEMAS_TOPIC)
+        .and_then(|topic| image.mirrors.owner_of(topic.id));
+    if let Some((mirror, _)) = mirror {
+        return Err(ErrorKind::NotPermitted.because(format!(
+            "the registry is read-only, because {SCHEMAS_TOPIC} belongs to the mirror {mirror}; write to its source, or run `millrace mirror promote`"
+        )));
+    }
+    check_feature_level(image)
+}
+
+/// Checks that every node protects the topic.
+///
+/// # Errors
+/// The feature level is too low.
+pub fn check_feature_level(image: &Image) -> Result<(), ApiError> {
+    let RequiredLevel { feature, level, .. } = RequiredLevel::FOR_SCHEMAS;
+    if RequiredLevel::FOR_SCHEMAS.is_met(image) {
+        return Ok(());
+    }
+    Err(ErrorKind::NotPermitted.because(format!(
+        "the registry is read-only until you run `millrace features upgrade --feature {feature}={level}`"
+    )))
+}
+
+/// Asks the controller for the topic, which has the replicas of the offsets topic. It may not exist yet on return.
+///
+/// # Errors
+/// A mirror is about to create it, or the controller rejects it.
+pub async fn create(node: &Node, find_reserved: FindReserved) -> Result<(), ApiError> {
+    if !find_reserved(vec![SCHEMAS_TOPIC.to_owned()]).await.is_empty() {
+        return Err(ErrorKind::NotPermitted.because(format!(
+            "the registry is read-only, because a mirror is about to copy {SCHEMAS_TOPIC}"
+        )));
+    }
+    let replicas = node.config.integer("offsets.topic.replication.factor");
+    let durability = [
+        ("flush.messages", "1"),
+        ("max.message.bytes", "33554432"),
+        ("min.insync.replicas", if replicas < 3 { "1" } else { "2" }),
+        ("unclean.leader.election.enable", "false"),
+    ];
+    let entry = |(key, value): (&str, &str)| v1::ConfigEntry {
+        key: key.to_owned(),
+        value: Some(value.to_owned()),
+    };
+    let topic = v1::NewTopic {
+        name: SCHEMAS_TOPIC.to_owned(),
+        partitions: Some(1),
+        replication_factor: replicas.try_into().ok(),
+        configs: PROTECTION.into_iter().chain(durability).map(entry).collect(),
+        ..Default::default()
+    };
+    auto_create::create_topic(node, topic, CONTROLLER_TIMEOUT).await.map_err(|reason| {
+        ErrorKind::Store.because(format!("cannot create the topic {SCHEMAS_TOPIC}, which needs offsets.topic.replication.factor brokers: {reason}"))
+    })
+}
+
+/// Asks the controller to protect a topic that the registry has not created. The metadata shows whether that succeeded.
+pub async fn protect(node: &Node) {
+    let set = |(key, value): (&str, &str)| v1::ConfigOperation {
+        key: key.to_owned(),
+        operation: Some(v1::config_operation::Operation::Set(value.to_owned())),
+    };
+    let alteration = v1::ConfigAlteration {
+        resource: Some(v1::ConfigResource {
+            resource: Some(v1::config_resource::Resource::Topic(SCHEMAS_TOPIC.to_owned())),
+        }),
+        wish: Some(v1::config_alteration::Wish::Adjust(v1::ConfigOperations {
+            operations: PROTECTION.map(set).to_vec(),
+        })),
+    };
+    let command = v1::AlterConfigsRequest {
+        resources: vec![alteration],
+        ..Default::default()
+    };
+    let reply = forwarding::forward(&node.controllers, command, CONTROLLER_TIMEOUT).await;
+    if reply.is_ok_and(|reply| {
+        reply
+            .resources
+            .first()
+            .is_some_and(|result| result.refused.is_none())
+    }) {
+        info!(
+            topic = SCHEMAS_TOPIC,
+            "the schema registry has taken over its topic, which other clients can no longer write"
+        );
+    }
+}

@@ -1,0 +1,39 @@
+//! The admin service's command for policies.
+
+use std::sync::Arc;
+
+use controller_core::command::{AlterPolicy, Command};
+use grpc::v1::{self, RefusalKind};
+use metadata::topic_policy::Policy;
+
+use super::admin::AdminService;
+use super::caller::client_origin;
+use super::refusal::new_refusal;
+
+impl AdminService {
+    pub(super) async fn handle_alter_policy(&self, request: v1::AlterPolicyRequest) -> v1::AlterPolicyReply {
+        let policy = match Policy::decode(&request.policy) {
+            Ok(policy) => (!request.policy.is_empty()).then(|| Arc::new(policy)),
+            Err(error) => {
+                let refusal = Some(new_refusal(RefusalKind::InvalidRequest, error.to_string()));
+                return v1::AlterPolicyReply {
+                    refusal,
+                    visible_at: 0,
+                };
+            }
+        };
+        let command = Command::AlterPolicy(AlterPolicy {
+            name: request.name,
+            policy,
+            validate_only: request.validate_only,
+        });
+        let response = self.execute(command, client_origin(request.caller)).await;
+        v1::AlterPolicyReply {
+            refusal: response
+                .result
+                .err()
+                .and_then(|refusal| self.encode_refusal(&refusal)),
+            visible_at: response.visible_at.0,
+        }
+    }
+}
