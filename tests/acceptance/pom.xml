@@ -1,4 +1,4 @@
-<!-- The Java programs of `cargo show pipelines` and `cargo show container`. Each profile gives the jars of one class path. -->
+<!-- The Java programs of `cargo acceptance pipelines` and `cargo acceptance container`. Each profile gives the jars of one class path. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>millrace</groupId><artifactId>acceptance</artifactId><version>1</version>

@@ -1,4 +1,4 @@
-//! The balancer on real nodes, and what operators see of it. `cargo show balancer` measures it under load.
+//! The balancer on real nodes, and what operators see of it. `cargo acceptance balancer` measures it under load.
 
 use std::time::Duration;
 

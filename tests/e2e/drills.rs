@@ -1,4 +1,4 @@
-//! `millrace drill`, and real or apparent host loss. `cargo show drills` measures the timings.
+//! `millrace drill`, and real or apparent host loss. `cargo acceptance drills` measures the timings.
 
 use tests::scenarios::drills;
 

@@ -1,4 +1,4 @@
-//! Restart leases, `millrace roll` and maintenance mode. `cargo show roll` measures the timings.
+//! Restart leases, `millrace roll` and maintenance mode. `cargo acceptance roll` measures the timings.
 
 use std::time::Duration;
 

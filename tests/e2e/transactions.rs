@@ -1,4 +1,4 @@
-//! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
+//! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo acceptance exactly-once`.
 
 use tests::scenarios::transactions::{acls, coordinator, keys, limits, metrics, offsets, stalls};
 

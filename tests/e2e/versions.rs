@@ -1,4 +1,4 @@
-//! Feature levels, safe elections, metadata history and `explain`. The upgrade from an older release is in `cargo show
+//! Feature levels, safe elections, metadata history and `explain`. The upgrade from an older release is in `cargo acceptance
 //! versions`.
 
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! `cargo show console`: how fast the console reports a failure, and what it costs with 10,000 partitions and 1,000
+//! `cargo acceptance console`: how fast the console reports a failure, and what it costs with 10,000 partitions and 1,000
 //! groups.
 
 use std::process::Command;

@@ -1,35 +1,35 @@
-//! `cargo show NAME`: runs an acceptance suite, prints one line per check, and exits with success only if all pass.
+//! `cargo acceptance NAME`: runs an acceptance suite, prints one line per check, and exits with success only if all pass.
 //!
 //! ```text
-//! cargo show path                      every check
-//! cargo show path --only kill          checks whose name has this prefix
-//! cargo show path --skip clean         all but the checks whose name has this prefix
-//! cargo show path --mutant NAME        the tests that must catch a mutant
-//! cargo show whole                     what a user's first application needs, including its mutants
-//! cargo show access                    every SASL mechanism, and tool output compared with Apache Kafka
-//! cargo show hosts                     three replicas under load while disks, descriptors and brokers fail; needs root
-//! cargo show network                   six hosts over TLS, certificate rotation, clients accepted and rejected; needs root
-//! cargo show kubernetes                StatefulSets under load while pods, volumes and nodes fail; needs a spare cluster
-//! cargo show membership                adds and removes nodes under load; the last checks also need a spare cluster
-//! cargo show compaction                compacted topics, with Apache Kafka's tools and compared with Apache Kafka
-//! cargo show versions                  Kafka's tools on both, upgrade and rollback, explanations, and a million partitions
-//! cargo show exactly-once              Streams, Connect and copiers while nodes are killed; tools, scenarios, and speed against Apache Kafka
-//! cargo show consumer-groups           the consumer protocol (KIP-848): three clients under faults, migration, tools, and speed against Apache Kafka
-//! cargo show share-groups              share groups (KIP-932): Java and librdkafka workers under faults, tools, and speed against Apache Kafka
-//! cargo show tiered --size PERCENT     tiered storage under faults, its costs, and speed against Apache Kafka; the default size is 100
-//! cargo show container                 the development image under podman: its start beside Kafka's, and Testcontainers
-//! cargo show pipelines                 Debezium's outbox, Flink and the Iceberg sink while nodes and the worker are killed
-//! cargo show diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
-//! cargo show mirrors                   mirrors: the move from Apache Kafka under faults, a lost source, and speed
-//! cargo show streams-groups            Kafka Streams with group.protocol=streams under faults, its tools, and client telemetry
-//! cargo show balancer                  the repair of a lost broker, skewed traffic, filling disks, and 100,000 partitions
-//! cargo show schemas                   the schema registry: serializers in three languages, outside judges, failovers, and speed
-//! cargo show console                   the web console: the time until it names a failure, and its cost with 10,000 partitions
-//! cargo show drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
-//! cargo show roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
-//! cargo show partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
-//! cargo show mutants                   every mutant, with the check that catches it
-//! cargo show sim --minutes N           the duration of the seed search; the check fails under ten minutes
+//! cargo acceptance path                      every check
+//! cargo acceptance path --only kill          checks whose name has this prefix
+//! cargo acceptance path --skip clean         all but the checks whose name has this prefix
+//! cargo acceptance path --mutant NAME        the tests that must catch a mutant
+//! cargo acceptance whole                     what a user's first application needs, including its mutants
+//! cargo acceptance access                    every SASL mechanism, and tool output compared with Apache Kafka
+//! cargo acceptance hosts                     three replicas under load while disks, descriptors and brokers fail; needs root
+//! cargo acceptance network                   six hosts over TLS, certificate rotation, clients accepted and rejected; needs root
+//! cargo acceptance kubernetes                StatefulSets under load while pods, volumes and nodes fail; needs a spare cluster
+//! cargo acceptance membership                adds and removes nodes under load; the last checks also need a spare cluster
+//! cargo acceptance compaction                compacted topics, with Apache Kafka's tools and compared with Apache Kafka
+//! cargo acceptance versions                  Kafka's tools on both, upgrade and rollback, explanations, and a million partitions
+//! cargo acceptance exactly-once              Streams, Connect and copiers while nodes are killed; tools, scenarios, and speed against Apache Kafka
+//! cargo acceptance consumer-groups           the consumer protocol (KIP-848): three clients under faults, migration, tools, and speed against Apache Kafka
+//! cargo acceptance share-groups              share groups (KIP-932): Java and librdkafka workers under faults, tools, and speed against Apache Kafka
+//! cargo acceptance tiered --size PERCENT     tiered storage under faults, its costs, and speed against Apache Kafka; the default size is 100
+//! cargo acceptance container                 the development image under podman: its start beside Kafka's, and Testcontainers
+//! cargo acceptance pipelines                 Debezium's outbox, Flink and the Iceberg sink while nodes and the worker are killed
+//! cargo acceptance diskless                  diskless topics: exactly-once while all brokers are wiped, latency, failover, costs and restore
+//! cargo acceptance mirrors                   mirrors: the move from Apache Kafka under faults, a lost source, and speed
+//! cargo acceptance streams-groups            Kafka Streams with group.protocol=streams under faults, its tools, and client telemetry
+//! cargo acceptance balancer                  the repair of a lost broker, skewed traffic, filling disks, and 100,000 partitions
+//! cargo acceptance schemas                   the schema registry: serializers in three languages, outside judges, failovers, and speed
+//! cargo acceptance console                   the web console: the time until it names a failure, and its cost with 10,000 partitions
+//! cargo acceptance drills                    the cost of a lost host against Apache Kafka, and no fencing on benign faults; one check needs root
+//! cargo acceptance roll                      `millrace roll run` under load, in batches and one by one, and with a second operator
+//! cargo acceptance partitions                the cost of 3,000 and 30,000 idle partitions: at rest, under light load and in bulk operations
+//! cargo acceptance mutants                   every mutant, with the check that catches it
+//! cargo acceptance sim --minutes N           the duration of the seed search; the check fails under ten minutes
 //! ```
 #![allow(
     clippy::print_stdout,
@@ -151,20 +151,20 @@ fn run_in_namespace(name: &str) -> ExitCode {
         Ok(Some(status)) if status.success() => ExitCode::SUCCESS,
         Ok(_) => ExitCode::FAILURE,
         Err(error) => {
-            eprintln!("cargo show {name}: {error:#}");
+            eprintln!("cargo acceptance {name}: {error:#}");
             ExitCode::FAILURE
         }
     }
 }
 
 fn usage() -> ExitCode {
-    eprintln!("cargo show path|whole [--only PREFIX]… [--mutant NAME]");
+    eprintln!("cargo acceptance path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo show access|balancer|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|roll|schemas|share-groups|streams-groups|versions [--only PREFIX]…"
+        "cargo acceptance access|balancer|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|roll|schemas|share-groups|streams-groups|versions [--only PREFIX]…"
     );
-    eprintln!("cargo show mutants [--only PREFIX]…");
-    eprintln!("cargo show drills|sim [--only PREFIX]… [--minutes N]");
-    eprintln!("cargo show tiered [--only PREFIX]… [--size PERCENT]");
+    eprintln!("cargo acceptance mutants [--only PREFIX]…");
+    eprintln!("cargo acceptance drills|sim [--only PREFIX]… [--minutes N]");
+    eprintln!("cargo acceptance tiered [--only PREFIX]… [--size PERCENT]");
     eprintln!("Every suite also takes [--skip PREFIX]…");
     ExitCode::from(2)
 }

@@ -1,4 +1,4 @@
-//! `cargo show membership`: adding and removing controllers and brokers, on processes, in the simulated quorum and on
+//! `cargo acceptance membership`: adding and removing controllers and brokers, on processes, in the simulated quorum and on
 //! Kubernetes.
 
 use anyhow::{Context, Result, ensure};
@@ -20,9 +20,9 @@ const MUTANTS: [&str; 4] = [
 pub fn run_suite(report: &mut Report) {
     report.check("controllers 1, 3, 5, 3", voters::scale_out_and_in);
     report.check("controllers of an older release", || {
-        let dir = std::env::var_os("MILLRACE_SHOW_RELEASED");
+        let dir = std::env::var_os("MILLRACE_ACCEPTANCE_RELEASED");
         voters::static_to_dynamic_quorum(Some(
-            dir.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?
+            dir.context("MILLRACE_ACCEPTANCE_RELEASED is needed: see tests/README.md")?
                 .into(),
         ))
     });

@@ -25,7 +25,7 @@ pub fn run() -> Result<Option<ExitStatus>> {
         geteuid().is_root(),
         "this needs root, for disks of its own (mount, loop devices): run it with `sudo -E`"
     );
-    let mut dir = tempfile::Builder::new().prefix("millrace-show-").tempdir()?;
+    let mut dir = tempfile::Builder::new().prefix("millrace-test-").tempdir()?;
     // `setpriv` and `unshare` propagate the death of this process, even by SIGKILL.
     let mut inside = Command::new("setpriv");
     inside.args(["--pdeathsig", "KILL"]);

@@ -1,4 +1,4 @@
-//! `cargo show partitions`: the cost of idle partitions on one controller and three brokers, with three replicas each.
+//! `cargo acceptance partitions`: the cost of idle partitions on one controller and three brokers, with three replicas each.
 //!
 //! A check fails if an operation fails. Its time is printed and not asserted, because it depends on the machine.
 

@@ -1,4 +1,4 @@
-//! `cargo show roll`: rolling restarts of 300 partitions under load, in batches and one by one.
+//! `cargo acceptance roll`: rolling restarts of 300 partitions under load, in batches and one by one.
 
 use std::time::Duration;
 

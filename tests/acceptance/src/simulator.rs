@@ -1,4 +1,4 @@
-//! `cargo show sim`: simulated clusters with faults. Checks that enough seeds pass, that runs are deterministic, and
+//! `cargo acceptance sim`: simulated clusters with faults. Checks that enough seeds pass, that runs are deterministic, and
 //! that they reach the rare branches.
 
 use std::time::{Duration, Instant};

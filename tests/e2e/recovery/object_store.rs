@@ -16,7 +16,7 @@ fn find_key(lost: &LostCluster, prefix: &str, suffix: &str) -> String {
         .unwrap()
 }
 
-/// `cargo show tiered` does this for every object.
+/// `cargo acceptance tiered` does this for every object.
 #[test]
 fn a_restore_without_one_object_reports_it_and_loses_no_other_record() {
     let mut lost = LostCluster::new().unwrap();

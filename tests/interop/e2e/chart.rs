@@ -1,4 +1,4 @@
-//! Checks of the chart and the plain manifests that need no Kubernetes. `cargo show kubernetes` runs them on a cluster.
+//! Checks of the chart and the plain manifests that need no Kubernetes. `cargo acceptance kubernetes` runs them on a cluster.
 
 use config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
 use interop::chart::{helm, kustomize, objects, path, render, run_checker, values};

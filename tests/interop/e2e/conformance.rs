@@ -1,4 +1,4 @@
-//! Compares Millrace with the recorded responses of Apache Kafka. `cargo show path` runs all cases.
+//! Compares Millrace with the recorded responses of Apache Kafka. `cargo acceptance path` runs all cases.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

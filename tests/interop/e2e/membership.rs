@@ -1,4 +1,4 @@
-//! Adding and removing nodes. `cargo show membership` runs the same scenarios at full size.
+//! Adding and removing nodes. `cargo acceptance membership` runs the same scenarios at full size.
 
 use interop::conformance;
 use interop::scenarios::{reassignment, voters};

@@ -1,4 +1,4 @@
-//! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo show exactly-once`.
+//! Transactions, and what `read_committed` sees of them. Stock clients under kills are `cargo acceptance exactly-once`.
 
 use interop::scenarios::transactions::{coordinator, epochs, hanging, keys, offsets, peers, reading, stalls};
 

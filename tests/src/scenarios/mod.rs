@@ -1,7 +1,7 @@
 //! Known production failures of brokers, numbered as in the list of bug cases. Each function reproduces one on a
 //! cluster and returns a summary of what it observed. A violation is an error that states what was expected.
 //!
-//! The end-to-end tests and `cargo show` share these functions, so both run the same cases.
+//! The end-to-end tests and `cargo acceptance` share these functions, so both run the same cases.
 
 pub mod acls;
 pub mod admin;

@@ -1,4 +1,4 @@
-//! The three schema languages. `cargo show schemas` compares their verdicts with outside libraries.
+//! The three schema languages. `cargo acceptance schemas` compares their verdicts with outside libraries.
 
 mod avro;
 mod json_schema;

@@ -1,4 +1,4 @@
-//! `cargo show whole`: everything that a first user needs to migrate an application and keep it running.
+//! `cargo acceptance whole`: everything that a first user needs to migrate an application and keep it running.
 
 mod bench;
 mod groups;

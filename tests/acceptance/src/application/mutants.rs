@@ -1,4 +1,4 @@
-//! Mutants that the checks of `cargo show whole` must catch.
+//! Mutants that the checks of `cargo acceptance whole` must catch.
 
 use interop::consumers::ConsumerKind;
 use tests::cluster::Role;

@@ -1,4 +1,4 @@
-//! `cargo show balancer`: real clusters that repair and balance themselves under load, judged from outside.
+//! `cargo acceptance balancer`: real clusters that repair and balance themselves under load, judged from outside.
 
 mod disks;
 mod fixture;

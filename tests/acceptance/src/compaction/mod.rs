@@ -1,4 +1,4 @@
-//! `cargo show compaction`: compacted topics, checked with Apache Kafka's tools and compared with Apache Kafka.
+//! `cargo acceptance compaction`: compacted topics, checked with Apache Kafka's tools and compared with Apache Kafka.
 
 mod clients;
 mod connect;
@@ -122,8 +122,8 @@ fn log_compaction_tester(codec: &str) -> Result<String> {
 
 /// Upgrades from an earlier release that accepted `cleanup.policy=compact` but kept every record.
 fn upgraded() -> Result<String> {
-    let released = std::env::var_os("MILLRACE_SHOW_RELEASED");
-    let released = released.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?;
+    let released = std::env::var_os("MILLRACE_ACCEPTANCE_RELEASED");
+    let released = released.context("MILLRACE_ACCEPTANCE_RELEASED is needed: see tests/README.md")?;
     let mut cluster = fast_cleaner().binaries(released.into()).start()?;
     let bootstrap = cluster.bootstrap();
     let topic = NewTopic::new("users", 2, 1).with("cleanup.policy", "compact");

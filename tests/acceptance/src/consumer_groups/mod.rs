@@ -1,4 +1,4 @@
-//! `cargo show consumer-groups`: the consumer rebalance protocol (KIP-848) with stock clients under faults, with Apache
+//! `cargo acceptance consumer-groups`: the consumer rebalance protocol (KIP-848) with stock clients under faults, with Apache
 //! Kafka's tools, and compared with Apache Kafka.
 
 mod copier;

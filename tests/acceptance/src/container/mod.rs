@@ -1,4 +1,4 @@
-//! `cargo show container`: the development image under podman.
+//! `cargo acceptance container`: the development image under podman.
 
 mod podman;
 mod startup;

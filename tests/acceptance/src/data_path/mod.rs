@@ -1,4 +1,4 @@
-//! `cargo show path`: the basic data path. Controllers, brokers and stock Kafka clients lose nothing when processes are
+//! `cargo acceptance path`: the basic data path. Controllers, brokers and stock Kafka clients lose nothing when processes are
 //! killed.
 
 pub(super) mod clean_clone;

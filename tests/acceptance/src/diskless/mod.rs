@@ -1,4 +1,4 @@
-//! `cargo show diskless`: exactly-once processing, speed, recovery and costs of diskless topics on MinIO and Azurite.
+//! `cargo acceptance diskless`: exactly-once processing, speed, recovery and costs of diskless topics on MinIO and Azurite.
 
 mod costs;
 mod fixture;

@@ -1,4 +1,4 @@
-//! `cargo show drills`: the cost of a lost host compared with Apache Kafka, that benign faults fence no broker, and the
+//! `cargo acceptance drills`: the cost of a lost host compared with Apache Kafka, that benign faults fence no broker, and the
 //! report in a browser.
 
 mod benign_faults;

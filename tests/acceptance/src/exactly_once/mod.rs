@@ -1,4 +1,4 @@
-//! `cargo show exactly-once`: transactions with stock clients while nodes are killed, with Apache Kafka's tools, and
+//! `cargo acceptance exactly-once`: transactions with stock clients while nodes are killed, with Apache Kafka's tools, and
 //! compared with Apache Kafka.
 
 pub(super) mod applications;

@@ -1,4 +1,4 @@
-//! `cargo show hosts`: host faults lose no client data. Three replicas run under idempotent load while a disk fills, a
+//! `cargo acceptance hosts`: host faults lose no client data. Three replicas run under idempotent load while a disk fills, a
 //! disk fails a write, file descriptors run out, and all brokers stop or lose power at once. Slow controller disks and starved
 //! processors must not stop the cluster either.
 

@@ -84,7 +84,7 @@ fn start_minio(release: &Release) -> Result<String> {
         }, {
             "name": "delays",
             "image": release.kube.tools_image,
-            "command": ["show", in_pod::NAME, "slow-store"],
+            "command": ["acceptance", in_pod::NAME, "slow-store"],
             "resources": { "requests": { "cpu": "200m" } },
         }],
         "volumes": [{ "name": "data", "emptyDir": {} }],

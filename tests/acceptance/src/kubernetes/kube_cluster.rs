@@ -57,9 +57,9 @@ impl KubeCluster {
 pub fn publish_image(tag: &str, programs: &[PathBuf]) -> Result<(String, u64)> {
     let publish = Hook::named("PUBLISH")?;
     let repository =
-        std::env::var("MILLRACE_SHOW_REPOSITORY").unwrap_or_else(|_| "localhost/millrace".into());
+        std::env::var("MILLRACE_ACCEPTANCE_REPOSITORY").unwrap_or_else(|_| "localhost/millrace".into());
     let name = format!(
-        "{repository}:show-{}-{tag}",
+        "{repository}:test-{}-{tag}",
         SystemTime::UNIX_EPOCH.elapsed()?.as_secs()
     );
     let archive = tempfile::NamedTempFile::new()?;
@@ -73,13 +73,13 @@ pub fn publish_image(tag: &str, programs: &[PathBuf]) -> Result<(String, u64)> {
     Ok((name, archive.path().metadata()?.len()))
 }
 
-/// A shell command from a `MILLRACE_SHOW_…` variable.
+/// A shell command from a `MILLRACE_ACCEPTANCE_…` variable.
 pub struct Hook(String);
 
 impl Hook {
     /// Reads the hook with this name.
     pub fn named(name: &str) -> Result<Hook> {
-        let name = format!("MILLRACE_SHOW_{name}");
+        let name = format!("MILLRACE_ACCEPTANCE_{name}");
         let line = std::env::var(&name).with_context(|| format!("{name} is needed: see tests/README.md"));
         line.map(Hook)
     }

@@ -1,4 +1,4 @@
-//! `cargo show kubernetes`: the image and manifests on the cluster that `kubectl` targets. It drains nodes and cuts
+//! `cargo acceptance kubernetes`: the image and manifests on the cluster that `kubectl` targets. It drains nodes and cuts
 //! their power, so it needs a spare cluster of at least three nodes. `tests/README.md` lists the required variables.
 //!
 //! `kube_cluster` is that cluster, `release` one Millrace installation in it, `pod_client` the load and its verdict,
@@ -80,7 +80,7 @@ pub fn run_suite(report: &mut Report) {
     }
 }
 
-/// Runs the checks of `cargo show membership` that need Kubernetes, with five worker nodes.
+/// Runs the checks of `cargo acceptance membership` that need Kubernetes, with five worker nodes.
 pub fn membership(report: &mut Report) {
     if !report.selects_any("kubernetes") {
         return;

@@ -11,7 +11,7 @@ use tests::http_probe;
 use super::in_pod;
 use super::kube_cluster::{KubeCluster, Namespace, should_keep, until};
 
-const NAME: &str = "millrace-show";
+const NAME: &str = "millrace-test";
 /// The `kubectl` selector for controller and broker pods.
 pub const NODES: &str = "pods -l apps.kubernetes.io/pod-index";
 
@@ -154,7 +154,7 @@ impl Release {
             "containers": [{
                 "name": "client",
                 "image": self.kube.tools_image,
-                "command": ["show", in_pod::NAME, "stay"],
+                "command": ["acceptance", in_pod::NAME, "stay"],
                 // Without a request, the client gets almost no CPU on a busy worker node.
                 "resources": { "requests": { "cpu": "500m" } },
                 "volumeMounts": [{ "name": "login", "mountPath": in_pod::CREDENTIALS_DIR }],
@@ -180,7 +180,7 @@ impl Release {
             let chosen = all
                 .find(|pod| pod.is_ready && is_chosen(&pod.node))
                 .context("none is ready there")?;
-            Ok(format!("exec -i {} -- show {}", chosen.name, in_pod::NAME))
+            Ok(format!("exec -i {} -- acceptance {}", chosen.name, in_pod::NAME))
         })
     }
 

@@ -24,7 +24,7 @@ impl HelmRelease {
     /// Creates the namespace without installing anything.
     fn in_namespace(suffix: &str) -> Result<HelmRelease> {
         Ok(HelmRelease {
-            namespace: Namespace::create(&format!("millrace-show-{suffix}"))?,
+            namespace: Namespace::create(&format!("millrace-test-{suffix}"))?,
             files: tempfile::tempdir()?,
         })
     }
@@ -85,7 +85,7 @@ pub fn laptop(kube: &KubeCluster) -> Result<String> {
 
 /// Runs an application with its own user in another namespace, then replaces the admin Secret and runs `helm test`.
 pub fn application(kube: &KubeCluster) -> Result<String> {
-    let shop = Namespace::create("millrace-show-shop")?;
+    let shop = Namespace::create("millrace-test-shop")?;
     let (release, mut values) = (HelmRelease::in_namespace("users")?, chart::values("laptop.yaml")?);
     values["clients"] = json!({});
     values["provisioning"] = json!({

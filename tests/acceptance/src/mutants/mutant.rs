@@ -75,7 +75,7 @@ impl Checker {
             } => format!(
                 "MILLRACE_MUTANT={mutant} cargo test -p {package} --features mutants --test {program} -- {test}"
             ),
-            Self::Scenario { suite, .. } => format!("cargo show {suite} --only 'mutant {mutant}'"),
+            Self::Scenario { suite, .. } => format!("cargo acceptance {suite} --only 'mutant {mutant}'"),
         }
     }
 

@@ -1,4 +1,4 @@
-//! `cargo show pipelines`: the examples of the manual's page on change data capture, while brokers, the active controller and
+//! `cargo acceptance pipelines`: the examples of the manual's page on change data capture, while brokers, the active controller and
 //! the Connect worker are killed.
 
 mod outbox;

@@ -1,4 +1,4 @@
-//! `cargo show access`: real clients authenticate with each mechanism that they support, rejected clients see the
+//! `cargo acceptance access`: real clients authenticate with each mechanism that they support, rejected clients see the
 //! reason, and Apache Kafka's tools print the same as against Apache Kafka.
 
 mod clients;

@@ -1,4 +1,4 @@
-//! `cargo show share-groups`: share groups (KIP-932) with stock clients under faults, with Apache Kafka's tools, and
+//! `cargo acceptance share-groups`: share groups (KIP-932) with stock clients under faults, with Apache Kafka's tools, and
 //! compared with Apache Kafka.
 
 mod history;

@@ -1,4 +1,4 @@
-//! `cargo show streams-groups`: streams groups (KIP-1071) with Kafka Streams under faults, Apache Kafka's tools, and
+//! `cargo acceptance streams-groups`: streams groups (KIP-1071) with Kafka Streams under faults, Apache Kafka's tools, and
 //! client telemetry (KIP-714) from many clients.
 
 pub mod application;

@@ -1,4 +1,4 @@
-//! `cargo show tiered`: tiered storage under faults, its speed and request counts on MinIO, its speed beside Apache
+//! `cargo acceptance tiered`: tiered storage under faults, its speed and request counts on MinIO, its speed beside Apache
 //! Kafka's, and the size of its metadata.
 
 mod faults;

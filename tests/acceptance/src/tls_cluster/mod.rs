@@ -1,4 +1,4 @@
-//! `cargo show network`: a TLS cluster of six hosts, each in its own network namespace, with real clients on a seventh.
+//! `cargo acceptance network`: a TLS cluster of six hosts, each in its own network namespace, with real clients on a seventh.
 //! Valid connections work, even during certificate rotation, and invalid ones are rejected with a reason.
 
 mod capture;

@@ -1,4 +1,4 @@
-//! `cargo show versions`: Apache Kafka's tools on both systems, an upgrade and its rollback, explanations, and a
+//! `cargo acceptance versions`: Apache Kafka's tools on both systems, an upgrade and its rollback, explanations, and a
 //! million partitions.
 
 mod all_features;
@@ -34,15 +34,15 @@ pub fn run_suite(report: &mut Report) {
     tools::checks(report);
     report.check("probes", probes);
     report.check("upgrade drill, BC-132", || {
-        let dir = std::env::var_os("MILLRACE_SHOW_RELEASED");
+        let dir = std::env::var_os("MILLRACE_ACCEPTANCE_RELEASED");
         levels::drill(Path::new(
-            &dir.context("MILLRACE_SHOW_RELEASED is needed: see tests/README.md")?,
+            &dir.context("MILLRACE_ACCEPTANCE_RELEASED is needed: see tests/README.md")?,
         ))
     });
     report.check("upgrade with all features", || {
-        let dir = std::env::var_os("MILLRACE_SHOW_PREVIOUS");
+        let dir = std::env::var_os("MILLRACE_ACCEPTANCE_PREVIOUS");
         all_features::upgrade_and_roll_back(Path::new(
-            &dir.context("MILLRACE_SHOW_PREVIOUS is needed: see tests/README.md")?,
+            &dir.context("MILLRACE_ACCEPTANCE_PREVIOUS is needed: see tests/README.md")?,
         ))
     });
     report.check("explain", explained::situations);

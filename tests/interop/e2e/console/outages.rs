@@ -6,7 +6,7 @@ use tests::cluster::{Cluster, broker};
 use tests::console::{Console, names_a_cause};
 
 /// The console never samples again during this test, so only the metadata that it follows can bring the news. That is
-/// what makes it fast; `cargo show console` measures the time.
+/// what makes it fast; `cargo acceptance console` measures the time.
 #[test]
 fn the_open_overview_names_the_cause_when_a_broker_is_killed() {
     let mut cluster = Cluster::builder().controllers(1).brokers(3).start().unwrap();

@@ -1,4 +1,4 @@
-//! Mirrors from one Millrace cluster to another. `cargo show mirrors` mirrors from Apache Kafka.
+//! Mirrors from one Millrace cluster to another. `cargo acceptance mirrors` mirrors from Apache Kafka.
 
 mod cutover;
 mod fixture;
