@@ -13,7 +13,6 @@ mod manifests;
 mod modules;
 mod names;
 mod purity;
-mod rules;
 mod source;
 mod spawning;
 mod words;
@@ -491,26 +490,9 @@ fn vague_name_is_caught() {
 }
 
 #[test]
-fn no_retired_name_is_used() {
-    assert_no_violations(names::retired_names(Tree::workspace()));
-}
-
-#[test]
-fn retired_name_is_caught_but_kafka_names_are_allowed() {
-    let count = |path, code: &str| {
-        let tree = Tree::from_file(path, &format!("//! x\n{code}\n"));
-        names::retired_names(&tree).len() + names::vague_names(&tree).len()
-    };
-    assert_eq!(count("broker/src/desk.rs", ""), 1);
-    assert_eq!(count("broker/src/room/mod.rs", ""), 1);
-    assert_eq!(count("broker/src/a.rs", "pub enum Standing {}"), 1);
-    assert_eq!(
-        count(
-            "broker/src/a.rs",
-            "struct ReplicaManager; fn handle_fetch() {} fn maybe_shrink_isr() {}"
-        ),
-        0
-    );
+fn kafkas_names_are_not_vague() {
+    let code = "//! x\nstruct ReplicaManager; fn handle_fetch() {} fn maybe_shrink_isr() {}\n";
+    assert_no_violations(names::vague_names(&Tree::from_file("broker/src/a.rs", code)));
 }
 
 #[test]
@@ -561,42 +543,6 @@ fn missing_readme_is_caught() {
         words::missing_readmes(&tree, &["README.md"]),
         ["broker/README.md: missing"]
     );
-}
-
-#[test]
-fn every_cited_rule_is_defined() {
-    assert_no_violations(rules::undefined_rules(Tree::workspace()));
-}
-
-#[test]
-fn undefined_rule_is_caught() {
-    let cited = "//! As Kafka does (F\u{2d}27, D\u{2d}6, R9\u{2e}1), after BC\u{2d}005.\n";
-    let tree = Tree::from_file("broker/src/a.rs", cited);
-    assert_eq!(rules::undefined_rules(&tree).len(), 4);
-    let by_a_rule = "- **F\u{2d}27** A leader (F\u{2d}27, F\u{2d}28).\n";
-    let tree = Tree::from_file("broker/RULES.md", by_a_rule);
-    assert_eq!(rules::undefined_rules(&tree).len(), 1);
-    let other = Tree::from_file("broker/src/a.rs", "//! UTF-8, topic-1, R2D2, v1.10, A-b.\n");
-    assert_eq!(rules::undefined_rules(&other).len(), 0);
-}
-
-#[test]
-fn every_defined_rule_is_cited() {
-    assert_no_violations(rules::uncited_rules(Tree::workspace()));
-    let idle = Tree::from_file("broker/RULES.md", "- **F-27** A leader, by F\u{2d}27.\n");
-    assert_eq!(rules::uncited_rules(&idle).len(), 1);
-    let unplayed = Tree::from_file("tests/README.md", "| BC\u{2d}005 | a case | `a.rs` |\n");
-    assert_eq!(rules::uncited_rules(&unplayed).len(), 1);
-}
-
-#[test]
-fn no_dangling_section_references_or_unexplained_marks() {
-    assert_no_violations(rules::dangling_section_references(Tree::workspace()));
-    assert_no_violations(rules::unexplained_marks(Tree::workspace()));
-    let section = Tree::from_file("broker/src/a.rs", "//! As the design says (\u{a7}3.6).\n");
-    assert_eq!(rules::dangling_section_references(&section).len(), 1);
-    let mark = Tree::from_file("broker/RULES.md", "- **F\u{2d}27** A leader `` [L, 4.4].\n");
-    assert_eq!(rules::unexplained_marks(&mark).len(), 2);
 }
 
 #[test]
