@@ -45,7 +45,7 @@ impl FrameWriter {
         self.buffer.put_u32(length);
         self.buffer.put_u32(crc32c::crc32c(bytes));
         self.buffer.put_slice(bytes);
-        if CHUNK_BYTES <= self.buffer.len() {
+        if self.buffer.len() >= CHUNK_BYTES {
             self.flush()?;
         }
         Ok(())
@@ -105,7 +105,7 @@ impl FrameReader {
         let mut header = self.read_exact(HEADER_BYTES)?;
         let length = header.get_u32() as usize;
         let checksum = header.get_u32();
-        if FRAME_BYTES_MAX < length {
+        if length > FRAME_BYTES_MAX {
             return Err(corrupt_data("a record exceeds the maximum record size"));
         }
         let bytes = self.read_exact(length)?;

@@ -42,7 +42,7 @@ pub fn log_delta(before: &Image, delta: &Delta) {
             .is_some_and(|before| before.leader_epoch != partition.after.leader_epoch)
     };
     let leaders_changed = delta.partitions.values().filter(elected).count();
-    if 0 < leaders_changed {
+    if leaders_changed > 0 {
         tracing::info!(partitions = leaders_changed, "leaders changed");
     }
     for (feature, level) in &delta.features {

@@ -73,7 +73,7 @@ impl PublishedMetadata {
     /// Records that log position `position` corresponds to metadata offset `end`.
     pub fn record_position(&self, position: u64, end: MetadataOffset) {
         let mut positions = self.positions.lock();
-        if POSITIONS_MAX <= positions.len() {
+        if positions.len() >= POSITIONS_MAX {
             positions.pop_front();
         }
         positions.push_back((position, end));

@@ -40,7 +40,7 @@ impl RestartLeaseClient {
         let image = self.context.published.image();
         let quorum = &self.context.quorum;
         let voters = quorum.voter_health().voters;
-        let is_needed = 1 < voters.len()
+        let is_needed = voters.len() > 1
             && voters.contains(&quorum.peers().controller_id())
             && image.brokers.values().any(|broker| !broker.fenced);
         if is_needed
@@ -75,7 +75,7 @@ impl RestartLeaseClient {
                 // The other waiters need the quorum for one more request, to learn that they may stop too.
                 Some(reply) if reply.is_cluster_stopping => return sleep(RETRY_INTERVAL * 3 / 2).await,
                 Some(_) => return,
-                None if ELECTION_WAIT < clock.now().since(responded_at) => return,
+                None if clock.now().since(responded_at) > ELECTION_WAIT => return,
                 None => {}
             }
             sleep(RETRY_INTERVAL).await;

@@ -190,7 +190,7 @@ async fn controllers_form_a_tls_cluster_and_verify_caller_identities() {
     let broker = cluster.ca.caller("broker", Some("broker:1"));
     let (active, status) = cluster.active(&broker).await;
     assert_eq!(status.voters.len(), 3);
-    assert!(status.certificate_end_ms.is_some_and(|end| 0 < end), "{status:?}");
+    assert!(status.certificate_end_ms.is_some_and(|end| end > 0), "{status:?}");
 
     let own = heartbeat(cluster.channel(active, Some(&broker)), 1).await;
     assert_eq!(own.kind(), v1::RefusalKind::StaleBrokerEpoch, "{own:?}");

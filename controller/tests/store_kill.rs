@@ -119,7 +119,7 @@ fn write_until_killed(dir: &Path) -> ! {
             vote += 1;
             store.vote(vote).wait().unwrap();
         }
-        if first.is_multiple_of(BATCH * 32) && 2_000 < first {
+        if first.is_multiple_of(BATCH * 32) && first > 2_000 {
             store.purge(first - 1_000).wait().unwrap();
         }
     }
@@ -181,7 +181,7 @@ fn corrupt_copy(dir: &Path, next: u64, entry_count: u64, rng: &SeededEntropy, ta
         copy.join("raft/db")
     } else {
         let files = OsDisk.list(&copy.join("raft")).unwrap();
-        let files: Vec<_> = files.iter().filter(|file| 0 < file.size_bytes).collect();
+        let files: Vec<_> = files.iter().filter(|file| file.size_bytes > 0).collect();
         let at = usize::try_from(rng.below(files.len() as u64)).unwrap();
         copy.join("raft").join(&files[at].name)
     };

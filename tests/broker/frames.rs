@@ -325,7 +325,7 @@ fn describe_configs_limits_repeats_of_one_resource() {
     let response = peer.call(4, &request);
 
     assert_eq!(response.results.len(), 10_000);
-    assert!(100 < response.results[15].configs.len());
+    assert!(response.results[15].configs.len() > 100);
     let refused = |code: ErrorCode| code == ErrorCode::INVALID_REQUEST;
     assert!(
         response.results[16..]

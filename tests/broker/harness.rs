@@ -288,7 +288,7 @@ impl Connection {
 
     /// Waits, and returns true if data arrives before the connection closes.
     pub fn has_response(&self) -> bool {
-        self.stream.peek(&mut [0]).is_ok_and(|count| 0 < count)
+        self.stream.peek(&mut [0]).is_ok_and(|count| count > 0)
     }
 
     /// Sends a request.

@@ -90,7 +90,7 @@ fn each_metric_has_one_type_and_help_line() {
     for about in ["# TYPE ", "# HELP "] {
         let lines = text.lines().filter_map(|line| line.strip_prefix(about));
         let mut names: Vec<&str> = lines.filter_map(|line| line.split(' ').next()).collect();
-        assert!(40 < names.len(), "{text}");
+        assert!(names.len() > 40, "{text}");
         names.sort_unstable();
         let twice: Vec<_> = names.windows(2).filter(|pair| pair[0] == pair[1]).collect();
         assert!(twice.is_empty(), "{about}{twice:?}");

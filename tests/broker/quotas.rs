@@ -87,7 +87,7 @@ fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
         (ErrorCode::NONE, 0)
     );
     let throttle_ms = response.throttle_time_ms;
-    assert!(TWO_HOURS_MS < throttle_ms, "{throttle_ms} ms");
+    assert!(throttle_ms > TWO_HOURS_MS, "{throttle_ms} ms");
     assert!(is_muted(&broker, &mut greedy));
     let polite = broker
         .connect_as("polite")
@@ -124,7 +124,7 @@ fn replica_client_id_is_exempt_only_on_the_inter_broker_listener() {
             .throttle_time_ms
     });
     assert_eq!(throttle_times[0], 0);
-    assert!(0 < throttle_times[1], "{throttle_times:?}");
+    assert!(throttle_times[1] > 0, "{throttle_times:?}");
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn consumer_over_quota_gets_one_batch_and_then_empty_responses() {
         (OVER_QUOTA_BYTES..2 * OVER_QUOTA_BYTES).contains(&bytes_in(&first)),
         "one batch, however large"
     );
-    assert!(0 < first.throttle_time_ms);
+    assert!(first.throttle_time_ms > 0);
     assert!(is_muted(&broker, &mut greedy));
 
     let mut second_peer = broker.connect_as("greedy");
@@ -177,12 +177,12 @@ fn consumer_over_quota_gets_one_batch_and_then_empty_responses() {
         (nothing.error_code, nothing.responses.len()),
         (ErrorCode::NONE, 0)
     );
-    assert!(0 < nothing.throttle_time_ms);
+    assert!(nothing.throttle_time_ms > 0);
     assert!(is_muted(&broker, &mut second_peer));
 
     let other = broker.connect_as("other").call(11, &fetch_request("orders", 0));
     assert_eq!(other.throttle_time_ms, 0);
-    assert!(3 * OVER_QUOTA_BYTES < bytes_in(&other));
+    assert!(bytes_in(&other) > 3 * OVER_QUOTA_BYTES);
 }
 
 #[test]
@@ -195,7 +195,7 @@ fn request_quota_applies_to_clients_but_not_brokers() {
 
     let mut busy = broker.connect_as("busy");
     let throttle_ms =
-        std::iter::repeat_with(|| busy.call(9, &all).throttle_time_ms).find(|throttle_ms| 0 < *throttle_ms);
+        std::iter::repeat_with(|| busy.call(9, &all).throttle_time_ms).find(|throttle_ms| *throttle_ms > 0);
     assert_eq!(throttle_ms, Some(TWO_HOURS_MS / 2), "a window");
     assert!(is_muted(&broker, &mut busy));
 
@@ -240,7 +240,7 @@ fn listener_connection_rate_delays_new_connections() {
         broker.connect().call(0, &ApiVersionsRequest::default());
     }
     assert!(
-        Duration::from_secs(2) < started.elapsed(),
+        started.elapsed() > Duration::from_secs(2),
         "one a second, and one in advance"
     );
 }
@@ -304,7 +304,7 @@ fn fetch_session_survives_throttled_empty_responses() {
             ..fetch_request("orders", 0)
         };
         let response = broker.connect_as("greedy").call(11, &request);
-        assert!(0 < response.throttle_time_ms);
+        assert!(response.throttle_time_ms > 0);
         (response.error_code, response.session_id, response.responses.len())
     };
 

@@ -142,7 +142,7 @@ fn second_sigterm_stops_waiting_and_still_shuts_down_cleanly() {
     assert_eq!(status.code(), Some(0), "{log_text}");
     assert!(log_text.contains("stopping without being let go"), "{log_text}");
     assert!(log_text.contains("cause=AskedAgain"), "{log_text}");
-    assert!(750 <= stop_line_value(&log_text, "took_ms"), "{log_text}");
+    assert!(stop_line_value(&log_text, "took_ms") >= 750, "{log_text}");
     assert!(
         stop_line_value(&log_text, "closing_ms") + 750 <= stop_line_value(&log_text, "took_ms"),
         "{log_text}"
@@ -166,7 +166,7 @@ fn shutdown_with_unresponsive_controllers_completes_after_a_session_timeout() {
     assert_eq!(status.code(), Some(0), "{log_text}");
     assert!(log_text.contains("stopping without being let go"), "{log_text}");
     assert!(log_text.contains("cause=NoControllerAnswers"), "{log_text}");
-    assert!(1500 <= stop_line_value(&log_text, "took_ms"), "{log_text}");
+    assert!(stop_line_value(&log_text, "took_ms") >= 1500, "{log_text}");
     let mark = std::fs::read_to_string(broker.data_dir().join(".kafka_cleanshutdown")).unwrap();
     assert!(mark.contains("\"brokerEpoch\":8"), "{mark}");
 }

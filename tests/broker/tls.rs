@@ -160,7 +160,7 @@ fn records_produced_over_tls_are_fetched_byte_for_byte() {
         _ => panic!("no records"),
     };
     let stored = records(peer);
-    assert!(1_816_385 < stored.len());
+    assert!(stored.len() > 1_816_385);
     assert!(
         stored == records(broker.connect_to(PLAINTEXT_LISTENER)),
         "both listeners give the same"

@@ -51,7 +51,7 @@ async fn three_controllers_agree_on_one_log_and_every_one_serves_it() {
         logs.push(log);
     }
 
-    assert!(6 <= logs[0].len());
+    assert!(logs[0].len() >= 6);
     assert_eq!(logs[0], logs[1]);
     assert_eq!(logs[0], logs[2]);
 }

@@ -27,7 +27,7 @@ async fn new_files_and_those_of_an_earlier_release_are_private() {
     let data = controllers.data_dir(0);
     let (log, damaged) = (data.join("__cluster_metadata-0"), data.join("damaged-3"));
     eventually("a history file", async || {
-        (1 < tree(&log.join("history")).len()).then_some(())
+        (tree(&log.join("history")).len() > 1).then_some(())
     })
     .await;
     assert_eq!(accessible_to_others(&log), [] as [PathBuf; 0]);

@@ -39,5 +39,5 @@ fn a_reader_is_served_beside_a_writer_that_never_pauses() {
     });
 
     let end: anyhow::Result<i64> = read;
-    assert!(50 * 2000 <= end.unwrap());
+    assert!(end.unwrap() >= 50 * 2000);
 }

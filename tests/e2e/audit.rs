@@ -135,7 +135,7 @@ fn flood_is_counted_and_marked_and_hides_no_other_event() {
         events.iter().map(|event| event["count"].as_u64().unwrap()).sum()
     };
     let lost = count("--kind loss --principal eve");
-    assert!(0 < lost);
+    assert!(lost > 0);
     assert_eq!(lost + count("--kind denial --principal eve"), 30_000);
     let scrape = http_probe::scrape(&cluster.metrics_address(broker(1)).unwrap()).unwrap();
     assert_eq!(
@@ -167,7 +167,7 @@ fn file_is_rotated_and_keeps_events_while_it_cannot_be_written() {
     let mut leader = queries::leader(&cluster.bootstrap(), "orders", 0).unwrap();
     wait::until("the access in a second interval", TIMEOUT, || {
         leader.fetch("orders", 0, 0, Default::default())?;
-        ensure!(2 <= search(&cluster, &format!("{file} --operation read"))?.len());
+        ensure!(search(&cluster, &format!("{file} --operation read"))?.len() >= 2);
         Ok(())
     })
     .unwrap();

@@ -129,7 +129,7 @@ fn the_broker_loss_drill_needs_a_balancer_that_repairs_and_waits_for_it() -> Res
     wait_for_output(&bootstrap, "explain balancer", "mode repair")?;
     let report = run_with_hook(&mut cluster, drill, signal_hook)?.passed()?;
     assert!(
-        Some(1000) <= report["summary"]["repaired"]["median_ms"].as_u64(),
+        report["summary"]["repaired"]["median_ms"].as_u64() >= Some(1000),
         "{report}"
     );
     Ok(())

@@ -121,7 +121,7 @@ fn consume_does_not_commit_records_it_could_not_print() {
     ));
     // A pipe holds 64 KiB, so that much may count as consumed.
     assert!(
-        19_000 < rest.lines().count(),
+        rest.lines().count() > 19_000,
         "{} lines were left",
         rest.lines().count()
     );
@@ -251,10 +251,10 @@ fn bench_reports_throughput_latency_and_cpu() {
 
     let full = run(&[]);
     let summary = |output: &serde_json::Value, name: &str| output["figures"][name].as_f64().unwrap();
-    assert!(1000.0 < summary(&full, "records/s acknowledged"), "{full}");
-    assert!(1000.0 < summary(&full, "records/s read"), "{full}");
+    assert!(summary(&full, "records/s acknowledged") > 1000.0, "{full}");
+    assert!(summary(&full, "records/s read") > 1000.0, "{full}");
     assert!(
-        0.0 < summary(&full, "brokers' CPU s per million records"),
+        summary(&full, "brokers' CPU s per million records") > 0.0,
         "{full}"
     );
 
@@ -272,7 +272,7 @@ fn bench_reports_throughput_latency_and_cpu() {
         (6, &"appended".into()),
         "{half}"
     );
-    assert!(0.0 < mean(&stages[3]), "{half}");
+    assert!(mean(&stages[3]) > 0.0, "{half}");
     let inside: f64 = stages.iter().map(mean).sum();
     assert!(inside <= summary(&half, "ack max ms, from due"), "{half}");
 
@@ -293,8 +293,8 @@ fn bench_floor_runs_and_leaves_no_files() {
         serde_json::from_str(&expect_success(millrace("127.0.0.1:1", &line, b""))).unwrap();
 
     let summary = |name: &str| output["figures"][name].as_f64().unwrap();
-    assert!(0.0 < summary("records/s acknowledged"), "{output}");
-    assert!(0.0 < summary("brokers' CPU s per million records"), "{output}");
+    assert!(summary("records/s acknowledged") > 0.0, "{output}");
+    assert!(summary("brokers' CPU s per million records") > 0.0, "{output}");
     assert_eq!(std::fs::read_dir(dir.path()).unwrap().count(), 0);
 }
 

@@ -113,7 +113,7 @@ impl<S: Read + Write> RegistryConnection<S> {
         self.stream.get_mut().write_all(request.as_bytes())?;
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
-            ensure!(0 < self.stream.read_line(&mut head)?, "the connection was closed");
+            ensure!(self.stream.read_line(&mut head)? > 0, "the connection was closed");
         }
         let length = head
             .lines()

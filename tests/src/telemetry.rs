@@ -31,7 +31,7 @@ pub fn gauges(names: impl IntoIterator<Item = String>) -> Vec<u8> {
 /// Encodes a length-delimited protobuf field.
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
     let (mut bytes, mut length) = (vec![number << 3 | 2], content.len());
-    while 0x80 <= length {
+    while length >= 0x80 {
         bytes.push(length.to_le_bytes()[0] | 0x80);
         length >>= 7;
     }

@@ -69,7 +69,9 @@ fn resolve(scope: &Path, path: &Path) -> Path {
     for name in path {
         match name.as_str() {
             "crate" => resolved.clear(),
-            "super" => drop(resolved.pop()),
+            "super" => {
+                resolved.pop();
+            }
             "self" => {}
             _ => resolved.push(name.clone()),
         }

@@ -66,7 +66,9 @@ fn resolve_link(page: &str, link: &str) -> Option<String> {
     for part in link.split('/') {
         match part {
             "" | "." => {}
-            ".." => drop(resolved.pop()?),
+            ".." => {
+                resolved.pop()?;
+            }
             _ => resolved.push(part),
         }
     }

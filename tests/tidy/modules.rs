@@ -83,7 +83,7 @@ impl<'a> Module<'a> {
             };
         }
         for added in &mut module.imports {
-            let is_used = |name: &String| 1 < tokens.iter().filter(|token| *token == name).count();
+            let is_used = |name: &String| tokens.iter().filter(|token| *token == name).count() > 1;
             added.reexported &= !added.name.as_ref().is_some_and(is_used);
         }
         (module, declared)

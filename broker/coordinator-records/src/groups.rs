@@ -109,7 +109,7 @@ fn offset_to_wire(value: &OffsetValue) -> OffsetCommitValue {
 fn offset_from_wire(value: OffsetCommitValue) -> OffsetValue {
     OffsetValue {
         offset: value.offset,
-        leader_epoch: Some(value.leader_epoch).filter(|epoch| 0 <= *epoch),
+        leader_epoch: Some(value.leader_epoch).filter(|epoch| *epoch >= 0),
         metadata: value.metadata,
         commit_timestamp_ms: value.commit_timestamp,
         expire_timestamp_ms: Some(value.expire_timestamp).filter(|time| *time != NONE),

@@ -74,7 +74,7 @@ pub fn progress_from_wire(
     start: i64,
     batches: &[impl WireStateBatch],
 ) -> Result<Progress, RecordDecodeError> {
-    let mut progress = Progress::starting_at((0 <= start).then_some(Offset(start)));
+    let mut progress = Progress::starting_at((start >= 0).then_some(Offset(start)));
     for (first, last, code, delivery_count) in batches.iter().map(WireStateBatch::fields) {
         let state = STATE_CODES.iter().find(|(known, _)| *known == code);
         progress.add(StateBatch {
@@ -189,7 +189,7 @@ fn snapshot_from_wire(value: &ShareSnapshotValue) -> Result<Snapshot, RecordDeco
         snapshot_epoch: value.snapshot_epoch,
         state: StoredState {
             state_epoch: StateEpoch(value.state_epoch),
-            leader_epoch: (0 <= value.leader_epoch).then_some(LeaderEpoch(value.leader_epoch)),
+            leader_epoch: (value.leader_epoch >= 0).then_some(LeaderEpoch(value.leader_epoch)),
             progress: progress_from_wire(value.start_offset, &value.state_batches)?,
         },
         created_ms: value.create_timestamp,

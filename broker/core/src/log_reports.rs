@@ -38,7 +38,7 @@ fn sole_isr_partitions(image: &Image, me: BrokerId) -> impl Iterator<Item = Part
 fn has_sole_isr_member(image: &Image, id: PartitionId) -> bool {
     image
         .partition(id)
-        .is_some_and(|partition| partition.isr.len() == 1 && 1 < partition.replicas.len())
+        .is_some_and(|partition| partition.isr.len() == 1 && partition.replicas.len() > 1)
 }
 
 fn leaderless(image: &Image, me: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {

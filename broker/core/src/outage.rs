@@ -132,7 +132,7 @@ impl OutageTracker {
         let requests = self.requests.iter().filter(|(_, streak)| !streak.has_ended(now));
         let mut lasting: Vec<_> = requests
             .chain(&self.probes)
-            .filter(|(_, streak)| OUTAGE_AFTER <= streak.last_at.since(streak.first_at))
+            .filter(|(_, streak)| streak.last_at.since(streak.first_at) >= OUTAGE_AFTER)
             .collect();
         lasting.sort_by_key(|(key, _)| *key);
         let to_outage = |((partition, activity), streak): (&(PartitionId, Activity), &Streak)| Outage {

@@ -43,7 +43,7 @@ impl LogBeforeTruncation {
         if known < possible {
             Some(TruncationLoss::AtMost(possible))
         } else {
-            (0 < known).then_some(TruncationLoss::Exactly(known))
+            (known > 0).then_some(TruncationLoss::Exactly(known))
         }
     }
 

@@ -28,7 +28,7 @@ pub(crate) fn format_offsets(offsets: &BTreeMap<TopicPartition, Offset>) -> Stri
 /// Reads what [`format_offsets`] writes.
 pub(crate) fn parse_offsets(text: &str) -> Option<BTreeMap<TopicPartition, Offset>> {
     parse_partitions(text, |offset| {
-        offset.parse().ok().map(Offset).filter(|offset| 0 <= offset.0)
+        offset.parse().ok().map(Offset).filter(|offset| offset.0 >= 0)
     })
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn parse_epochs(text: &str) -> Option<Vec<EpochEntry>> {
             epoch: LeaderEpoch(epoch.parse().ok()?),
             start: Offset(start.parse().ok()?),
         };
-        (0 <= entry.epoch.0 && 0 <= entry.start.0).then_some(entry)
+        (entry.epoch.0 >= 0 && entry.start.0 >= 0).then_some(entry)
     })
 }
 
@@ -141,7 +141,7 @@ fn json_field<'a>(text: &'a str, key: &str) -> Option<&'a str> {
 fn parse_epoch(value: &str) -> Option<i64> {
     let is_number = |c: char| c == '-' || c.is_ascii_digit();
     let digits = value.split(|c| !is_number(c)).next()?;
-    digits.parse().ok().filter(|epoch| 0 <= *epoch)
+    digits.parse().ok().filter(|epoch| *epoch >= 0)
 }
 
 /// Parses a list of incarnation IDs, skipping invalid entries.

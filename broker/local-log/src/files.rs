@@ -149,7 +149,7 @@ impl LazyFile {
     /// Reads the first `size_bytes` of the file.
     pub(crate) fn read_prefix(&self, size_bytes: usize) -> Result<Vec<u8>, LogFault> {
         let mut bytes = vec![0; size_bytes];
-        if 0 < size_bytes {
+        if size_bytes > 0 {
             (self.get_uncached()?.read_exact_at(&mut bytes, 0)).map_err(LogFault::io("read", &self.path))?;
         }
         Ok(bytes)

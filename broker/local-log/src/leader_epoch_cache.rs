@@ -66,7 +66,7 @@ impl LeaderEpochCache {
     /// deleted every record, it is the remaining entry, which starts at the log end offset.
     pub fn last_written(&self, log_end: Offset) -> Option<EpochEntry> {
         let last = self.entries.iter().rfind(|entry| entry.start < log_end);
-        if last.is_none() && Offset::ZERO < log_end {
+        if last.is_none() && log_end > Offset::ZERO {
             return self.entries.first().copied();
         }
         last.copied()

@@ -40,7 +40,7 @@ impl TopicPartition {
         let (topic, number) = name.rsplit_once('-')?;
         let partition: i32 = number.parse().ok()?;
         // Accept only the canonical form, or `orders-007` and `orders-7` would be the same partition.
-        let is_canonical = 0 <= partition && number == partition.to_string();
+        let is_canonical = partition >= 0 && number == partition.to_string();
         (!topic.is_empty() && is_canonical).then(|| TopicPartition {
             topic: topic.to_owned(),
             partition,

@@ -94,7 +94,7 @@ pub fn compare(
         .filter_map(|topic| topic_change(image, topic, &settings.topic_configs))
     {
         let size = usize::try_from(topic.partitions).unwrap_or(0) + topic.configs.len();
-        if ITEMS_MAX < items + size {
+        if items + size > ITEMS_MAX {
             differences.commands.push(SourceChanges::default());
             items = 0;
         }

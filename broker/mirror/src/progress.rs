@@ -70,6 +70,6 @@ impl Progress {
     pub(crate) fn on_synced_until(&mut self, time_ms: i64, now_ms: i64) {
         self.synced_until_ms = self
             .synced_until_ms
-            .max((0 <= time_ms).then_some(time_ms.min(now_ms)));
+            .max((time_ms >= 0).then_some(time_ms.min(now_ms)));
     }
 }

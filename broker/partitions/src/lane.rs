@@ -109,7 +109,9 @@ impl Lane {
             Event::CollectCheckpoints(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::checkpoint_offsets)))
             }
-            Event::CollectChangedCheckpoints(reply) => drop(reply.send(self.collect_changed())),
+            Event::CollectChangedCheckpoints(reply) => {
+                let _ = reply.send(self.collect_changed());
+            }
             Event::CollectCleanable(reply) => {
                 drop(reply.send(self.collect_from_each(LocalPartition::cleanable_range)))
             }
@@ -118,7 +120,9 @@ impl Lane {
             }
             Event::ApplyRetention => self.for_each_partition(LocalPartition::apply_retention),
             Event::ExpireProducers => self.for_each_partition(|local, shared| local.expire_producers(shared)),
-            Event::Close(reply) => drop(reply.send(self.close_logs())),
+            Event::Close(reply) => {
+                let _ = reply.send(self.close_logs());
+            }
             Event::Resume => {}
             _ => unreachable!("the event belongs to one partition"),
         }

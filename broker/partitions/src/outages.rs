@@ -137,7 +137,7 @@ struct Wait<'a, R: Fn(Moment)> {
 
 impl<R: Fn(Moment)> Drop for Wait<'_, R> {
     fn drop(&mut self) {
-        if !self.is_finished && ABANDONED_AFTER <= self.clock.now().since(self.began) {
+        if !self.is_finished && self.clock.now().since(self.began) >= ABANDONED_AFTER {
             (self.report)(self.began);
         }
     }

@@ -58,7 +58,7 @@ impl RecoveryProgress {
         let done = self.done.fetch_add(1, Ordering::Relaxed) + 1;
         let bytes = self.bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let logged = self.logged_ms.load(Ordering::Relaxed);
-        let is_due = LOG_INTERVAL_MS <= now.0 - logged || done == self.total;
+        let is_due = now.0 - logged >= LOG_INTERVAL_MS || done == self.total;
         // Only one of the threads that find a message due logs it.
         let claimed = self
             .logged_ms

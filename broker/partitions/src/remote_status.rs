@@ -42,7 +42,9 @@ impl RemoteStatus {
         let mut last = self.unreadable.lock();
         match unreadable {
             Some(object) => *last = Some(Box::new((request, object, now))),
-            None => drop(last.take_if(|last| last.0 == request)),
+            None => {
+                last.take_if(|last| last.0 == request);
+            }
         }
         was_readable
     }

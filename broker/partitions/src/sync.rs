@@ -173,7 +173,7 @@ struct GroupCommit {
 impl GroupCommit {
     fn run(&self, clock: &dyn Clock, metrics: &StorageMetrics) {
         let mut waiting = std::mem::take(&mut *self.waiting.lock()).into_iter();
-        while 0 < waiting.len() {
+        while waiting.len() > 0 {
             let group: Vec<SyncRequest> = waiting.by_ref().take(Journal::ENTRIES_PER_WRITE).collect();
             let started = clock.now();
             let Some(receipts) = self.write(&group) else {

@@ -25,7 +25,9 @@ impl Waiter {
         match self {
             Waiter::Produce(delayed, index) => delayed.complete_wait(index, outcome),
             // The caller may be gone.
-            Waiter::DeleteRecords(sender) => drop(sender.send(outcome)),
+            Waiter::DeleteRecords(sender) => {
+                let _ = sender.send(outcome);
+            }
         }
     }
 }

@@ -44,8 +44,8 @@ impl<T> WritebackDelay<T> {
         });
         let mut due = Vec::new();
         while let Some(oldest) = self.waiting.pop_front_if(|oldest| {
-            let is_old = DELAY_MAX <= now.since(oldest.since) && due.len() < RELEASED_PER_CHUNK_MAX;
-            is_old || self.size_bytes_max < self.size_bytes
+            let is_old = now.since(oldest.since) >= DELAY_MAX && due.len() < RELEASED_PER_CHUNK_MAX;
+            is_old || self.size_bytes > self.size_bytes_max
         }) {
             self.size_bytes -= oldest.size_bytes;
             due.push(oldest.chunk);

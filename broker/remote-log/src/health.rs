@@ -155,14 +155,14 @@ impl StoreHealth {
     /// Describes a lasting failure or a request that hangs.
     pub fn problem(&self, now: Moment) -> Option<String> {
         if let (Some(failures), Some((last_at, _))) = (&self.failures, &self.last_error)
-            && FAILING_AFTER <= last_at.since(failures.first_at)
+            && last_at.since(failures.first_at) >= FAILING_AFTER
             && let Some(message) = self.last_error(now)
         {
             let seconds = now.since(failures.first_at).as_secs();
             return Some(format!("requests have failed for {seconds} s: {message}"));
         }
         let waited = now.since(*self.in_flight.values().next()?);
-        (SLOW_AFTER <= waited).then(|| format!("a request has had no response for {} s", waited.as_secs()))
+        (waited >= SLOW_AFTER).then(|| format!("a request has had no response for {} s", waited.as_secs()))
     }
 
     fn assert_invariants(&self) {

@@ -88,7 +88,7 @@ pub fn may_lead(image: &Image, partition: PartitionId, local: &LocalLog) -> bool
             let log = image.remote.log(partition);
             let is_new = local.log_end.max(log.start).max(log.end) == Offset::ZERO
                 && !image.has_pending_wals(partition);
-            is_new || (Offset::ZERO < local.log_end && mutants::is_selected(Mutant::LogKeptAcrossEpochs))
+            is_new || (local.log_end > Offset::ZERO && mutants::is_selected(Mutant::LogKeptAcrossEpochs))
         }
     }
 }

@@ -108,7 +108,7 @@ impl<'a> Framed<'a> {
                 let (id, rest) = rest.split_first_chunk()?;
                 // IDs start at 1. Small integers, which are common keys, start with more zeros.
                 (
-                    SchemaId::Id(Some(i32::from_be_bytes(*id)).filter(|id| 0 < *id)?),
+                    SchemaId::Id(Some(i32::from_be_bytes(*id)).filter(|id| *id > 0)?),
                     rest,
                 )
             }
@@ -146,7 +146,7 @@ pub(crate) fn read_zigzag(input: &mut &[u8]) -> Result<i64, String> {
 
 pub(crate) fn write_zigzag(value: i64, out: &mut Vec<u8>) {
     let mut bits = ((value << 1) ^ (value >> 63)).cast_unsigned();
-    while 0x80 <= bits {
+    while bits >= 0x80 {
         out.push(bits as u8 | 0x80);
         bits >>= 7;
     }

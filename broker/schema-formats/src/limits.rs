@@ -35,7 +35,7 @@ impl Budget {
     /// The budget is used up. It stays so, which ends a search that ignores the errors of its branches.
     pub fn spend(&mut self, steps: usize) -> Result<(), SchemaError> {
         self.steps = self.steps.saturating_add(steps);
-        if STEPS_MAX < self.steps {
+        if self.steps > STEPS_MAX {
             return Err(SchemaError::TooComplex);
         }
         Ok(())
@@ -47,7 +47,7 @@ impl Budget {
     }
 
     pub(crate) fn spend_on_parsing(&mut self, text: &str) -> Result<(), SchemaError> {
-        if SCHEMA_BYTES_MAX < text.len() {
+        if text.len() > SCHEMA_BYTES_MAX {
             return Err(SchemaError::TooLarge(text.len()));
         }
         self.spend(text.len() / PARSED_BYTES_PER_STEP)

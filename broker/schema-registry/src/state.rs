@@ -94,7 +94,9 @@ impl Registry {
                 config.retain(|name, value| name != "subject" && *value != Json::Null);
                 self.configs.insert(scope, config);
             }
-            Key::Mode(scope) => drop(self.modes.insert(scope, parse_json::<ModeValue>(value)?.mode)),
+            Key::Mode(scope) => {
+                self.modes.insert(scope, parse_json::<ModeValue>(value)?.mode);
+            }
             Key::DeleteSubject(subject) => {
                 let last = parse_json::<Numbers>(value)?.version.unwrap_or(i32::MAX);
                 let deleted = self.versions_of(&subject).filter(|(key, _)| key.version <= last);
@@ -159,8 +161,12 @@ impl Registry {
         self.foreign_keys.remove(key);
         match key {
             Key::Schema(key) => self.remove_version(key),
-            Key::Config(scope) => drop(self.configs.remove(scope)),
-            Key::Mode(scope) => drop(self.modes.remove(scope)),
+            Key::Config(scope) => {
+                self.configs.remove(scope);
+            }
+            Key::Mode(scope) => {
+                self.modes.remove(scope);
+            }
             Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::Context(_) | Key::HighestId(_) => {}
         }
     }

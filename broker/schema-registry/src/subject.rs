@@ -71,7 +71,7 @@ impl Subject {
     /// It is too long, has a control character, or would be read back as another one.
     pub fn check(&self) -> Result<(), ApiError> {
         let text = self.to_string();
-        if NAME_BYTES_MAX < text.len()
+        if text.len() > NAME_BYTES_MAX
             || text.contains(char::is_control)
             || self.name.starts_with(":.")
             || self.context.contains(':')

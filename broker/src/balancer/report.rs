@@ -62,7 +62,7 @@ impl Reporter {
                 is_moving: node.moves.destination(handle.id).is_some(),
                 is_move_abandoned: self.local_moves.is_abandoned(node, &handle),
             };
-            if 0 < log.log_end {
+            if log.log_end > 0 {
                 logs.push((handle.dir(), log));
             }
         }

@@ -129,7 +129,7 @@ impl Decision {
     pub(crate) fn with_quota_usage(mut self, usage: &QuotaUsage) -> Self {
         self.partitions_changed = usage.partitions();
         let throttle_ms = usage.throttle_ms();
-        if 0 < throttle_ms {
+        if throttle_ms > 0 {
             self.reply = Reply::Throttled {
                 throttle_ms,
                 reply: Box::new(self.reply),

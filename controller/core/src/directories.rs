@@ -57,7 +57,7 @@ impl DirectoryLoad {
             .filter(|directory| all_cordoned || !cordoned.contains(directory));
         let mut counts: Vec<(DirectoryId, usize)> = usable.map(|directory| (*directory, 0)).collect();
         // Skip counting if there is no choice, because a broker may have very many replicas.
-        if 1 < counts.len() {
+        if counts.len() > 1 {
             for id in image.lookup().assigned_to(broker) {
                 let directory = image
                     .partition(id)

@@ -63,7 +63,7 @@ impl Settings {
             cluster_id,
             session_timeout: config.session_timeout,
             disconnect_grace: config.disconnect_grace,
-            closed_port_grace: if DEFAULT_DISCONNECT_GRACE < config.disconnect_grace {
+            closed_port_grace: if config.disconnect_grace > DEFAULT_DISCONNECT_GRACE {
                 config.disconnect_grace
             } else {
                 Duration::ZERO

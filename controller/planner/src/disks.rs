@@ -17,7 +17,7 @@ impl Planner {
         let limit = self.limits.disk_limit_percent;
         let mut logs: BTreeMap<(BrokerId, DirectoryId), Vec<usize>> = BTreeMap::new();
         for broker in &self.brokers {
-            let over_limit = broker.disks.iter().filter(|disk| 0 < disk.excess(limit));
+            let over_limit = broker.disks.iter().filter(|disk| disk.excess(limit) > 0);
             logs.extend(over_limit.map(|disk| ((broker.id, disk.id), Vec::new())));
         }
         for index in &self.by_size {
@@ -30,7 +30,7 @@ impl Planner {
         }
         for ((broker, directory), largest_first) in logs {
             self.relieve_disk(broker, directory, &largest_first);
-            if 0 < self.excess(broker, directory, limit) {
+            if self.excess(broker, directory, limit) > 0 {
                 self.report(Goal::DiskUsage, Cause::DiskOverLimit(broker), None);
             }
         }

@@ -116,13 +116,13 @@ impl Planner {
             .sharing(measure)
             .map(|broker| (broker.load(measure), broker.id))
             .max();
-        let Some((load, broker)) = highest.filter(|(load, _)| limit < *load) else {
+        let Some((load, broker)) = highest.filter(|(load, _)| *load > limit) else {
             return;
         };
         let is_waiting =
             |partition: &Partition| !partition.is_settled() && partition.replicas.contains(&broker);
         match (0..self.partitions.len()).max_by_key(weight) {
-            Some(index) if limit < weight(&index) => self.report(goal, Cause::TooHeavy, Some(index)),
+            Some(index) if weight(&index) > limit => self.report(goal, Cause::TooHeavy, Some(index)),
             // A later plan may move what this one must leave alone.
             _ if self.partitions.iter().any(is_waiting) => {}
             _ => self.report(

@@ -51,7 +51,7 @@ impl Planner {
                 continue;
             }
             let crowded = replicas().filter(|broker| {
-                broker.rack.is_some() && 0 < self.other_racks(partition, Some(broker.id)).shared_with(broker)
+                broker.rack.is_some() && self.other_racks(partition, Some(broker.id)).shared_with(broker) > 0
             });
             if let Some(from) = crowded.max_by_key(|broker| self.removal_rank(partition, broker)) {
                 self.replace_or_report(Goal::RackSpread, index, from.id);

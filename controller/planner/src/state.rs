@@ -286,7 +286,7 @@ impl Planner {
         let mean_bytes = total_bytes / self.by_size.len().max(1) as u64;
         self.small_bytes = mean_bytes.max(self.limits.imbalance_bytes_min) / SMALL_DIVISOR;
         for size in topic_sizes {
-            let brokers = if 1 < size { self.brokers.len() } else { 0 };
+            let brokers = if size > 1 { self.brokers.len() } else { 0 };
             self.topic_counts.push(vec![0; brokers]);
         }
         self.partitions = partitions;

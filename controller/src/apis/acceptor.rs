@@ -148,7 +148,9 @@ impl Handshaker {
                 }
             }
             // The server lives until this node stops.
-            Ok(connection) => drop(self.accepted.send(Ok(connection)).await),
+            Ok(connection) => {
+                let _ = self.accepted.send(Ok(connection)).await;
+            }
             Err(NodeAuthError::Disconnected) => {
                 tracing::debug!(%address, "a caller disconnected before sending anything")
             }

@@ -81,7 +81,7 @@ impl ServiceContext {
     pub(super) fn has_current_metadata(&self) -> bool {
         let image = self.published.image();
         self.inbox.active().is_some()
-            || (0 < image.next_offset.0 && image.last_term == self.quorum.status().term)
+            || (image.next_offset.0 > 0 && image.last_term == self.quorum.status().term)
     }
 
     /// Returns the presumed address of the active controller. A partitioned leader is the last to learn of its

@@ -30,7 +30,7 @@ impl ServiceContext {
         let mut lineage = v1::Lineage::from(followed?.clone()).decode_for(&founding_id);
         // An offset and a term cannot tell two histories apart once this one has grown, so a rejection stays.
         lineage.is_from_other_quorum |=
-            0 < lineage.lineage.next_offset.0 && self.diverged_brokers.lock().contains_key(&broker);
+            lineage.lineage.next_offset.0 > 0 && self.diverged_brokers.lock().contains_key(&broker);
         Some(lineage)
     }
 

@@ -71,7 +71,7 @@ impl Observers {
     /// Drops expired observers and returns the status of the rest.
     pub fn status(&mut self, now: Moment) -> Vec<v1::ObserverStatus> {
         self.0
-            .retain(|_, observer| 0 < observer.streams || now.since(observer.last_contact) < OBSERVER_EXPIRY);
+            .retain(|_, observer| observer.streams > 0 || now.since(observer.last_contact) < OBSERVER_EXPIRY);
         let ago = |at: Moment| i64::try_from(now.since(at).as_millis()).unwrap_or(i64::MAX);
         let shown = |(broker, observer): (&i32, &Observer)| v1::ObserverStatus {
             id: *broker,

@@ -123,7 +123,7 @@ impl SessionStream {
         let context = &self.context;
         let image = context.published.image();
         let is_known = image.brokers.contains_key(&BrokerId(message.broker));
-        if is_known && 0 <= message.applied_end {
+        if is_known && message.applied_end >= 0 {
             let end = image.next_offset.0;
             let now = context.clock.now();
             let mut observers = context.observers.lock();
@@ -214,7 +214,9 @@ async fn reply_if_driver_is_busy(
 
 fn response(context: &ServiceContext, broker: i32, result: Result<Reply, Refusal>) -> Says {
     match &result {
-        Ok(_) => drop(context.diverged_brokers.lock().remove(&broker)),
+        Ok(_) => {
+            context.diverged_brokers.lock().remove(&broker);
+        }
         Err(refusal @ Refusal::RolledBack { broker, .. }) => context.record_diverged(*broker, refusal),
         Err(_) => {}
     }
@@ -305,7 +307,7 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
     Ok(Command::Heartbeat(Heartbeat {
         broker: broker_id(message.broker)?,
         epoch: BrokerEpoch(message.epoch),
-        applied_end: (0 <= message.applied_end).then_some(MetadataOffset(message.applied_end)),
+        applied_end: (message.applied_end >= 0).then_some(MetadataOffset(message.applied_end)),
         want_fence: message.want_fence,
         want_shutdown: message.want_shutdown,
         wants_restart_lease: message.wants_restart_lease,

@@ -80,10 +80,10 @@ impl Samples {
         };
         let now = TypeConfig::now();
         let length = (now - std::mem::replace(last, now)).saturating_sub(SAMPLE_INTERVAL);
-        if PAUSE_MIN <= length {
+        if length >= PAUSE_MIN {
             self.pauses.push_back(Pause { end: now, length });
         }
-        while self.pauses.front().is_some_and(|pause| WINDOW < now - pause.end) {
+        while self.pauses.front().is_some_and(|pause| now - pause.end > WINDOW) {
             self.pauses.pop_front();
         }
     }

@@ -61,7 +61,7 @@ impl RaftNode {
         VoterHealth {
             voters: voters().map(|member| member.id).collect(),
             available: available.map(|member| member.id).collect(),
-            is_changing: current != committed || 1 < current.len(),
+            is_changing: current != committed || current.len() > 1,
         }
     }
 

@@ -136,7 +136,7 @@ impl RaftNode {
     pub async fn renew_lease_after_pause(&self) {
         let is_stale = || {
             let age = self.status().acknowledged_ago;
-            age.is_some_and(|age| self.timing.election_timeout_min < age)
+            age.is_some_and(|age| age > self.timing.election_timeout_min)
         };
         let mut changes = self.watch_status();
         for _ in 0..RENEWAL_ATTEMPTS {

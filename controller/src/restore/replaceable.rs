@@ -57,7 +57,7 @@ fn describe_contents(image: &Image, initial_users: &BTreeSet<String>) -> Option<
         ("users", users.count()),
         ("policies", security.policies.len()),
     ];
-    let present = counts.iter().filter(|(_, count)| 0 < *count);
+    let present = counts.iter().filter(|(_, count)| *count > 0);
     let listed: Vec<String> = present.map(|(what, count)| format!("{what}: {count}")).collect();
     (!listed.is_empty()).then(|| listed.join(", "))
 }

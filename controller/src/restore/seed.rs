@@ -58,7 +58,7 @@ impl Seed {
         let Seed { header, backup } = self;
         let is_id = |text: &str| text.parse::<Uuid>().is_ok();
         let is_valid = |voter: &v1::SeedVoter| {
-            0 <= voter.id && is_id(&voter.directory) && split_host_port(&voter.address).is_some()
+            voter.id >= 0 && is_id(&voter.directory) && split_host_port(&voter.address).is_some()
         };
         let ids: BTreeSet<i32> = header.voters.iter().map(|voter| voter.id).collect();
         if ids.is_empty() || ids.len() != header.voters.len() || !header.voters.iter().all(is_valid) {
@@ -67,7 +67,7 @@ impl Seed {
         if !is_id(&header.founding) || header.founding == backup.founding_id {
             return Err("it has no new founding ID");
         }
-        if header.term <= backup.position.last_term.0 || LOG_ID_MAX < header.term.max(header.index) {
+        if header.term <= backup.position.last_term.0 || header.term.max(header.index) > LOG_ID_MAX {
             return Err("its term or its index is out of range");
         }
         Ok(())

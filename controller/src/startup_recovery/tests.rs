@@ -117,7 +117,7 @@ async fn directory_that_lost_files_is_damaged_or_gets_a_new_id() {
                 let mut opening = recovery(&settings);
                 let left = fs::read_dir(&dir).unwrap().count();
                 match opening.inspect().await.unwrap() {
-                    DirectoryContents::Corrupt(_) => assert!(1 < tried, "nothing was harmed"),
+                    DirectoryContents::Corrupt(_) => assert!(tried > 1, "nothing was harmed"),
                     DirectoryContents::Intact(storage) if storage.is_uninitialized() => {
                         assert_ne!(opening.directory.id(), id, "case {tried}, {left} files");
                     }

@@ -38,7 +38,7 @@ fn eventually(sim: &mut Sim<'_>, world: &World, holds: impl Fn() -> bool) -> boo
 fn learner_that_hangs_while_joining_does_not_stall_the_quorum() {
     let (world, mut sim) = growing(1, 1);
     let end = |node: usize| world.hosts[node].lock().status.end.unwrap_or(0);
-    assert!(eventually(&mut sim, &world, || 0 < end(1)));
+    assert!(eventually(&mut sim, &world, || end(1) > 0));
     sim.hold(name(0), name(1));
     assert!(!eventually(&mut sim, &world, || world.is_voter(1)));
     let before = end(0);

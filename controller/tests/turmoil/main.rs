@@ -188,7 +188,7 @@ fn a_seed_gives_the_same_history_twice() {
             println!("{:?}\n{:?}", one.get(line), other.get(line));
         }
     }
-    assert!(1_000 < one.len(), "a history of {} lines", one.len());
+    assert!(one.len() > 1_000, "a history of {} lines", one.len());
     assert_eq!(
         (differs, one.len()),
         (None, other.len()),

@@ -327,7 +327,7 @@ impl World {
         if position <= membership.position {
             return;
         }
-        if 0 < membership.position && membership.voters != voters {
+        if membership.position > 0 && membership.voters != voters {
             let added = &voters - &membership.voters;
             self.record(Observation::VotersChanged {
                 behind: &added - &self.durable_copies(membership.position, membership.term),

@@ -81,7 +81,7 @@ impl Run<'_> {
         };
         Period {
             elections: count(|observation| matches!(observation, Observation::BecameLeader { .. })),
-            has_committed: 0 < count(|observation| matches!(observation, Observation::Acknowledged { .. })),
+            has_committed: count(|observation| matches!(observation, Observation::Acknowledged { .. })) > 0,
             rejected: count(|observation| matches!(observation, Observation::Rejected { .. })),
         }
     }

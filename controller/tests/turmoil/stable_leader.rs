@@ -40,7 +40,7 @@ fn watch(seed: u64, latency_ms: RangeInclusive<u64>, slowness: u64) -> Counts {
     drop(sim);
     let history = world.history();
     let count = |is_it: fn(&Observation) -> bool| {
-        let later = history.observations.iter().filter(|(when, _)| WARM_UP < *when);
+        let later = history.observations.iter().filter(|(when, _)| *when > WARM_UP);
         later.filter(|(_, observation)| is_it(observation)).count()
     };
     Counts {
@@ -56,7 +56,7 @@ fn round_trip_of_80_ms_causes_no_election() {
     for seed in 1..=3 {
         let seen = watch(seed, 36..=40, 1);
         assert_eq!(seen.elections, 0, "seed {seed}: {seen:?}");
-        assert!(100 < seen.acknowledged, "seed {seed}: {seen:?}");
+        assert!(seen.acknowledged > 100, "seed {seed}: {seen:?}");
     }
 }
 

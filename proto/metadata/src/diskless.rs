@@ -44,7 +44,7 @@ pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
         .reports
         .iter()
         .map(|(id, report)| WalChange::Reported(*id, Some(*report)));
-    let floor = (MetadataOffset(0) < wal.pack_floor).then_some(WalChange::PackFloor(wal.pack_floor));
+    let floor = (wal.pack_floor > MetadataOffset(0)).then_some(WalChange::PackFloor(wal.pack_floor));
     let handovers = wal.handovers.iter().map(|(id, handover)| (*id, Some(*handover)));
     release_records(wal.released.clone())
         .into_iter()
@@ -56,7 +56,7 @@ pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
 pub(crate) fn removal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
     let logs = wal.logs.keys().map(|id| WalChange::Set(*id, None));
     let reports = wal.reports.keys().map(|id| WalChange::Reported(*id, None));
-    let floor = (MetadataOffset(0) < wal.pack_floor).then_some(WalChange::PackFloor(MetadataOffset(0)));
+    let floor = (wal.pack_floor > MetadataOffset(0)).then_some(WalChange::PackFloor(MetadataOffset(0)));
     logs.chain(reports).chain(floor).map(Record::WalChanged)
 }
 

@@ -219,7 +219,7 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
 /// Returns true if setting this level enables the ELR, which needs a single cluster-wide `min.insync.replicas` (R3.37).
 #[must_use]
 pub fn enables_elr(name: &str, level: i16) -> bool {
-    name == ELIGIBLE_LEADER_REPLICAS && 0 < level
+    name == ELIGIBLE_LEADER_REPLICAS && level > 0
 }
 
 /// Returns the records that set a level. `controller_min_isr` is the active controller's static `min.insync.replicas`.

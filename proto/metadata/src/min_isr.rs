@@ -65,7 +65,7 @@ pub fn records_for_elr(image: &Image, controller: u32) -> Vec<Record> {
 /// no node's file was set by an operator, and is kept.
 #[must_use]
 pub fn record_for_new_broker(image: &Image, controller: u32, joining: u32) -> Option<Record> {
-    let is_new_cluster = 0 < image.feature_level(ELIGIBLE_LEADER_REPLICAS) && image.topics.is_empty();
+    let is_new_cluster = image.feature_level(ELIGIBLE_LEADER_REPLICAS) > 0 && image.topics.is_empty();
     let registered = image.brokers.values().filter_map(|broker| broker.static_min_isr);
     let from_files = registered.fold(controller, u32::max);
     (is_new_cluster && cluster_wide(image) == Some(from_files) && from_files < joining)

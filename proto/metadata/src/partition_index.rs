@@ -70,8 +70,12 @@ impl PartitionLookup {
             }
         }
         match [before, after].map(|state| state.is_some_and(|partition| partition.leader.is_none())) {
-            [false, true] => drop(self.leaderless.insert(id)),
-            [true, false] => drop(self.leaderless.remove(&id)),
+            [false, true] => {
+                self.leaderless.insert(id);
+            }
+            [true, false] => {
+                self.leaderless.remove(&id);
+            }
             _ => {}
         }
     }
@@ -105,7 +109,9 @@ impl PartitionsByBroker {
         let (key, bit) = Self::slot(broker, id);
         match self.0.get_mut(&key) {
             Some(bits) => *bits |= bit,
-            None => drop(self.0.insert(key, bit)),
+            None => {
+                self.0.insert(key, bit);
+            }
         }
     }
 
@@ -113,7 +119,9 @@ impl PartitionsByBroker {
         let (key, bit) = Self::slot(broker, id);
         match self.0.get_mut(&key) {
             Some(bits) if *bits != bit => *bits &= !bit,
-            _ => drop(self.0.remove(&key)),
+            _ => {
+                self.0.remove(&key);
+            }
         }
     }
 

@@ -88,8 +88,12 @@ impl SchemaRulesIndex {
                 DiffItem::Remove(resource, _) => (resource, SchemaRules::default()),
             };
             match resource {
-                ConfigResource::Topic(name) if rules == SchemaRules::default() => drop(index.remove(name)),
-                ConfigResource::Topic(name) => drop(index.insert(name.clone(), rules)),
+                ConfigResource::Topic(name) if rules == SchemaRules::default() => {
+                    index.remove(name);
+                }
+                ConfigResource::Topic(name) => {
+                    index.insert(name.clone(), rules);
+                }
                 _ => {}
             }
         }

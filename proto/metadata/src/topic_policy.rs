@@ -40,7 +40,7 @@ pub enum ConfigLimit {
 impl Bounds {
     /// Returns true if the number is in the range.
     pub fn contains(self, number: i64) -> bool {
-        self.min.is_none_or(|min| min <= number) && self.max.is_none_or(|max| number <= max)
+        self.min.is_none_or(|min| number >= min) && self.max.is_none_or(|max| number <= max)
     }
 
     /// Describes the range for an error message.

@@ -67,7 +67,7 @@ fn probes() -> Result<String> {
     let counts = conformance::check(&cluster.bootstrap(), &["quorum/", "reassign/"])?;
     let output = format!("{} same\n{}", counts.same, counts.lines.join("\n"));
     ensure!(
-        10 <= counts.same && counts.differs + counts.not_served == 0,
+        counts.same >= 10 && counts.differs + counts.not_served == 0,
         "{output}"
     );
     Ok(output)

@@ -37,7 +37,7 @@ pub fn run_suite(report: &mut Report) {
         };
         report.check(&format!("{name} at rest"), || idle.at_rest());
         report.check(&format!("{name} light load"), || idle.light_load());
-        if 0 < count {
+        if count > 0 {
             report.check(&format!("{name} restart"), || idle.restart());
             report.check(&format!("{name} fence"), || idle.fence());
             report.check(&format!("{name} delete"), || idle.delete());

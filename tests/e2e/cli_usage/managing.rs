@@ -54,7 +54,7 @@ fn listings_show_offsets_and_lag_as_records_are_deleted() {
     text("group reset-offsets g -t t --to-offset 4 --execute");
     assert_eq!(json("group list")[0]["lag"], 22);
     assert_eq!(column("log_end"), [10, 20]);
-    assert!(0 < column("bytes")[0] && Some(0) < json("broker list")[0]["bytes"].as_i64());
+    assert!(column("bytes")[0] > 0 && json("broker list")[0]["bytes"].as_i64() > Some(0));
 
     delete("15").expect_exit(1, "nothing was deleted: t-0 ends at offset 10");
     delete("end -p 0,2").expect_exit(1, "no partition 2");

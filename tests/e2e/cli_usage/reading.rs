@@ -22,7 +22,7 @@ fn a_member_outlives_the_restart_of_every_broker_and_reads_each_record_once() {
         );
         let mut member = RunningCommand::spawn(&cluster.address(broker(1)).unwrap(), &line);
         for round in 0..=count {
-            if 0 < round {
+            if round > 0 {
                 cluster.terminate(broker(round)).unwrap();
                 cluster.start_all().unwrap();
             }

@@ -81,7 +81,7 @@ fn a_move_is_listed_cancelled_and_resumed_and_keeps_the_operators_throttles() {
         (&listed["adding"], &listed["removing"]),
         (&json!([2]), &json!([1]))
     );
-    assert!(Some(0) < listed["bytes_left"].as_u64(), "{listed}");
+    assert!(listed["bytes_left"].as_u64() > Some(0), "{listed}");
     run(&cluster, "partition move logs-0 --to 1").expect_exit(1, "partition cancel logs-0");
 
     let during = configs(&cluster);

@@ -22,7 +22,7 @@ const NOT_LISTED: [&str; 3] = ["up", "kubernetes leave", "kubernetes stay"];
 fn every_command_prints_json_on_success_and_on_failure() -> Result<()> {
     let sandbox = Sandbox::start()?;
     let commands = commands_under(&sandbox, "")?;
-    ensure!(90 < commands.len(), "{commands:?}");
+    ensure!(commands.len() > 90, "{commands:?}");
     for command in &commands {
         let output = sandbox
             .command(&format!("{command} --no-such-option"))?

@@ -10,7 +10,7 @@ const POLICY_VIOLATION: i16 = 44;
 
 #[test]
 fn forwarded_registrations_keep_their_ids_while_the_leader_is_killed() {
-    assert!(12 <= register_through_failovers(Cluster::builder(), 4, 1).unwrap());
+    assert!(register_through_failovers(Cluster::builder(), 4, 1).unwrap() >= 12);
 }
 
 #[test]

@@ -47,24 +47,24 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
     let scrape = wait::until("all have figures", TIMEOUT, || {
         let scrape = scrape_all(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
         for name in ABOVE_ZERO {
-            ensure!(0.0 < sum(&scrape, &format!("kafka_server_{name}")), "{name}");
+            ensure!(sum(&scrape, &format!("kafka_server_{name}")) > 0.0, "{name}");
         }
-        ensure!(0.0 < sum(&scrape, "millrace_consumer_group_lag"), "no lag yet");
+        ensure!(sum(&scrape, "millrace_consumer_group_lag") > 0.0, "no lag yet");
         Ok(scrape)
     })
     .unwrap();
 
     assert!(
-        0.0 < sum(
+        sum(
             &scrape,
             "kafka_controller_kafkacontroller_newactivecontrollerscount"
-        )
+        ) > 0.0
     );
     let ends = values(&scrape, "kafka_server_raftmetrics_log_end_offset");
     let marks = values(&scrape, "kafka_server_raftmetrics_high_watermark");
     assert!((0..3).all(|at| marks[at] <= ends[at]), "{marks:?} {ends:?}");
     assert_eq!(values(&scrape, "kafka_server_raft_metrics_log_end_offset"), ends);
-    assert!(0.0 < http_probe::value(&scrape, r#"kafka_log_log_size{topic="orders",partition="0"}"#).unwrap());
+    assert!(http_probe::value(&scrape, r#"kafka_log_log_size{topic="orders",partition="0"}"#).unwrap() > 0.0);
     for file in ["alerts.yaml", "dashboard.yaml"] {
         let text = std::fs::read_to_string(chart::path("chart/monitoring").join(file)).unwrap();
         let names = text
@@ -74,7 +74,7 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
         let names: Vec<&str> = names
             .filter(|name| !["up", "millrace_scale_down_blocked"].contains(name))
             .collect();
-        assert!(10 < names.len());
+        assert!(names.len() > 10);
         names
             .iter()
             .for_each(|name| assert!(!values(&scrape, name).is_empty(), "{file}: {name}"));

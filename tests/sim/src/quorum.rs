@@ -226,7 +226,7 @@ impl Quorum {
             .filter(|(_, v)| v.up && v.leader_term.is_some())
             .map(|(id, _)| *id)
             .collect();
-        if 1 < leaders.len() {
+        if leaders.len() > 1 {
             coverage.hit(Mark::TwoQuorumLeaders);
         }
         for leader in leaders {

@@ -100,7 +100,7 @@ pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constrain
     };
     // Halves first, then one by one.
     let mut size = kept.len().div_ceil(2);
-    while 0 < size {
+    while size > 0 {
         let mut at = 0;
         while at < kept.len() {
             let end = (at + size).min(kept.len());

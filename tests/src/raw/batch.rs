@@ -158,7 +158,7 @@ pub fn decode_records(bytes: &[u8]) -> Result<Vec<StoredRecord>> {
     let mut rest = bytes;
     while rest.len() >= HEADER_BYTES {
         let length = 12 + usize::try_from(i32::from_be_bytes(rest[8..12].try_into()?))?;
-        ensure!(HEADER_BYTES <= length, "a batch of {length} bytes was served");
+        ensure!(length >= HEADER_BYTES, "a batch of {length} bytes was served");
         if rest.len() < length {
             break;
         }

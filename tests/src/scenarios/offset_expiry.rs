@@ -177,7 +177,7 @@ pub fn expires_after_a_minute() -> Result<String> {
     })?;
     let kept = left.elapsed().as_secs_f64();
     // Record timestamps are whole milliseconds.
-    ensure!(59.99 <= kept, "gone {kept:.1} s after the member left");
+    ensure!(kept >= 59.99, "gone {kept:.1} s after the member left");
     Ok(format!("gone {kept:.1} s after the member left"))
 }
 

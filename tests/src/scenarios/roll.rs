@@ -49,7 +49,7 @@ pub fn roll_with_second_operator(cluster: &mut Cluster) -> Result<String> {
     let (mut told, mut stopped) = (None, 0);
     let output = run_command_with_hook(cluster, "roll run --only brokers", |cluster, action, id| {
         stopped += if action == "term" { 1 } else { -1 };
-        if 0 < stopped || told.is_some() {
+        if stopped > 0 || told.is_some() {
             return signal_hook(cluster, action, id);
         }
         told = Some(stop_and_expect_wait(cluster, broker(2))?);

@@ -167,7 +167,7 @@ pub fn heartbeats_under_metadata_flood(cluster: &mut Cluster, partitions: i32) -
     let changes = Arc::new(AtomicUsize::new(0));
     let addresses = addresses.collect::<Result<_>>()?;
     let writer = flood(addresses, name, Arc::clone(&stop), Arc::clone(&changes));
-    let rolled = roll_until(cluster, || FLOOD_MIN <= changes.load(Ordering::Relaxed));
+    let rolled = roll_until(cluster, || changes.load(Ordering::Relaxed) >= FLOOD_MIN);
     stop.store(true, Ordering::Relaxed);
     writer
         .join()

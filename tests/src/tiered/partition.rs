@@ -59,7 +59,7 @@ pub fn wait_for_offset(
         TIMEOUT,
         || {
             let offset = offset(bootstrap, partition, spec)?;
-            ensure!(min <= offset, "it is {offset}");
+            ensure!(offset >= min, "it is {offset}");
             Ok(())
         },
     )

@@ -319,7 +319,7 @@ fn convert_effects(effects: Vec<impl Into<Effect>>) -> Vec<Effect> {
 /// Returns how late the shell is compared with `expected`, if the delay is long enough to count as a pause.
 #[must_use]
 pub fn detect_pause(expected: Moment, now: Moment) -> Option<Duration> {
-    Some(now.since(expected)).filter(|late| MIN_PAUSE <= *late)
+    Some(now.since(expected)).filter(|late| *late >= MIN_PAUSE)
 }
 
 /// Returns true if the local replica, and not only the metadata image, is the leader in this epoch.

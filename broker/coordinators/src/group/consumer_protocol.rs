@@ -40,20 +40,20 @@ pub(super) fn parse_topics(mut bytes: &[u8]) -> Option<Vec<&[u8]>> {
 /// Parses a subscription. Owned partitions of unknown topics are left out.
 pub(super) fn parse_subscription(mut bytes: &[u8], image: &Image) -> Option<Subscription> {
     let bytes = &mut bytes;
-    let version = bytes.try_get_i16().ok().filter(|version| 0 <= *version)?;
+    let version = bytes.try_get_i16().ok().filter(|version| *version >= 0)?;
     let topics = array(bytes, |bytes| {
         Some(TopicName::from(str::from_utf8(string(bytes)?).ok()?))
     })?;
     user_data(bytes)?;
-    let owned = if 1 <= version {
+    let owned = if version >= 1 {
         partitions(bytes, image)?
     } else {
         Partitions::new()
     };
-    if 2 <= version {
+    if version >= 2 {
         let _generation = bytes.try_get_i32().ok()?;
     }
-    let rack = if 3 <= version {
+    let rack = if version >= 3 {
         nullable_string(bytes)?
     } else {
         &[]
@@ -70,7 +70,7 @@ pub(super) fn parse_assignment(mut bytes: &[u8], image: &Image) -> Option<Assign
     if bytes.is_empty() {
         return Some(Assignment::default());
     }
-    bytes.try_get_i16().ok().filter(|version| 0 <= *version)?;
+    bytes.try_get_i16().ok().filter(|version| *version >= 0)?;
     Some(Assignment {
         partitions: partitions(&mut bytes, image)?,
         has_user_data: !user_data(&mut bytes)?.is_empty(),

@@ -175,7 +175,7 @@ impl Shard {
         };
         if request.epoch != Epoch::JOIN {
             // A member that was fenced before a downgrade must rejoin. Clients treat an unknown group as fatal.
-            let was_member = Epoch::JOIN < request.epoch
+            let was_member = request.epoch > Epoch::JOIN
                 && classic.is_some_and(|classic| classic.protocol_type == CONSUMER_PROTOCOL_TYPE);
             return Err(if was_member {
                 Refusal::UnknownMember

@@ -70,7 +70,7 @@ impl WriteQueue {
 
     /// Returns the records of the next write, unless one is in flight.
     pub fn start_write(&mut self, limit: BatchLimit) -> Option<Vec<Record>> {
-        if 0 < self.in_flight || self.records.is_empty() {
+        if self.in_flight > 0 || self.records.is_empty() {
             return None;
         }
         self.in_flight = if self.writes_singly {
@@ -99,7 +99,7 @@ impl WriteQueue {
 
     /// Keeps the records of a rejected write for a retry one by one. Returns false if the write had only one.
     pub fn split_write(&mut self) -> bool {
-        let has_several = 1 < self.in_flight;
+        let has_several = self.in_flight > 1;
         if has_several {
             self.writes_singly = true;
             self.abort_write();

@@ -73,7 +73,7 @@ impl ShareConfig {
         let is = |key, value| text(key).is_some_and(|text| text.eq_ignore_ascii_case(value));
         let number = |key| text(key).and_then(|text| text.parse::<u32>().ok());
         let dead_letter_topic = text("errors.deadletterqueue.topic.name")
-            .filter(|name| !name.is_empty() && DEAD_LETTER_LEVEL <= image.feature_level(SHARE_VERSION));
+            .filter(|name| !name.is_empty() && image.feature_level(SHARE_VERSION) >= DEAD_LETTER_LEVEL);
         Self {
             delivery: DeliverySettings {
                 lock_duration: number("share.record.lock.duration.ms")

@@ -116,7 +116,9 @@ impl Shard {
             Record::Snapshot(key, Some(current)) => {
                 self.entries.insert(key, Entry { current, updates: 0 });
             }
-            Record::Snapshot(key, None) => drop(self.entries.remove(&key)),
+            Record::Snapshot(key, None) => {
+                self.entries.remove(&key);
+            }
             Record::Update(..) if mutants::is_selected(Mutant::ShareUpdatesNotLoaded) => {}
             Record::Update(key, update) => {
                 if let Some(entry) = self.entries.get_mut(&key) {

@@ -91,7 +91,7 @@ impl<T> ShareSessions<T> {
     /// The cache is full.
     pub fn open(&mut self, key: SessionKey, handle: T) -> Result<Option<T>, SessionRefusal> {
         let replaced = self.close(&key);
-        if self.sessions_max <= self.sessions.len() {
+        if self.sessions.len() >= self.sessions_max {
             return Err(SessionRefusal::LimitReached);
         }
         let session = Session {
@@ -136,7 +136,7 @@ impl<T> ShareSessions<T> {
     ) -> Result<Vec<PartitionId>, SessionRefusal> {
         let session = self.sessions.get_mut(key).ok_or(SessionRefusal::NotFound)?;
         let new = added.iter().filter(|id| !session.partitions.contains(id));
-        if PARTITIONS_MAX < self.partition_count + new.count() {
+        if self.partition_count + new.count() > PARTITIONS_MAX {
             return Err(SessionRefusal::LimitReached);
         }
         self.partition_count -= session.partitions.len();

@@ -25,7 +25,7 @@ impl ProducerIdAndEpoch {
     /// Returns true if no higher epoch can be assigned. The last epoch is reserved for the markers that fence this one
     /// (T-26).
     pub(super) fn is_epoch_exhausted(self) -> bool {
-        i16::MAX - 1 <= self.epoch
+        self.epoch >= i16::MAX - 1
     }
 
     pub(super) fn bumped(self) -> Self {

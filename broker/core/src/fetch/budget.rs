@@ -103,6 +103,6 @@ impl FetchBudget {
     /// `max_wait` has passed.
     #[must_use]
     pub fn should_respond_now(&self, max_wait: Duration, outcome: ReadOutcome) -> bool {
-        max_wait.is_zero() || self.min_bytes <= self.bytes_read || outcome == ReadOutcome::RespondImmediately
+        max_wait.is_zero() || self.bytes_read >= self.min_bytes || outcome == ReadOutcome::RespondImmediately
     }
 }

@@ -287,7 +287,7 @@ proptest! {
             if first.is_none() && bytes > 0 { first = Some(batches[0]); }
         }
         let any = partitions.iter().any(|(_, batches)| !batches.is_empty());
-        prop_assert_eq!(any, 0 < budget.bytes_read());
+        prop_assert_eq!(any, budget.bytes_read() > 0);
         prop_assert!(budget.bytes_read() <= max.max(first.unwrap_or(0)));
     }
 }

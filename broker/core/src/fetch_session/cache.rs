@@ -254,11 +254,11 @@ impl FetchSessionCache {
     /// Makes space for a new session of `size` partitions, evicting others if needed. Returns false if it cannot
     /// (F-20).
     fn try_evict(&mut self, new_priority: Priority, size: usize, now: Moment) -> bool {
-        if self.slots == 0 || self.partitions_max < size {
+        if self.slots == 0 || size > self.partitions_max {
             return false;
         }
         let mut cached = self.partition_count();
-        while self.slots <= self.entries.len() || self.partitions_max - size < cached {
+        while self.slots <= self.entries.len() || cached > self.partitions_max - size {
             let Some(victim) = self.eviction_candidate(new_priority, size, now) else {
                 return false;
             };
@@ -278,7 +278,7 @@ impl FetchSessionCache {
             .iter()
             .min_by_key(|(id, entry)| (entry.used_at, **id));
         match idle {
-            Some((id, entry)) if EVICTION_AGE < now.since(entry.used_at) => Some(*id),
+            Some((id, entry)) if now.since(entry.used_at) > EVICTION_AGE => Some(*id),
             _ => self.evictable_by(new_priority, size, now),
         }
     }
@@ -287,7 +287,7 @@ impl FetchSessionCache {
     /// then larger above smaller.
     fn evictable_by(&self, new_priority: Priority, size: usize, now: Moment) -> Option<SessionId> {
         let is_evictable = |entry: &Entry| {
-            let is_old = EVICTION_AGE < now.since(entry.created_at);
+            let is_old = now.since(entry.created_at) > EVICTION_AGE;
             is_old || new_priority == Priority::Follower && entry.priority == Priority::Consumer
         };
         self.entries
@@ -338,7 +338,7 @@ impl FetchSessionCache {
         session.epoch = epoch.next_epoch();
         entry.used_at = now;
         let grew = size_before < session.len();
-        if grew && self.partitions_max < self.partition_count() {
+        if grew && self.partition_count() > self.partitions_max {
             // Treat it as an eviction. The client creates a new session, which may then evict others.
             self.entries.remove(&id);
             self.evictions += 1;

@@ -76,7 +76,7 @@ impl ProducerIdManager {
     /// [`Self::generate`].
     pub fn on_next_unallocated(&mut self, next: ProducerId) {
         let is_outdated = |range: &IdRange| {
-            ProducerId::FIRST_UNIQUE <= next && ProducerId(range.next) < ProducerId::FIRST_UNIQUE
+            next >= ProducerId::FIRST_UNIQUE && ProducerId(range.next) < ProducerId::FIRST_UNIQUE
         };
         self.next.take_if(|range| is_outdated(range));
         if is_outdated(&self.current) {
@@ -113,7 +113,7 @@ impl ProducerIdManager {
         let first = block.first.0;
         let count = i64::from(block.count);
         let end = match first.checked_add(count) {
-            Some(end) if 0 < count && 0 <= first => end,
+            Some(end) if count > 0 && first >= 0 => end,
             _ => return self.on_request_failed(now),
         };
         self.request_state = RequestState::Idle;

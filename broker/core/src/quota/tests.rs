@@ -135,7 +135,7 @@ fn rates_can_be_fractional_and_are_never_zero() {
     );
     let mut bucket = QuotaBucket::full(KAFKA_WINDOWS, at(0));
     bucket.record(u64::MAX, QuotaRate::from_millionths(0), 1, at(0));
-    assert!(KAFKA_WINDOWS.total() < bucket.throttle_time(at(0)));
+    assert!(bucket.throttle_time(at(0)) > KAFKA_WINDOWS.total());
 }
 
 #[test]
@@ -184,6 +184,6 @@ proptest! {
         let all: u64 = clients.iter().zip(&taken).map(|(client, times)| client.size * times).sum();
         let pieces: u64 = clients.iter().map(|client| client.size).sum();
         prop_assert!(all <= limit.amount_in(Duration::from_secs(900 + 10)) + pieces);
-        prop_assert!(taken.iter().all(|times| 1 < *times), "{taken:?}");
+        prop_assert!(taken.iter().all(|times| *times > 1), "{taken:?}");
     }
 }

@@ -104,7 +104,7 @@ impl Controller {
     /// Fences a broker. The last ISR member stays in the ISR, to record which replica has all the data (R3.17).
     pub fn fence(&mut self, broker: BrokerId) {
         self.registrations.get_mut(&broker).unwrap().eligibility = IsrEligibility::Fenced;
-        if self.state.isr.contains(&broker) && 1 < self.state.isr.len() {
+        if self.state.isr.contains(&broker) && self.state.isr.len() > 1 {
             self.state.isr.retain(|member| *member != broker);
             self.state.epoch = self.state.epoch.next();
         }

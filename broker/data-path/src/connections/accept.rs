@@ -79,9 +79,9 @@ async fn accept(
                 AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous()),
                 host,
             ),
-            FdHeadroom::Available => drop(task::spawn_isolated(
-                ctx.clone().handshake_and_serve(stream, host),
-            )),
+            FdHeadroom::Available => {
+                task::spawn_isolated(ctx.clone().handshake_and_serve(stream, host));
+            }
             FdHeadroom::Reserved => {
                 acceptor.warn_out_of_fds();
                 task::spawn_isolated(ctx.clone().serve_if_internal(stream, host));

@@ -262,7 +262,7 @@ impl Connection {
 
     async fn maybe_yield(&mut self, start: Moment) {
         self.busy_time += self.node.clock.now().since(start);
-        if YIELD_AFTER <= self.busy_time {
+        if self.busy_time >= YIELD_AFTER {
             self.busy_time = Duration::ZERO;
             tokio::task::yield_now().await;
         }
@@ -282,7 +282,7 @@ impl Connection {
         let request = match self.frame_reader.take_frame().transpose()? {
             Ok(frame) => {
                 size = frame.len();
-                retained = (SMALL_REQUEST_BYTES < size).then(|| frame.clone());
+                retained = (size > SMALL_REQUEST_BYTES).then(|| frame.clone());
                 self.parse(frame)
             }
             Err(error) => {

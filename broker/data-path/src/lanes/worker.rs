@@ -143,7 +143,7 @@ impl LaneWorker {
 
     /// Starts a worker that runs until no other worker is stalled. Does nothing if a worker is waiting for events.
     fn add_worker(self: Arc<Self>) {
-        if self.queue.is_locked() || TEMPORARY_WORKERS_MAX <= self.temporary_workers.load(Ordering::Relaxed) {
+        if self.queue.is_locked() || self.temporary_workers.load(Ordering::Relaxed) >= TEMPORARY_WORKERS_MAX {
             return;
         }
         self.temporary_workers.fetch_add(1, Ordering::Relaxed);
@@ -209,7 +209,7 @@ impl LaneWorker {
         let now = self.shared.clock.now();
         let worked = now.since(start);
         self.metrics.lanes.record(worked);
-        if STALL_THRESHOLD <= worked {
+        if worked >= STALL_THRESHOLD {
             state.inline_allowed_at = now.after(STALL_COOLDOWN);
         }
     }

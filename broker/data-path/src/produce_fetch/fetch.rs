@@ -186,10 +186,10 @@ fn parse_reader(version: i16, request: &FetchRequest) -> FetchClient {
             request.replica_state.replica_epoch,
         )
     };
-    if 0 <= id {
+    if id >= 0 {
         return FetchClient::Follower {
             id: BrokerId(id),
-            epoch: (0 <= epoch).then_some(BrokerEpoch(epoch)),
+            epoch: (epoch >= 0).then_some(BrokerEpoch(epoch)),
         };
     }
     FetchClient::Consumer {
@@ -220,13 +220,13 @@ fn requested_partitions(version: i16, topics: &[FetchTopic]) -> Vec<(PartitionKe
             index: PartitionIndex(partition.partition),
         };
         // Any negative epoch means unknown (F-3).
-        let epoch = |epoch: i32| (0 <= epoch).then_some(LeaderEpoch(epoch));
+        let epoch = |epoch: i32| (epoch >= 0).then_some(LeaderEpoch(epoch));
         let requested = PartitionFetchParams {
             offset: Offset(partition.fetch_offset),
             max_bytes: partition.partition_max_bytes,
             leader_epoch: epoch(partition.current_leader_epoch),
             last_fetched_epoch: epoch(partition.last_fetched_epoch),
-            log_start: (0 <= partition.log_start_offset)
+            log_start: (partition.log_start_offset >= 0)
                 .then_some(LogStart(Offset(partition.log_start_offset))),
         };
         (key, requested)

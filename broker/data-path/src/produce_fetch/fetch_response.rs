@@ -147,7 +147,7 @@ fn error_result(
         failure.code,
         ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::FENCED_LEADER_EPOCH
     );
-    let hint = if needs_leader_hint && LEADER_HINTS_MIN_VERSION <= ctx.version.0 {
+    let hint = if needs_leader_hint && ctx.version.0 >= LEADER_HINTS_MIN_VERSION {
         failure.hint
     } else {
         None

@@ -258,7 +258,7 @@ fn enter_window(ctx: &RequestContext, batches: &PendingBatches, now: Moment) -> 
 
 /// Looks up a requested topic by ID or name, depending on the version.
 fn resolve_topic<'a>(ctx: &'a RequestContext, topic: &TopicProduceData) -> Option<&'a Arc<Topic>> {
-    if TOPIC_IDS_MIN_VERSION <= ctx.version.0 {
+    if ctx.version.0 >= TOPIC_IDS_MIN_VERSION {
         ctx.image.topics.get(&ids::TopicId(topic.topic_id))
     } else {
         ctx.image.topic_by_name(&topic.name)
@@ -285,7 +285,7 @@ fn authorize_transactional(ctx: &RequestContext, request: &ProduceRequest) -> bo
 fn authorize_write(ctx: &RequestContext, topic: &TopicProduceData) -> bool {
     let name = match resolve_topic(ctx, topic) {
         Some(found) => &found.name,
-        None if TOPIC_IDS_MIN_VERSION <= ctx.version.0 => return true,
+        None if ctx.version.0 >= TOPIC_IDS_MIN_VERSION => return true,
         None => &topic.name,
     };
     (ctx.is_broker_client() && (name == AUDIT_TOPIC || is_dead_letter_topic(&ctx.image, name)))
@@ -398,7 +398,7 @@ fn validate_partition(
     acks: Option<Acks>,
 ) -> Result<(PartitionId, Batch), PartitionRejection> {
     let reject = |code| (ProduceError::without_log_start(code), None);
-    let unknown = if TOPIC_IDS_MIN_VERSION <= ctx.version.0 {
+    let unknown = if ctx.version.0 >= TOPIC_IDS_MIN_VERSION {
         ErrorCode::UNKNOWN_TOPIC_ID
     } else {
         ErrorCode::UNKNOWN_TOPIC_OR_PARTITION

@@ -48,7 +48,7 @@ pub async fn verify_batches(
     let Some(producer) = producer else {
         return guards;
     };
-    let version = if TXN_V2_MIN_VERSION <= ctx.version.0 {
+    let version = if ctx.version.0 >= TXN_V2_MIN_VERSION {
         TransactionVersion::Two
     } else {
         TransactionVersion::Zero
@@ -71,7 +71,7 @@ pub async fn verify_batches(
             errors::code_for_verification(
                 code,
                 version,
-                TXN_ABORTABLE_MIN_VERSION <= ctx.version.0,
+                ctx.version.0 >= TXN_ABORTABLE_MIN_VERSION,
                 retriable,
             )
         });

@@ -111,7 +111,7 @@ pub fn list_offsets(
 pub fn parse_offset(response: &ListOffsetsResponse) -> Result<Offset, PartitionError> {
     let partition = response.topics.first().and_then(|topic| topic.partitions.first());
     match partition {
-        Some(partition) if partition.error_code == ErrorCode::NONE && 0 <= partition.offset => {
+        Some(partition) if partition.error_code == ErrorCode::NONE && partition.offset >= 0 => {
             Ok(Offset(partition.offset))
         }
         Some(partition) if partition.error_code == ErrorCode::FENCED_LEADER_EPOCH => {

@@ -59,7 +59,7 @@ impl PipelinedErrors {
         if code == ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER {
             code = self.0.lock().code_for_gap(client, key(batch.base_sequence));
         }
-        if TRANSIENT_ERRORS.contains(&code) && 0 <= batch.producer_id {
+        if TRANSIENT_ERRORS.contains(&code) && batch.producer_id >= 0 {
             let next = key(batch.base_sequence.wrapping_add(batch.record_count) & i32::MAX);
             push_bounded(&mut self.0.lock().successors, (next, code));
         }

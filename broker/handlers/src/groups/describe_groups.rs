@@ -46,7 +46,7 @@ async fn handle_one(ctx: &RequestContext, request: &DescribeGroupsRequest, group
             authorized_operations: operations,
             ..to_response(group, found, request.include_rebalance_details)
         },
-        Ok(None) if GROUP_NOT_FOUND_MIN_VERSION <= ctx.version.0 => DescribedGroup {
+        Ok(None) if ctx.version.0 >= GROUP_NOT_FOUND_MIN_VERSION => DescribedGroup {
             error_message: Some(format!("group {group} not found")),
             group_state: "Dead".to_owned(),
             ..error_result(group, ErrorCode::GROUP_ID_NOT_FOUND)

@@ -48,7 +48,7 @@ fn to_join(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroup {
         instance: request.group_instance_id.map(Into::into),
         client: group::client_info(ctx),
         session_timeout_ms: request.session_timeout_ms,
-        rebalance_timeout_ms: if REBALANCE_TIMEOUT_MIN_VERSION <= version {
+        rebalance_timeout_ms: if version >= REBALANCE_TIMEOUT_MIN_VERSION {
             request.rebalance_timeout_ms
         } else {
             request.session_timeout_ms
@@ -63,8 +63,8 @@ fn to_join(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroup {
             })
             .collect(),
         capabilities: JoinCapabilities {
-            requires_known_member_id: MEMBER_ID_REQUIRED_MIN_VERSION <= version,
-            supports_skip_assignment: SKIP_ASSIGNMENT_MIN_VERSION <= version,
+            requires_known_member_id: version >= MEMBER_ID_REQUIRED_MIN_VERSION,
+            supports_skip_assignment: version >= SKIP_ASSIGNMENT_MIN_VERSION,
         },
         member_id_suffix: format_uuid(random_id),
         random_member_id: random_id.to_string().into(),

@@ -29,7 +29,7 @@ const MEMBER_EPOCH_MIN_VERSION: i16 = 9;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> OffsetCommitResponse {
-    let supports_member_epoch = MEMBER_EPOCH_MIN_VERSION <= ctx.version.0;
+    let supports_member_epoch = ctx.version.0 >= MEMBER_EPOCH_MIN_VERSION;
     let commit = |offsets: Vec<CommittedOffset>| {
         commit_offsets(
             &ctx,
@@ -38,7 +38,7 @@ pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> Offset
             to_commit(&request, supports_member_epoch, offsets),
         )
     };
-    handle_with(&ctx, &request, TOPIC_IDS_MIN_VERSION <= ctx.version.0, commit).await
+    handle_with(&ctx, &request, ctx.version.0 >= TOPIC_IDS_MIN_VERSION, commit).await
 }
 
 /// Validates the offsets and passes the valid ones to `commit`, which returns a code for each.
@@ -141,7 +141,7 @@ fn resolve(
         topic_id: Some(found.id),
         partition: partition.partition_index,
         offset: partition.committed_offset,
-        leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| 0 <= *epoch),
+        leader_epoch: Some(partition.committed_leader_epoch).filter(|epoch| *epoch >= 0),
         metadata: partition.committed_metadata.clone().unwrap_or_default(),
         is_mirrored: false,
     })
@@ -216,7 +216,7 @@ mod tests {
 
         let mut builder = ResponseBuilder::default();
         for (index, topic) in topics.iter().enumerate() {
-            builder.push(topic, i32::from(100_000 <= index), ErrorCode::NONE);
+            builder.push(topic, i32::from(index >= 100_000), ErrorCode::NONE);
         }
 
         assert_eq!(builder.topics.len(), 100_000);

@@ -36,7 +36,7 @@ pub async fn handle(ctx: RequestContext, request: OffsetFetchRequest) -> OffsetF
     } else {
         OffsetStability::Any
     };
-    if BATCHED_MIN_VERSION <= ctx.version.0 {
+    if ctx.version.0 >= BATCHED_MIN_VERSION {
         let mut responses = Vec::with_capacity(request.groups.len());
         for group in &request.groups {
             responses.push(handle_one(&ctx, group, stability).await);
@@ -94,7 +94,7 @@ async fn handle_one(
         group: group.group_id.as_str().into(),
         topics: requested.map(|_| desired),
         stability,
-        member: (group.member_id.is_some() || 0 <= group.member_epoch).then(|| {
+        member: (group.member_id.is_some() || group.member_epoch >= 0).then(|| {
             let id = group.member_id.as_deref().unwrap_or_default();
             (id.into(), Generation(group.member_epoch))
         }),
@@ -133,7 +133,7 @@ async fn handle_one(
 /// Resolves a topic to the name that the coordinator uses. Rejects unknown topic IDs and topics that the client may not
 /// describe.
 fn resolve(ctx: &RequestContext, topic: &OffsetFetchRequestTopics) -> Result<OffsetFetchTopic, ErrorCode> {
-    let has_ids = TOPIC_IDS_MIN_VERSION <= ctx.version.0;
+    let has_ids = ctx.version.0 >= TOPIC_IDS_MIN_VERSION;
     let found = group::resolve_topic(ctx, &topic.name, topic.topic_id, has_ids);
     let name = match found {
         Some(found) => found.name.as_str(),
@@ -162,7 +162,7 @@ fn filter_live_topic(ctx: &RequestContext, mut topic: FetchedTopic) -> Option<Of
     }
     let name = topic.name.as_str().to_owned();
     let id = current.map(|current| current.id.0);
-    if TOPIC_IDS_MIN_VERSION <= ctx.version.0 && id.is_none() {
+    if ctx.version.0 >= TOPIC_IDS_MIN_VERSION && id.is_none() {
         return None;
     }
     Some(to_response(name, id.unwrap_or(Uuid::ZERO), topic))
@@ -269,7 +269,7 @@ fn partition_errors(request: &OffsetFetchRequest, error_code: ErrorCode) -> Vec<
 
 impl ErrorResponse<RequestContext, Local> for OffsetFetchRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<OffsetFetchResponse> {
-        if BATCHED_MIN_VERSION <= ctx.version.0 {
+        if ctx.version.0 >= BATCHED_MIN_VERSION {
             return Some(OffsetFetchResponse {
                 groups: self
                     .groups

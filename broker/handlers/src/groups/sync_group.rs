@@ -18,7 +18,7 @@ const PROTOCOL_NAME_MIN_VERSION: i16 = 5;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: SyncGroupRequest) -> SyncGroupResponse {
-    let names_protocol = PROTOCOL_NAME_MIN_VERSION <= ctx.version.0;
+    let names_protocol = ctx.version.0 >= PROTOCOL_NAME_MIN_VERSION;
     if names_protocol && (request.protocol_type.is_none() || request.protocol_name.is_none()) {
         return error_response(errors::code_for_group(Refusal::InconsistentProtocol));
     }

@@ -46,7 +46,7 @@ pub async fn handle(ctx: RequestContext, request: TxnOffsetCommitRequest) -> Txn
             offset_commit::error_response(&base, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
         );
     }
-    let has_ids = TOPIC_IDS_MIN_VERSION <= ctx.version.0;
+    let has_ids = ctx.version.0 >= TOPIC_IDS_MIN_VERSION;
     // Both were added in the same version.
     let supports_member_epoch = has_ids;
     let stage = |offsets: Vec<CommittedOffset>| {
@@ -97,7 +97,7 @@ async fn verify_transaction(
             id: ProducerId(request.producer_id),
             epoch: request.producer_epoch,
         },
-        version: if TXN_V2_MIN_VERSION <= ctx.version.0 {
+        version: if ctx.version.0 >= TXN_V2_MIN_VERSION {
             TransactionVersion::Two
         } else {
             TransactionVersion::Zero
@@ -111,7 +111,7 @@ async fn verify_transaction(
         errors::code_for_verification(
             code,
             writer.version,
-            TXN_ABORTABLE_MIN_VERSION <= ctx.version.0,
+            ctx.version.0 >= TXN_ABORTABLE_MIN_VERSION,
             retriable,
         )
     })?;

@@ -73,7 +73,7 @@ fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffse
     if !(0..=1).contains(&request.isolation_level) {
         return error_response(ctx, request, errors::UNKNOWN_ISOLATION);
     }
-    if 0 <= request.replica_id && !ctx.authorize_as_broker(BrokerId(request.replica_id)) {
+    if request.replica_id >= 0 && !ctx.authorize_as_broker(BrokerId(request.replica_id)) {
         return error_response(ctx, request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     let mut counts: BTreeMap<(&str, i32), usize> = BTreeMap::new();
@@ -86,7 +86,7 @@ fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffse
     }
     let mut reported_duplicates = BTreeSet::new();
     // A broker may query every topic: as a replica, or as a consumer to measure consumer lag.
-    let is_broker = 0 <= request.replica_id || ctx.is_broker_client();
+    let is_broker = request.replica_id >= 0 || ctx.is_broker_client();
     let is_authorized =
         |name: &str| is_broker || ctx.authorize(Operation::Describe, ResourceType::Topic, name);
     let topics = request
@@ -98,7 +98,7 @@ fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffse
             }
             let partitions = topic.partitions.iter().filter_map(|partition| {
                 let key = (topic.name.as_str(), partition.partition_index);
-                if 1 < counts[&key] {
+                if counts[&key] > 1 {
                     // One error for each repeated partition (L-47).
                     return reported_duplicates
                         .insert(key)
@@ -232,19 +232,19 @@ fn lookup_offset(
             Some(snapshot.view.leader_epoch.0),
         )),
         EARLIEST => Ok(with_epoch(handle, bounds.log_start)),
-        EARLIEST_LOCAL if 8 <= query.version => Ok(with_epoch(handle, handle.log.local_start())),
-        LATEST_TIERED if 9 <= query.version => if_visible(remote_end().map(|end| Offset(end.0 - 1))),
-        EARLIEST_PENDING_UPLOAD if 11 <= query.version => {
+        EARLIEST_LOCAL if query.version >= 8 => Ok(with_epoch(handle, handle.log.local_start())),
+        LATEST_TIERED if query.version >= 9 => if_visible(remote_end().map(|end| Offset(end.0 - 1))),
+        EARLIEST_PENDING_UPLOAD if query.version >= 11 => {
             if_visible(remote_end().map(|end| end.max(bounds.log_start)))
         }
-        MAX_TIMESTAMP if 7 <= query.version => {
+        MAX_TIMESTAMP if query.version >= 7 => {
             let found = handle
                 .log
                 .max_timestamp(last_fetchable)
                 .map_err(|fault| errors::code_for_fault(&fault))?;
             timestamp_result(found, hwm_lagging, not_available)
         }
-        timestamp if 0 <= timestamp => {
+        timestamp if timestamp >= 0 => {
             let found = handle.log.offset_for_timestamp(timestamp, last_fetchable);
             timestamp_result(
                 found.map_err(|fault| errors::code_for_fault(&fault))?,

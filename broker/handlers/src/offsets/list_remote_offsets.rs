@@ -14,7 +14,7 @@ pub(super) const MAX_TIMESTAMP: i64 = -3;
 
 /// Returns true if a query needs a search of the records.
 pub(super) fn is_search(timestamp: i64) -> bool {
-    0 <= timestamp || timestamp == MAX_TIMESTAMP
+    timestamp >= 0 || timestamp == MAX_TIMESTAMP
 }
 
 /// Replaces each local result for which the store has an earlier record.
@@ -102,7 +102,7 @@ async fn search_partition(
     match timestamp {
         _ if log.remote_offsets().is_empty() => Ok(None),
         // The local record with the highest timestamp is not visible to the client yet (L-48).
-        MAX_TIMESTAMP if local.offset < 0 && 0 < handle.log.size_bytes() => Ok(None),
+        MAX_TIMESTAMP if local.offset < 0 && handle.log.size_bytes() > 0 => Ok(None),
         MAX_TIMESTAMP => log.remote_max_timestamp(local.timestamp).await,
         _ => log.remote_offset_for_timestamp(timestamp).await,
     }

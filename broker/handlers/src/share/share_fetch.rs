@@ -72,7 +72,7 @@ async fn fetch(
     let mut fetched = FetchResults::new();
     if epoch == SessionEpoch::CLOSE {
         ctx.services.share.close_session(&session);
-    } else if 0 < request.max_records && 0 < request.max_bytes {
+    } else if request.max_records > 0 && request.max_bytes > 0 {
         let mut allowed = partitions;
         allowed.retain(|id| {
             access::check_topic(ctx, id.topic)

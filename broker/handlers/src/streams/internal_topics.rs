@@ -61,7 +61,7 @@ fn new_topic(topic: &InternalTopic) -> v1::NewTopic {
     v1::NewTopic {
         name: topic.name.to_string(),
         partitions: Some(topic.partitions),
-        replication_factor: Some(topic.replication_factor.into()).filter(|factor| 0 < *factor),
+        replication_factor: Some(topic.replication_factor.into()).filter(|factor| *factor > 0),
         configs: topic.configs.iter().map(entry).collect(),
         ..Default::default()
     }

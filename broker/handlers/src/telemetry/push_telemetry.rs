@@ -40,7 +40,7 @@ fn push(ctx: &RequestContext, request: &PushTelemetryRequest) -> Result<(), Tele
     };
     let codec = codec.inspect_err(|_| store.lock().allow_get(&client))?;
     let bytes_max = usize::try_from(ctx.node.config.integer("telemetry.max.bytes")).unwrap_or(0);
-    if bytes_max < request.metrics.len() {
+    if request.metrics.len() > bytes_max {
         return Err(TelemetryError::TooLarge);
     }
     if request.metrics.is_empty() || subscription.metrics.is_empty() {

@@ -79,7 +79,7 @@ async fn handle_one(
             partitions: topics
                 .flat_map(|topic| coordinator_records::topic_partitions(&topic.name, &topic.partitions))
                 .collect(),
-            mode: match (requested.verify_only, BROKER_ONLY_MIN_VERSION <= ctx.version.0) {
+            mode: match (requested.verify_only, ctx.version.0 >= BROKER_ONLY_MIN_VERSION) {
                 (true, _) => AddMode::VerifyOnly,
                 (false, true) => AddMode::Add(TransactionVersion::Two),
                 (false, false) => AddMode::Add(TransactionVersion::Zero),
@@ -107,7 +107,7 @@ fn validate_partitions<'a>(
     ctx: &'a RequestContext,
     topic: &'a AddPartitionsToTxnTopic,
 ) -> impl Iterator<Item = Result<(), ErrorCode>> {
-    let is_authorized = BROKER_ONLY_MIN_VERSION <= ctx.version.0
+    let is_authorized = ctx.version.0 >= BROKER_ONLY_MIN_VERSION
         || (!topic_names::is_internal(&topic.name) && ctx.authorize_topic(Operation::Write, &topic.name));
     let found = ctx.image.topic_by_name(&topic.name);
     topic.partitions.iter().map(move |index| {

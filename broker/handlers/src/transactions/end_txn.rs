@@ -21,7 +21,7 @@ pub async fn handle(ctx: RequestContext, request: EndTxnRequest) -> EndTxnRespon
     let end = EndTxn {
         producer: transaction::producer(request.producer_id, request.producer_epoch),
         txn_result: TxnResult::from_committed(request.committed),
-        version: if TXN_V2_MIN_VERSION <= ctx.version.0 {
+        version: if ctx.version.0 >= TXN_V2_MIN_VERSION {
             TransactionVersion::Two
         } else {
             TransactionVersion::Zero

@@ -104,7 +104,7 @@ impl BatchFilter<'_> {
                 .is_ok_and(|at| entries[at] == start)
         };
         match retention {
-            BatchRetention::Delete if 0 < start.epoch.0 && starts_epoch() => {
+            BatchRetention::Delete if start.epoch.0 > 0 && starts_epoch() => {
                 let placeholder = FilteredBatch::placeholder(header);
                 if placeholder.header == *header {
                     BatchRetention::Retain

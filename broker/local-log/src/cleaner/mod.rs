@@ -262,7 +262,7 @@ impl CleaningPass {
 
 fn batch_position(plan: &CleaningPlan, source: &SourceSegment, reader: &SegmentReader<'_>) -> BatchPosition {
     let is_last_with_batches = || {
-        let mut non_empty = plan.sources.iter().filter(|source| 0 < source.segment.size());
+        let mut non_empty = plan.sources.iter().filter(|source| source.segment.size() > 0);
         non_empty.next_back().is_some_and(|last| last.end == source.end)
     };
     if reader.is_at_end() && is_last_with_batches() {

@@ -107,7 +107,7 @@ impl OffsetMap {
             Some(_) => self.load_percent.min(50),
             None => self.load_percent,
         };
-        self.slots.len() * percent / 100 <= self.count
+        self.count >= self.slots.len() * percent / 100
     }
 
     /// The old and the new table exist at the same time, so the last growth step happens while the old table is small.
@@ -171,7 +171,7 @@ impl LatestOffsets {
     /// Returns true if the map contains this key.
     pub(super) fn contains_key(&self, key: &[u8]) -> bool {
         let slots = &self.map.slots;
-        0 < self.map.count && slots[find_slot(slots, self.map.hash_key(key))].relative_offset != 0
+        self.map.count > 0 && slots[find_slot(slots, self.map.hash_key(key))].relative_offset != 0
     }
 
     /// Returns the offsets of the newest records, in order, starting at `from`.

@@ -139,7 +139,7 @@ impl SegmentWriter {
         self.size_bytes += header.size() as u64;
         self.first_timestamp = self
             .first_timestamp
-            .or(Some(header.max_timestamp).filter(|time| 0 <= *time));
+            .or(Some(header.max_timestamp).filter(|time| *time >= 0));
         if self.buffer.len() < throttler.buffer_bytes as usize {
             Ok(())
         } else {
@@ -154,7 +154,7 @@ impl SegmentWriter {
         let source_bytes = self.old.last().map_or(0, |source| source.segment.size());
         let limit = plan.config.segment_bytes.max(source_bytes / MAX_OUTPUT_SEGMENTS);
         let is_full =
-            0 < segment.size() && u64::from(limit) < u64::from(segment.size()) + header.size() as u64;
+            segment.size() > 0 && u64::from(limit) < u64::from(segment.size()) + header.size() as u64;
         !is_full && header.last_offset() - segment.base.0 <= i64::from(i32::MAX)
     }
 
@@ -178,7 +178,7 @@ impl SegmentWriter {
         }
         file.write_at(&self.buffer, end - self.buffer.len() as u64)
             .map_err(LogFault::io("write to", path))?;
-        if WRITEBACK_BYTES <= end - self.written_back {
+        if end - self.written_back >= WRITEBACK_BYTES {
             file.start_writeback(self.written_back, end - self.written_back);
             self.written_back = end;
         }

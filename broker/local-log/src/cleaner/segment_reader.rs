@@ -30,7 +30,7 @@ impl CancelToken {
 
     /// Returns true if a clone of this token exists.
     pub(crate) fn is_shared(&self) -> bool {
-        1 < Arc::strong_count(&self.is_cancelled)
+        Arc::strong_count(&self.is_cancelled) > 1
     }
 
     pub(crate) fn ptr_eq(&self, other: &CancelToken) -> bool {

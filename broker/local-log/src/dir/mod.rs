@@ -456,7 +456,7 @@ impl LogDir {
     /// # Errors
     /// I/O errors. The checkpoint is then unchanged.
     pub fn write_cleaner_offsets(&mut self, offsets: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
-        let cleaned = offsets.iter().filter(|(_, offset)| Offset::ZERO < *offset);
+        let cleaned = offsets.iter().filter(|(_, offset)| *offset > Offset::ZERO);
         let cleaned: Vec<_> = cleaned.cloned().collect();
         if cleaned.is_empty() && self.cleaner_offsets.is_empty() {
             Ok(())

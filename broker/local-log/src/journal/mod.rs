@@ -124,7 +124,7 @@ impl Journal {
         );
         let written = self.write_and_sync(entries);
         let file = &mut self.files[self.active];
-        file.is_full = written.is_err() || self.file_bytes_max <= file.position;
+        file.is_full = written.is_err() || file.position >= self.file_bytes_max;
         written?;
         for entry in entries {
             let marker = Arc::clone(&entry.marker);

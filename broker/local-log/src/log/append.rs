@@ -109,7 +109,7 @@ impl Log {
             check_size(header.size() as u64, &self.config)?;
         }
         let limit_bytes = u64::from(self.config.segment_bytes);
-        if limit_bytes < header.size() as u64 {
+        if header.size() as u64 > limit_bytes {
             return Err(AppendRefusal::RecordListTooLarge {
                 size_bytes: header.size() as u64,
                 limit_bytes,
@@ -235,7 +235,7 @@ impl Log {
                 match self.append_batches(&relative, &parts, &markers, now) {
                     Ok(Rolled::Yes) => rolled = Rolled::Yes,
                     Ok(Rolled::No) => {}
-                    Err(_) if 0 < size_bytes => break,
+                    Err(_) if size_bytes > 0 => break,
                     Err(fault) => return Err(fault.into()),
                 }
                 size_bytes += (to - from) as u32;
@@ -260,7 +260,7 @@ impl Log {
         let mut size = 0_u64;
         for (index, (header, _)) in stored.iter().enumerate() {
             let span = header.last_offset() - stored[start].0.base_offset;
-            if start < index && (limit < size + header.size() as u64 || i64::from(i32::MAX) < span) {
+            if start < index && (size + header.size() as u64 > limit || span > i64::from(i32::MAX)) {
                 runs.push(&stored[start..index]);
                 start = index;
                 size = 0;
@@ -291,7 +291,7 @@ impl Log {
         self.create_directory()?;
         let rolled = self.maybe_roll(Offset(first.base_offset), last, size, max_timestamp, now)?;
         for (header, _) in stored {
-            if 0 <= header.partition_leader_epoch {
+            if header.partition_leader_epoch >= 0 {
                 self.write_epoch(
                     LeaderEpoch(header.partition_leader_epoch),
                     Offset(header.base_offset),

@@ -39,7 +39,7 @@ impl ListedBatch {
 
     /// Returns false for a control batch, and for a batch that compaction has emptied.
     pub fn has_user_records(&self) -> bool {
-        0 < self.header.record_count && !self.header.attributes.is_control()
+        self.header.record_count > 0 && !self.header.attributes.is_control()
     }
 
     fn positions(&self) -> Range<u64> {

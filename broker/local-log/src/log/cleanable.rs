@@ -78,7 +78,7 @@ impl Log {
         if !self.config.cleanup.compacts() {
             return Ok(SyncAction::None);
         }
-        if 0 < self.overdue_ms(self.segments.len() - 1, now)? {
+        if self.overdue_ms(self.segments.len() - 1, now)? > 0 {
             self.roll(self.bounds.log_end, now)?;
         }
         Ok(if self.recovery_point < self.active_segment().base {
@@ -117,16 +117,16 @@ impl Log {
             overdue_ms: 0,
             reason: None,
         };
-        if let Some(oldest) = (first..end).find(|index| 0 < self.segments[*index].size()) {
+        if let Some(oldest) = (first..end).find(|index| self.segments[*index].size() > 0) {
             cleanable.overdue_ms = self.overdue_ms(oldest, now)?;
         }
-        cleanable.reason = if 0 < cleanable.overdue_ms {
+        cleanable.reason = if cleanable.overdue_ms > 0 {
             Some(CleaningReason::MaxLag)
-        } else if self.config.compaction.min_dirty_ppm < cleanable.dirty_ratio_ppm() {
+        } else if cleanable.dirty_ratio_ppm() > self.config.compaction.min_dirty_ppm {
             Some(CleaningReason::DirtyRatio)
         } else {
             let is_cleanable =
-                from <= self.segments[end].base && 0 < cleanable.clean_bytes + cleanable.dirty_bytes;
+                from <= self.segments[end].base && cleanable.clean_bytes + cleanable.dirty_bytes > 0;
             let can_delete = tombstones == TombstonePolicy::Expire && self.may_have_expired_tombstones(now);
             (is_cleanable && can_delete).then_some(CleaningReason::DeleteHorizon)
         };
@@ -165,7 +165,7 @@ impl Log {
     fn overdue_ms(&self, index: usize, now: WallMs) -> Result<u64, LogFault> {
         let segment = &self.segments[index];
         match self.config.compaction.max_lag_ms {
-            Some(lag_ms) if 0 < segment.size() => {
+            Some(lag_ms) if segment.size() > 0 => {
                 Ok(age_ms(segment.first_timestamp()?, now).saturating_sub(lag_ms))
             }
             _ => Ok(0),

@@ -70,7 +70,7 @@ impl LogSnapshot {
                 if upto.0 <= found.header.last_offset() {
                     return Ok(ahead);
                 }
-                if 0 < found.header.record_count {
+                if found.header.record_count > 0 {
                     return Ok(Ahead::Records(next));
                 }
                 ahead = Ahead::OnlyEmpty(Offset(found.header.base_offset));

@@ -138,7 +138,7 @@ impl LogSnapshot {
     fn excerpt(&self, offsets: Range<Offset>, max_bytes: u32) -> Result<LogExcerpt, ScanError> {
         let index = self.segment_index(offsets.start);
         let (batches, end) = read_checked(&self.segments[index], &offsets, max_bytes, |header| {
-            0 < header.record_count
+            header.record_count > 0
         })?;
         let mut epochs = (*self.epochs).clone();
         let _ = (

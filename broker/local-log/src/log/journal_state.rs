@@ -33,7 +33,7 @@ impl JournalState {
         let Some(tail) = &mut self.tail else { return };
         let size: usize = parts.iter().map(|part| part.len()).sum();
         let is_contiguous = tail.position as usize + tail.batches.len() == position as usize;
-        if !is_contiguous || ENTRY_BYTES_MAX < tail.batches.len() + size {
+        if !is_contiguous || tail.batches.len() + size > ENTRY_BYTES_MAX {
             self.tail = None;
             return;
         }

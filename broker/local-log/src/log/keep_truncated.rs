@@ -61,7 +61,7 @@ impl Log {
             } else {
                 0
             };
-            if 0 < size_bytes {
+            if size_bytes > 0 {
                 first_offset = first_offset.or(Some(batch.base));
                 sources.push((segment.log.get()?, u64::from(batch.position), size_bytes));
             }
@@ -128,7 +128,7 @@ fn whole_batches(segment: &Segment, position: u32, max_bytes: u64) -> Result<u64
     let mut scanner = segment.scan(position, segment.size(), ReadAhead::Small)?;
     let mut size_bytes = 0;
     while let Some(found) = scanner.next_header().map_err(|error| error.into_fault())? {
-        if max_bytes < size_bytes + found.header.size() as u64 {
+        if size_bytes + found.header.size() as u64 > max_bytes {
             break;
         }
         size_bytes += found.header.size() as u64;

@@ -22,7 +22,7 @@ const BATCHES_PER_WRITE: usize = 512;
 #[must_use]
 pub fn mirrored_header(batch: &Batch) -> BatchHeader {
     let mut header = batch.header;
-    if 0 <= header.producer_id {
+    if header.producer_id >= 0 {
         header.producer_id = ProducerId(header.producer_id).mirrored().0;
         header.update_length_and_checksum(&batch.bytes[HEADER_SIZE..]);
     }
@@ -69,7 +69,7 @@ impl Log {
             match self.append_with_new_headers(batches, run, &markers, now) {
                 Ok(Rolled::Yes) => rolled = Rolled::Yes,
                 Ok(Rolled::No) => {}
-                Err(_) if 0 < size_bytes => break,
+                Err(_) if size_bytes > 0 => break,
                 Err(error) => return Err(error),
             }
             size_bytes += run.iter().map(|(header, _)| header.size() as u32).sum::<u32>();

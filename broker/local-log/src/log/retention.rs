@@ -54,7 +54,9 @@ impl Log {
         if reasons.len() == self.segments.len() {
             match self.roll_for_deletion(now) {
                 // On a full disk, delete the other segments anyway. That frees space for the roll.
-                Err(fault) if fault.is_retriable() => drop(reasons.pop()),
+                Err(fault) if fault.is_retriable() => {
+                    reasons.pop();
+                }
                 rolled => rolled?,
             }
         }

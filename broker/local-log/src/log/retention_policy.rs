@@ -76,7 +76,7 @@ pub(super) fn deletable_segments(
         while let Some(segment) = candidate(reasons.len())
             && let Some(rest) = remaining
                 .checked_sub(segment.size().into())
-                .filter(|rest| limit <= *rest)
+                .filter(|rest| *rest >= limit)
         {
             remaining = rest;
             reasons.push(DeletionReason::Size);
@@ -84,7 +84,7 @@ pub(super) fn deletable_segments(
     }
     if let Some(limit_ms) = limits.ms.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX)) {
         while let Some(segment) = candidate(reasons.len())
-            && limit_ms < now.0.saturating_sub(segment.largest_timestamp()?)
+            && now.0.saturating_sub(segment.largest_timestamp()?) > limit_ms
         {
             reasons.push(DeletionReason::Age);
         }

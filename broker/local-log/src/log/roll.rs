@@ -39,7 +39,7 @@ impl Log {
             return Ok(Rolled::No);
         }
         let full = u64::from(self.config.segment_bytes) < u64::from(segment.size()) + u64::from(size);
-        let offset_overflows = i64::from(i32::MAX) < last.0 - segment.base.0;
+        let offset_overflows = last.0 - segment.base.0 > i64::from(i32::MAX);
         if !(full
             || offset_overflows
             || self.indexes_full(&segment)
@@ -67,7 +67,7 @@ impl Log {
         let limit = self.config.segment_index_bytes as usize;
         let indexes = segment.indexes();
         // One slot is reserved for the time index entry that is written on roll.
-        limit / 8 <= indexes.offsets.count() || limit / 12 <= indexes.times.count() + 1
+        indexes.offsets.count() >= limit / 8 || indexes.times.count() + 1 >= limit / 12
     }
 
     fn is_roll_time_reached(
@@ -87,7 +87,7 @@ impl Log {
             });
         }
         let age_ms = match self.active.roll_timestamp {
-            RollTimestamp::Record(since) if 0 <= since => max_timestamp.saturating_sub(since),
+            RollTimestamp::Record(since) if since >= 0 => max_timestamp.saturating_sub(since),
             _ => now.0.saturating_sub(self.active.created.0),
         };
         let max_lag_ms = if self.config.cleanup.compacts() {

@@ -106,7 +106,7 @@ impl Log {
             .map(|segment| u64::from(segment.size()))
             .sum();
         let mut index = first;
-        while 0 < remaining {
+        while remaining > 0 {
             let segment = &self.segments[index];
             remaining -= u64::from(segment.size());
             let is_due = match (remote.local_retention_bytes, remote.local_retention_ms) {

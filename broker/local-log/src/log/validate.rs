@@ -151,7 +151,7 @@ fn check_header(batch: &Batch, config: &LogConfig, origin: AppendOrigin) -> Resu
     if origin == AppendOrigin::Client && header.attributes.is_control() {
         return Err(AppendRefusal::ControlBatch);
     }
-    if 0 <= header.producer_id && header.base_sequence < 0 && origin == AppendOrigin::Client {
+    if header.producer_id >= 0 && header.base_sequence < 0 && origin == AppendOrigin::Client {
         return Err(AppendRefusal::MissingSequence {
             producer: ProducerId(header.producer_id),
         });
@@ -162,7 +162,7 @@ fn check_header(batch: &Batch, config: &LogConfig, origin: AppendOrigin) -> Resu
 /// Checks the batch size, as received and again after recompression.
 pub(super) fn check_size(size_bytes: u64, config: &LogConfig) -> Result<(), AppendRefusal> {
     let limit_bytes = u64::from(config.max_message_bytes);
-    if limit_bytes < size_bytes {
+    if size_bytes > limit_bytes {
         return Err(AppendRefusal::BatchTooLarge {
             size_bytes,
             limit_bytes,

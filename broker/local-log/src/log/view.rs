@@ -339,7 +339,7 @@ impl LogSnapshot {
         let mut best: Option<(usize, i64, Offset)> = None;
         for (index, segment) in self.segments.iter().enumerate() {
             let max_time = segment.max_timestamp().map_err(ScanError::Fault)?;
-            if 0 < self.segment_size(index) && best.is_none_or(|(_, time, _)| time < max_time.timestamp) {
+            if self.segment_size(index) > 0 && best.is_none_or(|(_, time, _)| time < max_time.timestamp) {
                 best = Some((index, max_time.timestamp, max_time.offset));
             }
         }
@@ -448,7 +448,7 @@ pub(super) fn find_record(
         let timestamp = record_timestamp(&batch.header, record.timestamp_delta);
         if matches_time(timestamp) && lowest <= offset {
             let epoch = batch.header.partition_leader_epoch;
-            let leader_epoch = (0 <= epoch).then_some(LeaderEpoch(epoch));
+            let leader_epoch = (epoch >= 0).then_some(LeaderEpoch(epoch));
             return Ok(Some(TimestampedOffset {
                 timestamp,
                 offset,

@@ -381,7 +381,7 @@ impl ProducerStateEntry {
 }
 
 fn producer_id_and_epoch(header: &BatchHeader) -> Option<(ProducerId, ProducerEpoch)> {
-    (0 <= header.producer_id).then_some((
+    (header.producer_id >= 0).then_some((
         ProducerId(header.producer_id),
         ProducerEpoch(header.producer_epoch),
     ))
@@ -395,7 +395,7 @@ pub(crate) fn last_sequence(header: &BatchHeader) -> i32 {
 /// Adds to a sequence number, wrapping from `i32::MAX` to 0.
 pub(crate) fn increment_sequence(sequence: i32, delta: i32) -> i32 {
     let sum = i64::from(sequence) + i64::from(delta);
-    i32::try_from(if i64::from(i32::MAX) < sum {
+    i32::try_from(if sum > i64::from(i32::MAX) {
         sum - i64::from(i32::MAX) - 1
     } else {
         sum

@@ -78,7 +78,7 @@ pub(crate) fn replay(
     index: Option<&Segment>,
 ) -> Result<(), LogFault> {
     if !header.attributes.is_control() {
-        if 0 <= header.producer_id {
+        if header.producer_id >= 0 {
             producers.replay_data(header);
         }
         return Ok(());

@@ -103,7 +103,7 @@ fn decode_producer(entry: &[u8]) -> Option<(ProducerId, ProducerStateEntry)> {
     let delta = i32_at(22)?;
     let timestamp = i64_at(26)?;
     let mut batches = VecDeque::new();
-    if 0 <= last {
+    if last >= 0 {
         batches.push_back(BatchMetadata {
             first_sequence: decrement_sequence(last_sequence, delta),
             last_sequence,
@@ -116,10 +116,10 @@ fn decode_producer(entry: &[u8]) -> Option<(ProducerId, ProducerStateEntry)> {
         epoch: ProducerEpoch(i16::from_be_bytes(*entry[8..].first_chunk()?)),
         batches,
         coordinator_epoch: Some(i32_at(34)?)
-            .filter(|epoch| 0 <= *epoch)
+            .filter(|epoch| *epoch >= 0)
             .map(CoordinatorEpoch),
         last_timestamp: timestamp,
-        txn_first_offset: Some(i64_at(38)?).filter(|first| 0 <= *first).map(Offset),
+        txn_first_offset: Some(i64_at(38)?).filter(|first| *first >= 0).map(Offset),
     };
     Some((ProducerId(i64_at(0)?), producer))
 }

@@ -164,7 +164,7 @@ impl LogLoader<'_> {
     ) -> Result<ScanStart, LogFault> {
         let is_active = role == SegmentRole::Active && trusted.is_some();
         let [_, offsets, times, aborted] = Segment::paths(self.dir, base);
-        if !is_active || 0 < sizes.index {
+        if !is_active || sizes.index > 0 {
             remove_if_exists(&*self.host.disk, &offsets)?;
             remove_if_exists(&*self.host.disk, &times)?;
         }
@@ -264,7 +264,7 @@ fn invalid_batch_reason(batch: &Batch, base: Offset, expected: Offset) -> Option
             "a batch starts at offset {first}, but offset {expected} was expected"
         ));
     }
-    if last < first || i64::from(u32::MAX) < last - base.0 {
+    if last < first || last - base.0 > i64::from(u32::MAX) {
         return Some(format!("a batch has the invalid offset range {first} to {last}"));
     }
     None

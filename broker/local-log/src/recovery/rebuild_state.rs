@@ -48,7 +48,9 @@ impl LogLoader<'_> {
         if rebuilt || restored || end_change == EpochChange::Changed || start_change == EpochChange::Changed {
             match write_epochs(&*self.host.disk, self.dir, &self.epochs) {
                 Err(fault) if fault.is_retriable() => return Ok(EpochCheckpointState::Stale),
-                written => drop(written?),
+                written => {
+                    written?;
+                }
             }
         }
         Ok(EpochCheckpointState::Current)

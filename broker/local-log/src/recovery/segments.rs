@@ -285,7 +285,7 @@ impl LogLoader<'_> {
 
     pub(super) fn assign_epoch(&mut self, epoch: i32, start: i64) {
         let epoch = LeaderEpoch(epoch);
-        if 0 <= epoch.0 && self.epochs.latest().is_none_or(|latest| latest < epoch) {
+        if epoch.0 >= 0 && self.epochs.latest().is_none_or(|latest| latest < epoch) {
             // Only newer epochs are assigned, so no existing entry is removed (L-17).
             let _: EpochChange = self.epochs.assign(epoch, Offset(start));
         }
@@ -304,7 +304,7 @@ impl LogLoader<'_> {
         for base in later.iter().rev() {
             let size_bytes = listing.segments[base].0.log;
             removed_bytes += u64::from(size_bytes);
-            if 0 < size_bytes {
+            if size_bytes > 0 {
                 self.keep_segment(*base)?;
             }
             for path in Segment::paths(self.dir, *base) {

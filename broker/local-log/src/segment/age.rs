@@ -30,7 +30,7 @@ impl Segment {
     }
 
     fn timestamp_or_mtime(&self, timestamp: i64) -> Result<i64, LogFault> {
-        if 0 <= timestamp {
+        if timestamp >= 0 {
             return Ok(timestamp);
         }
         let modified = self.log.get()?.modified();

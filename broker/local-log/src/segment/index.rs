@@ -261,7 +261,7 @@ impl<E: IndexEntry> SparseIndex<E> {
     pub(crate) fn load(&mut self) -> Result<&mut Vec<E>, LogFault> {
         if let IndexState::OnDisk { count } = self.state {
             let mut bytes = vec![0; count * E::SIZE];
-            if 0 < count {
+            if count > 0 {
                 self.file
                     .get()?
                     .read_exact_at(&mut bytes, 0)

@@ -366,7 +366,7 @@ impl Segment {
         }
         let size = u32::try_from(header.size()).expect("a batch must fit into its segment");
         let mut indexes = self.indexes_mut();
-        if interval < *bytes_since_index {
+        if *bytes_since_index > interval {
             indexes.offsets.push(OffsetEntry {
                 relative: self.relative(last),
                 position,

@@ -11,7 +11,7 @@ pub(crate) fn find_end_offset(segment: &Segment) -> Result<Option<Offset>, LogFa
     let size = segment.size();
     let entry = segment.indexes().offsets.last()?;
     let position = entry.map_or(0, |entry| entry.position);
-    if size <= position && 0 < size {
+    if size <= position && size > 0 {
         return Ok(None);
     }
     segment.scan(position, size, ReadAhead::Small)?.end(segment.base)

@@ -128,7 +128,7 @@ impl TxnIndex {
         let count = self.count();
         let mut low = 0;
         let mut high = count;
-        while ENTRIES_PER_READ < high - low {
+        while high - low > ENTRIES_PER_READ {
             let middle = low.midpoint(high);
             if self
                 .entries_at(middle..middle + 1)?
@@ -191,7 +191,7 @@ impl TxnIndex {
             rest.copy_from_slice(&state.unwritten[from..from + rest.len()]);
             in_file
         };
-        if 0 < in_file {
+        if in_file > 0 {
             let read = self.file.get()?.read_exact_at(&mut bytes[..in_file], range.start);
             read.map_err(LogFault::io("read", self.file.path()))?;
         }

@@ -335,7 +335,7 @@ fn full_disk_at_any_point_loses_no_appended_records() {
             "{capacity}"
         );
     }
-    assert!(500 < rejected, "{rejected} appends met a full disk");
+    assert!(rejected > 500, "{rejected} appends met a full disk");
 }
 
 /// One fetch can span several segments. If the disk fills between two batches, the log and the producer state both end
@@ -389,7 +389,7 @@ fn follower_keeps_the_batches_appended_before_the_disk_filled() {
         );
     }
     assert!(
-        50 < rejected && 200 < in_part,
+        rejected > 50 && in_part > 200,
         "{rejected} rejected, {in_part} in part"
     );
 }
@@ -535,7 +535,7 @@ fn records_become_durable_when_index_entries_do_not_fit_on_disk() {
         );
     }
     assert!(
-        10 < without_indexes,
+        without_indexes > 10,
         "{without_indexes} syncs had no room for index entries"
     );
 }

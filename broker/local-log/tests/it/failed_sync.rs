@@ -34,7 +34,7 @@ fn data_of_a_failed_sync_survives_a_power_loss_after_restart() {
             for _ in 0..40 {
                 append(&mut log, &sized_batch(3, 60));
             }
-            assert!(3 < files(&disk, ".log").len(), "several segments are concerned");
+            assert!(files(&disk, ".log").len() > 3, "several segments are concerned");
             fail_sync(&disk, &mut log);
 
             let mut log = kill_and_reopen(&disk, log);

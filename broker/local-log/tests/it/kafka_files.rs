@@ -163,7 +163,7 @@ fn split_segment_is_kept_until_both_parts_are_complete() {
         write(&disk, &format!("{}{}", name(bases[1], ".log"), suffixes.0), low);
         write(&disk, &format!("{}{}", name(middle, ".log"), suffixes.1), high);
         assert_recovers(&disk, &expected, &format!("stop {stop}"));
-        assert_eq!(exists(&disk, &name(middle, ".log")), 2 <= stop, "stop {stop}");
+        assert_eq!(exists(&disk, &name(middle, ".log")), stop >= 2, "stop {stop}");
     }
 }
 
@@ -265,7 +265,7 @@ fn segments_after_one_that_lost_its_tail_are_truncated() {
         let reason = report.truncated_tail.map(|cut| cut.reason).unwrap_or_default();
         cut += i32::from(reason.contains("was expected"));
     }
-    assert!(10 < cut, "only {cut} of them had a gap");
+    assert!(cut > 10, "only {cut} of them had a gap");
 }
 
 /// Compaction removes batches from a segment. Before Kafka 2.0 it could also merge segments whose offsets then spanned

@@ -56,7 +56,9 @@ fn mutate_log(log: &mut Log, round: i64) {
     log.append_as_leader(None, &numbered_batch(log.log_end().0), leader_params(0))
         .unwrap();
     match round % 50 {
-        10 => drop(log.truncate_to(log.bounds().high_watermark).unwrap()),
+        10 => {
+            log.truncate_to(log.bounds().high_watermark).unwrap();
+        }
         20 => {
             for path in log
                 .delete_old_segments(NOW)
@@ -112,7 +114,7 @@ fn readers_see_whole_batches_at_their_offsets_during_concurrent_changes() {
         done.store(true, Ordering::Relaxed);
     });
     assert!(
-        1_000 < records.load(Ordering::Relaxed),
+        records.load(Ordering::Relaxed) > 1_000,
         "the readers had something to check"
     );
 }
@@ -130,7 +132,7 @@ fn an_idle_log_holds_no_file_after_opening_or_release() {
     for _ in 0..100 {
         append(&mut log, &sized_batch(3, 100));
     }
-    assert!(0 < count_open_files());
+    assert!(count_open_files() > 0);
     log.release_idle().unwrap();
     assert_eq!(count_open_files(), 0);
     let job = log.close().unwrap().unwrap();

@@ -291,7 +291,7 @@ fn producer_state_is_restored_from_the_snapshot_and_later_batches() {
         for n in 0..60 {
             append(&mut log, &idempotent_batch(9, 0, n, 1));
         }
-        assert!(1 < files(&disk, ".snapshot").len());
+        assert!(files(&disk, ".snapshot").len() > 1);
         drop(log);
         let (mut log, _) = reopen(&disk, small_segments(), options);
 
@@ -493,7 +493,7 @@ proptest! {
         let job = log.close().unwrap().unwrap();
         log.finish_sync(job.run().unwrap());
         drop(log);
-        let names: Vec<_> = disk.list(&dir()).unwrap().into_iter().filter(|e| 0 < e.size_bytes).collect();
+        let names: Vec<_> = disk.list(&dir()).unwrap().into_iter().filter(|e| e.size_bytes > 0).collect();
         for (which, at, bit) in flips {
             let entry = which.get(&names);
             disk.flip_bit(&dir().join(&entry.name), u64::from(at) % entry.size_bytes, bit).unwrap();

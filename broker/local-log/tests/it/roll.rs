@@ -97,7 +97,7 @@ fn l12_jitter_shortens_the_age_and_stays_below_its_limit() {
             started = time;
         }
     }
-    assert!(5 < spans.len(), "{spans:?}");
+    assert!(spans.len() > 5, "{spans:?}");
     assert!(spans.iter().all(|ms| (500..=1_025).contains(ms)), "{spans:?}");
 }
 

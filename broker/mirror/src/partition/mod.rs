@@ -176,7 +176,8 @@ impl MirrorPartition {
             (Phase::Writing(write), _) => Step::Write(Write {
                 log_end: write.log_end,
                 batches: write.batches.clone(),
-                awaits_followers: UNCOMMITTED_BYTES_MAX < self.uncommitted.iter().map(|(_, size)| size).sum(),
+                awaits_followers: self.uncommitted.iter().map(|(_, size)| size).sum::<usize>()
+                    > UNCOMMITTED_BYTES_MAX,
             }),
         };
         self.assert_invariants();

@@ -48,7 +48,7 @@ impl Position {
         Self {
             log_end: end,
             fetch_offset: end,
-            last_epoch: (0 <= header.partition_leader_epoch)
+            last_epoch: (header.partition_leader_epoch >= 0)
                 .then_some(LeaderEpoch(header.partition_leader_epoch)),
         }
     }

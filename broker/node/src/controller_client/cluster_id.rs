@@ -94,7 +94,7 @@ async fn choose_cluster(
         minority_since = best
             .as_ref()
             .map(|_| minority_since.unwrap_or_else(|| clock.now()));
-        let has_waited = minority_since.is_some_and(|since| MINORITY_WAIT <= clock.now().since(since));
+        let has_waited = minority_since.is_some_and(|since| clock.now().since(since) >= MINORITY_WAIT);
         if has_majority(&tally) || has_waited || responded.len() == configured.len() {
             let chosen = best.unwrap_or(known);
             for (address, identity) in responded {

@@ -159,10 +159,14 @@ impl CoordinatorLane {
                 match self.runtimes.get_mut(&partition_id) {
                     Some(runtime) => runtime.handle_request(now, ReplyId(self.next_reply), request, reply_tx),
                     // The caller may be gone.
-                    None => drop(reply_tx.send(Err(CoordinatorUnavailable::NotCoordinator))),
+                    None => {
+                        let _ = reply_tx.send(Err(CoordinatorUnavailable::NotCoordinator));
+                    }
                 }
             }
-            Event::List(kind, request, reply_tx) => drop(reply_tx.send(self.list(now, kind, &request))),
+            Event::List(kind, request, reply_tx) => {
+                let _ = reply_tx.send(self.list(now, kind, &request));
+            }
             Event::ListLoaded(reply_tx) => {
                 let loaded = self
                     .runtimes

@@ -182,7 +182,7 @@ impl Health {
             .lock()
             .metadata
             .as_ref()
-            .is_some_and(|(_, image)| 1 < image.brokers.len());
+            .is_some_and(|(_, image)| image.brokers.len() > 1);
         self.security.get()?.problem(has_peers)
     }
 
@@ -231,7 +231,7 @@ impl Health {
             ));
         }
         if let (HealthStatus::Recovering, Some(recovery)) = (&inner.state, &inner.recovery)
-            && 0 < recovery.remaining()
+            && recovery.remaining() > 0
         {
             let left = recovery.remaining();
             let of = recovery.total();
@@ -245,7 +245,7 @@ impl Health {
         }
         let (at, timeout) = inner.last_response?;
         let unresponsive_for = now.since(at);
-        (timeout < unresponsive_for).then(|| {
+        (unresponsive_for > timeout).then(|| {
             let seconds = unresponsive_for.as_secs();
             format!("no controller has responded for {seconds} s, so this broker is probably fenced")
         })

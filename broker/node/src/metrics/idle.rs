@@ -56,7 +56,7 @@ impl IdleRatio {
     /// of `threads` so far.
     pub fn sample(&mut self, now: Moment, (threads, busy): (usize, Duration)) -> f64 {
         let elapsed = now.since(self.sampled_at);
-        if SAMPLE_INTERVAL_MIN <= elapsed && 0 < threads {
+        if elapsed >= SAMPLE_INTERVAL_MIN && threads > 0 {
             let worked = busy.saturating_sub(self.busy).as_secs_f64();
             // Clamp: work is counted when it ends, even if it began before the last sample.
             self.ratio = (1.0 - worked / (elapsed.as_secs_f64() * threads as f64)).clamp(0.0, 1.0);

@@ -117,7 +117,7 @@ impl ProduceStageMetrics {
             .iter()
             .take_while(|ms| Duration::from_millis(**ms) < all)
             .count();
-        if 0 < over
+        if over > 0
             && let Some((counters, _)) = self.slow.iter().zip(stages).max_by_key(|(_, elapsed)| *elapsed)
         {
             for count in &counters[..over] {

@@ -296,7 +296,7 @@ fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
         for (code, total) in ErrorCode::ALL.iter().zip(totals) {
             let count = total.load(Ordering::Relaxed);
             let name = code.name().unwrap_or_default();
-            if 0 < count {
+            if count > 0 {
                 let labels = [("request", api.name()), ("error", name)];
                 collected.counter_with_labels(ERRORS, "Error codes in responses.", &labels, count);
             }
@@ -309,7 +309,7 @@ fn collect(counters: &[[AtomicU64; VERSIONS]], collected: &mut Collected) {
     for api in ApiKey::ALL {
         for (version, count) in counters[api_index(*api)].iter().enumerate() {
             let count = count.load(Ordering::Relaxed);
-            if 0 < count {
+            if count > 0 {
                 let labels = [("request", api.name()), ("version", &version.to_string())];
                 collected.counter_with_labels(REQUESTS, "Requests completed.", &labels, count);
             }

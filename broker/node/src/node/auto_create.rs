@@ -60,7 +60,7 @@ impl AutoTopicCreations {
     /// Remembers why a topic was not created. All reasons are forgotten when there are too many.
     pub fn record_failure(&self, name: &str, reason: &str) {
         let mut failures = self.failures.lock();
-        if IN_FLIGHT_MAX <= failures.len() {
+        if failures.len() >= IN_FLIGHT_MAX {
             failures.clear();
         }
         failures.insert(name.to_owned(), truncated(reason).to_owned());
@@ -69,7 +69,7 @@ impl AutoTopicCreations {
     /// Remembers that a policy has rejected a creation.
     pub fn record_policy_violation(&self, name: &str, principal: &str, now: Moment) {
         let mut violations = self.policy_violations.lock();
-        if IN_FLIGHT_MAX <= violations.len() {
+        if violations.len() >= IN_FLIGHT_MAX {
             violations.clear();
         }
         violations.insert((name.to_owned(), principal.to_owned()), now);

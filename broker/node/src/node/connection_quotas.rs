@@ -83,7 +83,7 @@ impl Node {
 
     /// Returns true if this is the inter-broker listener and clients have other listeners.
     fn is_dedicated_inter_broker(&self, listener: &str) -> bool {
-        1 < self.settings.listeners.len() && listener == self.settings.inter_broker_listener
+        self.settings.listeners.len() > 1 && listener == self.settings.inter_broker_listener
     }
 
     fn dynamic_configs<'a>(&self, image: &'a Image) -> (Overrides<'a>, Overrides<'a>) {

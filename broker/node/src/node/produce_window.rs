@@ -43,7 +43,7 @@ impl ProduceWindow {
     pub fn enter(self: &Arc<Self>, topic: TopicId, batch_bytes: usize, now: Moment) -> WindowPlace {
         let mut state = self.0.lock();
         state.in_flight += 1;
-        if REQUESTS_IN_FLIGHT < state.in_flight {
+        if state.in_flight > REQUESTS_IN_FLIGHT {
             state.limited = None;
         } else if state.in_flight == REQUESTS_IN_FLIGHT && SMALL_BATCH_BYTES.contains(&batch_bytes) {
             let recent = state
@@ -62,7 +62,7 @@ impl ProduceWindow {
     /// Returns the producer's details if it has been at its limit for some seconds.
     pub fn limited(&self, now: Moment) -> Option<LimitedProducer> {
         self.0.lock().limited.filter(|limited| {
-            REPORTED_AFTER <= limited.last_at.since(limited.since)
+            limited.last_at.since(limited.since) >= REPORTED_AFTER
                 && now.since(limited.last_at) < REPORTED_AFTER
         })
     }

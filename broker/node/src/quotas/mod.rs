@@ -101,7 +101,7 @@ impl QuotaManager {
         }
         if state.sweep_at <= state.accounts.len() {
             let is_needed = |account: &Arc<Mutex<QuotaBucket>>| {
-                1 < Arc::strong_count(account) || !account.lock().is_idle(now)
+                Arc::strong_count(account) > 1 || !account.lock().is_idle(now)
             };
             state.accounts.retain(|_, account| is_needed(account));
             state.sweep_at = SWEEP_THRESHOLD.max(2 * state.accounts.len());

@@ -136,7 +136,7 @@ fn throttled_consumer_is_served_on_its_next_fetch() {
     for _ in 0..10 {
         let meter = world.meter(&mut quick, "alice", "a");
         if meter.fetch_throttle().is_none() {
-            assert!(Duration::ZERO < meter.record_fetch(20_000));
+            assert!(meter.record_fetch(20_000) > Duration::ZERO);
         }
         let meter = world.meter(&mut slow, "alice", "b");
         if meter.fetch_throttle().is_none() {

@@ -53,7 +53,7 @@ impl ConnectionCounts {
 
     /// Waits until all connections are closed.
     pub async fn wait_all_closed(&self) {
-        while 0 < self.count() {
+        while self.count() > 0 {
             self.all_closed.notified().await;
         }
     }

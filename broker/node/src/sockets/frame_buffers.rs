@@ -60,7 +60,7 @@ impl FrameBuffers {
     fn make_room(&mut self, needed: usize) -> bool {
         let retained_bytes = &mut self.retained_bytes;
         self.allocations.retain_mut(|(capacity, rest)| {
-            let is_freed = RETAINED_BYTES_MAX < *retained_bytes + needed && rest.try_reclaim(*capacity);
+            let is_freed = *retained_bytes + needed > RETAINED_BYTES_MAX && rest.try_reclaim(*capacity);
             if is_freed {
                 *retained_bytes -= *capacity;
             }

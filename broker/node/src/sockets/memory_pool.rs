@@ -91,7 +91,7 @@ impl MemoryPool {
         stall_timeout: Duration,
     ) -> MemoryPool {
         let bytes = match configured {
-            Some(configured) => u64::try_from(configured).ok().filter(|bytes| 0 < *bytes),
+            Some(configured) => u64::try_from(configured).ok().filter(|bytes| *bytes > 0),
             None => memory.map(|memory| memory / POOL_DIVISOR),
         };
         match bytes {
@@ -136,7 +136,7 @@ impl MemoryPool {
     /// Records that a slow request completed, which undoes one halving.
     pub fn record_progress(&self) {
         let halvings = self.halvings.load(Ordering::Relaxed);
-        if 0 < halvings {
+        if halvings > 0 {
             self.halvings.store(halvings - 1, Ordering::Relaxed);
         }
     }
@@ -207,7 +207,7 @@ impl SubPool {
     }
 
     fn has_waiters(&self) -> bool {
-        0 < self.waiters.load(Ordering::Relaxed)
+        self.waiters.load(Ordering::Relaxed) > 0
     }
 
     /// Caps a size at the whole sub-pool.
@@ -310,7 +310,7 @@ mod tests {
                 (unbounded.request_bytes_max, unbounded.socket_bytes),
                 (usize::MAX, None)
             );
-            assert!(1 << 50 < free(unbounded));
+            assert!(free(unbounded) > 1 << 50);
         }
     }
 

@@ -140,13 +140,13 @@ impl FrameReader {
             pool.record_progress();
         }
         let total = frame::PREFIX + size;
-        let mut frame = if total == self.buffer.len() && RETAINED_BYTES_MAX < total {
+        let mut frame = if total == self.buffer.len() && total > RETAINED_BYTES_MAX {
             // A split would keep the whole buffer alive.
             std::mem::take(&mut self.buffer).freeze()
         } else {
             self.buffer.split_to(total).freeze()
         };
-        if self.buffer.is_empty() && RETAINED_BYTES_MAX < self.buffer.capacity() {
+        if self.buffer.is_empty() && self.buffer.capacity() > RETAINED_BYTES_MAX {
             self.buffer = BytesMut::new();
         }
         let frame = frame.split_off(frame::PREFIX);
@@ -195,7 +195,7 @@ impl FrameReader {
         if i16::from_be_bytes(*key) == ApiKey::Produce as i16 {
             return Some(RequestClass::Produce(size));
         }
-        (SMALL_REQUEST_BYTES < size).then_some(RequestClass::Other(size))
+        (size > SMALL_REQUEST_BYTES).then_some(RequestClass::Other(size))
     }
 
     /// Reads the available bytes. Cancel-safe.

@@ -137,7 +137,7 @@ impl TlsConnection {
 
     /// Decrypts the received records. Returns the number of bytes added to `buffer`.
     fn decrypt(&mut self, mut received: &[u8], buffer: &mut BytesMut) -> io::Result<usize> {
-        self.needs_shrink |= RUSTLS_BUFFER_BYTES < received.len();
+        self.needs_shrink |= received.len() > RUSTLS_BUFFER_BYTES;
         let mut read = 0;
         while !received.is_empty() {
             if self.tls.read_tls(&mut received)? == 0 {
@@ -369,7 +369,7 @@ mod tests {
             buffer.reserve(1);
             server.readable().await.unwrap();
             match server.try_read_buf(&mut buffer) {
-                Ok(received) => assert!(0 < received),
+                Ok(received) => assert!(received > 0),
                 Err(error) => assert_eq!(error.kind(), ErrorKind::WouldBlock),
             }
         }

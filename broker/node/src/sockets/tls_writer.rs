@@ -44,7 +44,7 @@ fn encrypt_chunk(
     let mut chunks = Vec::new();
     let mut remaining = CHUNK_MAX;
     let mut free = scratch;
-    while 0 < remaining
+    while remaining > 0
         && let Some(part) = parts.get(next.part)
     {
         let size = part.size();

@@ -77,7 +77,7 @@ pub fn is_file_error(error: &io::Error) -> bool {
 
 /// Tries to send a small response and returns the bytes written. It never waits, so no copy is kept for a slow peer.
 fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io::Result<usize> {
-    if SMALL_BYTES < size {
+    if size > SMALL_BYTES {
         return Ok(0);
     }
     with_scratch_buffer(|scratch| {
@@ -105,7 +105,7 @@ fn skip_bytes(parts: &[ResponsePart], mut sent: usize) -> Vec<ResponsePart> {
         sent -= skipped;
         part.skip(skipped)
     });
-    rest.filter(|part| 0 < part.size()).collect()
+    rest.filter(|part| part.size() > 0).collect()
 }
 
 async fn send_each(writer: TimedWriter<'_>, parts: &[ResponsePart]) -> io::Result<()> {
@@ -116,7 +116,7 @@ async fn send_each(writer: TimedWriter<'_>, parts: &[ResponsePart]) -> io::Resul
             .take(VECTORED_PARTS_MAX)
             .take_while(|part| matches!(part, ResponsePart::Bytes(_)))
             .count();
-        if 0 < bytes {
+        if bytes > 0 {
             let more = next + bytes < parts.len();
             send_bytes(
                 writer,
@@ -212,7 +212,7 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         at += sent as u64;
-        if YIELD_BYTES <= sent {
+        if sent >= YIELD_BYTES {
             tokio::task::yield_now().await;
         }
     }

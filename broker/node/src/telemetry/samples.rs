@@ -84,7 +84,9 @@ pub fn decode_samples(
                     .then(|| series_key(&name, &shared, &point.attributes))
                     .flatten()
                 {
-                    Some(key) => drop(samples.by_key.insert(key, sample)),
+                    Some(key) => {
+                        samples.by_key.insert(key, sample);
+                    }
                     None => samples.dropped += 1,
                 }
             }
@@ -117,7 +119,7 @@ fn exported_name(name: &str, is_counter: bool) -> String {
 
 /// Returns `None` if the series exceeds a limit.
 fn series_key(name: &str, shared: &[KeyValue], own: &[KeyValue]) -> Option<SeriesKey> {
-    if LABELS_MAX < shared.len() + own.len() || KEY_BYTES_MAX < name.len() {
+    if shared.len() + own.len() > LABELS_MAX || name.len() > KEY_BYTES_MAX {
         return None;
     }
     let mut labels = BTreeMap::new();
@@ -125,7 +127,7 @@ fn series_key(name: &str, shared: &[KeyValue], own: &[KeyValue]) -> Option<Serie
     for KeyValue { key, value } in shared.iter().chain(own) {
         let text = value.as_ref().and_then(|value| value.string_value.as_deref());
         size += 2 + key.len() + text.map_or(20, str::len);
-        if KEY_BYTES_MAX < size {
+        if size > KEY_BYTES_MAX {
             return None;
         }
         let number = || Some(value.as_ref()?.int_value?.to_string());

@@ -163,7 +163,7 @@ impl TelemetryStore {
             })
             .collect();
         let others = self.series_count - before.len();
-        if self.series_max < others + pushed {
+        if others + pushed > self.series_max {
             series.sort_by_cached_key(|(key, _)| (!key.is_position_lag(), previous(key).is_none()));
             series.truncate(self.series_max - others);
             series.sort_by(|one, other| one.0.cmp(&other.0));
@@ -197,7 +197,7 @@ impl TelemetryStore {
         self.sweep(now);
         let key = key(client);
         let subscription_id = subscription.id(client.instance);
-        if INSTANCES_MAX <= self.instances.len() && !self.instances.contains_key(&key) {
+        if self.instances.len() >= INSTANCES_MAX && !self.instances.contains_key(&key) {
             return Err(TelemetryError::Throttled);
         }
         let instance = self.instances.entry(key).or_default();

@@ -18,7 +18,7 @@ pub(super) fn keys(root: &Path, prefix: &str, after: &str, limit: usize) -> io::
             let contains_after = entry.ends_with('/') && after.starts_with(&entry);
             if last_entry < entry && (after < entry.as_str() || contains_after) {
                 smallest.push(entry);
-                if limit < smallest.len() {
+                if smallest.len() > limit {
                     smallest.pop();
                 }
             }

@@ -83,7 +83,7 @@ impl LogDirs {
 }
 
 const fn has_free_space(space: DiskSpace) -> bool {
-    MIN_FREE_BYTES <= space.free_bytes || space.total_bytes / MIN_FREE_DIVISOR <= space.free_bytes
+    space.free_bytes >= MIN_FREE_BYTES || space.free_bytes >= space.total_bytes / MIN_FREE_DIVISOR
 }
 
 /// Detects a thin-provisioned or similar volume whose backing storage is full. That may last, and other brokers can
@@ -92,7 +92,7 @@ fn backing_store_fault(fault: &LogFault, duration: Duration, free_bytes: u64) ->
     let LogFault::DiskFull { path } = fault else {
         return None;
     };
-    (BACKING_STORE_FULL_TIMEOUT <= duration && MIN_FREE_BYTES <= free_bytes).then(|| LogFault::Io {
+    (duration >= BACKING_STORE_FULL_TIMEOUT && free_bytes >= MIN_FREE_BYTES).then(|| LogFault::Io {
         operation: "sync",
         path: path.clone(),
         source: std::io::Error::other(

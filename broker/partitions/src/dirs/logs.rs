@@ -140,7 +140,7 @@ impl LogDirs {
         let count = self.locations.lock().len();
         let log = if config
             .lazy_creation_threshold
-            .is_some_and(|threshold| threshold <= count)
+            .is_some_and(|threshold| count >= threshold)
         {
             self.dirs[dir.0].log_dir.lock().add_empty_log(partition, topic);
             Log::create_lazily(&self.host, &path, config, topic, now)
@@ -164,7 +164,7 @@ impl LogDirs {
     pub(super) fn warn_of_missing_logs(&self) {
         for dir in self.dirs.iter().filter(|dir| dir.was_clean) {
             for (partition, high_watermark) in dir.log_dir.lock().high_watermarks() {
-                if Offset::ZERO < *high_watermark && !self.locations.lock().contains_key(partition) {
+                if *high_watermark > Offset::ZERO && !self.locations.lock().contains_key(partition) {
                     warn!(%partition, directory = %dir.path.display(), high_watermark = high_watermark.0,
                         "the directory of a log is missing; its records are lost unless another replica has them");
                 }
@@ -176,7 +176,7 @@ impl LogDirs {
         if !report.stray_files.is_empty() {
             warn!(%partition, files = ?report.stray_files, "renamed and kept files that are not segments of this log");
         }
-        if 0 < report.rebuilt_txn_indexes {
+        if report.rebuilt_txn_indexes > 0 {
             warn!(%partition, segments = report.rebuilt_txn_indexes,
                 "rebuilt transaction indexes that were missing, modified or not checkpointed");
         }
@@ -186,7 +186,7 @@ impl LogDirs {
             if !report.truncated_files.is_empty() {
                 warn!(%partition, files = ?report.truncated_files, "kept the batches after the damage; `millrace log dump` prints them");
             }
-        } else if 0 < report.scanned_bytes {
+        } else if report.scanned_bytes > 0 {
             debug!(%partition, scanned_bytes = report.scanned_bytes, "log recovered");
         }
     }

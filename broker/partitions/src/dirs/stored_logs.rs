@@ -34,7 +34,7 @@ impl LogDirs {
             let Some(partition) = partition_id(&log_dir, &log) else {
                 // A crash while a log is created leaves a directory without a topic ID. That of a diskless log can have
                 // an empty segment at any offset.
-                let has_records = 0 < log_dir.segment_bytes(&log);
+                let has_records = log_dir.segment_bytes(&log) > 0;
                 if !is_stray && (has_records || log_dir.read_topic_id(&log).is_err()) {
                     warn!(partition = %log.partition, "cannot read the topic ID of a log for the report to the controller");
                     is_incomplete = true;

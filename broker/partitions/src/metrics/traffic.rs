@@ -138,7 +138,7 @@ impl BrokerTopicStats {
             topics.extend(current);
             is_alive
         });
-        topics.retain(|topic| 0 < topic.activity());
+        topics.retain(|topic| topic.activity() > 0);
         topics.sort_by_key(|topic| Reverse(topic.activity()));
         topics.truncate(LABELED_TOPICS_MAX);
         topics.sort_by(|a, b| a.name.cmp(&b.name));

@@ -141,7 +141,7 @@ impl LocalPartition {
         let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
         self.replica.check_writable()?;
         // The coordinator rejects a transactional producer that it does not know.
-        if 0 <= batch.header.producer_id && !batch.header.attributes.is_transactional() {
+        if batch.header.producer_id >= 0 && !batch.header.attributes.is_transactional() {
             let producer = ids::ProducerId(batch.header.producer_id);
             self.replica
                 .check_producer_origin(producer, |id| self.log.has_producer(id))?;

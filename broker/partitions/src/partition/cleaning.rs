@@ -44,7 +44,9 @@ impl LocalPartition {
     /// Runs one step of a compaction pass. The reply is dropped if the cleaner is gone.
     pub fn clean(&mut self, shared: &LaneContext, step: CleaningStep) {
         match step {
-            CleaningStep::Begin(limits, reply) => drop(reply.send(self.begin_pass(shared, limits))),
+            CleaningStep::Begin(limits, reply) => {
+                let _ = reply.send(self.begin_pass(shared, limits));
+            }
             CleaningStep::Replace(mut replacement, reply) => {
                 let name = &self.handle.name;
                 let topic = self.handle.id.topic;

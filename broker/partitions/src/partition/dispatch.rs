@@ -17,7 +17,9 @@ impl LocalPartition {
             Event::RecordsSynced(_, result) => self.on_records_synced(shared, result),
             Event::SyncLog(_) => self.sync_in_background(shared),
             Event::StartVerification(_, producer, reply) => self.start_verification(shared, producer, reply),
-            Event::DescribeProducers(_, reply) => drop(reply.send(self.producers())),
+            Event::DescribeProducers(_, reply) => {
+                let _ = reply.send(self.producers());
+            }
             Event::CancelWait(_, waiter) => self.cancel_wait(waiter),
             Event::FollowerFetched { follower, fetch, .. } => self.on_follower_fetch(shared, follower, fetch),
             Event::Fetched(data) => self.on_fetched(shared, data),

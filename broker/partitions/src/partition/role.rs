@@ -116,9 +116,9 @@ impl LocalPartition {
             self.touch(shared);
         }
         let idle = now.since(self.last_used);
-        if self.files_are_open && IDLE_RELEASE_AFTER < idle {
+        if self.files_are_open && idle > IDLE_RELEASE_AFTER {
             self.release_files(shared, Log::release_idle);
-        } else if self.files_are_open && IDLE_SYNC_AFTER < idle {
+        } else if self.files_are_open && idle > IDLE_SYNC_AFTER {
             self.sync_idle(shared);
         }
         self.sync_when_due(shared, now);

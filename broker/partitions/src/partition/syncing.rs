@@ -140,7 +140,7 @@ impl LocalPartition {
         let is_optional = self.log.config().flush_interval != Some(interval);
         if self.log.recovery_point() == self.log.log_end() {
             self.synced_at = now;
-        } else if interval <= now.since(self.synced_at)
+        } else if now.since(self.synced_at) >= interval
             && (!is_optional || shared.outbox.syncs.has_capacity())
         {
             self.synced_at = now;

@@ -51,7 +51,7 @@ impl Entry {
     fn is_evictable(&self, now: Moment) -> bool {
         match &self.result {
             None => false,
-            Some(Ok(Part::Batches(block))) if 1 < Arc::strong_count(&block.bytes) => false,
+            Some(Ok(Part::Batches(block))) if Arc::strong_count(&block.bytes) > 1 => false,
             Some(_) => self.usage != Usage::Unread || !self.is_recent(now),
         }
     }
@@ -91,7 +91,7 @@ impl Pool {
     /// admitted alone, or it could never be read.
     pub(super) fn reserve(&mut self, key: PartKey, size_bytes: u64, now: Moment) -> bool {
         let charged_bytes = size_bytes + ENTRY_BYTES;
-        while 0 < self.used_bytes && self.capacity_bytes < self.used_bytes + charged_bytes {
+        while self.used_bytes > 0 && self.capacity_bytes < self.used_bytes + charged_bytes {
             let mut keys = self.eviction_order.iter().map(|(_, _, key)| *key);
             let Some(victim) = keys.find(|key| self.entries[key].is_evictable(now)) else {
                 return false;

@@ -115,7 +115,7 @@ impl PackSweep {
     }
 
     fn on_listed(&mut self, keys: Vec<String>) {
-        let is_page_full = self.settings.request_keys <= keys.len();
+        let is_page_full = keys.len() >= self.settings.request_keys;
         let is_deletable =
             |key: &String| parse_pack(key).is_some_and(|pack| pack.written_at < self.copied_floor);
         (self.to_delete, self.listed) = keys.into_iter().partition(is_deletable);

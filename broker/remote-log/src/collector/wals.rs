@@ -66,7 +66,7 @@ impl WalSweep {
         self.listed_to = objects.last().map(|(key, _)| key.clone());
         let with_records = objects
             .into_iter()
-            .filter(|(_, size)| 0 < *size || mutants::is_selected(Mutant::SealsDeleted));
+            .filter(|(_, size)| *size > 0 || mutants::is_selected(Mutant::SealsDeleted));
         self.to_delete = with_records
             .map(|(key, _)| key)
             .filter(|key| self.is_flushed(key))

@@ -40,8 +40,8 @@ impl FoundSegment {
                 break;
             }
             let epoch = LeaderEpoch(header.partition_leader_epoch);
-            require(0 <= header.base_offset)?;
-            if 0 <= epoch.0 && epochs.latest() < Some(epoch) {
+            require(header.base_offset >= 0)?;
+            if epoch.0 >= 0 && epochs.latest() < Some(epoch) {
                 let _ = epochs.assign(epoch, Offset(header.base_offset));
             }
             start = start.or(Some(Offset(header.base_offset)));
@@ -79,7 +79,7 @@ impl FoundSegment {
     }
 
     pub(crate) fn has_snapshot(&self) -> bool {
-        0 < self.snapshot_bytes
+        self.snapshot_bytes > 0
     }
 
     /// Returns the parts of a copy of `object` that ends with a snapshot without producers, and changes this description
@@ -125,7 +125,7 @@ impl FoundSegment {
             size_bytes: self.size_bytes,
             segments: 1,
             max_timestamp: self.max_timestamp,
-            largest_timestamp: if 0 <= self.max_timestamp {
+            largest_timestamp: if self.max_timestamp >= 0 {
                 self.max_timestamp
             } else {
                 wall_ms

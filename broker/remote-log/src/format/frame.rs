@@ -136,12 +136,12 @@ pub(super) fn get_list<T>(body: &mut &[u8], get: impl Fn(&mut &[u8]) -> Decoded<
 
 pub(super) fn get_offset(body: &mut &[u8]) -> Decoded<Offset> {
     let offset = body.try_get_i64()?;
-    require(0 <= offset).map(|()| Offset(offset))
+    require(offset >= 0).map(|()| Offset(offset))
 }
 
 /// Reads a number for which −1 means none.
 pub(super) fn get_optional(body: &mut &[u8]) -> Decoded<Option<i64>> {
-    Ok(Some(body.try_get_i64()?).filter(|value| 0 <= *value))
+    Ok(Some(body.try_get_i64()?).filter(|value| *value >= 0))
 }
 
 pub(super) fn put_id(id: ObjectId, out: &mut Vec<u8>) {

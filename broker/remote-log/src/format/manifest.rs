@@ -295,7 +295,7 @@ impl SegmentEntry {
 
     /// Returns true if a replica can restart at the end of this segment.
     pub fn has_snapshot(&self) -> bool {
-        0 < self.snapshot_bytes
+        self.snapshot_bytes > 0
     }
 
     fn put(&self, out: &mut Vec<u8>) {

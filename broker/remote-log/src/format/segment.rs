@@ -59,7 +59,7 @@ impl Chunk {
             max_timestamp: body.try_get_i64()?,
             crc: body.try_get_u32()?,
         };
-        require(0 < chunk.size_bytes()).map(|()| chunk)
+        require(chunk.size_bytes() > 0).map(|()| chunk)
     }
 }
 

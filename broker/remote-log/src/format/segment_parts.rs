@@ -36,7 +36,7 @@ impl SegmentParts {
                 size_bytes: excerpt.batches.len() as u64,
                 segments: 1,
                 max_timestamp,
-                largest_timestamp: if 0 <= max_timestamp {
+                largest_timestamp: if max_timestamp >= 0 {
                     max_timestamp
                 } else {
                     excerpt.largest_timestamp

@@ -100,6 +100,6 @@ impl WalSlice {
             size_bytes: body.try_get_u32()?,
             crc: body.try_get_u32()?,
         };
-        require(!slice.offsets.is_empty() && 0 < slice.size_bytes).map(|()| slice)
+        require(!slice.offsets.is_empty() && slice.size_bytes > 0).map(|()| slice)
     }
 }

@@ -193,7 +193,7 @@ impl Cleanup {
             self.sweep = Some(Sweep::start(ctx, staged)?);
             self.sweep_at = ctx.now.after(self.settings.sweep_interval);
         }
-        let has_room = self.settings.request_keys <= self.free_places();
+        let has_room = self.free_places() >= self.settings.request_keys;
         let Some(sweep) = &mut self.sweep else {
             return Ok(None);
         };
@@ -207,7 +207,9 @@ impl Cleanup {
 
     pub(super) fn complete(&mut self, outcome: Outcome, now: Moment) {
         match outcome {
-            Outcome::Done => drop(self.queue.drain(..self.deleting)),
+            Outcome::Done => {
+                self.queue.drain(..self.deleting);
+            }
             Outcome::Listed(keys) => self.on_listed(keys, now),
             _ => self.paused_until = now.after(self.settings.failure_pause()),
         }
@@ -235,7 +237,7 @@ impl Cleanup {
                 self.request_sweep(now);
             }
         }
-        if self.settings.request_keys <= keys.len() {
+        if keys.len() >= self.settings.request_keys {
             sweep.listed_to = keys.pop();
             self.sweep = Some(sweep);
         } else {

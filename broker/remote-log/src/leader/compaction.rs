@@ -53,7 +53,7 @@ fn due_end(ctx: &LeaderContext<'_>, policy: CompactionPolicy, manifest: &Manifes
     };
     let is_dirty = |summary: &Summary| manifest.cleaned.end < summary.end;
     let cleanable = manifest.summaries().take_while(|summary| {
-        !is_dirty(summary) || (summary.end <= ctx.local.last_stable && policy.lag_min <= age(summary))
+        !is_dirty(summary) || (summary.end <= ctx.local.last_stable && age(summary) >= policy.lag_min)
     });
     let all = cleanable.clone().reduce(Summary::followed_by)?;
     if manifest
@@ -66,7 +66,7 @@ fn due_end(ctx: &LeaderContext<'_>, policy: CompactionPolicy, manifest: &Manifes
     let oldest = age(&cleanable.clone().find(is_dirty)?);
     let dirty = cleanable.filter(is_dirty).reduce(Summary::followed_by)?;
     // A classic log would have rolled a segment by then.
-    let is_substantial = DIRTY_SEGMENTS <= dirty.segments
+    let is_substantial = dirty.segments >= DIRTY_SEGMENTS
         || u64::from(policy.segment_bytes) <= dirty.size_bytes
         || policy.segment_age <= oldest;
     let exceeds_ratio = u128::from(all.size_bytes) * u128::from(policy.dirty_ppm_min)

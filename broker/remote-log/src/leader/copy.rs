@@ -59,8 +59,8 @@ impl Copier {
             segment.newer_bytes,
         );
         let must_commit = !self.staged.is_empty()
-            && (settings.page_segments <= self.staged.len()
-                || COMMIT_AFTER <= ctx.now.since(self.first_staged_at));
+            && (self.staged.len() >= settings.page_segments
+                || ctx.now.since(self.first_staged_at) >= COMMIT_AFTER);
         (self.is_within_segment() || (is_due && !must_commit)).then(|| ctx.copy_job(self.position(ctx)))
     }
 

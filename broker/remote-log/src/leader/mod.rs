@@ -248,7 +248,9 @@ impl LeaderTask {
                 self.producers = Some((offset, snapshot));
             }
             (InFlight::Copy, Outcome::Copied(segment), _) => self.copier.on_copied(segment, now),
-            (InFlight::Upload, Outcome::Done, Some(update)) => drop(update.uploads.pop()),
+            (InFlight::Upload, Outcome::Done, Some(update)) => {
+                update.uploads.pop();
+            }
             (InFlight::Upload, Outcome::Packed(position), Some(update)) => {
                 update.on_manifest_packed(position)
             }

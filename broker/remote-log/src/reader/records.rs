@@ -148,7 +148,7 @@ impl RemoteReader<'_> {
                     && summary.start < offsets.end
                     && timestamp <= summary.max_timestamp
             },
-            |segment| 0 < segment.summary.size_bytes,
+            |segment| segment.summary.size_bytes > 0,
         )? {
             let index = self.index(&segment)?;
             let is_wanted = |chunk: &Chunk| offsets.start < chunk.end && timestamp <= chunk.max_timestamp;
@@ -210,7 +210,7 @@ impl RemoteReader<'_> {
     fn affordable(&self, window_bytes: u32) -> Option<u32> {
         let share = self.cache.spare_record_bytes(self.now) / SPARE_MEMORY_DIVISOR;
         Some(share.min(window_bytes.into()) as u32)
-            .filter(|bytes| self.cache.settings.download_bytes_min <= *bytes)
+            .filter(|bytes| *bytes >= self.cache.settings.download_bytes_min)
     }
 
     fn chunk_key(&self, location: &Location) -> PartKey {

@@ -22,7 +22,7 @@ pub struct Expiry {
 
 impl Expiry {
     fn expire(&mut self, segments: Summary) -> bool {
-        let is_excess = 0 < self.excess_bytes && segments.size_bytes <= self.excess_bytes;
+        let is_excess = self.excess_bytes > 0 && segments.size_bytes <= self.excess_bytes;
         let expires =
             segments.end <= self.start || is_excess || segments.largest_timestamp < self.oldest_timestamp;
         if expires {

@@ -81,7 +81,7 @@ impl RebuildPlan {
             links,
         };
         // Compaction leaves offsets without a batch too. The pointer's size proves that no batch is missing.
-        if end == replaced.end && plan.size_bytes() == replaced.size_bytes && 0 < plan.size_bytes() {
+        if end == replaced.end && plan.size_bytes() == replaced.size_bytes && plan.size_bytes() > 0 {
             plan.gaps.clear();
         }
         Ok(plan)

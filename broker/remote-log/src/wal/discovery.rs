@@ -128,7 +128,7 @@ impl Discovery {
         let limit = self.settings.request_keys;
         let mut requests = Vec::new();
         match &self.phase {
-            Phase::FindLost(_) if 0 < self.in_flight => {}
+            Phase::FindLost(_) if self.in_flight > 0 => {}
             Phase::FindLost(after) => {
                 requests.push((
                     TakeoverPurpose::FindLost,
@@ -222,7 +222,7 @@ impl Discovery {
 
     fn on_listed(&mut self, objects: &[(String, u64)]) {
         for (key, size) in objects {
-            if 0 < *size
+            if *size > 0
                 && let Some((wal, _)) = parse_wal_object(key)
                 && wal.opened_at < self.lost_below
             {

@@ -32,7 +32,7 @@ impl EncodeJob {
         let mut unreadable = Vec::new();
         let mut free_bytes = self.max_bytes;
         for mut source in self.sources {
-            while 0 < free_bytes && !source.offsets.is_empty() {
+            while free_bytes > 0 && !source.offsets.is_empty() {
                 match source.read(free_bytes) {
                     Ok((slice, batches)) => {
                         free_bytes = free_bytes.saturating_sub(slice.size_bytes);

@@ -122,7 +122,7 @@ impl Flusher {
             .iter()
             .map(|((id, _), log)| log.closed_segments_from(poll.flushed_end(*id)).1)
             .sum();
-        if wal_bytes / 2 <= local_only_bytes {
+        if local_only_bytes >= wal_bytes / 2 {
             return Vec::new();
         }
         oldest.ends.iter().map(|(leadership, _)| *leadership).collect()
@@ -225,7 +225,7 @@ fn evict(poll: &mut Poll<'_>, serving: &[(Leadership, ReadView)]) {
     let mut flushed: Vec<_> = flushed.collect();
     flushed.sort_unstable();
     for (Reverse(bytes), leadership) in flushed {
-        if 0 < excess.min(bytes) {
+        if excess.min(bytes) > 0 {
             poll.command(leadership, LogCommand::Evict);
             excess = excess.saturating_sub(bytes);
         }

@@ -76,7 +76,7 @@ impl Handovers {
         if prepared.is_empty() {
             self.prepared_since = None;
         } else if !is_preparing
-            || poll.settings.failing_after / 5 <= now.since(*self.prepared_since.get_or_insert(now))
+            || now.since(*self.prepared_since.get_or_insert(now)) >= poll.settings.failing_after / 5
         {
             for leadership in prepared {
                 writer.stop_writing(leadership, now);
@@ -93,7 +93,7 @@ impl Handovers {
         for (&(id, epoch), flushing) in &mut self.flushing {
             let is_flushed =
                 flusher.has_trimmed(flushing.confirmed_bytes) && !poll.ctx.image.has_pending_wals(id);
-            if is_flushed || poll.settings.failing_after * 2 / 5 <= poll.ctx.now.since(flushing.started_at) {
+            if is_flushed || poll.ctx.now.since(flushing.started_at) >= poll.settings.failing_after * 2 / 5 {
                 let request = WalRequest::Leader(id, epoch, LeaderRequest::Flushed(position));
                 poll.commit(&mut flushing.report, Purpose::Flushed((id, epoch)), request);
             }

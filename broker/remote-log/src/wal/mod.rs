@@ -192,8 +192,8 @@ impl WalManager {
         WalStatus {
             unconfirmed_bytes,
             unflushed_bytes,
-            is_backlogged: self.settings.unconfirmed_bytes_max < unconfirmed_bytes
-                || self.settings.unflushed_bytes_max < unflushed_bytes,
+            is_backlogged: unconfirmed_bytes > self.settings.unconfirmed_bytes_max
+                || unflushed_bytes > self.settings.unflushed_bytes_max,
             ignores_conditions: self.is_needed && self.prober.ignores_conditions,
             is_handing_over: self.handovers.is_flushing(),
             problems: self.takeovers.problems(),
@@ -276,7 +276,7 @@ impl WalManager {
             .as_ref()
             .and_then(|uploads| uploads.waiting_since());
         if let Some(since) =
-            waiting_since.filter(|at| self.settings.failing_after / 4 <= poll.ctx.now.since(*at))
+            waiting_since.filter(|at| poll.ctx.now.since(*at) >= self.settings.failing_after / 4)
         {
             self.prober.suspect(since, poll.ctx.now);
         }
@@ -345,7 +345,7 @@ impl WalManager {
                 None => {
                     let since = was_offline.get(&leadership).copied().unwrap_or(now);
                     self.offline.insert(leadership, since);
-                    if self.settings.failing_after / 2 <= now.since(since) {
+                    if now.since(since) >= self.settings.failing_after / 2 {
                         self.resign(leadership, now);
                     }
                 }

@@ -143,7 +143,7 @@ impl Scan {
             self.unsent
                 .push(PackRequest::Directory(pack, settings.directory_bytes));
         }
-        if settings.request_keys <= listed.len() {
+        if listed.len() >= settings.request_keys {
             self.listed_to = listed.pop();
             self.unsent.push(PackRequest::List);
         }

@@ -97,7 +97,7 @@ impl Preparations {
                 preparation.in_flight += 1;
                 poll.push(Purpose::Preparation(*number, purpose), WalStep::Store(request));
             }
-            if 0 < preparation.in_flight {
+            if preparation.in_flight > 0 {
                 return true;
             }
             for (id, pieces) in std::mem::take(&mut preparation.discovery.found) {

@@ -73,7 +73,7 @@ impl Prober {
         let is_failing = self.ignores_conditions
             || self
                 .started_at
-                .is_some_and(|at| poll.settings.failing_after <= now.since(at));
+                .is_some_and(|at| now.since(at) >= poll.settings.failing_after);
         if is_failing && self.result.is_none_or(|report| report.is_working) {
             self.result = Some(StoreReport {
                 is_working: false,

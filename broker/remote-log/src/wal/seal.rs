@@ -47,7 +47,7 @@ impl Sealer {
             .sizes
             .iter()
             .zip(self.first_live..)
-            .take_while(|((number, size), expected)| *number == expected && 0 < **size);
+            .take_while(|((number, size), expected)| *number == expected && **size > 0);
         self.first_live + run.count() as u64
     }
 
@@ -59,7 +59,7 @@ impl Sealer {
             let after_last = self
                 .sizes
                 .iter()
-                .rfind(|(_, size)| 0 < **size)
+                .rfind(|(_, size)| **size > 0)
                 .map_or(self.first_live, |(last, _)| last + 1);
             after_last
                 .saturating_sub(UNCONFIRMED_OBJECTS_MAX)
@@ -82,7 +82,7 @@ impl Sealer {
 
     /// Returns nothing while requests are in flight, and once the WAL is sealed.
     pub(super) fn next_requests(&mut self, limit: usize) -> Vec<(TakeoverPurpose, StoreRequest)> {
-        if 0 < self.in_flight {
+        if self.in_flight > 0 {
             return Vec::new();
         }
         let wal = self.wal;
@@ -122,7 +122,7 @@ impl Sealer {
         for (key, size) in objects {
             if let Some((_, number)) = parse_wal_object(key) {
                 self.sizes.insert(number, *size);
-                self.list_from = (limit <= objects.len()).then_some(number + 1);
+                self.list_from = (objects.len() >= limit).then_some(number + 1);
             }
         }
     }
@@ -134,7 +134,9 @@ impl Sealer {
                 self.has_lost_race = true;
                 self.list_from = Some(self.list_from.map_or(number, |from| from.min(number)));
             }
-            Outcome::Done | Outcome::Exists => drop(self.sizes.insert(number, 0)),
+            Outcome::Done | Outcome::Exists => {
+                self.sizes.insert(number, 0);
+            }
             _ => {}
         }
     }
@@ -152,7 +154,7 @@ impl Sealer {
         let written = self
             .sizes
             .iter()
-            .filter(|(_, size)| 0 < **size)
+            .filter(|(_, size)| **size > 0)
             .map(|(number, _)| *number);
         let was_confirmed = written
             .clone()

@@ -37,7 +37,7 @@ impl StallDetector {
     }
 
     pub(super) fn on_appended(&mut self, size_bytes: u32) {
-        if FULL_BATCH_BYTES_MIN <= size_bytes {
+        if size_bytes >= FULL_BATCH_BYTES_MIN {
             self.recent.full_batches += 1;
             self.recent.bytes += u64::from(size_bytes);
         }
@@ -67,6 +67,6 @@ impl StallDetector {
 
     /// Returns true if the refill has used up a producer's window.
     pub(super) fn is_window_full(&self) -> bool {
-        REQUESTS_IN_FLIGHT <= self.refill.full_batches
+        self.refill.full_batches >= REQUESTS_IN_FLIGHT
     }
 }

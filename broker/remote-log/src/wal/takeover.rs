@@ -191,7 +191,7 @@ impl Takeover {
             let range = &self.reads[index].range;
             bytes += range.end - range.start;
             let is_next = index == self.appended + self.downloads.len();
-            if !is_next || (bytes_max < bytes && !self.downloads.is_empty()) {
+            if !is_next || (bytes > bytes_max && !self.downloads.is_empty()) {
                 continue;
             }
             if range.is_empty() {

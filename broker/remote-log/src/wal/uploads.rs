@@ -121,7 +121,7 @@ impl Uploads {
     pub(super) fn poll(&mut self, poll: &mut Poll<'_>) -> Vec<WalSlice> {
         for (number, upload) in &mut self.unconfirmed {
             let is_slow = upload.hedge_at.take_if(|at| *at <= poll.ctx.now).is_some();
-            if self.is_sealed || upload.state == State::Stored || (0 < upload.requests_in_flight && !is_slow)
+            if self.is_sealed || upload.state == State::Stored || (upload.requests_in_flight > 0 && !is_slow)
             {
                 continue;
             }

@@ -262,7 +262,7 @@ impl Writer {
             .any(|(_, cursor)| cursor.written.offset < cursor.urgent_end);
         let due_at = self.next_object_at(is_urgent, bytes, poll);
         if now < due_at && bytes < settings.object_bytes.into() {
-            self.due_at = (0 < bytes || self.has_unwritten_check()).then_some(due_at);
+            self.due_at = (bytes > 0 || self.has_unwritten_check()).then_some(due_at);
             return;
         }
         waiting.sort_by_key(|(_, cursor)| cursor.written_at);

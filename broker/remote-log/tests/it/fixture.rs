@@ -384,7 +384,9 @@ impl Fixture {
                 self.objects.insert(key, parts.concat().into()).is_none(),
                 "a key is used once"
             ),
-            StoreRequest::Create { key, bytes } => drop(self.objects.entry(key).or_insert(bytes)),
+            StoreRequest::Create { key, bytes } => {
+                self.objects.entry(key).or_insert(bytes);
+            }
             StoreRequest::Get { key, range } => {
                 self.gets += 1;
                 return Outcome::Read(

@@ -44,7 +44,7 @@ fn a_hundred_failed_copies_move_no_log_start_and_leave_no_orphan() {
     fixture.append(8);
     (fixture.loses_copy_responses, fixture.copies) = (true, 0);
     fixture.run(100);
-    assert!(100 <= fixture.copies);
+    assert!(fixture.copies >= 100);
 
     fixture.loses_copy_responses = false;
     fixture.run(30);
@@ -68,7 +68,7 @@ fn a_commit_in_doubt_is_repeated_and_its_objects_stay() {
     fixture.commit_outcome = Some(Outcome::Failed);
     fixture.run(60);
     let first = fixture.commits[0];
-    assert!(50 < fixture.commits.len() && fixture.commits.iter().all(|change| *change == first));
+    assert!(fixture.commits.len() > 50 && fixture.commits.iter().all(|change| *change == first));
 
     fixture.commit(first);
     fixture.commit_outcome = None;

@@ -411,7 +411,7 @@ fn a_broker_reports_a_failing_store_if_it_cannot_list_or_its_uploads_are_rejecte
         last_report(|request| matches!(request, StoreRequest::ListSizes { .. })),
         Some(false)
     );
-    assert_eq!(last_report(|request| 100 < request.size_bytes()), Some(false));
+    assert_eq!(last_report(|request| request.size_bytes() > 100), Some(false));
 }
 
 #[test]

@@ -264,7 +264,7 @@ fn describe(value: &Json) -> String {
     match value {
         Json::Array(_) => "an array".to_owned(),
         Json::Object(_) => "an object".to_owned(),
-        Json::String(text) if 60 < text.len() => "a string".to_owned(),
+        Json::String(text) if text.len() > 60 => "a string".to_owned(),
         scalar => scalar.to_string(),
     }
 }

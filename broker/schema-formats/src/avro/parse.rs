@@ -96,7 +96,7 @@ impl<'a> Parser<'a> {
         if let Some(id) = self.parsed_at_earlier_use(json, namespace) {
             return Ok(id);
         }
-        if DEPTH_MAX <= self.depth {
+        if self.depth >= DEPTH_MAX {
             return invalid(format!("more than {DEPTH_MAX} levels are nested"));
         }
         self.depth += 1;
@@ -352,7 +352,7 @@ fn name_of(json: &Json, outer_namespace: &str) -> Result<Name, SchemaError> {
 
 fn full_name(name: &str, namespace: &str) -> Result<String, SchemaError> {
     let (namespace, name) = name.rsplit_once('.').unwrap_or((namespace, name));
-    if NAME_BYTES_MAX < namespace.len() + name.len() {
+    if namespace.len() + name.len() > NAME_BYTES_MAX {
         return invalid(format!("a full name has more than {NAME_BYTES_MAX} bytes"));
     }
     Ok(if namespace.is_empty() {

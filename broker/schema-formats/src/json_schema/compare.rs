@@ -222,7 +222,7 @@ impl Prover<'_> {
                     !branches.is_empty() && branches.iter().all(|branch| self.rejects(*branch, case, levels))
                 })
             || (case.kind == ValueKind::Object
-                && 0 < levels
+                && levels > 0
                 && self.rejects_a_property(reader, case, levels - 1))
             || self.equals_any(id, &case.excluded);
         self.depth -= 1;

@@ -77,7 +77,9 @@ impl<'a> Parser<'a, '_> {
         let mut keywords = BTreeMap::new();
         match at.json {
             Json::Bool(true) | Json::Object(_) => {}
-            Json::Bool(false) => drop(keywords.insert("type", Keyword::Names(BTreeSet::new()))),
+            Json::Bool(false) => {
+                keywords.insert("type", Keyword::Names(BTreeSet::new()));
+            }
             other => {
                 return invalid(format!(
                     "a schema must be an object or a boolean, not {}",

@@ -47,7 +47,7 @@ impl<'a> Resources<'a> {
     }
 
     fn add_resource(&mut self, json: &'a Json, uri: String, draft: Draft) -> Result<usize, SchemaError> {
-        if URI_BYTES_MAX < uri.len() {
+        if uri.len() > URI_BYTES_MAX {
             return invalid(format!("an $id has more than {URI_BYTES_MAX} bytes"));
         }
         let resource = self.all.len();
@@ -174,7 +174,9 @@ fn join(base: &str, relative: &str) -> String {
     for segment in relative.split('/') {
         match segment {
             "" | "." => {}
-            ".." if origin_segments < segments.len() => drop(segments.pop()),
+            ".." if origin_segments < segments.len() => {
+                segments.pop();
+            }
             _ => segments.push(segment),
         }
     }

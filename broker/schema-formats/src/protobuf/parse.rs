@@ -145,7 +145,7 @@ fn check_depth(text: &str) -> Result<(), String> {
             b';' | b'=' | b',' | b':' => dots = 0,
             _ => {}
         }
-        if DEPTH_MAX < brackets.max(dots) {
+        if brackets.max(dots) > DEPTH_MAX {
             return Err(format!("more than {DEPTH_MAX} levels are nested"));
         }
     }

@@ -228,7 +228,7 @@ impl Printer {
                 .filter_map(|value| values.get_value_by_name(value.name()));
             // The first value is the default, so it stays first.
             for (_, value) in printer.ordered(declared.enumerate(), |(index, value)| {
-                (0 < *index, value.number())
+                (*index > 0, value.number())
             }) {
                 printer.line(&format!(
                     "{} = {}{};",
@@ -279,7 +279,7 @@ impl Printer {
         for (first, last) in self.ordered(ranges, |range| *range) {
             self.line(&match last {
                 _ if last == first => format!("{keyword} {first};"),
-                _ if max <= last => format!("{keyword} {first} to max;"),
+                _ if last >= max => format!("{keyword} {first} to max;"),
                 _ => format!("{keyword} {first} to {last};"),
             });
         }

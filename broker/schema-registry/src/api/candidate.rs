@@ -71,7 +71,7 @@ impl Candidate {
         }
         let submitted_text = std::mem::replace(&mut content.text, parsed.print(normalization));
         // Clients send 0 or -1 for none.
-        let [id, version] = [id, version].map(|number| number.filter(|number| 0 < *number));
+        let [id, version] = [id, version].map(|number| number.filter(|number| *number > 0));
         Ok(Candidate {
             text_digest: text_digest(&content.text),
             content,

@@ -69,7 +69,7 @@ impl<'a> Call<'a> {
             .collect::<Result<_, _>>()
             .map_err(|_| ErrorKind::BadRequest.because("the path is not UTF-8"))?;
         let mut context = Arc::default();
-        if 2 < path.len() && path[0] == "contexts" {
+        if path.len() > 2 && path[0] == "contexts" {
             let name = path[1].trim_matches(':').trim_start_matches('.');
             context = Subject::parse(&format!(":.{name}:"), &context).context;
             path.drain(..2);
@@ -235,7 +235,7 @@ impl<'a> Call<'a> {
             if !visited.insert(&reference.name) {
                 continue;
             }
-            if REFERENCES_MAX < visited.len() {
+            if visited.len() > REFERENCES_MAX {
                 return Err(ErrorKind::TooLarge
                     .because(format!("the schema references more than {REFERENCES_MAX} others")));
             }

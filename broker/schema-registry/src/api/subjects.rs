@@ -92,7 +92,7 @@ pub fn schemas(call: &mut Call<'_>) -> Result<Reply, ApiError> {
         .take(call.count("limit")?.unwrap_or(SCHEMAS_LISTED))
     {
         size += entry.1.schema.content.text.len();
-        if LIST_BYTES_MAX < size {
+        if size > LIST_BYTES_MAX {
             return Err(ErrorKind::TooLarge.because(format!(
                 "the list has more than {LIST_BYTES_MAX} bytes; set limit and offset"
             )));

@@ -61,7 +61,7 @@ pub fn export(call: &mut Call<'_>) -> Result<Reply, ApiError> {
             [&record.key[..], record.value.as_deref().unwrap_or_default()].map(String::from_utf8_lossy);
         lines.push(format!(r#"{{"key":{key},"value":{value}}}"#));
         size += key.len() + value.len();
-        if PAGE_BYTES <= size {
+        if size >= PAGE_BYTES {
             break;
         }
     }

@@ -149,7 +149,7 @@ fn the_longest_chain_of_references_is_accepted() {
         } else {
             format!("import public 'f{}';", index - 1)
         };
-        let references = (0 < index).then(|| json!([{ "name": format!("f{}", index - 1), "subject": format!("f{}", index - 1), "version": 1 }]));
+        let references = (index > 0).then(|| json!([{ "name": format!("f{}", index - 1), "subject": format!("f{}", index - 1), "version": 1 }]));
         json!({ "id": index + 1, "schemaType": "PROTOBUF", "schema": format!("{import} message M{index} {{}}"), "references": references })
     };
     for index in 0..502 {

@@ -51,7 +51,7 @@ impl Drop for StopOnDrop {
 pub async fn run(node: Arc<Node>, lanes: Vec<LaneHandle>) {
     let mut visible = node.applied_offset();
     // Cluster-wide defaults and the logs both arrive with the first metadata.
-    let _ = visible.wait_for(|offset| 0 < offset.0).await;
+    let _ = visible.wait_for(|offset| offset.0 > 0).await;
     let mut settings = effective_settings(&node, &node.published.load().image);
     let cleaner = StopOnDrop(Arc::new(LogCleaner {
         throttler: Throttler::new(settings, Arc::clone(&node.clock)),

@@ -66,7 +66,7 @@ pub(super) fn clean(
         node.metrics.cleaner.io.inc_by(size_bytes);
         moved_bytes += size_bytes;
         let now = node.clock.now();
-        if PROGRESS_LOG_INTERVAL <= now.since(last_logged) {
+        if now.since(last_logged) >= PROGRESS_LOG_INTERVAL {
             last_logged = now;
             info!(partition = %handle.name, moved_bytes, dirty_bytes = due.cleanable.dirty_bytes,
                 clean_bytes = due.cleanable.clean_bytes, "log cleaning in progress");

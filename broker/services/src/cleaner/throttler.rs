@@ -55,7 +55,7 @@ impl Throttler {
     /// Waits until more than `index` threads are configured. Returns `None` if the broker stops.
     pub(super) fn wait_until_enabled(&self, index: usize) -> Option<CleanerSettings> {
         let mut state = self.state.lock();
-        while state.settings?.threads <= index {
+        while index >= state.settings?.threads {
             self.changed.wait(&mut state);
         }
         state.settings

@@ -66,12 +66,12 @@ pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
         let Some(node) = node.upgrade() else { return };
         let mut cache = shared.lock();
         let age = cache.measured_at.map_or(Duration::MAX, |at| node.now().since(at));
-        if AGE_MAX < age {
+        if age > AGE_MAX {
             cache.latest = Measurement::default();
         }
         cache.latest.collect(&node, collected);
         cache.groups.collect(collected);
-        if INTERVAL_MIN <= age && !cache.is_measuring {
+        if age >= INTERVAL_MIN && !cache.is_measuring {
             cache.is_measuring = true;
             task::spawn_on(&runtime, measure(node, Arc::clone(&shared)));
         }
@@ -125,7 +125,7 @@ impl TopicOffsets {
         let topic = image.topic_by_name(fetched.name.as_str())?.id;
         let committed = fetched.partitions.into_iter().filter_map(|(index, value)| {
             let value =
-                value.filter(|value| 0 <= value.offset && value.topic.is_none_or(|id| id == topic))?;
+                value.filter(|value| value.offset >= 0 && value.topic.is_none_or(|id| id == topic))?;
             Some((
                 PartitionId {
                     topic,

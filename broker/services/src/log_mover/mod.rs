@@ -56,7 +56,7 @@ pub fn start_move(node: &Node, handle: &PartitionHandle, to: DirIndex) -> Result
 pub async fn run(node: Arc<Node>) {
     let mut visible = node.applied_offset();
     // The logs are open once the first metadata is applied.
-    let _ = visible.wait_for(|offset| 0 < offset.0).await;
+    let _ = visible.wait_for(|offset| offset.0 > 0).await;
     run_blocking(&node, resume).await;
     loop {
         let deferred = node.moves.take_deferred(|id| {
@@ -157,7 +157,7 @@ async fn run_move(
         copy = returned;
         log_move.progress = progress?;
         throttle(node, handle, &log_move).await;
-        if PROGRESS_LOG_INTERVAL <= node.clock.now().since(last_logged) {
+        if node.clock.now().since(last_logged) >= PROGRESS_LOG_INTERVAL {
             last_logged = node.clock.now();
             info!(partition = %handle.name, copied_bytes = log_move.progress.size_bytes, of = handle.log.size_bytes(),
                 "log move in progress");
@@ -219,7 +219,7 @@ fn throttle_rate(node: &Node, id: PartitionId) -> u64 {
 /// Sleeps for the time that the last chunk takes at the allowed rate.
 async fn throttle(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove) {
     let mut debt_bytes = log_move.progress.step_bytes as f64;
-    while 0.0 < debt_bytes && is_still_requested(node, handle, log_move) {
+    while debt_bytes > 0.0 && is_still_requested(node, handle, log_move) {
         let rate = throttle_rate(node, handle.id) as f64;
         let wait = (debt_bytes / rate).min(THROTTLE_CHECK_INTERVAL.as_secs_f64());
         // Below the timer resolution.

@@ -61,7 +61,7 @@ impl FetchSession {
             self.by_source_id.insert(source_id, id.topic);
             (name.clone(), source_id)
         });
-        if led.state.progress().lag(fetch.offset).is_some_and(|lag| 0 < lag) {
+        if led.state.progress().lag(fetch.offset).is_some_and(|lag| lag > 0) {
             self.behind.insert(id);
         } else {
             self.behind.remove(&id);
@@ -192,7 +192,7 @@ fn parse_partition(data: &PartitionData) -> Result<Fetched, Problem> {
         }
         code => check(code).map_err(Problem::Source)?,
     }
-    if 0 <= data.diverging_epoch.end_offset {
+    if data.diverging_epoch.end_offset >= 0 {
         return Ok(Fetched::Diverging(Offset(data.diverging_epoch.end_offset)));
     }
     let offsets = SourceOffsets {

@@ -69,7 +69,7 @@ pub(super) async fn list_offsets(
     }
     let result =
         |((topic, index), _): &(NamedPartition, LeaderEpoch)| match found.get(&(topic.as_str(), *index)) {
-            Some(listed) if listed.error_code.is_error() || 0 <= listed.offset => {
+            Some(listed) if listed.error_code.is_error() || listed.offset >= 0 => {
                 check(listed.error_code).map(|()| Offset(listed.offset))
             }
             _ => Err("the response has no offset".to_owned()),
@@ -188,7 +188,7 @@ pub(super) async fn committed_offsets(
     while let Some(first) = groups.first() {
         let mut count = 1;
         let request = |version| {
-            if MANY_GROUPS_VERSION <= version {
+            if version >= MANY_GROUPS_VERSION {
                 count = groups.len().min(REQUEST_ITEMS_MAX);
             }
             let all_topics = |id: &String| OffsetFetchRequestGroup {

@@ -137,7 +137,7 @@ fn describe_partition(
         report.is_verified = led.state.is_verified();
         if let Some((problem, since)) = &progress.problem {
             report.problem = Some(problem.to_string());
-            report.needs_operator = PROBLEM_AGE_MIN <= node.now().since(*since);
+            report.needs_operator = node.now().since(*since) >= PROBLEM_AGE_MIN;
         }
         stop = stop.or(led.state.stop_cause());
         stale_from = stale_from.or(led.state.stale_from());

@@ -104,7 +104,7 @@ async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
     let mut refreshed_at = node.now();
     loop {
         task::sleep(TICK).await;
-        let is_old = METADATA_MAX_AGE <= node.now().since(refreshed_at);
+        let is_old = node.now().since(refreshed_at) >= METADATA_MAX_AGE;
         let topics: BTreeSet<String> = {
             let partitions = mirror.partitions.lock();
             let now = node.now();
@@ -147,7 +147,7 @@ async fn commit_stops(node: &Node, mirror: &RunningMirror) {
         task::sleep(5 * TICK).await;
         let mut stops = Vec::new();
         for (id, led) in mirror.partitions.lock().iter() {
-            if STOPS_MAX <= stops.len() {
+            if stops.len() >= STOPS_MAX {
                 break;
             }
             let Some(cause) = led.state.stop_cause() else {

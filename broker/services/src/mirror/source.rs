@@ -76,7 +76,7 @@ impl SourceMetadata {
         let found = &topic.partitions[position];
         Some(SourcePartition {
             topic_id: topic_id(topic),
-            leader: (0 <= found.leader_id).then_some(SourceLeader {
+            leader: (found.leader_id >= 0).then_some(SourceLeader {
                 broker: BrokerId(found.leader_id),
                 epoch: LeaderEpoch(found.leader_epoch),
             }),

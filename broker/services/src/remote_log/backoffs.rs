@@ -24,7 +24,7 @@ impl BackoffQueue {
         if let Some(free_at) = self.next_free_place(places, clock.now()) {
             task::sleep(free_at.since(clock.now())).await;
         }
-        let duration = duration(Duration::from_millis(1) <= clock.now().since(arrived_at));
+        let duration = duration(clock.now().since(arrived_at) >= Duration::from_millis(1));
         self.ends.lock().push(clock.now().after(duration));
         drop(first_in_line);
         task::sleep(duration).await;

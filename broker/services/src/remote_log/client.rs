@@ -222,7 +222,7 @@ impl StoreClient {
     fn reduce_concurrency(&self, request: &StoreRequest, error: &StoreError) {
         let is_overloaded = match error.kind {
             StoreErrorKind::Throttled => true,
-            StoreErrorKind::TimedOut => LARGE_BYTES_MIN <= request.size_bytes(),
+            StoreErrorKind::TimedOut => request.size_bytes() >= LARGE_BYTES_MIN,
             _ => false,
         };
         if is_overloaded && request.kind() != RequestKind::Wal {

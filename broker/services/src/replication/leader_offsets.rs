@@ -205,5 +205,5 @@ fn entry(image: &Image, topic: &str, index: i32, offset: i64) -> Option<(Partiti
         topic: image.topic_by_name(topic)?.id,
         index: PartitionIndex(index),
     };
-    (0 <= offset).then_some((id, Offset(offset)))
+    (offset >= 0).then_some((id, Offset(offset)))
 }

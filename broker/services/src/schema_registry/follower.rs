@@ -79,7 +79,7 @@ impl Follower {
     /// Returns the reason why the topic has not been readable for some time.
     pub fn outage(&self) -> Option<ApiError> {
         let (error, since) = self.last_round.borrow().failure.clone()?;
-        (OUTAGE_AFTER <= self.node.now().since(since)).then_some(error)
+        (self.node.now().since(since) >= OUTAGE_AFTER).then_some(error)
     }
 
     /// Returns a copy with every write that was acknowledged before this call.

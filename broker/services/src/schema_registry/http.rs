@@ -190,7 +190,7 @@ impl HttpListener {
             ))
         };
         let size = body.size_hint().exact().unwrap_or(BODY_BYTES_MAX as u64);
-        if (BODY_BYTES_MAX as u64) < size {
+        if size > (BODY_BYTES_MAX as u64) {
             return Err(too_large());
         }
         let reading = async {

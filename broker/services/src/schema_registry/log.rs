@@ -51,7 +51,7 @@ async fn read_partition(
         let last = LeaderEpoch(fetch.batch_epoch);
         matches!(handle.log.end_offset_for_epoch(last), EpochEnd::At { epoch, end } if epoch == last && offset <= end)
     };
-    let is_new_leader = 0 < fetch.offset && fetch.leader_epoch != view.leader_epoch.0;
+    let is_new_leader = fetch.offset > 0 && fetch.leader_epoch != view.leader_epoch.0;
     let mut log = SchemaLog {
         is_served: true,
         has_diverged: bounds.log_end < offset || (is_new_leader && !has_last_batch()),

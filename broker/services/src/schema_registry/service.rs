@@ -131,7 +131,7 @@ impl SchemaRegistry {
                 .record_access(client.for_audit(), &request.method, PATH, path);
         }
         self.durations.record(self.node.now().since(began));
-        self.responses[usize::from(400 <= response.status) + usize::from(500 <= response.status)].inc();
+        self.responses[usize::from(response.status >= 400) + usize::from(response.status >= 500)].inc();
         response
     }
 
@@ -182,7 +182,7 @@ impl SchemaRegistry {
             if !is_retriable || deadline <= self.node.now() {
                 if !is_in_doubt {
                     audited.finish_with(
-                        (400 <= response.status).then(|| format!("error code {}", response.code)),
+                        (response.status >= 400).then(|| format!("error code {}", response.code)),
                     );
                 }
                 return Ok(response);

@@ -62,7 +62,7 @@ pub fn read_letters(
     let mut letters = split(due);
     let mut bytes_left = COPIED_BYTES_MAX;
     let mut done = 0;
-    while done < letters.len() && 0 < bytes_left {
+    while done < letters.len() && bytes_left > 0 {
         let rest = &mut letters[done..];
         let Some(list) = list_from(rest[0].offset(), ONE_BATCH)? else {
             done += 1;

@@ -76,7 +76,7 @@ pub async fn write(
                 return due;
             }
             Err(Failure::Retriable(why)) => {
-                if TIMEOUT < share.node.now().since(started_at)
+                if share.node.now().since(started_at) > TIMEOUT
                     && share.should_warn(&why, share.node.now()).is_some()
                 {
                     warn!(%group, %partition, "cannot write dead letters, and retrying: {why}");

@@ -100,7 +100,7 @@ impl ShareFetch<'_> {
         let mut gauge = None;
         loop {
             let waited = self.share.node.now().since(self.arrived_at);
-            if self.max_wait <= waited || !results.is_empty() {
+            if waited >= self.max_wait || !results.is_empty() {
                 self.bytes_min = 0;
             }
             let wait = self.attempt_all(&mut queued, &mut results).await;
@@ -178,7 +178,7 @@ impl ShareFetch<'_> {
                 _ => return true,
             }
         }
-        self.bytes_min as usize <= bytes || self.budget.records_left() <= records
+        bytes >= self.bytes_min as usize || self.budget.records_left() <= records
     }
 
     async fn attempt(

@@ -144,7 +144,7 @@ fn to_reply(code: ErrorCode, state: Option<StoredState>) -> Reply {
 }
 
 fn optional_offset(offset: i64) -> Option<Offset> {
-    (0 <= offset).then_some(Offset(offset))
+    (offset >= 0).then_some(Offset(offset))
 }
 
 impl PartitionRequest for initialize::PartitionData {

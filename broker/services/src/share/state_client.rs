@@ -52,7 +52,7 @@ pub async fn call_until_decided(
             Err(Refusal::WriteFailed(_) | Refusal::UnknownPartition) => {}
             reply => return reply,
         }
-        if share.state_timeout < share.node.now().since(started_at)
+        if share.node.now().since(started_at) > share.state_timeout
             && share.should_warn("share coordinator", share.node.now()).is_some()
         {
             warn!(

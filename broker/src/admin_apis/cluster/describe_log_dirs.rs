@@ -106,7 +106,7 @@ fn requested_partitions(request: &DescribeLogDirsRequest) -> RequestedPartitions
 }
 
 fn proposed_retention(request: &DescribeLogDirsRequest) -> Option<RetentionLimits> {
-    (-1 <= request.retention_ms.max(request.retention_bytes)).then(|| RetentionLimits {
+    (request.retention_ms.max(request.retention_bytes) >= -1).then(|| RetentionLimits {
         bytes: request.retention_bytes.try_into().ok(),
         ms: request.retention_ms.try_into().ok(),
     })

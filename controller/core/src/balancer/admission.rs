@@ -49,7 +49,7 @@ impl Admission {
         let fits = |others: Option<&u64>| {
             others.is_none_or(|others| *others == 0 || others + transfer.write_rate <= settings.throttle / 2)
         };
-        if settings.moves_max <= competing {
+        if competing >= settings.moves_max {
             self.waits
                 .insert("further moves wait for running ones, because of balancer.max.concurrent.moves");
             return false;

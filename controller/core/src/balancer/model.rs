@@ -156,7 +156,7 @@ fn describe_partition(
         leader: state.leader,
         size_bytes: size_bytes(logs.iter().flatten().copied()),
         traffic: rates.produced + rates.consumed,
-        outruns_throttle: input.settings.throttle <= rates.produced,
+        outruns_throttle: rates.produced >= input.settings.throttle,
         restriction: restriction(input, memory, id, state, logs),
         ..planner::Partition::default()
     };

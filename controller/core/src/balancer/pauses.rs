@@ -174,7 +174,7 @@ fn outage(input: &RoundInput, missing: &BTreeSet<BrokerId>) -> Option<String> {
         .collect();
     // The loss of a rack's only broker is the loss of one broker.
     let is_gone = |rack: &&String| {
-        1 < racks.iter().filter(|other| *other == rack).count()
+        racks.iter().filter(|other| *other == rack).count() > 1
             && serving().all(|broker| broker.rack.as_ref() != Some(*rack))
     };
     let rack = racks.iter().copied().find(is_gone)?;

@@ -150,7 +150,7 @@ impl<'a> RoundBuilder<'a> {
         self.admission.add(transfer);
         if state.leader.is_none() {
             self.obstacles.add(&input.image, goal, Cause::NoLeader, Some(id));
-        } else if input.settings.throttle <= transfer.write_rate {
+        } else if transfer.write_rate >= input.settings.throttle {
             self.obstacles
                 .add(&input.image, goal, Cause::OutrunsThrottle, Some(id));
         }

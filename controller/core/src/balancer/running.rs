@@ -24,7 +24,7 @@ pub(super) fn cancellation_reason(
     if input.is_down(to) {
         // A restart must not throw the copied bytes away.
         let timeout = input.settings.repair_delay.min(input.cooldown());
-        return (timeout <= input.down_for(to)).then(|| format!("broker {to} is down"));
+        return (input.down_for(to) >= timeout).then(|| format!("broker {to} is down"));
     }
     let target = input.image.brokers.get(&to)?;
     if input.image.is_cordoned(to) || target.cordoned.contains(&running.directory) {
@@ -37,7 +37,7 @@ pub(super) fn cancellation_reason(
         .flat_map(|received| &received.report.disks);
     let is_full = disks.any(|disk| {
         disk.directory == running.directory
-            && disk.capacity_bytes / 100 * REPAIR_FILL_PERCENT < disk.used_bytes
+            && disk.used_bytes > disk.capacity_bytes / 100 * REPAIR_FILL_PERCENT
     });
     if is_full || !target.is_directory_online(running.directory) || !input.image.is_replica_online(state, to)
     {

@@ -45,7 +45,7 @@ pub fn allocate(
 /// Returns the record that moves the allocation to IDs that no other cluster has, unless it is there already. The
 /// producers of a mirror's source may keep their IDs and write to this cluster.
 pub fn skip_to_unique_ids(context: &DecisionContext<'_>) -> Option<Record> {
-    if ProducerId::FIRST_UNIQUE <= context.image.next_producer_id {
+    if context.image.next_producer_id >= ProducerId::FIRST_UNIQUE {
         return None;
     }
     let by_clock = Counters::default().raised(context.wall_time_ms)?.next_producer_id;

@@ -106,7 +106,7 @@ impl Driver {
                 || last.image.balancer_moves.len() != self.decided.balancer_moves.len()
                 || !has_same_conditions(&last.image, &self.decided)
         };
-        last.interval <= elapsed || (ROUND_SPACING_MIN.max(10 * last.duration) <= elapsed && has_changed())
+        elapsed >= last.interval || (ROUND_SPACING_MIN.max(10 * last.duration) <= elapsed && has_changed())
     }
 }
 

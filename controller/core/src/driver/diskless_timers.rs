@@ -47,7 +47,7 @@ impl DisklessTimers {
     pub fn take_overdue(&mut self, now: Moment) -> Vec<PartitionId> {
         let overdue = self
             .handovers
-            .extract_if(.., |_, started_at| HANDOVER_TIMEOUT <= now.since(*started_at));
+            .extract_if(.., |_, started_at| now.since(*started_at) >= HANDOVER_TIMEOUT);
         overdue.map(|(id, _)| id).collect()
     }
 }

@@ -31,7 +31,7 @@ impl Driver {
     pub(super) fn release_heartbeat_replies(&mut self, now: Moment, effects: &mut Vec<Effect>) {
         let oldest = self.pending.front();
         let is_overdue =
-            oldest.is_some_and(|proposal| COMMIT_LATENCY_THRESHOLD < now.since(proposal.proposed_at));
+            oldest.is_some_and(|proposal| now.since(proposal.proposed_at) > COMMIT_LATENCY_THRESHOLD);
         if !is_overdue || mutants::is_selected(Mutant::IgnoresBusyController) {
             return;
         }

@@ -62,7 +62,7 @@ impl PendingElections {
                 *since = now;
                 return false;
             }
-            let has_waited = LOG_REPORT_TIMEOUT <= now.since(*since)
+            let has_waited = now.since(*since) >= LOG_REPORT_TIMEOUT
                 || !unclean_election::is_awaiting_reports(image, log_reports, *id);
             has_waited && unclean_election::can_elect(image, &mut config, log_reports, *id)
         };

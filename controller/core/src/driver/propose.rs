@@ -355,7 +355,7 @@ fn with_reasons(provenance: &Provenance, decision: &Decision, unclean: &[Unclean
             .map(ToString::to_string),
     );
     reasons.extend(
-        (REPORTED_ELECTIONS_MAX < unclean.len())
+        (unclean.len() > REPORTED_ELECTIONS_MAX)
             .then(|| format!("and {} more", unclean.len() - REPORTED_ELECTIONS_MAX)),
     );
     reasons.retain(|reason| !reason.is_empty());

@@ -69,7 +69,7 @@ impl RetryCache {
                 first_seen: None,
             });
         }
-        while ENTRIES_MAX < self.entries.len() || (CHANGES_MAX < self.changes && 1 < self.entries.len()) {
+        while self.entries.len() > ENTRIES_MAX || (self.changes > CHANGES_MAX && self.entries.len() > 1) {
             self.evict_oldest();
         }
     }
@@ -81,7 +81,7 @@ impl RetryCache {
             .take_while(|done| done.first_seen.is_none())
             .for_each(|done| done.first_seen = Some(now));
         let is_expired =
-            |done: &CachedRequest| done.first_seen.is_some_and(|since| RETENTION < now.since(since));
+            |done: &CachedRequest| done.first_seen.is_some_and(|since| now.since(since) > RETENTION);
         while self.entries.front().is_some_and(is_expired) {
             self.evict_oldest();
         }

@@ -52,7 +52,7 @@ impl Driver {
     /// broker can also complete one.
     pub(super) fn elect_deferred_leaders(&mut self, now: Now, effects: &mut Vec<Effect>) {
         if !self.decided.rollback.deferred.is_empty()
-            && RETRY_INTERVAL <= now.at.since(self.deferred_tried_at)
+            && now.at.since(self.deferred_tried_at) >= RETRY_INTERVAL
         {
             self.deferred_tried_at = now.at;
             self.run_internal_command(now, &Command::ElectDeferredLeaders, String::new(), effects);

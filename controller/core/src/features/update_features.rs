@@ -63,7 +63,7 @@ fn update_supported(
     let blockers = feature_update::blockers(image, &command.controllers, name, level);
     if !blockers.is_empty() && !mutants::is_selected(Mutant::FinalisedPastOldBroker) {
         let named = blockers.iter().take(LISTED_NODES_MAX).map(ToString::to_string);
-        let rest = (LISTED_NODES_MAX < blockers.len())
+        let rest = (blockers.len() > LISTED_NODES_MAX)
             .then(|| format!("and {} more", blockers.len() - LISTED_NODES_MAX));
         return Err(named.chain(rest).collect::<Vec<_>>().join("; "));
     }

@@ -91,8 +91,8 @@ impl<B: Clone> Feed<B> {
             size_bytes,
         });
         self.image = image;
-        while self.limits.tail_bytes_max < self.size_bytes
-            && 1 < self.retained.len()
+        while self.size_bytes > self.limits.tail_bytes_max
+            && self.retained.len() > 1
             && let Some(oldest) = self.retained.pop_front()
         {
             self.size_bytes -= oldest.size_bytes;
@@ -133,7 +133,7 @@ impl<B: Clone> Feed<B> {
         let mut size_bytes = 0;
         for retained in self.retained.iter().skip(from) {
             size_bytes += retained.size_bytes;
-            if self.limits.read_bytes_max < size_bytes && !batches.is_empty() {
+            if size_bytes > self.limits.read_bytes_max && !batches.is_empty() {
                 break;
             }
             batches.push(retained.batch.clone());

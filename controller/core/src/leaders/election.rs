@@ -377,12 +377,12 @@ impl<'a> PartitionChangeBuilder<'a> {
         };
         let has_committed_copies = || {
             let topic = &self.image.topics[&self.id.topic];
-            1 < min_isr::highest_in_force(self.image, topic, self.before)
+            min_isr::highest_in_force(self.image, topic, self.before) > 1
         };
         !self.elr_enabled
             && self.before.isr == [crashed]
             && self.isr.is_empty()
-            && 1 < self.replicas.len()
+            && self.replicas.len() > 1
             && RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(self.image)
             && (self.emptied.is_some() || has_committed_copies())
     }

@@ -26,7 +26,7 @@ pub(super) fn create(
     let mirrors = &context.image.mirrors.by_name;
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     if !name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        || NAME_BYTES_MAX < name.len()
+        || name.len() > NAME_BYTES_MAX
         || !name.bytes().all(is_allowed)
     {
         return Err(Refusal::InvalidRequest(format!(
@@ -44,7 +44,7 @@ pub(super) fn create(
         Some(_) => Err(Refusal::DuplicateResource(format!(
             "mirror {name} exists; change it with `millrace mirror update`, or choose another name"
         ))),
-        None if MIRRORS_MAX <= mirrors.len() => Err(Refusal::PolicyViolation(format!(
+        None if mirrors.len() >= MIRRORS_MAX => Err(Refusal::PolicyViolation(format!(
             "a cluster can have {MIRRORS_MAX} mirrors; delete one, or add the topics to an existing mirror"
         ))),
         None => {

@@ -34,7 +34,7 @@ pub(super) fn recopy(
             "mirror {name} is {state}, so it would copy nothing"
         )));
     }
-    if RECOPY_PARTITIONS_MAX < partitions.len() {
+    if partitions.len() > RECOPY_PARTITIONS_MAX {
         return Err(Refusal::InvalidRequest(format!(
             "one request may name at most {RECOPY_PARTITIONS_MAX} partitions"
         )));

@@ -55,10 +55,10 @@ impl MutationAccounts {
         let paid_at = now
             .after(owed)
             .after(cost_per_partition.saturating_mul(partitions));
-        if ACCOUNTS_MAX <= self.0.len() {
+        if self.0.len() >= ACCOUNTS_MAX {
             self.0.retain(|_, account| now < account.repaid_at);
         }
-        if ACCOUNTS_MAX <= self.0.len() && !self.0.contains_key(&entity) {
+        if self.0.len() >= ACCOUNTS_MAX && !self.0.contains_key(&entity) {
             // Evict the account that would be repaid first.
             let soonest = self.0.iter().min_by_key(|(_, account)| account.repaid_at);
             if let Some(soonest) = soonest.map(|(entity, _)| entity.clone()) {

@@ -31,7 +31,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterPolicy) -> Result<Dec
                 "there is no such policy; `millrace policy list` lists them".to_owned(),
             ));
         }
-        (Some(_), None) if POLICIES_MAX <= policies.len() => {
+        (Some(_), None) if policies.len() >= POLICIES_MAX => {
             return Err(Refusal::InvalidRequest(format!(
                 "a cluster can have {POLICIES_MAX} policies; merge some"
             )));

@@ -26,7 +26,7 @@ pub fn commit(
     changes: &[RemoteChange],
 ) -> Result<Decision, Refusal> {
     check_broker_epoch(image, broker, epoch)?;
-    if COMMIT_CHANGES_MAX < changes.len() {
+    if changes.len() > COMMIT_CHANGES_MAX {
         return Err(Refusal::InvalidRequest(format!(
             "a commit may have at most {COMMIT_CHANGES_MAX} changes"
         )));

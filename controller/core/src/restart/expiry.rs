@@ -18,7 +18,7 @@ pub fn end_leases(context: &DecisionContext<'_>, liveness: &BrokerLiveness) -> D
     let mut reasons = Vec::new();
     for (&node, lease) in &context.image.restarts.leases {
         let is_expired =
-            context.settings.restart_lease_timeout <= liveness.restarts.lease_age(node, context.now);
+            liveness.restarts.lease_age(node, context.now) >= context.settings.restart_lease_timeout;
         let reason = match broker_release_reason(context.image, node, lease) {
             Some(reason) => reason,
             None if is_expired => "was not back within restart.lease.timeout.ms",

@@ -31,7 +31,7 @@ pub fn acquire(
     if command
         .tool
         .as_ref()
-        .is_some_and(|tool| TOOL_BYTES_MAX < tool.len())
+        .is_some_and(|tool| tool.len() > TOOL_BYTES_MAX)
     {
         return Err(Refusal::InvalidRequest(format!(
             "the name of a lease holder is limited to {TOOL_BYTES_MAX} bytes"

@@ -49,7 +49,7 @@ pub fn enforce(context: &DecisionContext<'_>) -> Decision {
     let has_follower = |id: &PartitionId| {
         image
             .partition(*id)
-            .is_some_and(|partition| 1 < partition.isr.len())
+            .is_some_and(|partition| partition.isr.len() > 1)
     };
     let led = brokers.iter().flat_map(|broker| image.lookup().led_by(*broker));
     let mut records = elect(image, context.settings, led.filter(has_follower));

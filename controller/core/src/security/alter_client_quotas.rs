@@ -144,7 +144,7 @@ fn validate_quota_value(
     let value = rate.get();
     if let Some(highest) = key.integer_max() {
         let rounded = value.round();
-        let is_integer = (value - rounded).abs() <= INTEGER_TOLERANCE && 1.0 <= rounded && rounded <= highest;
+        let is_integer = (value - rounded).abs() <= INTEGER_TOLERANCE && rounded >= 1.0 && rounded <= highest;
         if !is_integer {
             let reason = format!("{name}: {value} is not an integer from 1 to {highest}");
             return Err(Refusal::InvalidRequest(reason));

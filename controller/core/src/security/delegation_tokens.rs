@@ -90,13 +90,13 @@ fn create(
         return Err(Refusal::TokenAuthorizationFailed(owner));
     }
     let renewer_bytes: usize = new.renewers.iter().map(|renewer| renewer.to_string().len()).sum();
-    if PRINCIPAL_BYTES_MAX < owner.len() + renewer_bytes {
+    if owner.len() + renewer_bytes > PRINCIPAL_BYTES_MAX {
         return Err(Refusal::InvalidRequest(format!(
             "the owner and the renewers of a token may have {PRINCIPAL_BYTES_MAX} bytes together"
         )));
     }
     let tokens = context.image.security.tokens.values();
-    if TOKENS_PER_REQUESTER_MAX <= tokens.filter(|token| token.requester == *requester).count() {
+    if tokens.filter(|token| token.requester == *requester).count() >= TOKENS_PER_REQUESTER_MAX {
         return Err(Refusal::PolicyViolation(format!(
             "{requester} has {TOKENS_PER_REQUESTER_MAX} delegation tokens; expire some"
         )));
@@ -119,7 +119,7 @@ fn create(
 
 fn limited(context: &DecisionContext<'_>, key: &str, requested_ms: i64) -> i64 {
     let limit = context.settings.node.integer(key);
-    if 0 < requested_ms {
+    if requested_ms > 0 {
         requested_ms.min(limit)
     } else {
         limit

@@ -26,7 +26,7 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteAcls) -> Result<Dec
     let acls = &context.image.security.acls;
     let nameless = command.filters.iter().flatten();
     let nameless = nameless.filter(|filter| filter.name.is_none()).count();
-    if SCANNED_MAX < nameless.saturating_mul(acls.len()) {
+    if nameless.saturating_mul(acls.len()) > SCANNED_MAX {
         return Err(Refusal::InvalidRequest(format!(
             "checking {nameless} filters without a resource name against {} ACLs is too much for one \
              request; no ACL was deleted; send fewer filters at a time",
@@ -61,7 +61,7 @@ fn find_matching<'a>(
     for acl in context.image.security.acls.matching(filter) {
         removed.insert(acl);
         *response_bytes += size_of::<Acl>() + acl.name.len() + acl.principal.len() + acl.host.len();
-        if REMOVED_MAX < removed.len() || RESPONSE_BYTES_MAX < *response_bytes {
+        if removed.len() > REMOVED_MAX || *response_bytes > RESPONSE_BYTES_MAX {
             return Err(Refusal::InvalidRequest(format!(
                 "the filters match more than the limit of {REMOVED_MAX} ACLs per request, or match the \
                  same ACLs too often; no ACL was deleted; send narrower filters, one at a time"

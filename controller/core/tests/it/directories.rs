@@ -141,7 +141,7 @@ fn assignment_counts_existing_replicas_and_breaks_ties_by_registration_order() {
     assert_eq!(load(world.image(), 1), expected_load(1, [2, 2, 2]));
     let first_two = expected_load(2, [1, 1, 0])
         .into_iter()
-        .filter(|(_, count)| 0 < *count);
+        .filter(|(_, count)| *count > 0);
     assert_eq!(load(world.image(), 2), first_two.collect());
 
     let additional = |name: &str, count, manual: Option<Vec<i32>>| NewPartitions {

@@ -50,7 +50,9 @@ fn command(fixture: &mut Fixture, choice: Choice) -> Option<Command> {
                 1 | 2 => command.directories = vec![DirectoryId(fixture.fresh_id())],
                 3 | 4 => command.directories.push(DirectoryId(fixture.fresh_id())),
                 5 | 6 => command.directories[0] = DirectoryId(fixture.fresh_id()),
-                7 | 8 if command.directories.len() > 1 => drop(command.directories.remove(0)),
+                7 | 8 if command.directories.len() > 1 => {
+                    command.directories.remove(0);
+                }
                 _ => {}
             }
             Command::RegisterBroker(command)

@@ -115,7 +115,7 @@ impl RollbackCheck {
 
     /// Returns true if a candidate whose log ends at `last` may lead, based on the replies so far.
     pub fn allows(&self, last: Option<LastLogId>) -> bool {
-        let waited = self.response_count() == self.peers.len() || WaitPhase::AllPeers < self.phase;
+        let waited = self.response_count() == self.peers.len() || self.phase > WaitPhase::AllPeers;
         let mut states = self.peers.values().flatten();
         let has_leader = states.clone().any(|state| state.is_leader);
         let is_newest = states.all(|state| state.last <= last);

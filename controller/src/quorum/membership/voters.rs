@@ -254,7 +254,7 @@ impl RaftNode {
     /// two old voters could fail.
     fn is_joint_config(&self) -> bool {
         let known = self.raft.metrics().borrow_watched().membership_config.clone();
-        1 < known.membership().get_joint_config().len()
+        known.membership().get_joint_config().len() > 1
     }
 
     /// Leaves the joint configuration. A demoted voter stays a learner, or it would never learn of the change.

@@ -63,7 +63,7 @@ impl FloorFile {
                 newest = Some((sequence, floor));
             }
         }
-        if newest.is_none() && 0 < length {
+        if newest.is_none() && length > 0 {
             return Err(corrupt_data("both slots of the floor file are corrupt"));
         }
         let fresh = newest.is_none();

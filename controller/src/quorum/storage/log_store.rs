@@ -136,7 +136,7 @@ impl LogStore {
         let mut newest_first = state.entries.range(..=snapshot_end).rev();
         let last_purgeable = newest_first.find(|(_, entry)| {
             kept_bytes += payload_bytes(entry);
-            TAIL_BYTES_MAX < kept_bytes
+            kept_bytes > TAIL_BYTES_MAX
         });
         last_purgeable.map(|(index, _)| *index)
     }
@@ -295,7 +295,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         let mut entries = Vec::new();
         for (_, entry) in state.entries.range(start..end) {
             size_bytes += payload_bytes(entry);
-            if MESSAGE_BYTES_MAX < size_bytes && !entries.is_empty() {
+            if size_bytes > MESSAGE_BYTES_MAX && !entries.is_empty() {
                 break;
             }
             entries.push(entry.clone());

@@ -118,7 +118,7 @@ impl SledBackend {
         for (index, entry) in entries {
             size_bytes += entry.len();
             batch.append.push((index, entry));
-            if BATCH_BYTES <= size_bytes {
+            if size_bytes >= BATCH_BYTES {
                 next.apply(&std::mem::take(&mut batch))?;
                 size_bytes = 0;
             }
@@ -191,7 +191,7 @@ impl SledBackend {
         for (index, entry) in entries {
             let framed = FRAME_HEADER_BYTES + entry.len();
             if let Some(start) = first
-                && VALUE_BYTES_MAX < open.len() + framed
+                && open.len() + framed > VALUE_BYTES_MAX
             {
                 self.put_chunk(start, index - 1, &open.split(), out);
                 first = None;

@@ -80,11 +80,11 @@ impl RaftNode {
 
     async fn snapshot_is_due(&self, age: Duration) -> bool {
         let bytes = self.bytes_since_snapshot.load(Ordering::Relaxed);
-        let is_old = self.timing.snapshot_age.is_some_and(|max| max <= age);
-        if self.timing.snapshot_bytes <= bytes || (is_old && 0 < bytes) {
+        let is_old = self.timing.snapshot_age.is_some_and(|max| age >= max);
+        if self.timing.snapshot_bytes <= bytes || (is_old && bytes > 0) {
             return true;
         }
-        GROWTH_BYTES_MIN <= bytes && GROWTH_FACTOR * self.snapshots.latest_size_bytes().await <= bytes
+        bytes >= GROWTH_BYTES_MIN && GROWTH_FACTOR * self.snapshots.latest_size_bytes().await <= bytes
     }
 
     /// Replaces the log up to an applied position with a snapshot, so that no node replays it again.

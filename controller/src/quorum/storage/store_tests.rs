@@ -330,7 +330,7 @@ impl LogBackend for FailingBackend {
     }
 
     fn rebuild(&mut self, contents: &LogContents) -> io::Result<()> {
-        if 0 < self.rebuilds_to_fail {
+        if self.rebuilds_to_fail > 0 {
             self.rebuilds_to_fail -= 1;
             return Err(io::ErrorKind::StorageFull.into());
         }

@@ -330,7 +330,7 @@ impl<B: LogBackend> GroupCommitter<B> {
                 Err(again) if again.kind() == io::ErrorKind::Unsupported => return Err(fault),
                 Err(again) => again,
             };
-            let is_fatal = ATTEMPTS_MAX <= attempts && !is_transient(&again);
+            let is_fatal = attempts >= ATTEMPTS_MAX && !is_transient(&again);
             if is_fatal || self.shutting_down.load(Ordering::Relaxed) {
                 return Err(again);
             }

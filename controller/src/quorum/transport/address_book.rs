@@ -115,7 +115,7 @@ impl AddressBook {
             self.own_id_address = Some(address.to_owned());
         }
         let is_useful =
-            0 <= id.0 && id != self.me && !address.is_empty() && self.learned.len() < LEARNED_ADDRESSES_MAX;
+            id.0 >= 0 && id != self.me && !address.is_empty() && self.learned.len() < LEARNED_ADDRESSES_MAX;
         is_useful && self.learned.insert((id, address.to_owned()))
     }
 

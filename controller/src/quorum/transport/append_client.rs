@@ -61,7 +61,7 @@ impl PeerClient {
         let stream = self.stream()?;
         if stream
             .oldest_in_flight()
-            .is_some_and(|sent_at| SYNCED_RESPONSE_TIMEOUT < now - sent_at)
+            .is_some_and(|sent_at| now - sent_at > SYNCED_RESPONSE_TIMEOUT)
         {
             return Err(unreachable("the request timed out"));
         }

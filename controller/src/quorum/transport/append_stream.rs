@@ -101,7 +101,7 @@ impl AppendStream {
 
     /// Returns true if no request can be sent until a response arrives.
     pub fn is_full(&self) -> bool {
-        IN_FLIGHT_MAX <= self.in_flight.len()
+        self.in_flight.len() >= IN_FLIGHT_MAX
     }
 
     /// Returns the send time of the oldest request without a response.

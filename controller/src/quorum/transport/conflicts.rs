@@ -96,7 +96,7 @@ impl Conflicts {
         }
         self.last_seen.retain(|_, at| at.elapsed() < EXPIRY);
         if !self.last_seen.contains_key(&conflict) {
-            if ENTRIES_MAX <= self.last_seen.len() {
+            if self.last_seen.len() >= ENTRIES_MAX {
                 return;
             }
             tracing::warn!("{conflict}");

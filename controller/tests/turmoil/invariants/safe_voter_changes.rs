@@ -5,7 +5,7 @@ use crate::history::{History, Observation};
 pub fn check(history: &History) -> Result<(), String> {
     for observation in history.iter() {
         match observation {
-            Observation::VotersChanged { added, removed, .. } if 1 < added.len() + removed.len() => {
+            Observation::VotersChanged { added, removed, .. } if added.len() + removed.len() > 1 => {
                 return Err(format!("several at once: {observation:?}"));
             }
             Observation::VotersChanged { behind, .. } if !behind.is_empty() => {

@@ -78,13 +78,13 @@ pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
         terminal::check_stdout()?;
         let displayed = file.display();
         let summary = summary.map_err(|error| CliError::io(&displayed.to_string(), &error))?;
-        if 0 < summary.bad_batches {
+        if summary.bad_batches > 0 {
             corrupt.push(format!(
                 "{displayed}: damaged batches: {} of {}",
                 summary.bad_batches, summary.batches
             ));
         }
-        if 0 < summary.trailing_bytes {
+        if summary.trailing_bytes > 0 {
             corrupt.push(format!(
                 "{displayed}: trailing data that is not a batch: {}",
                 pluralize(summary.trailing_bytes, "byte")

@@ -61,7 +61,7 @@ impl PausedRetention {
         }
         for (limits, topics) in by_limits {
             let sizes = sizes::query(&mut cluster, &topics, Some(limits), None).await;
-            let expired = sizes.by_topic.into_iter().filter(|(_, bytes)| 0 < *bytes);
+            let expired = sizes.by_topic.into_iter().filter(|(_, bytes)| *bytes > 0);
             paused.expired_bytes.extend(expired);
             paused.uncounted_brokers.extend(sizes.unreported_brokers);
         }

@@ -112,7 +112,7 @@ pub async fn diagnose(cluster: &mut Cluster, key: CoordinatorKey<'_>, code: Erro
         .map_or(0, |topic| topic.partitions.len());
     let reason = match i32::try_from(count) {
         _ if metadata.is_none() => None,
-        Ok(count) if 0 < count => {
+        Ok(count) if count > 0 => {
             unavailable::diagnose(cluster, state_topic, partition_for(name, count)).await
         }
         _ => Some(missing_topic_hint.to_owned()),

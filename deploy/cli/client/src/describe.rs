@@ -312,7 +312,9 @@ pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Ve
             let view = from_partitions(topic);
             match found.get_mut(&view.name) {
                 Some(existing) => existing.partitions.extend(view.partitions),
-                None => drop(found.insert(view.name.clone(), view)),
+                None => {
+                    found.insert(view.name.clone(), view);
+                }
             }
         }
         match response.next_cursor {
@@ -520,5 +522,5 @@ fn topic_view(
 
 /// Converts the protocol's -1 sentinel to `None`.
 fn non_negative(number: i32) -> Option<i32> {
-    (0 <= number).then_some(number)
+    (number >= 0).then_some(number)
 }

@@ -128,5 +128,5 @@ async fn metadata_end(client: &mut Client) -> Option<i64> {
         ..Default::default()
     };
     let (_, response) = client.call(3, &request).await.ok()?;
-    (0 <= response.finalized_features_epoch).then(|| response.finalized_features_epoch.saturating_add(1))
+    (response.finalized_features_epoch >= 0).then(|| response.finalized_features_epoch.saturating_add(1))
 }

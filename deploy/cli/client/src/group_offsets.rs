@@ -86,7 +86,7 @@ pub fn offset_fetch_request(
 /// Returns the group-level error code of a response.
 pub fn group_error_code(version: ApiVersion, response: &OffsetFetchResponse) -> ErrorCode {
     match response.groups.first() {
-        Some(group) if 8 <= version.0 => group.error_code,
+        Some(group) if version.0 >= 8 => group.error_code,
         _ => response.error_code,
     }
 }
@@ -133,7 +133,7 @@ pub fn parse_offsets(
     let mut found = Vec::new();
     for (topic, partition, offset, code) in entries {
         check_error(code, None, &format!("offsets of {group} in {topic}-{partition}"))?;
-        if 0 <= offset {
+        if offset >= 0 {
             found.push(CommittedOffset {
                 topic: topic.to_owned(),
                 partition,

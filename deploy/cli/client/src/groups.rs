@@ -249,8 +249,8 @@ pub async fn list_on_broker(broker: i32, client: &mut Client) -> Result<Vec<Grou
     check_error(response.error_code, None, "cannot list the groups")?;
     let groups = response.groups.into_iter().map(|group| GroupListing {
         group: group.group_id,
-        state: (4 <= version.0).then_some(group.group_state),
-        kind: (5 <= version.0).then_some(group.group_type),
+        state: (version.0 >= 4).then_some(group.group_state),
+        kind: (version.0 >= 5).then_some(group.group_type),
         protocol_type: group.protocol_type,
         coordinator: broker,
     });

@@ -81,7 +81,7 @@ impl MirroredPartition {
             source_start: report.source_end.map(|_| report.source_start),
             source_end: report.source_end,
             // A partition that has not compared its log with the source's may have other records.
-            lag_records: report.lag.filter(|lag| report.is_verified || 0 < *lag),
+            lag_records: report.lag.filter(|lag| report.is_verified || *lag > 0),
             lag_ms: report.lag_ms,
             problem: report.problem,
             stopped: report.is_stopped,
@@ -170,7 +170,7 @@ impl MirrorView {
         let mut lines = Vec::new();
         for ((cause, is_stopped), all) in by_cause {
             let mut line = all[0].name();
-            if 1 < all.len() {
+            if all.len() > 1 {
                 line += &format!(" and {} more", all.len() - 1);
             }
             if is_stopped {
@@ -356,7 +356,7 @@ fn merge(
     for topic in reports.iter().flat_map(|report| &report.topics) {
         let known = (0..)
             .zip(&topic.promotion_offsets)
-            .filter(|(_, offset)| 0 <= **offset);
+            .filter(|(_, offset)| **offset >= 0);
         promotion_offsets.extend(known.map(|(index, offset)| ((topic.name.clone(), index), *offset)));
         let indexes = 0..i32::try_from(topic.partitions).unwrap_or(0);
         partitions.extend(indexes.map(|index| ((topic.name.clone(), index), None)));

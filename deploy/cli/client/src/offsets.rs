@@ -63,7 +63,7 @@ impl OffsetSpec {
                 "invalid offset {text:?}: expected beginning, end, OFFSET, -COUNT, -DURATION (such as -1h), @MILLISECONDS or @TIME"
             )
         };
-        let non_negative = |number: Option<i64>| number.filter(|number| 0 <= *number).ok_or_else(bad);
+        let non_negative = |number: Option<i64>| number.filter(|number| *number >= 0).ok_or_else(bad);
         let number = |text: &str| non_negative(text.parse().ok());
         if let Some(duration) = text.strip_prefix('-').or(text.strip_prefix("@-"))
             && duration.ends_with(char::is_alphabetic)
@@ -221,7 +221,9 @@ async fn query_leaders(
     for partition in partitions {
         match topic.leader(*partition) {
             Some(leader) => by_leader.entry(leader).or_default().push(*partition),
-            None => drop(results.insert(*partition, Err(no_leader_message(&topic.name, *partition)))),
+            None => {
+                results.insert(*partition, Err(no_leader_message(&topic.name, *partition)));
+            }
         }
     }
     let tasks = by_leader.iter().map(|(leader, led)| {

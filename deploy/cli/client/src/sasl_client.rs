@@ -102,7 +102,7 @@ impl SaslAuthentication {
                 }
                 None => {
                     let lifetime = u64::try_from(response.session_lifetime_ms).unwrap_or_default();
-                    AuthStep::Done((0 < lifetime).then(|| Duration::from_millis(lifetime)))
+                    AuthStep::Done((lifetime > 0).then(|| Duration::from_millis(lifetime)))
                 }
             },
         )

@@ -113,7 +113,7 @@ pub fn stored_partitions(
         described.error_message.as_deref(),
         &described.group_id,
     )?;
-    let known = |number: i64| (0 <= number).then_some(number);
+    let known = |number: i64| (number >= 0).then_some(number);
     let stored: BTreeMap<_, _> = by_partition(described).collect();
     let partitions = stored
         .into_iter()

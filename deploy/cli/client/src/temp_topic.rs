@@ -76,7 +76,7 @@ pub async fn create_with_configs(
         value: Some(value.to_owned()),
     };
     let mut configs = vec![config("file.delete.delay.ms", "100")];
-    if 3 <= replication_factor {
+    if replication_factor >= 3 {
         configs.push(config("min.insync.replicas", "2"));
     }
     configs.extend(overrides.iter().map(|(key, value)| config(key, value)));
@@ -151,7 +151,7 @@ async fn is_fully_replicated(cluster: &mut Cluster, name: &str, partitions: i32)
     i32::try_from(all.len()) == Ok(partitions)
         && all
             .iter()
-            .all(|item| 0 <= item.leader_id && item.isr_nodes.len() == item.replica_nodes.len())
+            .all(|item| item.leader_id >= 0 && item.isr_nodes.len() == item.replica_nodes.len())
 }
 
 /// Deletes the topic.

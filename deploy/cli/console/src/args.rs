@@ -155,7 +155,7 @@ fn read_token(path: &Path) -> Result<Secret, CliError> {
         |reason: String| CliError::Usage(vec![format!("--token-file {}: {reason}", path.display())]);
     let text = host::read_config_file(path).map_err(|error| invalid(error.to_string()))?;
     match text.trim() {
-        token if TOKEN_LENGTH_MIN <= token.len() => Ok(Secret::new(token)),
+        token if token.len() >= TOKEN_LENGTH_MIN => Ok(Secret::new(token)),
         _ => Err(invalid(format!(
             "a token needs at least {TOKEN_LENGTH_MIN} characters"
         ))),

@@ -208,7 +208,7 @@ impl Sessions {
         // The session's other requests wait here for the result.
         let mut verified = session.verified.lock().await;
         let now = self.clock.now();
-        let is_due = VERIFY_INTERVAL <= now.since(verified.0) || verified.1 < security_version;
+        let is_due = now.since(verified.0) >= VERIFY_INTERVAL || verified.1 < security_version;
         if is_due && let Some(user) = &session.user {
             let connected = tokio::time::timeout(VERIFY_TIMEOUT, Client::connect(&user.conn_config)).await;
             if let Ok(Err(ClientError::AuthFailed { .. })) = connected {

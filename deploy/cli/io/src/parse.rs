@@ -55,7 +55,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     let (count, unit) = split_unit(text);
     let factor = unit.map_or(1.0, |unit| unit.as_secs_f64());
     match count.parse::<f64>() {
-        Ok(count) if 0.0 <= count => {
+        Ok(count) if count >= 0.0 => {
             Ok(Duration::try_from_secs_f64(count * factor).map_or(FOREVER, |span| span.min(FOREVER)))
         }
         _ if text.trim() == "-1" => Ok(FOREVER),
@@ -73,7 +73,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 /// A sentence with examples.
 pub fn parse_validity(text: &str) -> Result<Duration, String> {
     let (count, unit) = split_unit(text);
-    let unit = unit.filter(|unit| Duration::from_secs(1) <= *unit);
+    let unit = unit.filter(|unit| *unit >= Duration::from_secs(1));
     let period = unit.and_then(|unit| unit.checked_mul(count.parse().ok()?));
     period.filter(|period| *period <= FOREVER).ok_or_else(|| {
         format!("invalid duration {text:?}; expected a value such as 365d, 12h, 10m or 45s, up to 100 years")
@@ -93,7 +93,7 @@ pub fn parse_timestamp(text: &str) -> Result<i64, String> {
     let at = timed.or_else(|| Some(text.parse::<NaiveDate>().ok()?.and_time(NaiveTime::MIN)));
     let millis = at
         .map(|at| at.and_utc().timestamp_millis())
-        .filter(|millis| 0 <= *millis);
+        .filter(|millis| *millis >= 0);
     millis.ok_or_else(|| {
         "expected a time in 1970 or later, such as 2026-03-01, 2026-03-01T14:30 (UTC) or 2026-03-01T14:30:00+01:00".to_owned()
     })
@@ -153,7 +153,7 @@ mod tests {
     proptest! {
         #[test]
         fn every_number_parses_as_a_duration_or_is_rejected(count in proptest::num::f64::ANY, unit in "(ms|s|m|h|d)") {
-            prop_assert_eq!(parse_duration(&format!("{count}{unit}")).is_ok_and(|span| span <= FOREVER), 0.0 <= count);
+            prop_assert_eq!(parse_duration(&format!("{count}{unit}")).is_ok_and(|span| span <= FOREVER), count >= 0.0);
         }
 
         #[test]

@@ -114,7 +114,9 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
                     terminal::print_json(&serde_json::json!({ "script": String::from_utf8_lossy(&script) }))
                 }
                 // A write error is recorded for `check_stdout`.
-                Style::Text => drop(TrackedStdout.write_all(&script)),
+                Style::Text => {
+                    let _ = TrackedStdout.write_all(&script);
+                }
             }
             Ok(())
         }

@@ -175,7 +175,7 @@ fn decode_body(mut body: Bytes) -> Option<Backup> {
     for _ in 0..body.try_get_u64().ok()? {
         records.push(take_field(&mut body)?);
     }
-    let is_valid = body.is_empty() && !cluster_id.is_empty() && 0 <= position.next_offset.0;
+    let is_valid = body.is_empty() && !cluster_id.is_empty() && position.next_offset.0 >= 0;
     is_valid.then_some(Backup {
         cluster_id,
         founding_id,

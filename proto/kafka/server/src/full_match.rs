@@ -9,7 +9,7 @@ const PATTERN_BYTES_MAX: usize = i16::MAX as usize;
 
 /// Compiles a regular expression that must match a whole name. Returns `None` if it is invalid or too large.
 pub fn compile(pattern: &str) -> Option<Regex> {
-    if PATTERN_BYTES_MAX < pattern.len() {
+    if pattern.len() > PATTERN_BYTES_MAX {
         return None;
     }
     // Classes such as `\w` are ASCII in RE2.

@@ -274,7 +274,7 @@ impl Reader {
     }
 
     fn check_string_size(&self, field: &'static str, size: usize) -> Result<(), DecodeError> {
-        if STRING_SIZE_MAX < size {
+        if size > STRING_SIZE_MAX {
             return Err(self.error(field, DecodeReason::StringTooLong(size)));
         }
         Ok(())

@@ -349,7 +349,7 @@ impl Writer {
 /// lose the response and close the connection.
 fn truncate_message<'a>(field: &str, text: &'a str) -> &'a str {
     let is_message = || field.ends_with("rrorMessage") || matches!(field, "statusDetail" | "notReadyReason");
-    if STRING_SIZE_MAX < text.len() && is_message() {
+    if text.len() > STRING_SIZE_MAX && is_message() {
         &text[..text.floor_char_boundary(STRING_SIZE_MAX)]
     } else {
         text

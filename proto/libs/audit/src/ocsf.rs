@@ -43,7 +43,7 @@ pub(crate) fn format(origin: &Origin, event: &Event, occurrence: Occurrence) -> 
         "status": status,
         "metadata": { "version": OCSF_VERSION, "product": product, "uid": uid, "event_code": event.kind.name() },
     });
-    if 1 < occurrence.count {
+    if occurrence.count > 1 {
         line["start_time"] = occurrence.first_ms.into();
         line["end_time"] = occurrence.last_ms.into();
     }

@@ -125,13 +125,13 @@ impl Queue {
             free_bytes = free_bytes.min(self.capacity_bytes / 2 - self.unauthenticated_bytes);
             sources_max = ADDRESS_SOURCES_MAX;
         }
-        if sources_max <= self.accounts.len() && !self.accounts.contains_key(&source) {
+        if self.accounts.len() >= sources_max && !self.accounts.contains_key(&source) {
             source.principal.clear();
             source.network = None;
         }
         let account = self.accounts.entry(source).or_default();
         let size = key.0.size_bytes();
-        if free_bytes / SHARE_DIVISOR < account.queued_bytes + size || now.after(BURST) <= account.rested_at {
+        if account.queued_bytes + size > free_bytes / SHARE_DIVISOR || now.after(BURST) <= account.rested_at {
             account
                 .lost
                 .get_or_insert(Occurrence { count: 0, ..first })
@@ -228,7 +228,7 @@ mod tests {
         assert!(queue.push(event(Kind::Admin, "noisy", 0), NOW, 0));
         assert!(queue.push(event(Kind::Access, "noisy", 0), NOW, 0));
         let events = queue.drain(NOW);
-        assert!(10_000 < total(&events, Kind::Loss));
+        assert!(total(&events, Kind::Loss) > 10_000);
         assert_eq!(total(&events, Kind::Denial) + total(&events, Kind::Loss), 20_001);
         assert!(queue.drain(NOW).is_empty());
     }

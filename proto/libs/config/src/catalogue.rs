@@ -338,7 +338,7 @@ fn parse_synonym(cell: &'static str) -> Option<(&'static str, i64)> {
 /// Returns the Levenshtein distance between two strings, or `None` as soon as it is too large for a typing mistake.
 fn edit_distance(left: &str, right: &str) -> Option<usize> {
     const DISTANCE_MAX: usize = 3;
-    if DISTANCE_MAX < left.len().abs_diff(right.len()) {
+    if left.len().abs_diff(right.len()) > DISTANCE_MAX {
         return None;
     }
     let right: Vec<char> = right.chars().collect();
@@ -351,7 +351,7 @@ fn edit_distance(left: &str, right: &str) -> Option<usize> {
             diagonal = line[column + 1];
             line[column + 1] = changed.min(diagonal + 1).min(line[column] + 1);
         }
-        if line.iter().all(|distance| DISTANCE_MAX < *distance) {
+        if line.iter().all(|distance| *distance > DISTANCE_MAX) {
             return None;
         }
     }

@@ -232,7 +232,9 @@ fn parse_sasl(
                 }
             }
             Some(key) => match key.parse(text) {
-                Ok(value) => drop(provided.insert(key.name, value)),
+                Ok(value) => {
+                    provided.insert(key.name, value);
+                }
                 Err(error) => errors.push(error),
             },
             None if name == MECHANISM => {}
@@ -280,7 +282,9 @@ fn parse_tls(properties: &BTreeMap<String, String>, errors: &mut Vec<ConfigError
             {
                 errors.push(unsupported_error(key, text));
             }
-            Ok(value) => drop(provided.insert(key.name, value)),
+            Ok(value) => {
+                provided.insert(key.name, value);
+            }
             Err(error) => errors.push(error),
         }
     }

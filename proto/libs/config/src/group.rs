@@ -55,7 +55,7 @@ pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<
             .filter(|(_, min)| number < *min)
             .map(|bound| ("least", bound));
         let too_high = bound("max")
-            .filter(|(_, max)| *max < number)
+            .filter(|(_, max)| number > *max)
             .map(|bound| ("most", bound));
         if let Some((side, (name, bound))) = too_low.or(too_high) {
             return Err(key.error(

@@ -66,7 +66,7 @@ pub(crate) fn initial_credentials(
 
 /// Parses all entries. An error identifies the entry by its number.
 fn parse_credentials(text: &str) -> Result<Vec<InitialCredential>, String> {
-    if TEXT_BYTES_MAX < text.len() {
+    if text.len() > TEXT_BYTES_MAX {
         return Err(format!(
             "the value is longer than {TEXT_BYTES_MAX} bytes: list only the administrators here, and \
              create the other users with `millrace user set`"

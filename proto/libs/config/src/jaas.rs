@@ -253,7 +253,7 @@ impl<'a> Tokenizer<'a> {
 }
 
 fn is_word_char(ch: char) -> bool {
-    ch.is_ascii_alphanumeric() || matches!(ch, '.' | '-' | '_' | '$') || '\u{a0}' <= ch
+    ch.is_ascii_alphanumeric() || matches!(ch, '.' | '-' | '_' | '$') || ch >= '\u{a0}'
 }
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ impl KerberosRules {
         let (name, realm) = principal.split_once('@')?;
         let parts: Vec<&str> = std::iter::once(realm).chain(name.split('/')).collect();
         // An escaped separator could make one principal look like another.
-        if 3 < parts.len() || realm.contains(['@', '/']) || principal.contains('\\') {
+        if parts.len() > 3 || realm.contains(['@', '/']) || principal.contains('\\') {
             return None;
         }
         let mapped = self.0.iter().find_map(|rule| match rule {

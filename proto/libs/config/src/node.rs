@@ -239,7 +239,7 @@ impl NodeConfig {
         let broker_id = self
             .value("broker.id")
             .integer()
-            .filter(|broker_id| 0 <= *broker_id);
+            .filter(|broker_id| *broker_id >= 0);
         match (id, broker_id) {
             (Some(id), Some(broker_id)) if id != broker_id => {
                 let text = self.raw_value("broker.id").unwrap_or_default();

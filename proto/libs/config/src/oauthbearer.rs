@@ -196,7 +196,7 @@ fn split_scopes(text: Option<String>) -> Vec<String> {
 
 fn number(scope: &SaslScope<'_>, key: &str, min: u64, errors: &mut Vec<ConfigError>) -> u64 {
     let number = value(scope, key).integer().unwrap_or_default();
-    let valid = u64::try_from(number).ok().filter(|number| min <= *number);
+    let valid = u64::try_from(number).ok().filter(|number| *number >= min);
     valid.unwrap_or_else(|| {
         let allowed = format!("must be an integer of {min} or more");
         push_once(errors, scope.error(key, ConfigErrorKind::OutOfRange, allowed));

@@ -62,7 +62,7 @@ pub(crate) fn parse_server_sasl(
             SaslMechanism::OauthBearer => settings.oauth = parse_jwt_settings(&scope, jaas.as_ref(), errors),
         }
         let session_ms = provided(MAX_REAUTH_MS).and_then(|(_, value)| u64::try_from(value.integer()?).ok());
-        if let Some(millis) = session_ms.filter(|millis| 0 < *millis) {
+        if let Some(millis) = session_ms.filter(|millis| *millis > 0) {
             settings
                 .session_lifetimes
                 .insert(mechanism, Duration::from_millis(millis));
@@ -131,7 +131,7 @@ fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<Config
         provided.unwrap_or_else(|| (MAX_RECEIVE_SIZE.to_owned(), config.value(MAX_RECEIVE_SIZE)));
     let number = value.integer().unwrap_or_default();
     match u32::try_from(number) {
-        Ok(bytes) if 0 < bytes => bytes,
+        Ok(bytes) if bytes > 0 => bytes,
         _ => {
             let display_value = number.to_string();
             let allowed = "must be an integer of 1 or more";

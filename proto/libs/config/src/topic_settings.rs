@@ -174,7 +174,7 @@ impl TopicConfigReader<'_> {
         let internal = self.value("internal.segment.bytes").integer();
         let provided = internal
             .and_then(|bytes| u32::try_from(bytes).ok())
-            .filter(|bytes| 0 < *bytes);
+            .filter(|bytes| *bytes > 0);
         provided.unwrap_or_else(|| self.non_negative("segment.bytes"))
     }
 

@@ -127,7 +127,7 @@ impl Validator {
                 Value::Text(text),
             ) => words.iter().any(|word| word.eq_ignore_ascii_case(text)),
             (Self::List { words, min_len }, Value::List(items)) => {
-                *min_len <= items.len()
+                items.len() >= *min_len
                     && items
                         .iter()
                         .all(|item| !item.is_empty() && (words.is_empty() || words.contains(&item.as_str())))

@@ -125,7 +125,7 @@ pub(crate) fn parse_bootstrap_servers(
 
 fn parse_voter(entry: &str) -> Option<Voter> {
     let (id, address) = entry.split_once('@')?;
-    let id: i32 = id.parse().ok().filter(|id| 0 <= *id)?;
+    let id: i32 = id.parse().ok().filter(|id| *id >= 0)?;
     let (host, port) = host_and_port(address)?;
     Some(Voter {
         id: ControllerId(id),

@@ -192,7 +192,7 @@ pub trait Disk: Debug + Send + Sync + 'static {
     fn read_file(&self, path: &Path, max_bytes: u64) -> io::Result<Vec<u8>> {
         let file = self.open(path, OpenMode::Read)?;
         let len = file.len()?;
-        if max_bytes < len {
+        if len > max_bytes {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 format!(

@@ -49,7 +49,7 @@ impl From<&Metadata> for FileStamp {
             bytes: metadata.len(),
             modified: (metadata.mtime(), metadata.mtime_nsec()),
             changed: (metadata.ctime(), metadata.ctime_nsec()),
-            is_settled: age.is_ok_and(|age| SETTLED_AFTER <= age),
+            is_settled: age.is_ok_and(|age| age >= SETTLED_AFTER),
         }
     }
 }
@@ -63,7 +63,7 @@ pub fn read_with_stamp(path: &Path, max_bytes: u64) -> io::Result<(Vec<u8>, File
     let stamp = FileStamp::from(&file.metadata()?);
     let mut bytes = Vec::new();
     let read = file.take(max_bytes + 1).read_to_end(&mut bytes)?;
-    if max_bytes < read as u64 {
+    if read as u64 > max_bytes {
         let reason = format!("larger than {} MiB", max_bytes >> 20);
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }

@@ -31,7 +31,7 @@ pub fn append_lines(path: &Path, lines: &[String]) -> io::Result<()> {
 /// A crash or a full disk can cut off a line, which must not spoil the next one.
 fn ends_in_partial_line(path: &Path, size: u64) -> bool {
     let mut last = [0];
-    0 < size
+    size > 0
         && File::open(path)
             .and_then(|file| file.read_exact_at(&mut last, size - 1))
             .is_ok()

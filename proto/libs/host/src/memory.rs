@@ -144,6 +144,6 @@ mod tests {
             total_memory("MemTotal:       24683520 kB\nMemFree: 1 kB"),
             Some(24_683_520 * 1024)
         );
-        assert!(memory_limit().is_some_and(|bytes| 1 << 20 < bytes));
+        assert!(memory_limit().is_some_and(|bytes| bytes > 1 << 20));
     }
 }

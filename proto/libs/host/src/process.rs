@@ -83,7 +83,7 @@ fn is_signal_ignored(status: &str, number: i32) -> bool {
     let bit = u32::try_from(number - 1)
         .ok()
         .and_then(|bit| 1_u64.checked_shl(bit));
-    0 < mask.unwrap_or(0) & bit.unwrap_or(0)
+    mask.unwrap_or(0) & bit.unwrap_or(0) > 0
 }
 
 /// Disables transparent huge pages for this process.
@@ -164,7 +164,7 @@ mod tests {
         let after = process_usage().unwrap();
         // Other tests of this process open and close files meanwhile.
         assert!(before.open_files + 20 < after.open_files, "{before:?} {after:?}");
-        assert!(1 << 20 < after.resident_bytes && 1 <= after.threads);
+        assert!(after.resident_bytes > 1 << 20 && after.threads >= 1);
         assert!(after.open_files < after.max_open_files);
         drop(held);
     }

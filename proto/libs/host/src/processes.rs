@@ -144,7 +144,7 @@ mod tests {
     fn own_process_is_listed_with_its_usage_and_launch_spec() {
         let own = Process::from_pid(std::process::id());
         assert!(Process::all().contains(&own));
-        assert!(1 << 20 < own.cpu_and_memory().unwrap().1);
+        assert!(own.cpu_and_memory().unwrap().1 > 1 << 20);
         let launch = own.launch_spec().unwrap();
         assert_eq!(launch.program, std::env::current_exe().unwrap());
         assert_eq!(launch.args, std::env::args_os().skip(1).collect::<Vec<_>>());

@@ -27,7 +27,7 @@ pub fn read_text_file(path: &Path, max_bytes: u64) -> io::Result<String> {
     let read = std::fs::File::open(path)?
         .take(max_bytes + 1)
         .read_to_end(&mut bytes)?;
-    if max_bytes < read as u64 {
+    if read as u64 > max_bytes {
         return Err(io::Error::new(
             io::ErrorKind::InvalidData,
             format!("the file is larger than {} MiB", max_bytes >> 20),

@@ -18,7 +18,7 @@ pub fn detect_encoding(prefix: &[u8]) -> io::Result<Option<(&'static Encoding, u
     let is_letter = |unit: u16| matches!(unit, 9 | 10 | 13 | 0x20..=0x7e | 0xa0..=0xff);
     let units = prefix.as_chunks().0;
     let reads_as = |read: fn([u8; 2]) -> u16| {
-        3 <= units.len() && units.iter().take(8).all(|unit| is_letter(read(*unit)))
+        units.len() >= 3 && units.iter().take(8).all(|unit| is_letter(read(*unit)))
     };
     Ok(Encoding::for_bom(prefix)
         .or_else(|| reads_as(u16::from_le_bytes).then_some((UTF_16LE, 0)))

@@ -175,6 +175,6 @@ impl ProducerId {
     /// Returns true if the producer wrote to another cluster.
     #[must_use]
     pub const fn is_mirrored(self) -> bool {
-        Self::FIRST_MIRRORED.0 <= self.0
+        self.0 >= Self::FIRST_MIRRORED.0
     }
 }

@@ -88,10 +88,10 @@ impl PendingHandshakes {
 
     fn register(&self, slot: oneshot::Sender<()>) {
         let mut pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
-        if MAX_PENDING <= pending.len() {
+        if pending.len() >= MAX_PENDING {
             pending.retain(|item| !item.is_closed());
         }
-        if MAX_PENDING <= pending.len() {
+        if pending.len() >= MAX_PENDING {
             // Dropping the sender evicts the oldest handshake.
             pending.pop_front();
         }

@@ -281,7 +281,7 @@ fn encode_frame(payload: &[u8]) -> Vec<u8> {
 /// Reads the next frame. Memory grows with the bytes that arrive, not with the declared length.
 async fn read_frame(stream: &mut (impl AsyncRead + Unpin), max_bytes: u32) -> io::Result<Vec<u8>> {
     let length = stream.read_u32().await?;
-    if max_bytes < length {
+    if length > max_bytes {
         return Err(io::Error::new(io::ErrorKind::InvalidData, FrameTooLong(length)));
     }
     let mut payload = Vec::new();

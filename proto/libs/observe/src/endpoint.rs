@@ -100,7 +100,7 @@ impl MetricsEndpoint {
             // Ignore the descriptor headroom: these connections are few, and must work when clients hold all others.
             let (stream, _, _) = acceptor.accept().await;
             connections.retain(|connection| !connection.is_finished());
-            if MAX_CONNECTIONS <= connections.len()
+            if connections.len() >= MAX_CONNECTIONS
                 && let Some(oldest) = connections.pop_front()
             {
                 oldest.abort();

@@ -99,7 +99,7 @@ impl Window {
     /// Returns the counts added in the last one to two windows, given the current totals.
     fn recent(&mut self, counts: &[u64], now: Moment) -> Vec<u64> {
         let started = *self.newer_at.get_or_insert(now);
-        if WINDOW <= now.since(started) {
+        if now.since(started) >= WINDOW {
             self.older = std::mem::replace(&mut self.newer, counts.to_vec());
             self.newer_at = Some(now);
         }
@@ -136,7 +136,7 @@ pub fn quantile_ms(counts: &[u64], fraction: f64) -> f64 {
     let mut seen = 0;
     for (bucket, count) in counts.iter().enumerate() {
         seen += count;
-        if 0 < *count && rank <= seen {
+        if *count > 0 && rank <= seen {
             return bucket_upper_bound(bucket) as f64 / 1_000.0;
         }
     }

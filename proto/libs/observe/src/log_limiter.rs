@@ -86,9 +86,9 @@ impl<K: Ord> KeyedLogLimiter<K> {
 
     /// Returns the limiter of a key, or `None` while [`KEYS_MAX`] other keys are being suppressed.
     pub fn limiter(&mut self, key: K, now: Moment) -> Option<&mut LogLimiter> {
-        if !self.limiters.contains_key(&key) && KEYS_MAX <= self.limiters.len() {
+        if !self.limiters.contains_key(&key) && self.limiters.len() >= KEYS_MAX {
             self.limiters.retain(|_, limiter| now < limiter.next_log_at);
-            if KEYS_MAX <= self.limiters.len() {
+            if self.limiters.len() >= KEYS_MAX {
                 return None;
             }
         }

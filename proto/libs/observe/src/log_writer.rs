@@ -200,7 +200,7 @@ impl LineQueue {
     }
 
     fn trim_to(&mut self, max_bytes: usize) {
-        while max_bytes < self.pending_bytes && 1 < self.pending.len() {
+        while self.pending_bytes > max_bytes && self.pending.len() > 1 {
             self.pending_bytes -= self.pending.pop_front().map_or(0, |line| line.len());
             self.lost += 1;
         }
@@ -210,7 +210,7 @@ impl LineQueue {
     fn take_chunk(&mut self) -> Chunk {
         let mut bytes = Vec::new();
         let mut lines = std::mem::take(&mut self.lost);
-        if 0 < lines {
+        if lines > 0 {
             bytes = lost_lines_message(lines).into_bytes();
         }
         while let Some(line) = self.pending.front()

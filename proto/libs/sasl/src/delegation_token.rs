@@ -37,7 +37,7 @@ impl TokenCredentials {
         }
         let credential = derive_credential(&password, &generate_salt(&OsEntropy), ITERATIONS_MIN, mechanism);
         let mut cache = self.0.lock();
-        if CACHE_CAPACITY <= cache.len() {
+        if cache.len() >= CACHE_CAPACITY {
             cache.clear();
         }
         cache.insert(key, credential.clone());

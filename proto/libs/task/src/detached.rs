@@ -32,7 +32,9 @@ pub fn spawn_guarded(task: impl Future<Output = ()> + Send + 'static) -> TaskGua
 #[track_caller]
 fn detach_boxed(task: BoxFuture<'static, ()>) {
     match executor::current() {
-        None => drop(tokio::spawn(guard::critical(Location::caller(), task))),
+        None => {
+            tokio::spawn(guard::critical(Location::caller(), task));
+        }
         Some(executor) => executor.spawn(task),
     }
 }

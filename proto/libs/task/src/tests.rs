@@ -15,14 +15,22 @@ fn fail() {
 
 async fn run_case(case: &str) {
     match case {
-        "task" => drop(spawn(async { fail() }).await),
-        "thread" => drop(spawn_thread("test", fail).unwrap().join()),
+        "task" => {
+            let _ = spawn(async { fail() }).await;
+        }
+        "thread" => {
+            let _ = spawn_thread("test", fail).unwrap().join();
+        }
         "blocking" => {
             spawn_blocking(fail);
             std::future::pending().await
         }
-        "awaited blocking" => drop(spawn(run_blocking(fail)).await),
-        "call" => drop(spawn_isolated(async { call(fail) }).await),
+        "awaited blocking" => {
+            let _ = spawn(run_blocking(fail)).await;
+        }
+        "call" => {
+            let _ = spawn_isolated(async { call(fail) }).await;
+        }
         "isolated" => assert_eq!(join(spawn_isolated(async { fail() })).await, None),
         "isolated blocking" => assert_eq!(join(spawn_isolated(run_blocking(fail))).await, None),
         other => panic!("unknown case {other}"),

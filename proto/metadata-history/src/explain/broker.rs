@@ -44,7 +44,7 @@ pub fn broker(image: &Image, events: &EventIndex, id: BrokerId) -> Explanation {
     );
     explanation.causes.push(Finding::new(text, None));
     let waiting = replicas().filter(|state| is_awaited(state, id)).count();
-    if 0 < waiting {
+    if waiting > 0 {
         explanation.causes.push(Finding::new(
             format!(
                 "the broker could lead {} currently without a leader",

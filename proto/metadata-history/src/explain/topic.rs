@@ -92,7 +92,7 @@ fn worst_partitions<'a>(
     };
     let counts = LABELS.iter().filter_map(|what| {
         let count = unhealthy.iter().filter(|one| label(one) == *what).count();
-        (0 < count).then(|| format!("{count} {what}"))
+        (count > 0).then(|| format!("{count} {what}"))
     });
     let how = if unhealthy.is_empty() {
         "all in sync".to_owned()

@@ -402,6 +402,6 @@ pub(super) fn encode_offsets(offsets: &[Option<Offset>]) -> Vec<i64> {
 pub(super) fn decode_offsets(numbers: &[i64]) -> Vec<Option<Offset>> {
     numbers
         .iter()
-        .map(|number| (0 <= *number).then_some(Offset(*number)))
+        .map(|number| (*number >= 0).then_some(Offset(*number)))
         .collect()
 }

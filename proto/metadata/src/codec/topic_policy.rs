@@ -96,7 +96,7 @@ impl Policy {
     /// # Errors
     /// The bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
-        if Self::ENCODED_BYTES_MAX < bytes.len() {
+        if bytes.len() > Self::ENCODED_BYTES_MAX {
             return Err(FIELDS.invalid("policy"));
         }
         let stored = StoredPolicy::decode(bytes).map_err(|_| FIELDS.invalid("policy"))?;

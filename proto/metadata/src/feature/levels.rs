@@ -188,13 +188,13 @@ pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Recor
             .map(|(_, level)| *level)
     };
     let version = given(METADATA_VERSION).unwrap_or(METADATA_VERSION_MAX);
-    let elr = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((ELR_DEFAULT_SINCE <= version).into());
+    let elr = given(ELIGIBLE_LEADER_REPLICAS).unwrap_or((version >= ELR_DEFAULT_SINCE).into());
     // Users set `millrace.version` so that an older release can join, and those releases may lack the group features.
     let is_unpinned = given(MILLRACE_VERSION).is_none();
     let groups = given(GROUP_VERSION).unwrap_or(is_unpinned.into());
     let share_levels = SHARE_DEFAULTS_SINCE.map(|since| i16::from(is_unpinned && since <= version));
     let share = given(SHARE_VERSION).unwrap_or(share_levels.iter().sum());
-    let streams = given(STREAMS_VERSION).unwrap_or((is_unpinned && STREAMS_DEFAULT_SINCE <= version).into());
+    let streams = given(STREAMS_VERSION).unwrap_or((is_unpinned && version >= STREAMS_DEFAULT_SINCE).into());
     let derived = [
         (METADATA_VERSION, version),
         (ELIGIBLE_LEADER_REPLICAS, elr),
@@ -208,12 +208,12 @@ pub fn bootstrap_records(min_isr: u32, requested: &[(String, i16)]) -> Vec<Recor
     let levels = derived
         .into_iter()
         .chain(others.map(|(name, range)| (*name, given(name).unwrap_or(range.max))));
-    let enabled = levels.filter(|(_, level)| 0 < *level);
+    let enabled = levels.filter(|(_, level)| *level > 0);
     let set = enabled.map(|(name, level)| Record::FeatureLevelSet {
         name: name.to_owned(),
         level,
     });
-    let min_isr_record = (0 < elr).then(|| Record::ConfigChanged {
+    let min_isr_record = (elr > 0).then(|| Record::ConfigChanged {
         resource: ConfigResource::ClusterDefault,
         key: MIN_ISR_CONFIG.to_owned(),
         value: Some(min_isr.to_string()),

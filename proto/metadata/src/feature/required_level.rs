@@ -201,7 +201,7 @@ impl RequiredLevel {
         // Some releases wrote level 1 records before the level existed. A cluster that has such records, or a
         // `transaction.version`, admits no older node.
         let is_implied = (self.feature, self.level) == (MILLRACE_VERSION, 1)
-            && (0 < image.feature_level(TRANSACTION_VERSION) || image.security != SecurityImage::default());
+            && (image.feature_level(TRANSACTION_VERSION) > 0 || image.security != SecurityImage::default());
         self.level <= image.feature_level(self.feature) || is_implied
     }
 }

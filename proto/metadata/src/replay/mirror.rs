@@ -18,7 +18,9 @@ impl Image {
             return Err(ReplayErrorKind::UnknownMirror(name.to_owned()));
         }
         match change {
-            MirrorChange::Set(mirror) => drop(self.mirrors.by_name.insert(name.to_owned(), mirror.clone())),
+            MirrorChange::Set(mirror) => {
+                self.mirrors.by_name.insert(name.to_owned(), mirror.clone());
+            }
             MirrorChange::StateSet(state) => self.mirrors.by_name[name].state = *state,
             MirrorChange::Deleted => self.remove_mirror(name),
             MirrorChange::TopicAdded {
@@ -55,8 +57,12 @@ impl Image {
                     .promotions
                     .insert(name.to_owned(), Arc::clone(promotion));
             }
-            MirrorChange::AclAdded(acl) => drop(self.mirrors.acls.insert(acl.clone(), name.to_owned())),
-            MirrorChange::AclRemoved(acl) => drop(self.mirrors.acls.remove(acl)),
+            MirrorChange::AclAdded(acl) => {
+                self.mirrors.acls.insert(acl.clone(), name.to_owned());
+            }
+            MirrorChange::AclRemoved(acl) => {
+                self.mirrors.acls.remove(acl);
+            }
         }
         Ok(())
     }

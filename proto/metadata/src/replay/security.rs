@@ -27,11 +27,15 @@ impl Image {
             Record::DelegationTokenSet(id, Some(token)) => {
                 drop(security.tokens.insert(id.clone(), token.clone()))
             }
-            Record::DelegationTokenSet(id, None) => drop(security.tokens.remove(id)),
+            Record::DelegationTokenSet(id, None) => {
+                security.tokens.remove(id);
+            }
             Record::PolicySet(name, Some(policy)) => {
                 drop(security.policies.insert(name.clone(), policy.clone()))
             }
-            Record::PolicySet(name, None) => drop(security.policies.remove(name)),
+            Record::PolicySet(name, None) => {
+                security.policies.remove(name);
+            }
             Record::AccessBegun => security.is_bootstrapped = true,
             _ => {}
         }

@@ -10,10 +10,18 @@ use crate::wal::WalChange;
 impl Image {
     pub(super) fn replay_wal_changed(&mut self, change: &WalChange) -> Result<(), ReplayErrorKind> {
         match change {
-            WalChange::Set(id, Some(wal)) => drop(self.wal.logs.insert(*id, wal.clone())),
-            WalChange::Set(id, None) => drop(self.wal.logs.remove(id)),
-            WalChange::Reported(broker, Some(report)) => drop(self.wal.reports.insert(*broker, *report)),
-            WalChange::Reported(broker, None) => drop(self.wal.reports.remove(broker)),
+            WalChange::Set(id, Some(wal)) => {
+                self.wal.logs.insert(*id, wal.clone());
+            }
+            WalChange::Set(id, None) => {
+                self.wal.logs.remove(id);
+            }
+            WalChange::Reported(broker, Some(report)) => {
+                self.wal.reports.insert(*broker, *report);
+            }
+            WalChange::Reported(broker, None) => {
+                self.wal.reports.remove(broker);
+            }
             WalChange::PackFloor(floor) => self.wal.pack_floor = *floor,
             WalChange::Released(released) => {
                 if let Some((unknown, _)) = released.iter().find(|(id, _)| self.partition(*id).is_none()) {

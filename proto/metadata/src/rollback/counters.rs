@@ -93,7 +93,7 @@ pub fn recovery_term(term: Term, wall_time_ms: i64) -> Term {
 /// controller learns of a recovery, whichever node that is and however often the nodes restart in between.
 #[must_use]
 pub fn is_recovery_term(before: Term, term: Term) -> bool {
-    RECOVERY_TERM_GAP <= term.0.saturating_sub(before.0)
+    term.0.saturating_sub(before.0) >= RECOVERY_TERM_GAP
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ impl Rate {
     /// Returns `None` unless the value is finite and positive.
     #[must_use]
     pub fn new(value: f64) -> Option<Rate> {
-        (value.is_finite() && 0.0 < value).then_some(Rate(value))
+        (value.is_finite() && value > 0.0).then_some(Rate(value))
     }
 
     /// Returns the value.

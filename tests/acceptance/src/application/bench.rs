@@ -125,6 +125,6 @@ fn check_scenario(all: &Value, cell: &str) -> Result<String> {
             ));
         }
     }
-    ensure!(6 <= lines.len(), "only {} figures of {cell}", lines.len());
+    ensure!(lines.len() >= 6, "only {} figures of {cell}", lines.len());
     Ok(lines.join("\n"))
 }

@@ -48,7 +48,7 @@ pub fn checks(report: &mut Report) {
     for (name, script, min) in SCRIPTS {
         report.check(name, || {
             let (one, other) = (script(&mut ours)?, script(&mut theirs)?);
-            ensure!(*min <= one.len(), "only {} lines:\n{}", one.len(), one.join("\n"));
+            ensure!(one.len() >= *min, "only {} lines:\n{}", one.len(), one.join("\n"));
             ensure!(
                 one == other,
                 "Millrace:\n{}\nApache Kafka:\n{}",

@@ -24,7 +24,7 @@ pub fn fill(brokers: u32, directories: u32) -> Result<String> {
     cluster.start_all()?;
     let bootstrap = cluster.bootstrap();
     let replicas = |index| {
-        if 1 < brokers {
+        if brokers > 1 {
             vec![1, 2 + index % 2]
         } else {
             vec![1]
@@ -38,7 +38,7 @@ pub fn fill(brokers: u32, directories: u32) -> Result<String> {
         peak = peak.max(used_percent(&small)?);
     }
     at_most("the highest usage in percent", peak, &97)?;
-    ensure!(80 <= peak, "the disk reached only {peak} %");
+    ensure!(peak >= 80, "the disk reached only {peak} %");
     let moves = controller_metric(&cluster, CHANGES)?;
     Ok(format!(
         "100 MB for a disk of {DISK_MIB} MiB: at most {peak} % full, and {} % after {moves} moves\n{}",

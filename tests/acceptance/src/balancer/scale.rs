@@ -61,7 +61,7 @@ pub fn plan() -> Result<String> {
     let (seconds, slowest_report) = watch_rounds(&runtime, &cluster, &reports)?;
     let planned = controller_metric(&cluster, "millrace_balancer_planned_moves")?;
     ensure!(
-        10_000.0 < planned && 0.0 < controller_metric(&cluster, CHANGES)?,
+        planned > 10_000.0 && controller_metric(&cluster, CHANGES)? > 0.0,
         "only {planned} moves are planned"
     );
     let measured = format!(

@@ -43,7 +43,7 @@ pub(super) fn run() -> Result<String> {
     queries::create_topic(&bootstrap, assigned_topic(led_by_the_first))?;
     let load = start_load(&bootstrap, 3000)?;
     let skewed = traffic_shares(&cluster, 5)?;
-    ensure!(2.9 < skewed[0], "{skewed:?}");
+    ensure!(skewed[0] > 2.9, "{skewed:?}");
 
     millrace(&bootstrap, "config set brokers balancer.mode=full")?;
     let started = Instant::now();

@@ -166,7 +166,7 @@ fn clean_and_stop(cluster: &mut Cluster, topic: &str, mode: StopMode, written: u
             throttle("1000000")?;
             compact()?;
             // Pause before checking, so that the kill leaves exactly the state that was seen.
-            let is_writing = || Ok(file_sizes(&dir, ".log.cleaned")?.iter().any(|size| 0 < *size));
+            let is_writing = || Ok(file_sizes(&dir, ".log.cleaned")?.iter().any(|size| *size > 0));
             wait::until("a cleaned segment is written", TIMEOUT, || {
                 cluster.pause(broker(1))?;
                 let caught: Result<bool> = is_writing();

@@ -116,7 +116,7 @@ fn log_compaction_tester(codec: &str) -> Result<String> {
         .next()
         .and_then(|before| before.rsplit(['(', ' ']).next());
     let percent: f64 = percent.with_context(|| line.to_owned())?.parse()?;
-    ensure!(30.0 <= percent, "{line}");
+    ensure!(percent >= 30.0, "{line}");
     Ok(format!("{line}, verified"))
 }
 

@@ -128,7 +128,7 @@ fn settle(stage: &str, bootstrap: &str, copiers: &mut [Copier; 2]) -> Result<()>
         for (copier, before) in copiers.iter().zip(before) {
             let more = copier.commits().saturating_sub(before);
             ensure!(
-                COMMITS_PER_STAGE <= more,
+                more >= COMMITS_PER_STAGE,
                 "{} has committed {more} more",
                 copier.name
             );

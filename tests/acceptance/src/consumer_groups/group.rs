@@ -115,7 +115,7 @@ impl GroupUnderLoad {
                 let count = |counts: &BTreeMap<String, usize>| counts.get(&member.name).copied().unwrap_or(0);
                 let read = count(&group.history.read_counts) - count(&before);
                 ensure!(
-                    RECORDS_PER_STAGE <= read,
+                    read >= RECORDS_PER_STAGE,
                     "{} has read {read} more records",
                     member.name
                 );
@@ -195,7 +195,7 @@ impl GroupUnderLoad {
         let mut total = 0;
         for member in self.active_members() {
             let count = self.history.owned_by(&member.name).len();
-            ensure!(0 < count, "{} owns nothing", member.name);
+            ensure!(count > 0, "{} owns nothing", member.name);
             total += count;
         }
         ensure!(

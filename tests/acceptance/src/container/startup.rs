@@ -143,7 +143,7 @@ fn mapped_mib(pids: &[u32]) -> Result<f64> {
     let sizes = pids.iter().map(|pid| host::Process::from_pid(*pid).pss_bytes());
     let bytes = sizes
         .sum::<Option<u64>>()
-        .filter(|bytes| 0 < *bytes)
+        .filter(|bytes| *bytes > 0)
         .context("a process has exited")?;
     Ok(bytes as f64 / MIB)
 }

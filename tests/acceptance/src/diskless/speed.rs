@@ -136,7 +136,7 @@ pub fn throughput() -> Result<String> {
         (busy, unit.as_str(), 200.0),
         (in_outage, "MiB in an outage of 60 s", 200.0),
     ])?;
-    ensure!(40.0 <= rate, "below the goal of 40 MiB/s\n{summary}");
+    ensure!(rate >= 40.0, "below the goal of 40 MiB/s\n{summary}");
     Ok(summary)
 }
 

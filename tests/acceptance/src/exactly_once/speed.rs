@@ -74,7 +74,7 @@ fn quantile(printed: &str, cluster: usize, what: &str, share: f64) -> Result<f64
     let prefix = format!("figure {cluster} {what} ");
     let stats = printed.lines().filter_map(|line| line.strip_prefix(&prefix));
     let mut stats = stats.map(str::parse).collect::<Result<Vec<f64>, _>>()?;
-    ensure!(ROUNDS as usize <= stats.len(), "only {stats:?} for {prefix}");
+    ensure!(stats.len() >= ROUNDS as usize, "only {stats:?} for {prefix}");
     stats.sort_by(f64::total_cmp);
     Ok(stats[(stats.len() as f64 * share) as usize])
 }

@@ -91,7 +91,7 @@ fn compare([ours, theirs]: &[Cluster; 2], tool: &str, all: &[(&str, usize)]) -> 
             anyhow::Ok((ours_output.join().ok().context("it panicked")??, theirs_output?))
         })?;
         ensure!(
-            *min < theirs_output.len(),
+            theirs_output.len() > *min,
             "{arguments} shows too little of Apache Kafka: {theirs_output:?}"
         );
         lines += theirs_output.len() - 1;
@@ -152,7 +152,7 @@ fn normalize(line: &str) -> String {
         .collect();
     for at in 0..words.len() {
         let is_time = words[at].len() == 13 && words[at].parse::<u64>().is_ok();
-        if is_time || (0 < at && ["crc", "\"topicId\""].contains(&words[at - 1])) {
+        if is_time || (at > 0 && ["crc", "\"topicId\""].contains(&words[at - 1])) {
             words[at] = "*";
         }
     }

@@ -68,7 +68,7 @@ pub fn brokers(release: &Release) -> Result<String> {
     release.millrace("partition balance --execute")?;
     let seen: Value = release.millrace("partition balance --json")?.parse()?;
     let held = [3, 4].map(|id| seen["brokers"][id]["before"]["replicas"].as_u64().unwrap_or(0));
-    ensure!(held.iter().all(|held| 100 <= *held), "the new ones hold {held:?}");
+    ensure!(held.iter().all(|held| *held >= 100), "the new ones hold {held:?}");
     let fewer = scale(release, "broker", 3)?;
     Ok(format!(
         "{more}, balanced to {held:?} replicas on the new ones, {fewer}\n{}",

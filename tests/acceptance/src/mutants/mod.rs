@@ -56,6 +56,6 @@ mod tests {
     fn mutant_names_are_unique_and_at_least_twenty() {
         let names: BTreeSet<&str> = ALL.iter().map(|mutant| mutant.name).collect();
         assert_eq!(names.len(), ALL.len());
-        assert!(20 <= names.len(), "{}", names.len());
+        assert!(names.len() >= 20, "{}", names.len());
     }
 }

@@ -63,7 +63,7 @@ pub fn run(pipeline: &mut Pipeline) -> Result<String> {
     let rows = pipeline.rows()?;
     pipeline.expect_events(TOPIC, &rows)?;
     let aborted = pipeline.events(TOPIC, "read_uncommitted")?.len() - rows.len();
-    ensure!(0 < aborted, "the killed worker has left no aborted record");
+    ensure!(aborted > 0, "the killed worker has left no aborted record");
     worker.request("DELETE", "/outbox", &Value::Null)?;
     Ok(format!(
         "{} committed rows, each once and in order for its key; {aborted} aborted records unseen\n\
@@ -87,7 +87,7 @@ fn kill_in_transaction(pipeline: &Pipeline, worker: &mut Worker) -> Result<()> {
     };
     wait::until("the worker is in a transaction", TIMEOUT, || {
         worker.process.pause()?;
-        if 0 < uncommitted()? && pipeline.millrace("transaction list")?.contains("Ongoing") {
+        if uncommitted()? > 0 && pipeline.millrace("transaction list")?.contains("Ongoing") {
             return worker.process.kill();
         }
         worker.process.resume()?;

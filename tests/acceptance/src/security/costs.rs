@@ -74,7 +74,7 @@ fn acl_overhead() -> Result<String> {
     let share = |mut stats: Measurements| median(&mut stats, "ruled") / median(&mut stats, "open");
     let (rate, cost) = (share(rates), share(costs));
     let output = format!("{rate:.3} of the records/s, {cost:.3} of the brokers' CPU a record");
-    ensure!(0.97 <= rate || cost <= 1.03, "{output}; at most 3 % is allowed");
+    ensure!(rate >= 0.97 || cost <= 1.03, "{output}; at most 3 % is allowed");
     Ok(output)
 }
 
@@ -99,7 +99,7 @@ fn audit_overhead() -> Result<String> {
         "{rate:.3} of the records/s (median of {:.2?}), {cost:.3} of the brokers' CPU a record",
         ratios["rate"]
     );
-    ensure!(0.98 <= rate, "{output}; at most 2 % is allowed");
+    ensure!(rate >= 0.98, "{output}; at most 2 % is allowed");
     Ok(output)
 }
 

@@ -50,7 +50,7 @@ pub fn compare_logs() -> Result<String> {
     }));
 
     let missing = Vec::from_iter(expected.difference(&found));
-    ensure!(30 <= expected.len(), "Apache Kafka logged only {expected:?}");
+    ensure!(expected.len() >= 30, "Apache Kafka logged only {expected:?}");
     ensure!(missing.is_empty(), "the audit log lacks {missing:?}");
     ensure!(
         found.iter().all(|[principal, ..]| principal != "user:ann"),

@@ -86,7 +86,7 @@ fn verify(kdc: &Kdc, cluster: &Cluster) -> Result<String> {
         .lines()
         .count();
         ensure!(
-            3 * RECORDS_PER_PHASE <= records,
+            records >= 3 * RECORDS_PER_PHASE,
             "{user} wrote {records} records: {}",
             fs::read_to_string(kdc.path(user))?
         );
@@ -99,7 +99,7 @@ fn verify(kdc: &Kdc, cluster: &Cluster) -> Result<String> {
             .matches(&format!(" {user}@{REALM} for krbtgt"))
             .count();
         ensure!(
-            0 < recent && 3 <= tickets,
+            recent > 0 && tickets >= 3,
             "{user}: {recent} authentications with the new key, {tickets} tickets"
         );
         results.push(format!("{user}: {records} records, {tickets} tickets"));

@@ -59,12 +59,12 @@ impl History {
                         ended_at: killed_at,
                     });
                 }
-                ("confirmed", []) => drop(
+                ("confirmed", []) => {
                     self.confirmed_at
                         .entry(id)
                         .and_modify(|known| *known = at.min(*known))
-                        .or_insert(at),
-                ),
+                        .or_insert(at);
+                }
                 _ => {
                     let own = deliveries
                         .iter_mut()

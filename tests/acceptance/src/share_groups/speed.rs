@@ -150,7 +150,7 @@ fn work(member: &mut ShareMember, started: Instant) -> Result<WorkerResult> {
     let (mut work, mut held) = (WorkerResult::default(), Vec::new());
     loop {
         let sent_at = Instant::now();
-        if ROUND < started.elapsed() {
+        if started.elapsed() > ROUND {
             (member.request.max_records, member.request.max_wait_ms) = (0, 0);
         }
         let acquired = member.fetch(&held)?;

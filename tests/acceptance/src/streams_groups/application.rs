@@ -129,7 +129,7 @@ impl Application {
                     3 * PARTITIONS / instances <= count(&assignment.active_tasks)
                         && assignment.warmup_tasks.is_empty()
                 })
-                && standbys == 2 * PARTITIONS * usize::from(1 < instances);
+                && standbys == 2 * PARTITIONS * usize::from(instances > 1);
             ensure!(is_balanced, "{group:?}");
             ensure!(
                 group.topology_description.is_some(),

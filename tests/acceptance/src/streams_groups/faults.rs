@@ -19,7 +19,7 @@ pub(super) fn run() -> Result<String> {
     app.start_instance(2, "streams")?;
     app.wait_until_balanced()?;
     ensure!(
-        0 < app.warmups_seen,
+        app.warmups_seen > 0,
         "the second instance got its tasks without a warm-up"
     );
     kill_coordinator(&mut app)?;
@@ -46,7 +46,7 @@ pub(super) fn run() -> Result<String> {
 pub(super) fn migrate() -> Result<String> {
     let mut app = Application::start()?;
     for (step, protocol) in ["classic", "streams", "classic"].into_iter().enumerate() {
-        if 0 < step {
+        if step > 0 {
             app.take_instance(1)?.terminate(TIMEOUT)?;
             wait_for_listing(&app, "Empty")?;
         }

@@ -19,7 +19,7 @@ pub fn run_suite(report: &mut Report) {
             &["streams/", "cluster/"],
         )?;
         ensure!(
-            counts.lines.is_empty() && 0 < counts.same,
+            counts.lines.is_empty() && counts.same > 0,
             "{}",
             counts.lines.join("\n")
         );

@@ -29,7 +29,7 @@ pub fn checks(report: &mut Report, workload: &Workload) {
     });
     report.check("speed: MinIO, metadata commits", || {
         let rate = costs.mib_per_second;
-        ensure!(31.0 <= rate, "the producer reached only {rate:.1} MiB/s");
+        ensure!(rate >= 31.0, "the producer reached only {rate:.1} MiB/s");
         within(
             costs.commits_per_second,
             1.0,
@@ -84,7 +84,7 @@ fn read_checks(report: &mut Report, tiered: &mut TieredCluster, workload: &Workl
     let Some((idle, read)) = measured else { return };
     report.check("speed: MinIO, read rate", || {
         let summary = format!("{:.1} MiB/s (goal at least 50)", read.mib_per_second);
-        ensure!(50.0 <= read.mib_per_second, summary);
+        ensure!(read.mib_per_second >= 50.0, summary);
         Ok(summary)
     });
     report.check("speed: MinIO, read requests", || {

@@ -178,7 +178,7 @@ impl Workload {
 /// Returns the p99 of Produce over ten seconds without a reader.
 pub fn idle_produce_p99_ms(bootstrap: &str) -> Result<f64> {
     let started = Instant::now();
-    produce_p99_ms(bootstrap, || Duration::from_secs(10) < started.elapsed())
+    produce_p99_ms(bootstrap, || started.elapsed() > Duration::from_secs(10))
 }
 
 /// Adds broker 2 as a replica three times, and returns the median time from the request until it is in the ISR.

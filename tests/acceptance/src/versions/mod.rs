@@ -65,7 +65,7 @@ fn probes() -> Result<String> {
         counts.lines.join("\n")
     );
     ensure!(
-        50 <= counts.same && counts.differs + counts.not_served == 0,
+        counts.same >= 50 && counts.differs + counts.not_served == 0,
         "{output}"
     );
     Ok(output)

@@ -41,8 +41,12 @@ pub(super) fn parse(input: &[u8]) -> bool {
     drop(startup_warnings(&config));
     drop(ObjectStoreSettings::from_config(&config));
     match config.role() {
-        Role::Broker => drop(BrokerSettings::from_config(&config)),
-        Role::Controller => drop(ControllerSettings::from_config(&config)),
+        Role::Broker => {
+            let _ = BrokerSettings::from_config(&config);
+        }
+        Role::Controller => {
+            let _ = ControllerSettings::from_config(&config);
+        }
     }
     true
 }

@@ -43,7 +43,7 @@ fn the_chart_of_a_lagging_group_rises_and_its_time_behind_is_the_age_of_the_next
 
     browser.wait_for(".chart .legend", "records 100").unwrap();
     let [first, last] = chart_ends(&browser);
-    assert!(first < 2.0 && 99.0 < last, "{first} to {last}");
+    assert!(first < 2.0 && last > 99.0, "{first} to {last}");
     commit(&cluster, "billing", 101);
     browser.wait_for(".stats", "Lag 0 Time behind 0 s").unwrap();
     assert!(chart_ends(&browser)[1] < 1.0);

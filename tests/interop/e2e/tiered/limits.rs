@@ -67,7 +67,7 @@ fn the_remote_timeouts_decide_whether_a_request_waits_for_a_slow_store() {
     let started = Instant::now();
     assert!(offsets_of(&fetch(&tiered, "fetched", 0).unwrap()).is_empty());
     assert!(
-        Duration::from_millis(1_100) <= started.elapsed(),
+        started.elapsed() >= Duration::from_millis(1_100),
         "{:?}",
         started.elapsed()
     );

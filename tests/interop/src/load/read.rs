@@ -112,7 +112,9 @@ pub fn for_each_record_with(
         match consumer.poll(POLL) {
             None => {}
             Some(Ok(message)) => on_record(&message)?,
-            Some(Err(KafkaError::PartitionEOF(partition))) => drop(ended.insert(partition)),
+            Some(Err(KafkaError::PartitionEOF(partition))) => {
+                ended.insert(partition);
+            }
             // The client retries an unavailable broker by itself.
             Some(Err(KafkaError::MessageConsumption(code))) => {
                 ensure!(!is_fatal(code), "reading {topic}: {code}");

@@ -57,7 +57,7 @@ pub fn consumers_fall_back_to_leader(clients: [RackClient; 2]) -> Result<String>
         bytes_out(&cluster, 3)?,
     ];
     ensure!(
-        given[0] == 0.0 && 0.0 < given[1] && 0.0 < given[2],
+        given[0] == 0.0 && given[1] > 0.0 && given[2] > 0.0,
         "brokers gave {given:?} bytes"
     );
 

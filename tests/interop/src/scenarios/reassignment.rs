@@ -113,7 +113,7 @@ pub fn with_kafka_tool() -> Result<String> {
         wait_for_replicas(&bootstrap, &[to])?;
         // Load can only make this longer. The throttle allows a one-second burst and charges the last fetch afterwards.
         ensure!(
-            Duration::from_secs(4) <= started.elapsed(),
+            started.elapsed() >= Duration::from_secs(4),
             "the {end} is not throttled"
         );
         elapsed.push(format!("{end} {:.1} s", started.elapsed().as_secs_f64()));

@@ -61,7 +61,7 @@ impl Broker {
         self.executor.advance_to(at.elapsed);
         let mut ports = self.ports.lock();
         ports.at = at;
-        if IDLE_MAX < idle {
+        if idle > IDLE_MAX {
             ports.resumed_at = at.elapsed;
         }
         drop(ports);

@@ -210,7 +210,7 @@ impl Producer {
 
     fn enqueue_for(&mut self, now: Duration, partition: PartitionId) {
         let queue = self.queues.entry(partition).or_default();
-        if QUEUE_MAX <= queue.batches.len() {
+        if queue.batches.len() >= QUEUE_MAX {
             return;
         }
         let mut builder = BatchBuilder::new(Codec::None);
@@ -344,7 +344,7 @@ impl Producer {
                 }
                 if reason == ClientError::OutOfOrderSequence && at == 0 {
                     queue.consecutive_rejections += 1;
-                    if 8 < queue.consecutive_rejections {
+                    if queue.consecutive_rejections > 8 {
                         return self.reset_producer_id();
                     }
                 }

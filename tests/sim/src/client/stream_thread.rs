@@ -62,7 +62,7 @@ impl StreamThread {
     /// Returns the member epoch, the process and the tasks, unless the thread is joining or revoking.
     #[must_use]
     pub fn settled(&self) -> Option<(Epoch, &str, &Tasks)> {
-        (Epoch::JOIN < self.epoch && self.revoking.is_none()).then_some((
+        (self.epoch > Epoch::JOIN && self.revoking.is_none()).then_some((
             self.epoch,
             &self.process,
             &self.running,
@@ -94,7 +94,7 @@ impl StreamThread {
     }
 
     fn next_request(&mut self, now: Duration, out: &mut Vec<Output>) -> StreamsHeartbeat {
-        if Epoch::JOIN < self.epoch && !self.is_settling && self.link.rng.per_mille(30) {
+        if self.epoch > Epoch::JOIN && !self.is_settling && self.link.rng.per_mille(30) {
             self.run(Tasks::new(), out);
             self.epoch = if self.instance.is_some() {
                 Epoch::STATIC_LEAVE

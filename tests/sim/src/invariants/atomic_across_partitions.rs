@@ -72,7 +72,9 @@ impl Invariant for AtomicAcrossPartitions {
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         match *observation {
-            Observation::CommitRequested { name, ref parts } => drop(self.parts.insert(name, parts.clone())),
+            Observation::CommitRequested { name, ref parts } => {
+                self.parts.insert(name, parts.clone());
+            }
             Observation::TransactionEnded {
                 name,
                 decision: TxnResult::Commit,

@@ -58,7 +58,7 @@ impl DisklessRecordsAreStored {
     }
 
     fn has_records(&self, object: WalObject) -> bool {
-        self.sizes.get(&object).is_some_and(|size| 0 < *size)
+        self.sizes.get(&object).is_some_and(|size| *size > 0)
     }
 
     /// After a rollback or a restore, a takeover reads every object that the image does not show as trimmed.

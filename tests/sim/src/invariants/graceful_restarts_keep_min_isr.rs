@@ -106,7 +106,7 @@ impl GracefulRestartsKeepMinIsr {
                 **other != broker && !image.restarts.leases.contains_key(&ClusterNode::Broker(**other))
             };
             let remaining = partition.isr.iter().filter(stays).count();
-            if remaining < min_isr && min_isr < partition.replicas.len() - partition.removing_replicas.len() {
+            if remaining < min_isr && partition.replicas.len() - partition.removing_replicas.len() > min_isr {
                 return Err(format!(
                     "broker {broker} may stop, which leaves {id} with {remaining} of {min_isr} in-sync replicas"
                 ));

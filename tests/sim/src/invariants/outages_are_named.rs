@@ -44,7 +44,7 @@ impl Invariant for OutagesAreNamed {
             .named_at
             .get(what)
             .is_some_and(|named_at| *at <= *named_at + TOLERANCE);
-        if NAMED_AFTER <= *duration && !is_named {
+        if *duration >= NAMED_AFTER && !is_named {
             return Err(format!("{what} for {duration:?}, and the status names no cause"));
         }
         Ok(())

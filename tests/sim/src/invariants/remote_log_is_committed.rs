@@ -44,7 +44,7 @@ impl RemoteLogIsCommitted {
                     .committed
                     .range((id, offsets.start)..(id, offsets.end))
                     .flat_map(|(_, batches)| batches)
-                    .any(|batch| HEADER_SIZE < batch.len() && !is_discarded(batch)))
+                    .any(|batch| batch.len() > HEADER_SIZE && !is_discarded(batch)))
     }
 
     fn raise_log_start(&mut self, id: PartitionId, start: Offset) {
@@ -74,7 +74,7 @@ impl RemoteLogIsCommitted {
             {
                 // The log start offset can be within the first batch.
                 let base = Offset(batch.header.base_offset);
-                if (!is_compacted && self.lacks(id, next..base)) || (base < next && 0 < size_bytes) {
+                if (!is_compacted && self.lacks(id, next..base)) || (base < next && size_bytes > 0) {
                     return Err(format!("{id} has a batch at {base} where {next} is expected"));
                 }
                 size_bytes += batch.bytes.len() as u64;

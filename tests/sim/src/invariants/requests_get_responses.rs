@@ -27,7 +27,7 @@ impl Invariant for RequestsGetResponses {
                 by,
                 partition,
                 overdue_by,
-            } if TOLERANCE < *overdue_by => Err(format!(
+            } if *overdue_by > TOLERANCE => Err(format!(
                 "{by:?} {partition}: a request still has no response {overdue_by:?} after its timeout"
             )),
             _ => Ok(()),

@@ -227,7 +227,7 @@ impl BrokerView<'_> {
             partition_index: fetch.partition,
             ..Default::default()
         };
-        let last_epoch = (0 <= fetch.last_fetched_epoch).then_some(LeaderEpoch(fetch.last_fetched_epoch));
+        let last_epoch = (fetch.last_fetched_epoch >= 0).then_some(LeaderEpoch(fetch.last_fetched_epoch));
         let log = self.log(topic, fetch.partition, fetch.current_leader_epoch);
         match log.map(|log| log.fetch(Offset(fetch.fetch_offset), last_epoch, *rng.pick(&[1, 250, 700]))) {
             Ok(Fetched::Batches(batches, offsets)) => {

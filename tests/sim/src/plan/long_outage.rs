@@ -14,7 +14,7 @@ impl Plan {
     /// Extends the safety phase of some runs by one long fault.
     pub(super) fn add_long_outage(&mut self, limits: &Constraints) {
         self.faults.retain(|fault| fault.kind != FaultKind::LongOutage);
-        let is_allowed = FIRST_SEED <= self.seed || limits.only.is_some();
+        let is_allowed = self.seed >= FIRST_SEED || limits.only.is_some();
         if !is_allowed || !is_enabled(self.seed, limits, FaultKind::LongOutage, 80) {
             return;
         }

@@ -319,7 +319,7 @@ impl Plan {
 
     /// Adds the workloads that change the ones before them.
     fn add_workloads(&mut self, limits: &Constraints) {
-        if FIRST_LAZY_LOGS_SEED <= self.seed {
+        if self.seed >= FIRST_LAZY_LOGS_SEED {
             self.has_lazy_logs = is_drawn(self.seed, limits, Extension::LazyLogs, 500);
             self.has_late_syncs =
                 self.flush_every_batch && is_drawn(self.seed, limits, Extension::LateSyncs, 500);
@@ -339,7 +339,7 @@ impl Plan {
     }
 
     fn add_balancer(&mut self, limits: &Constraints) {
-        let is_recent = FIRST_BALANCER_SEED <= self.seed;
+        let is_recent = self.seed >= FIRST_BALANCER_SEED;
         self.has_fast_fencing =
             (is_recent || limits.benign_faults) && !limits.without.contains(&Extension::FastFencing);
         if limits.balancer || (is_recent && is_drawn(self.seed, limits, Extension::Balancer, 300)) {
@@ -405,12 +405,12 @@ impl Plan {
 
     fn add_mirror(&mut self, limits: &Constraints) {
         let is_selected =
-            FIRST_MIRROR_SEED <= self.seed && Rng::new(self.seed, "with a mirror").per_mille(250);
+            self.seed >= FIRST_MIRROR_SEED && Rng::new(self.seed, "with a mirror").per_mille(250);
         let is_wanted = limits.mirror || limits.compacted_mirror || is_selected;
         if !is_wanted || self.unclean || limits.without.contains(&Extension::Mirror) {
             return;
         }
-        let is_compacted = FIRST_COMPACTED_MIRROR_SEED <= self.seed
+        let is_compacted = self.seed >= FIRST_COMPACTED_MIRROR_SEED
             && Rng::new(self.seed, "a compacted source").per_mille(500);
         self.mirror = Some(if limits.compacted_mirror || is_compacted {
             MirrorPlan::generate_compacted(self.seed)
@@ -514,15 +514,15 @@ impl Plan {
                 _ if extension == Extension::Diskless => self.diskless().is_some() && rng.per_mille(300),
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::LoseCheckpoints => self.retention.is_some(),
-                FaultKind::MoveLogs => 1 < self.directories && rng.per_mille(500),
+                FaultKind::MoveLogs => self.directories > 1 && rng.per_mille(500),
                 FaultKind::MemberCrash => self.consumer_group().is_some(),
                 FaultKind::WorkerCrash => self.share_group().is_some(),
                 FaultKind::ThreadCrash => self.streams_group().is_some(),
-                FaultKind::CrashAll => FIRST_CRASH_ALL_SEED <= seed && rng.per_mille(400),
-                FaultKind::PowerLossAll => FIRST_LAZY_LOGS_SEED <= seed && self.flush_every_batch,
-                FaultKind::NoSpaceAtSync => FIRST_ACKS_ONE_SEED <= seed && rng.per_mille(300),
-                FaultKind::DeleteRecords => FIRST_ACKS_ONE_SEED <= seed && self.deletes_plain_records(),
-                FaultKind::WriteToMirror => FIRST_ACKS_ONE_SEED <= seed && self.mirror.is_some(),
+                FaultKind::CrashAll => seed >= FIRST_CRASH_ALL_SEED && rng.per_mille(400),
+                FaultKind::PowerLossAll => seed >= FIRST_LAZY_LOGS_SEED && self.flush_every_batch,
+                FaultKind::NoSpaceAtSync => seed >= FIRST_ACKS_ONE_SEED && rng.per_mille(300),
+                FaultKind::DeleteRecords => seed >= FIRST_ACKS_ONE_SEED && self.deletes_plain_records(),
+                FaultKind::WriteToMirror => seed >= FIRST_ACKS_ONE_SEED && self.mirror.is_some(),
                 FaultKind::RestoreTiered => restores_tiered_topics(seed, limits),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
@@ -621,7 +621,7 @@ fn is_enabled(seed: u64, limits: &Constraints, kind: FaultKind, per_mille: u64) 
 
 /// Returns true if this is one of the runs with an extension that lower seeds never have.
 fn is_drawn(seed: u64, limits: &Constraints, extension: Extension, per_mille: u64) -> bool {
-    FIRST_ACKS_ONE_SEED <= seed
+    seed >= FIRST_ACKS_ONE_SEED
         && !limits.without.contains(&extension)
         && Rng::new(seed, &format!("with {}", extension.name())).per_mille(per_mille)
 }
@@ -641,7 +641,7 @@ fn is_tiered(seed: u64, limits: &Constraints) -> bool {
             .iter()
             .any(|kind| kind.extension() == Some(Extension::Tiering)),
         None => {
-            FIRST_TIERED_SEED <= seed
+            seed >= FIRST_TIERED_SEED
                 && !limits.benign_faults
                 && Rng::new(seed, "with tiering").per_mille(250)
         }
@@ -655,7 +655,7 @@ fn is_diskless(seed: u64, limits: &Constraints) -> bool {
             .iter()
             .any(|kind| kind.extension() == Some(Extension::Diskless)),
         None => {
-            FIRST_DISKLESS_SEED <= seed
+            seed >= FIRST_DISKLESS_SEED
                 && !limits.benign_faults
                 && !limits.tiered
                 && Rng::new(seed, "with diskless").per_mille(250)
@@ -712,7 +712,7 @@ fn groups(seed: u64, limits: &Constraints) -> Option<GroupPlan> {
             seed,
             limits,
             FaultKind::ThreadCrash,
-            if FIRST_STREAMS_SEED <= seed { 400 } else { 0 },
+            if seed >= FIRST_STREAMS_SEED { 400 } else { 0 },
         )
         .then(|| StreamsGroupPlan::generate(seed)),
     })
@@ -729,7 +729,7 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
     let count = u32::try_from(rng.between(1, 3)).expect("few");
     let txn_config = |id: u32| TxnProducerConfig {
         // A producer may share its ID with the previous one.
-        id: id - u32::from(0 < id && rng.per_mille(300)),
+        id: id - u32::from(id > 0 && rng.per_mille(300)),
         version: *rng.pick(&[
             TransactionVersion::Zero,
             TransactionVersion::Two,

@@ -138,7 +138,7 @@ pub fn keyed_batch(batch: &Batch) -> Option<KeyedBatch> {
         });
     }
     Some(KeyedBatch {
-        producer: Some(header.producer_id).filter(|id| is_checked && 0 <= *id),
+        producer: Some(header.producer_id).filter(|id| is_checked && *id >= 0),
         last: Offset(header.last_offset()),
         has_delete_horizon: header.attributes.has_delete_horizon(),
         records,

@@ -51,10 +51,10 @@ impl Watcher {
             LockChange::Acquired(acquired) => {
                 for records in acquired {
                     lock(records.offsets.clone());
-                    if 1 < records.delivery_count {
+                    if records.delivery_count > 1 {
                         self.ports.mark(Mark::ShareRedelivered);
                     }
-                    if delivery.delivery_count_limit <= records.delivery_count {
+                    if records.delivery_count >= delivery.delivery_count_limit {
                         self.report(ShareEvent::LastAttempt((partition, records.offsets.clone())));
                     }
                 }

@@ -87,7 +87,7 @@ fn pick_record_byte(disk: &SimDisk, rng: &mut Rng) -> Option<(PathBuf, u64)> {
         }
         let dir = data.join(dir.name);
         let logs = disk.list(&dir).ok()?.into_iter();
-        let logs = logs.filter(|file| file.name.ends_with(".log") && 0 < file.size_bytes);
+        let logs = logs.filter(|file| file.name.ends_with(".log") && file.size_bytes > 0);
         files.extend(logs.map(|file| dir.join(file.name)));
     }
     if files.is_empty() {

@@ -106,7 +106,7 @@ impl ClientFailures {
                     if !has_failed {
                         self.attempts.remove(&key);
                     } else if let Some(attempts) = self.attempts.get_mut(&key)
-                        && REPORTED_AFTER <= now - attempts.first_at
+                        && now - attempts.first_at >= REPORTED_AFTER
                     {
                         attempts.last_response = Some(format!("{body:?}"));
                     }

@@ -552,7 +552,7 @@ impl World {
                     self.coverage.hit(Mark::ElectedFromElr);
                 }
                 if state.leader.is_some()
-                    && was.is_some_and(|was| was.leader.is_none() && 1 < was.last_known_elr.len())
+                    && was.is_some_and(|was| was.leader.is_none() && was.last_known_elr.len() > 1)
                 {
                     self.coverage.hit(Mark::ElectedAfterCrashes);
                 }

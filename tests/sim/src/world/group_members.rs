@@ -65,7 +65,7 @@ impl World {
             };
             shared.entry(group).or_default().extend(owned);
         }
-        if 1 < epochs.len() {
+        if epochs.len() > 1 {
             return Some(format!(
                 "the members of {CONSUMER_GROUP} have the epochs {epochs:?}"
             ));

@@ -238,7 +238,7 @@ impl World {
         let is_mirrored = self.latest_image.topic_names.get(MIRRORED) == Some(&id.topic);
         let has_records = |header: &BatchHeader| {
             let epoch = LeaderEpoch(header.partition_leader_epoch);
-            0 < header.record_count && !self.tiering.recopies.is_discarded(id, epoch)
+            header.record_count > 0 && !self.tiering.recopies.is_discarded(id, epoch)
         };
         let mut batches = self.mirror_remote_batches.range(ends);
         is_mirrored && !batches.any(|(_, header)| has_records(header))

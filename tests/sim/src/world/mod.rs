@@ -375,7 +375,7 @@ impl World {
                 self.stats.events += 1;
                 self.digest.update(&self.now.as_nanos().to_le_bytes());
                 self.dispatch(event);
-                if EVENTS_MAX < self.stats.events {
+                if self.stats.events > EVENTS_MAX {
                     self.record_violation(
                         "the run ends",
                         format!("the run has not ended after {EVENTS_MAX} events"),

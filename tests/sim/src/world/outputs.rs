@@ -182,7 +182,7 @@ impl World {
         if is_clean {
             self.cut_power_of_stopped(id);
         }
-        if 1 < self.brokers.len() && self.brokers.values().all(|slot| slot.process.is_none()) {
+        if self.brokers.len() > 1 && self.brokers.values().all(|slot| slot.process.is_none()) {
             self.coverage.hit(Mark::AllStopped);
         }
         self.stopping.remove(&id);

@@ -44,8 +44,8 @@ impl World {
         }
         let mut rng = Rng::new(fault.entropy, "rollback");
         let mut points = self.earlier_points();
-        if 0 < self.coverage.count(Mark::ClusterRestored)
-            || (self.needs_no_disks() && 0 < self.coverage.count(Mark::DiskWiped))
+        if self.coverage.count(Mark::ClusterRestored) > 0
+            || (self.needs_no_disks() && self.coverage.count(Mark::DiskWiped) > 0)
         {
             points.retain(|point| self.has_last_recovery(&point.image));
         }

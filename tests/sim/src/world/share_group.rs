@@ -23,7 +23,7 @@ impl World {
         let count = self.plan.share_group().map_or(0, |group| group.workers);
         for (index, id) in (FIRST_WORKER..).take(count).enumerate() {
             let worker = ShareWorker::new(id, brokers.to_vec(), self.plan.order_seed());
-            let worker = if 2 <= index && self.plan.transactions.is_some() {
+            let worker = if index >= 2 && self.plan.transactions.is_some() {
                 worker.for_ledger()
             } else {
                 worker

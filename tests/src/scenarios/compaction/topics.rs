@@ -38,7 +38,7 @@ pub fn commits_are_compacted() -> Result<String> {
         ensure!(size_bytes < 3 * 4_096, "{size_bytes} bytes");
         Ok(size_bytes)
     })?;
-    ensure!(0.0 < metric(&cluster, broker(1), "millrace_log_cleaned_bytes_total")?);
+    ensure!(metric(&cluster, broker(1), "millrace_log_cleaned_bytes_total")? > 0.0);
 
     cluster.restart(broker(1))?;
     wait::until_equal("the commits", TIMEOUT, vec![COMMITS, 7], || {

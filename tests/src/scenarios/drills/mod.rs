@@ -117,7 +117,7 @@ pub fn partition_roll_and_kill() -> Result<String> {
         )?
         .passed()?,
     )?;
-    ensure!(1.0 <= fenced_count(&cluster, "silence")?, "not counted");
+    ensure!(fenced_count(&cluster, "silence")? >= 1.0, "not counted");
     let logs = cluster
         .controllers()
         .into_iter()

@@ -14,7 +14,7 @@ use crate::{queries, wait};
 pub fn many_ids_expire_together(ids: usize) -> Result<String> {
     const BATCH_BYTES: usize = 16 << 10;
     let name = |number: usize| format!("a-job-that-takes-a-new-id-for-each-checkpoint-{number}");
-    ensure!(3 * BATCH_BYTES < ids * name(0).len(), "{ids} ids are too few");
+    ensure!(ids * name(0).len() > 3 * BATCH_BYTES, "{ids} ids are too few");
     let mut cluster = brokers(1).start()?;
     let bootstrap = cluster.bootstrap();
     let first = TxnProducer::start(&bootstrap, &name(0), TxnVersion::Second)?;

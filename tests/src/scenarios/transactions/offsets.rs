@@ -87,7 +87,7 @@ pub fn visible_once_commit_returns(rounds: i64, kill_every: i64) -> Result<Strin
             "{result:?} after the commit of {round}"
         );
     }
-    ensure!(2 <= kills, "only {kills} kills");
+    ensure!(kills >= 2, "only {kills} kills");
     Ok(format!(
         "{rounds} commits, {kills} kills: {unstable} times told to ask again, never the old offset"
     ))

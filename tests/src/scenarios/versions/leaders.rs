@@ -180,7 +180,7 @@ pub fn two_brokers_killed(rounds: u32) -> Result<String> {
         queries::wait_for_full_isr(&cluster.bootstrap(), TOPIC, TIMEOUT)?;
         cluster.kill_all(&pair)?;
         wait::until("leaders and in-sync replicas that live", TIMEOUT, || {
-            let is_alive = |id: &i32| 0 < *id && !pair.contains(&broker(id.cast_unsigned()));
+            let is_alive = |id: &i32| *id > 0 && !pair.contains(&broker(id.cast_unsigned()));
             let partitions = queries::partitions(&address, TOPIC)?;
             let wrong = partitions
                 .iter()

@@ -176,7 +176,7 @@ impl Matching {
                     .filter(|owner| problem.members[*owner].rack == rack);
                 match previous
                     .and_then(|owner| self.quotas.get_mut(&owner))
-                    .filter(|quota| 0 < **quota)
+                    .filter(|quota| **quota > 0)
                 {
                     Some(quota) => {
                         *quota -= 1;

@@ -12,7 +12,7 @@ impl ClassicGroup {
         commit: &OffsetCommit,
         txn_commit: Option<TxnCommit>,
     ) -> Result<(), Refusal> {
-        let has_generation = 0 <= commit.generation.0;
+        let has_generation = commit.generation.0 >= 0;
         if !has_generation && self.state == GroupState::Empty {
             return Ok(());
         }

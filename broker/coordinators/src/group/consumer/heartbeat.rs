@@ -121,7 +121,7 @@ impl ConsumerGroup {
             // A classic member does not announce its restart, so it is replaced at any time.
             // A member that was loaded without its current assignment has epoch 0, and owns nothing.
             let is_active =
-                |member: &Member| Epoch::JOIN < member.current.epoch && member.metadata.classic.is_none();
+                |member: &Member| member.current.epoch > Epoch::JOIN && member.metadata.classic.is_none();
             match &predecessor {
                 Some(holder) if is_active(&self.members[holder]) => return Err(Refusal::UnreleasedInstance),
                 Some(_) => {}

@@ -38,7 +38,7 @@ impl ConsumerGroup {
                 .instance
                 .as_ref()
                 .is_some_and(|instance| classic.static_members.contains_key(instance));
-        if ctx.settings.consumer.members_max <= parsed.len() && !takes_a_place {
+        if parsed.len() >= ctx.settings.consumer.members_max && !takes_a_place {
             return Err(Refusal::ConsumerGroupFull);
         }
         let mut group = if parsed.is_empty() {
@@ -98,7 +98,7 @@ impl ConsumerGroup {
         let is_all_classic = !self.is_empty() && self.index.classic_members == self.members.len();
         if !is_all_classic
             || !ctx.settings.consumer.allows_downgrade
-            || ctx.settings.members_max < self.members.len()
+            || self.members.len() > ctx.settings.members_max
         {
             return None;
         }
@@ -207,7 +207,7 @@ fn parse_members(
         return Err("group.consumer.migration.policy does not allow it while the group has members");
     } else if classic.protocol_type != CONSUMER_PROTOCOL_TYPE {
         return Err("its members are not consumers");
-    } else if ctx.settings.consumer.members_max < classic.members.len() {
+    } else if classic.members.len() > ctx.settings.consumer.members_max {
         return Err("it is larger than group.consumer.max.size");
     }
     let parse = |member: &ClassicGroupMember| {

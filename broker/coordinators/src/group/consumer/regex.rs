@@ -24,7 +24,7 @@ impl ConsumerGroup {
     /// Returns the regular expressions that are new, or whose matches may be out of date.
     pub(super) fn start_regex_lookup(&mut self, ctx: &GroupContext<'_>) -> Vec<String> {
         self.regex_lookup
-            .take_if(|(at, _)| LOOKUP_INTERVAL_MIN <= ctx.at.now.since(*at));
+            .take_if(|(at, _)| ctx.at.now.since(*at) >= LOOKUP_INTERVAL_MIN);
         let refresh_ms =
             i64::try_from(ctx.settings.consumer.regex_refresh_interval.as_millis()).unwrap_or(i64::MAX);
         let is_outdated = |resolved: &ResolvedRegex| {

@@ -61,7 +61,7 @@ impl ConsumerGroup {
         let job = self.assignment_job(ctx);
         self.running_job = Some(job.id);
         let partitions = self.partition_count(ctx.image);
-        let is_large = ctx.settings.consumer.offload_size_min <= self.members.len() + partitions;
+        let is_large = self.members.len() + partitions >= ctx.settings.consumer.offload_size_min;
         if is_large && self.config.offloads_assignor {
             ctx.effects.push(Effect::Assign(Box::new(job)));
         } else {

@@ -19,12 +19,12 @@ pub(super) fn assign(partitions: &[PartitionId], previous: &[&Partitions]) -> Ve
     let quota = places / previous.len();
     let mut extras = places % previous.len();
     for (target, previous) in targets.iter_mut().zip(previous) {
-        let limit = quota + usize::from(0 < extras);
+        let limit = quota + usize::from(extras > 0);
         for position in previous
             .iter()
             .filter_map(|partition| partitions.binary_search(partition).ok())
         {
-            if target.len() < limit && 0 < vacancies[position] {
+            if target.len() < limit && vacancies[position] > 0 {
                 vacancies[position] -= 1;
                 target.insert(partitions[position]);
             }
@@ -75,7 +75,7 @@ mod tests {
                 }
                 let loads: BTreeSet<usize> = targets.iter().map(Partitions::len).collect();
                 let (lowest, highest) = (loads.first().unwrap(), loads.last().unwrap());
-                assert!(0 < *lowest && highest - lowest <= 1, "{loads:?}");
+                assert!(*lowest > 0 && highest - lowest <= 1, "{loads:?}");
                 assert_eq!(assign(&all, &targets.iter().collect::<Vec<_>>()), targets);
             }
         }

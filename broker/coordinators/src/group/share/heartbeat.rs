@@ -28,7 +28,7 @@ pub fn validate_heartbeat(request: &ShareHeartbeat) -> Result<(), Refusal> {
     let problems = [
         (is_blank(member), "the member ID is empty"),
         (
-            MEMBER_ID_LENGTH_MAX < member.chars().count(),
+            member.chars().count() > MEMBER_ID_LENGTH_MAX,
             "the member ID is longer than 36 characters",
         ),
         (is_blank(request.group.as_str()), "the group ID is empty"),
@@ -94,7 +94,7 @@ impl ShareGroup {
             return Err(Refusal::ShareGroupBusy);
         }
         let id = request.member.clone();
-        if ctx.settings.share.members_max <= self.members.len() && !self.members.contains_key(&id) {
+        if self.members.len() >= ctx.settings.share.members_max && !self.members.contains_key(&id) {
             return Err(Refusal::ShareGroupFull);
         }
         let metadata = updated_metadata(&self.members.entry(id.clone()).or_default().metadata, request);

@@ -125,7 +125,9 @@ impl ShareGroup {
                     }
                     ShareStateChange::Delete
                         if result.failed.iter().any(|failed| failed.topic == id.topic) => {}
-                    ShareStateChange::Delete => drop(state.deleting.remove(&id.topic)),
+                    ShareStateChange::Delete => {
+                        state.deleting.remove(&id.topic);
+                    }
                 }
             }
         });

@@ -91,7 +91,7 @@ impl StreamsGroup {
         let has_room = self.members.len() < ctx.settings.streams.members_max
             || self.members.contains_key(&request.member);
         match holder.filter(|holder| **holder != request.member) {
-            Some(holder) if Epoch::JOIN < self.members[holder].current.epoch => {
+            Some(holder) if self.members[holder].current.epoch > Epoch::JOIN => {
                 Err(Refusal::UnreleasedInstance)
             }
             None if !has_room => Err(Refusal::StreamsGroupFull),

@@ -42,7 +42,7 @@ impl Member {
                     .assigned
                     .get(task)
                     .is_some_and(|owned| owned.role == TaskRole::Warmup)
-                    && 2 * config.task_offset_interval <= now.since(self.changed_at)
+                    && now.since(self.changed_at) >= 2 * config.task_offset_interval
             }
         }
     }

@@ -138,7 +138,7 @@ impl StreamsGroup {
             process: &member.metadata.process,
             tags: &member.metadata.tags,
             previous: &member.target,
-            running: if Epoch::JOIN <= member.current.epoch {
+            running: if member.current.epoch >= Epoch::JOIN {
                 assigned.collect()
             } else {
                 Default::default()

@@ -40,7 +40,7 @@ impl StreamsGroup {
                 "the topology epoch is not that of the group",
             ));
         }
-        if DESCRIPTION_BYTES_MAX < update.description.len() {
+        if update.description.len() > DESCRIPTION_BYTES_MAX {
             self.description = DescriptionState::TooLarge;
             return Err(Refusal::DescriptionTooLarge);
         }

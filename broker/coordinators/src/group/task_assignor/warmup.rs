@@ -6,7 +6,7 @@ use super::problem::{Placement, Problem, Task};
 /// wait but gets no warm-up task moves in a later assignment.
 pub fn delay_moves(problem: &Problem<'_>, balanced: &[usize], warmups_max: usize) -> Vec<Placement> {
     let place = |(task, member): (&Task, &usize)| {
-        let interim = if 0 < warmups_max {
+        let interim = if warmups_max > 0 {
             interim_member(problem, task, *member)
         } else {
             None

@@ -84,7 +84,9 @@ impl History {
                 clients.push(client);
             }
             Step::Close(at) if at < clients.len() => clients.remove(at).close(fixture),
-            Step::Crash(at) if at < clients.len() => drop(clients.remove(at)),
+            Step::Crash(at) if at < clients.len() => {
+                clients.remove(at);
+            }
             Step::Poll(at) if at < clients.len() => clients[at].poll(fixture),
             Step::Disconnect(at) if at < clients.len() => clients[at].disconnect(),
             Step::Round => {

@@ -228,7 +228,7 @@ fn a_member_that_was_fenced_before_a_downgrade_must_rejoin() {
     let clients = &mut classic_group(fixture, Kind::Eager);
     let (epoch, _) = fixture.progress(joining("a"));
 
-    assert!(40 < converge(fixture, clients));
+    assert!(converge(fixture, clients) > 40);
 
     assert_eq!(fixture.state(), "Stable");
     assert_eq!(fixture.call(beat("a", epoch)), Err(Refusal::UnknownMember));

@@ -174,7 +174,7 @@ proptest! {
         if validate(&topology).is_ok() {
             match configure(&topology, &image(&[("a", 1), ("b", 2), ("c", 2), ("d", 3), ("e", 2)])) {
                 Ok(layout) => prop_assert!(layout.tasks().count() <= 10),
-                Err(TopologyProblem::MissingInternalTopics(topics)) => prop_assert!(topics.iter().all(|topic| 0 < topic.partitions)),
+                Err(TopologyProblem::MissingInternalTopics(topics)) => prop_assert!(topics.iter().all(|topic| topic.partitions > 0)),
                 Err(_) => {}
             }
         }

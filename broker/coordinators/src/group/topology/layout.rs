@@ -128,13 +128,15 @@ pub fn configure(topology: &Topology, image: &Image) -> Result<Layout, TopologyP
         for topic in subtopology.internal_topics() {
             let partitions = counts.get(&topic.name).copied().unwrap_or(0);
             match existing(&topic.name) {
-                None => drop(to_create.insert(
-                    &topic.name,
-                    InternalTopic {
-                        partitions,
-                        ..topic.clone()
-                    },
-                )),
+                None => {
+                    to_create.insert(
+                        &topic.name,
+                        InternalTopic {
+                            partitions,
+                            ..topic.clone()
+                        },
+                    );
+                }
                 Some(found) if found != partitions => {
                     return Err(wrong_count(&topic.name, found, partitions));
                 }
@@ -170,7 +172,7 @@ pub(super) fn repartition_counts(
         .clone()
         .flat_map(|subtopology| &subtopology.repartition_source_topics);
     let mut counts: PartitionCounts<'_> = fixed
-        .filter(|topic| 0 < topic.partitions)
+        .filter(|topic| topic.partitions > 0)
         .map(|topic| (&topic.name, topic.partitions))
         .collect();
     let sources = subtopologies.flat_map(|subtopology| &subtopology.source_topics);
@@ -207,7 +209,7 @@ fn copartition<'a>(
         &subtopology.repartition_source_topics,
         &group.repartition_source_topics,
     )
-    .partition(|topic| 0 < topic.partitions);
+    .partition(|topic| topic.partitions > 0);
     let given =
         select(&subtopology.source_topics, &group.source_topics).chain(fixed.iter().map(|topic| &topic.name));
     let given: Vec<_> = given

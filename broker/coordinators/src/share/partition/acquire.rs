@@ -205,7 +205,7 @@ impl SharePartition {
             }
             budget.is_untouched = false;
             rest.start = offsets.end;
-            if 0 < earlier_deliveries {
+            if earlier_deliveries > 0 {
                 self.counts.redelivered += length(&offsets);
             }
             let delivery_count = earlier_deliveries.saturating_add(1);
@@ -236,7 +236,7 @@ impl SharePartition {
         let limit = self.config.delivery.delivery_count_limit;
         if earlier_deliveries < ((limit + 1) / 2).max(2) {
             None
-        } else if limit - 1 <= earlier_deliveries {
+        } else if earlier_deliveries >= limit - 1 {
             Some(1)
         } else {
             Some((length(offsets) / 2).max(1))

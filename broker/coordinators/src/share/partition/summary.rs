@@ -32,7 +32,7 @@ impl SharePartition {
     #[must_use]
     pub fn summary(&self) -> InFlightSummary {
         let mut summary = InFlightSummary {
-            is_window_full: self.config.delivery.in_flight_max <= length(&self.window),
+            is_window_full: length(&self.window) >= self.config.delivery.in_flight_max,
             counts: self.counts,
             oldest: self
                 .records

@@ -48,7 +48,9 @@ impl Coordinator {
             match effect {
                 Effect::Reply(_, result) => reply = Some(result),
                 Effect::Prune(PruneStep::Mark) => self.prune_at = self.log.len(),
-                Effect::Prune(PruneStep::Delete) => drop(self.log.drain(..self.prune_at)),
+                Effect::Prune(PruneStep::Delete) => {
+                    self.log.drain(..self.prune_at);
+                }
                 Effect::Append(write, record) => {
                     self.log
                         .extend((self.outcome == WriteOutcome::Committed).then_some(record));

@@ -232,7 +232,7 @@ fn unused_transactional_ids_expire_in_small_batches() {
         .pending
         .iter()
         .map(|(_, records)| records.iter().map(|record| 32 + record.id.as_str().len()).sum());
-    assert!(1 < fixture.pending.len() && sizes.into_iter().all(|size: usize| size <= TOMBSTONES_BYTES_MAX));
+    assert!(fixture.pending.len() > 1 && sizes.into_iter().all(|size: usize| size <= TOMBSTONES_BYTES_MAX));
     // A producer that returns meanwhile is treated as new, and its ID is kept.
     let back = fixture.call(init("id-7", None));
     assert!(matches!(back, Ok(TxnResponse::Producer(producer)) if producer.epoch == 0));

@@ -47,7 +47,7 @@ fn appends_after_truncation_are_not_covered_by_the_old_recovery_point() {
         let log = follower.after_power_loss(seed);
 
         assert_was_written(&log, seed);
-        assert!(ids::Offset(9) <= log.log_end(), "what was synced is there");
+        assert!(log.log_end() >= ids::Offset(9), "what was synced is there");
     }
 }
 

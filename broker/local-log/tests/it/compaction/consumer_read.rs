@@ -26,7 +26,7 @@ fn responses(log: &Log, max_bytes: u32, tail: EmptyTail) -> Vec<Vec<Batch>> {
 }
 
 fn check_consumers(log: &Log, max_bytes: u32) {
-    let (stored, has_records) = (all_batches(log), |batch: &Batch| 0 < batch.header.record_count);
+    let (stored, has_records) = (all_batches(log), |batch: &Batch| batch.header.record_count > 0);
     let mut expected: Vec<Batch> = stored
         .iter()
         .filter(|batch| has_records(batch))

@@ -110,7 +110,7 @@ fn transient_disk_failure_during_compaction_loses_nothing_and_keeps_the_log_read
         short.fail_nth(nth);
         let ended = finish_cleaning(&mut log, cleaning);
         if !short.has_failed() {
-            assert!(ended.is_ok() && 100 < nth, "{nth}: {ended:?}");
+            assert!(ended.is_ok() && nth > 100, "{nth}: {ended:?}");
             break;
         }
         assert_same_state(&log, &reference);

@@ -100,7 +100,7 @@ fn crash_at_any_step_of_a_move_leaves_one_log_or_a_complete_copy() {
         let mut copies = dirs[1].future_logs().unwrap();
         copies.retain(|copy| LogSummary::read(&host, &copy.path).topic_id == Some(TOPIC));
         assert!(
-            logs.len() <= 1 && 0 < logs.len() + copies.len(),
+            logs.len() <= 1 && logs.len() + copies.len() > 0,
             "{logs:?} {copies:?}"
         );
         for future_dir in logs.iter().chain(&copies) {

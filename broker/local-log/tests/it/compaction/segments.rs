@@ -51,7 +51,7 @@ fn large_unchanged_segment_is_not_rewritten() {
     let cleaned = clean(&mut log, NOW).unwrap();
 
     assert!(
-        cleaned.written_bytes < 100 && 3_000 < cleaned.after_bytes,
+        cleaned.written_bytes < 100 && cleaned.after_bytes > 3_000,
         "{cleaned:?}"
     );
 }

@@ -16,7 +16,7 @@ fn append_in_txn(log: &mut Log, id: i64, sequence: i32, pairs: &[Pair<'_>]) {
 
 fn markers(log: &Log) -> Vec<(i64, bool)> {
     let headers = all_batches(log).into_iter().map(|batch| batch.header);
-    let markers = headers.filter(|item| item.attributes.is_control() && 0 < item.record_count);
+    let markers = headers.filter(|item| item.attributes.is_control() && item.record_count > 0);
     markers
         .map(|item| (item.base_offset, item.attributes.has_delete_horizon()))
         .collect()

@@ -202,7 +202,7 @@ pub fn read_all(view: &ReadView, from: Offset) -> Bytes {
             at = Offset(batch.header.last_offset() + 1);
             complete_bytes += batch.bytes.len();
         }
-        assert!(0 < complete_bytes, "a read always makes progress");
+        assert!(complete_bytes > 0, "a read always makes progress");
         bytes.extend_from_slice(&read[..complete_bytes]);
     }
     Bytes::from(bytes)

@@ -69,7 +69,9 @@ pub(super) async fn attempt(
     for (acl, result) in added.iter().zip(results) {
         match result {
             Ok(()) => done.push(acl),
-            Err(error) => drop(rejected.insert(error.to_string())),
+            Err(error) => {
+                rejected.insert(error.to_string());
+            }
         }
     }
     for pattern in restricted

@@ -37,7 +37,7 @@ pub async fn run(cluster: &mut Cluster, list_filter: &ListFilter, style: Style) 
         found.extend(part.acls);
         unrecognized += part.unrecognized;
     }
-    if 0 < unrecognized {
+    if unrecognized > 0 {
         eprint(&format!(
             "{} not shown: this version of the command does not recognize their fields",
             pluralize(unrecognized, "rule")

@@ -111,7 +111,7 @@ impl ResourcePattern {
         let is_plain = |ch: char| ch.is_ascii_alphanumeric() || "._-".contains(ch);
         let is_all = self.pattern_type == PatternType::Literal && name == WILDCARD;
         let is_topic = self.resource_type == ResourceType::Topic;
-        if is_topic && !is_all && (!name.chars().all(is_plain) || TOPIC_BYTES_MAX < name.len()) {
+        if is_topic && !is_all && (!name.chars().all(is_plain) || name.len() > TOPIC_BYTES_MAX) {
             return Some(format!(
                 "{self}: invalid topic name; use up to {TOPIC_BYTES_MAX} letters, digits, '.', '_' and \
                  '-'; '*' is allowed only at the end, to match a prefix"

@@ -74,13 +74,13 @@ async fn execute(args: &AuditArgs, style: Style) -> Result<(), CliError> {
         malformed,
         lost,
     } = search.counts;
-    if 0 < malformed {
+    if malformed > 0 {
         eprint(&format!(
             "warning: skipped {} without an audit event",
             pluralize(malformed, "line")
         ));
     }
-    if 0 < lost {
+    if lost > 0 {
         eprint(&format!(
             "warning: the log has lost {} in this period; --kind loss shows whose",
             pluralize(lost, "event")
@@ -144,11 +144,11 @@ impl Search<'_> {
         );
         let before = self.counts;
         let mut line = Vec::new();
-        while 0
-            < (&mut file)
-                .take(LINE_BYTES_MAX)
-                .read_until(b'\n', &mut line)
-                .map_err(failed)?
+        while (&mut file)
+            .take(LINE_BYTES_MAX)
+            .read_until(b'\n', &mut line)
+            .map_err(failed)?
+            > 0
         {
             if line.len() as u64 == LINE_BYTES_MAX && self.counts.events == before.events {
                 return Err(not_a_log());
@@ -219,7 +219,7 @@ fn describe(event: &Value) -> String {
     words.extend(
         event["count"]
             .as_u64()
-            .filter(|count| 1 < *count)
+            .filter(|count| *count > 1)
             .map(|count| format!("({count} times)")),
     );
     words.join(" ")

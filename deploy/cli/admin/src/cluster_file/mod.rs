@@ -217,7 +217,9 @@ fn read_passwords(changes: &[Change], file: &Path, problems: &mut Vec<String>) -
             PasswordSource::Variable(variable) => password_from_variable(variable),
         };
         match password {
-            Ok(password) => drop(passwords.insert(name.clone(), password)),
+            Ok(password) => {
+                passwords.insert(name.clone(), password);
+            }
             Err(reason) => problems.push(format!("user {name}: {reason}")),
         }
     }

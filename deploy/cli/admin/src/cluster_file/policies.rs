@@ -161,7 +161,7 @@ pub async fn check_totals(client: &mut Client, changes: &[Change]) -> Result<(),
         let checker = PolicyChecker::new(&view.policy);
         let covered = growth.iter().filter(|(topic, _)| checker.covers(topic));
         let added = covered.map(|(_, count)| count.unsigned_abs() as usize).sum();
-        if 0 < added
+        if added > 0
             && let Err(rule) = checker.check_total(view.partitions as usize, added)
         {
             return Err(CliError::Failed(format!(

@@ -57,7 +57,7 @@ pub fn read_acls(nodes: &[Node], mistakes: &mut Vec<Mistake>, warnings: &mut Vec
             }
             Err(mistake) => mistakes.push(mistake),
         }
-        if ACL_BYTES_MAX < size_bytes {
+        if size_bytes > ACL_BYTES_MAX {
             mistakes.push(node.mistake(
                 "the entries up to this one expand to more than 128 MiB, which is about 500,000 ACLs; use prefixes such as `orders.*`",
             ));

@@ -131,7 +131,7 @@ impl Reader<'_> {
                 line,
                 message: message.to_owned(),
             };
-            if DEPTH_MAX < depth || EXPANDED_BYTES_MAX < start {
+            if depth > DEPTH_MAX || start > EXPANDED_BYTES_MAX {
                 return Err(mistake(
                     "the file is nested too deeply, or has more than about 1,400,000 keys and values with its aliases expanded",
                 ));

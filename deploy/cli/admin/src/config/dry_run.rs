@@ -125,7 +125,7 @@ impl ConfigImpact {
         }
         if !compacted.is_empty() {
             impact.compacted_bytes = sizes::query(cluster, &compacted, None, broker).await.by_topic;
-            impact.compacted_bytes.retain(|_, bytes| 0 < *bytes);
+            impact.compacted_bytes.retain(|_, bytes| *bytes > 0);
         }
         Ok(impact)
     }
@@ -141,7 +141,7 @@ impl ConfigImpact {
         let projected = sizes::query(cluster, topics, Some(new), broker).await;
         for (topic, bytes) in projected.by_topic {
             let more = bytes.saturating_sub(baseline.by_topic.get(&topic).copied().unwrap_or(0));
-            if 0 < more {
+            if more > 0 {
                 *self.deleted_bytes.entry(topic).or_default() += more;
             }
         }
@@ -155,7 +155,7 @@ impl ConfigImpact {
             ("retention.ms", old_ms, new_ms),
             ("retention.bytes", old_bytes, new_bytes),
         ] {
-            if 0 <= to && (from < 0 || to < from) {
+            if to >= 0 && (from < 0 || to < from) {
                 let from = if from < 0 {
                     "unlimited".to_owned()
                 } else {
@@ -272,7 +272,7 @@ impl ConfigImpact {
 }
 
 fn join_first(mut names: Vec<String>) -> String {
-    if LISTED_MAX < names.len() {
+    if names.len() > LISTED_MAX {
         let rest = names.split_off(LISTED_MAX);
         names.push(format!("and {} more", rest.len()));
     }

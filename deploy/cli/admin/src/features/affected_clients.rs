@@ -46,7 +46,7 @@ pub fn lines(affected: &[AffectedClient<'_>]) -> Vec<String> {
         )
     };
     let omitted = affected.len().saturating_sub(NAMES_MAX);
-    let more = (0 < omitted).then(|| format!("  and {omitted} more clients; --json lists all"));
+    let more = (omitted > 0).then(|| format!("  and {omitted} more clients; --json lists all"));
     affected.iter().take(NAMES_MAX).map(line).chain(more).collect()
 }
 
@@ -88,5 +88,5 @@ fn group_api(upgrade: &UpgradePreview) -> Option<ApiKey> {
 }
 
 fn enables_transactions_v2(upgrade: &UpgradePreview) -> bool {
-    upgrade.feature == TRANSACTION_VERSION && upgrade.from < 2 && 2 <= upgrade.to
+    upgrade.feature == TRANSACTION_VERSION && upgrade.from < 2 && upgrade.to >= 2
 }

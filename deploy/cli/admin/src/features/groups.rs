@@ -100,7 +100,7 @@ async fn list_all(conn_config: &ConnectionConfig) -> Result<(Vec<GroupListing>, 
     let metadata = brokers.cluster.metadata(&[OFFSETS_TOPIC]).await?;
     let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
     let leaderless = partitions.filter(|partition| partition.leader_id < 0).count();
-    if 0 < leaderless {
+    if leaderless > 0 {
         failures.push(format!(
             "{OFFSETS_TOPIC} has {} without a leader",
             pluralize(leaderless, "partition")

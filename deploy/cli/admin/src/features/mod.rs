@@ -218,7 +218,7 @@ async fn update(
     let mut client = at.admin_client().await?;
     let before = query_levels(&mut client).await?;
     for feature in &groups::FEATURES {
-        if levels.get(feature.name) == Some(&0) && 0 < finalized_level(&before, feature.name) {
+        if levels.get(feature.name) == Some(&0) && finalized_level(&before, feature.name) > 0 {
             check_groups(&client, feature, upgrade_type).await?;
         }
     }

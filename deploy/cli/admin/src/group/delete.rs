@@ -99,7 +99,7 @@ async fn preview_group(cluster: &mut Cluster, group: &str) -> Result<Option<(Str
     if description.state() == groups::DEAD {
         return Ok(None);
     }
-    if 0 < description.member_count() {
+    if description.member_count() > 0 {
         check_error(ErrorCode::NON_EMPTY_GROUP, None, group)?;
     }
     let offsets = stored_offsets(cluster, &description).await?;
@@ -134,7 +134,7 @@ fn describe_offsets(offsets: &[CommittedOffset]) -> String {
             stored.topic, stored.partition, stored.offset
         );
     }
-    if LISTED_MAX < offsets.len() {
+    if offsets.len() > LISTED_MAX {
         text += &format!(" and {} more", offsets.len() - LISTED_MAX);
     }
     text

@@ -148,7 +148,7 @@ pub async fn reset(
 ) -> Result<Vec<OffsetReset>, CliError> {
     let group = &args.group;
     let (state, _) = groups::describe(cluster, group).await?;
-    if 0 < state.member_count() {
+    if state.member_count() > 0 {
         match check_error(ErrorCode::NON_EMPTY_GROUP, None, group) {
             Err(non_empty) if !args.execute => warn(&format!("warning: {non_empty}")),
             non_empty => non_empty?,

@@ -50,7 +50,7 @@ impl ClockJumps {
     pub fn warning(&self, now_ms: i64) -> Option<String> {
         let omitted = self.jumps.len().saturating_sub(LISTED_MAX);
         let mut lines = self.jumps[omitted..].to_vec();
-        lines.extend((0 < omitted).then(|| format!("earlier jumps: {omitted}")));
+        lines.extend((omitted > 0).then(|| format!("earlier jumps: {omitted}")));
         let future = self
             .last
             .filter(|(_, time_ms)| now_ms.saturating_add(SKEW_MAX_MS) < *time_ms);

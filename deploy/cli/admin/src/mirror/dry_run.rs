@@ -64,7 +64,7 @@ fn check_creation(
 ) -> Result<String, String> {
     let is_allowed = |ch: char| ch.is_ascii_alphanumeric() || "._-".contains(ch);
     if !name.starts_with(char::is_alphanumeric)
-        || NAME_BYTES_MAX < name.len()
+        || name.len() > NAME_BYTES_MAX
         || !name.chars().all(is_allowed)
     {
         return Err(format!(

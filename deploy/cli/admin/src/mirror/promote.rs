@@ -291,7 +291,7 @@ fn losses(view: &MirrorView, now_ms: i64) -> Vec<String> {
             .map_or_else(|| "its log end".to_owned(), |end| format!("offset {end}"));
         let known = partition
             .lag_records
-            .filter(|lag| 0 < *lag)
+            .filter(|lag| *lag > 0)
             .map(|lag| format!(", at least {lag}"));
         let since = partition.lag_ms.map(|lag| {
             format!(
@@ -363,7 +363,7 @@ impl Promotion {
             lines.push(format!("{heading}:"));
             lines.extend(items.iter().take(LISTED_MAX).map(|item| format!("  {item}")));
             lines.extend(
-                (LISTED_MAX < items.len())
+                (items.len() > LISTED_MAX)
                     .then(|| format!("  and {} more; --json lists all", items.len() - LISTED_MAX)),
             );
         }

@@ -82,7 +82,7 @@ fn render(view: &MirrorView, lists_partitions: bool) -> Vec<String> {
             .take(PROBLEMS_MAX)
             .map(|problem| format!("problem: {problem}")),
     );
-    lines.extend((PROBLEMS_MAX < problems.len()).then(|| {
+    lines.extend((problems.len() > PROBLEMS_MAX).then(|| {
         format!(
             "{} more; --json lists all",
             pluralize(problems.len() - PROBLEMS_MAX, "problem")

@@ -149,11 +149,11 @@ impl ClusterState {
                         .get_mut(&(topic.name.clone(), item.partition_index))
                     {
                         Some(placement) if placement.is_diskless => {}
-                        Some(placement) => drop(
+                        Some(placement) => {
                             placement
                                 .sizes
-                                .insert(broker.id, non_negative(item.partition_size)),
-                        ),
+                                .insert(broker.id, non_negative(item.partition_size));
+                        }
                         None => state.hidden_topic = Some(topic.name.clone()),
                     }
                 }

@@ -217,7 +217,7 @@ impl Drain<'_> {
         lost.retain(|id| {
             self.responded_at
                 .get(id)
-                .is_none_or(|at| TARGET_TIMEOUT <= now.since(*at))
+                .is_none_or(|at| now.since(*at) >= TARGET_TIMEOUT)
         });
         lost
     }

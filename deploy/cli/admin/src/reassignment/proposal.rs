@@ -74,7 +74,7 @@ pub fn lines(state: &ClusterState, targets: &TargetAssignments, scope: PlanScope
             format_ids(target)
         ));
     }
-    if LISTED_MAX < targets.len() {
+    if targets.len() > LISTED_MAX {
         lines.push(format!(
             "and {} more; --json lists all",
             targets.len() - LISTED_MAX

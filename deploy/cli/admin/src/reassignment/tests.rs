@@ -105,7 +105,7 @@ fn plans_preserve_rack_diversity() {
         broker.rack = Some((id % 3).to_string());
     }
     for targets in [balance(&before), drain(&before, &[1]).unwrap()] {
-        assert!(30 <= targets.len());
+        assert!(targets.len() >= 30);
         for target in targets.values() {
             assert_eq!(target.iter().map(|id| id % 3).collect::<BTreeSet<_>>().len(), 3);
         }

@@ -155,7 +155,7 @@ fn read_file(path: &Path) -> Result<Vec<Vec<Json>>, String> {
                 "record {number} is not from `millrace schema export`, or records before it are missing"
             ));
         }
-        if REQUEST_BYTES < size + line.len() {
+        if size + line.len() > REQUEST_BYTES {
             requests.push(Vec::new());
             size = 0;
         }

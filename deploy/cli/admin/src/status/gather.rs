@@ -183,7 +183,7 @@ async fn add_broker_details(
         let online =
             || (disks.log_dirs.iter()).filter(|dir| dir.broker == broker.id && dir.offline.is_none());
         broker.cordoned = quorum.is_some_and(|quorum| quorum.cordoned_brokers.contains(&broker.id))
-            || (0 < online().count() && online().all(|dir| dir.cordoned));
+            || (online().count() > 0 && online().all(|dir| dir.cordoned));
     }
     following::probe_all(
         brokers,

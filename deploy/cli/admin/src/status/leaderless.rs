@@ -72,7 +72,7 @@ pub fn next_steps(leaderless: &[UnhealthyPartition]) -> Vec<String> {
         .map(|(remedy, names)| format!("{}: {}", format_names(names), describe_remedy(remedy)))
         .collect();
     let rest = by_remedy.len().saturating_sub(LINES_MAX);
-    lines.extend((0 < rest).then(|| format!("and {rest} more such lines")));
+    lines.extend((rest > 0).then(|| format!("and {rest} more such lines")));
     lines
 }
 

@@ -45,7 +45,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     }
     lines.extend(indented(&log_problems));
     lines.extend(view.transactions.iter().flat_map(BlockingTransactionsView::lines));
-    if 0 < view.loss_count {
+    if view.loss_count > 0 {
         lines.extend([
             String::new(),
             format!("unacknowledged losses: {}", view.loss_count),
@@ -73,7 +73,7 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
         own.sort_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes));
         let offline = own.iter().filter(|dir| dir.offline.is_some()).count();
         let space = match own.first() {
-            Some(_) if 0 < offline && 1 < own.len() => format!("{offline} of {} offline", own.len()),
+            Some(_) if offline > 0 && own.len() > 1 => format!("{offline} of {} offline", own.len()),
             Some(worst) => worst.space_text(),
             None => "-".to_owned(),
         };
@@ -299,7 +299,7 @@ fn bounded_table<T>(
     let mut lines = vec![String::new(), format!("{heading}:")];
     lines.extend(indented(&table(columns, &rows)));
     let rest = items.len().saturating_sub(SHOWN_MAX);
-    lines.extend((0 < rest).then(|| format!("  and {rest} more; --json shows all")));
+    lines.extend((rest > 0).then(|| format!("  and {rest} more; --json shows all")));
     lines
 }
 

@@ -126,7 +126,7 @@ fn long_running_or_hanging(
     };
     let is_old = |item: &BlockingTransaction| {
         item.since_ms
-            .is_none_or(|since| LONG_RUNNING_MS <= now_ms - since)
+            .is_none_or(|since| now_ms - since >= LONG_RUNNING_MS)
     };
     let mut displayed: Vec<BlockingTransaction> = checked.into_iter().filter_map(blocking).collect();
     displayed.retain(|item| item.is_hanging() || is_old(item));
@@ -207,7 +207,7 @@ impl BlockingTransactionsView {
         lines.extend(self.unexplained.iter().take(SHOWN_MAX).map(unexplained));
         let rest =
             self.open.len().saturating_sub(SHOWN_MAX) + self.unexplained.len().saturating_sub(SHOWN_MAX);
-        lines.extend((0 < rest).then(|| format!("and {rest} more; --json shows all")));
+        lines.extend((rest > 0).then(|| format!("and {rest} more; --json shows all")));
         lines.extend(self.problems().take(SHOWN_MAX));
         if lines.is_empty() {
             return lines;

@@ -83,10 +83,10 @@ impl StatusView {
         };
         let leaderless = partitions.leaderless.len();
         found.extend(
-            (0 < leaderless).then(|| format!("{} without a leader", pluralize(leaderless, "partition"))),
+            (leaderless > 0).then(|| format!("{} without a leader", pluralize(leaderless, "partition"))),
         );
         let under_min_isr = partitions.under_min_in_sync.as_ref().map_or(0, Vec::len);
-        found.extend((0 < under_min_isr).then(|| {
+        found.extend((under_min_isr > 0).then(|| {
             format!(
                 "{} with too few in-sync replicas",
                 pluralize(under_min_isr, "partition")

@@ -196,7 +196,7 @@ fn plan_lines(name: &str, plan: &RebuildPlan) -> Vec<String> {
         lines.push(format!("{object}."));
     }
     let mut found = format!("{name} has {}", pluralize(plan.segments(), "intact segment"));
-    if 0 < plan.segments() {
+    if plan.segments() > 0 {
         found += &format!(
             " with {}, for offsets {}",
             format_bytes(plan.size_bytes()),
@@ -210,7 +210,7 @@ fn plan_lines(name: &str, plan: &RebuildPlan) -> Vec<String> {
             format_range(gap)
         ));
     }
-    if LISTED_MAX < plan.gaps.len().max(plan.unreadable().len()) {
+    if plan.gaps.len().max(plan.unreadable().len()) > LISTED_MAX {
         lines.push("There are more; --json lists all.".to_owned());
     }
     if !plan.is_intact && plan.forgets_producers() {

@@ -116,10 +116,10 @@ pub async fn create(
         id: (has_details && version.0 >= 7 && !args.dry_run).then(|| result.topic_id.to_string()),
         partitions: has_details
             .then_some(result.num_partitions)
-            .filter(|count| 0 < *count),
+            .filter(|count| *count > 0),
         replication_factor: has_details
             .then_some(result.replication_factor)
-            .filter(|count| 0 < *count),
+            .filter(|count| *count > 0),
         created: !exists && !args.dry_run,
         validated_only: !exists && args.dry_run,
         diskless: result

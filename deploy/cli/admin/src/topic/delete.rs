@@ -107,7 +107,7 @@ pub async fn deletion_notice(conn_config: &ConnectionConfig, names: &[String]) -
         Ok(sizes) => sizes,
         Err(error) => return vec![format!("the amount of records to delete is unknown: {error}")],
     };
-    let has_records = |name: &&String| 0 < sizes.remote_bytes(name) || Some(&0) < sizes.by_topic.get(*name);
+    let has_records = |name: &&String| sizes.remote_bytes(name) > 0 || Some(&0) < sizes.by_topic.get(*name);
     let mut lines: Vec<String> = names
         .iter()
         .filter(has_records)

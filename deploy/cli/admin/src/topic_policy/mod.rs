@@ -201,7 +201,7 @@ pub(crate) fn violation_lines(view: &PolicyView) -> Vec<String> {
             .iter()
             .map(|(topic, rules)| format!("topic {topic} breaks it: {rules}")),
     );
-    if 0 < view.unlisted {
+    if view.unlisted > 0 {
         lines.push(format!(
             "it is also broken by {}, which are hidden from you or too many to list",
             pluralize(view.unlisted, "topic")

@@ -216,7 +216,9 @@ async fn list_hanging(
         match status {
             HangingStatus::Tracked(_) => {}
             HangingStatus::Hanging(id) => listed.push(hanging_listing(txn, id, now_ms)),
-            HangingStatus::Undetermined(reason) => drop(by_reason.entry(reason).or_default().insert(txn.at)),
+            HangingStatus::Undetermined(reason) => {
+                by_reason.entry(reason).or_default().insert(txn.at);
+            }
         }
     }
     let line = |(reason, at)| {

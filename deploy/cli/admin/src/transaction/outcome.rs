@@ -50,7 +50,7 @@ impl TransactionOutcome {
     /// Returns the text that follows the word "ends".
     pub fn describe(&self, now_ms: i64) -> String {
         match self {
-            Self::Producer { timeout_at_ms } if *timeout_at_ms < now_ms => format!(
+            Self::Producer { timeout_at_ms } if now_ms > *timeout_at_ms => format!(
                 "by its timeout, which expired at {}: the coordinator is about to abort it",
                 format_time(*timeout_at_ms)
             ),

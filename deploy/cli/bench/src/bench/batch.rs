@@ -39,7 +39,7 @@ impl BatchTemplate {
     /// one record.
     pub fn new(record_size: usize, batch_size: usize) -> Self {
         assert!(
-            VALUE_BYTES_MIN <= record_size,
+            record_size >= VALUE_BYTES_MIN,
             "the value must be large enough for the stamp"
         );
         let mut value = random_letters(record_size);
@@ -50,7 +50,7 @@ impl BatchTemplate {
             let mut longer = builder.clone();
             longer.append(0, None, Some(&value), &[]);
             let size = HEADER_SIZE + longer.body_size();
-            if 1 < sizes.len() && batch_size < size {
+            if sizes.len() > 1 && batch_size < size {
                 break;
             }
             builder = longer;

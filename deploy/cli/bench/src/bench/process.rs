@@ -64,7 +64,7 @@ pub fn own_usage() -> Option<Usage> {
 /// Returns the total memory of these processes in bytes, counting shared pages once.
 pub fn total_memory(processes: &[Process]) -> Option<u64> {
     let shares = processes.iter().map(|process| process.pss_bytes());
-    shares.sum::<Option<u64>>().filter(|bytes| 0 < *bytes)
+    shares.sum::<Option<u64>>().filter(|bytes| *bytes > 0)
 }
 
 fn is_local(address: &Address) -> bool {
@@ -130,7 +130,7 @@ mod tests {
             usage_source,
             UsageSource::Processes(vec![Process::from_pid(std::process::id())])
         );
-        assert!(0 < usage_source.usage().unwrap().rss_bytes);
+        assert!(usage_source.usage().unwrap().rss_bytes > 0);
     }
 
     #[test]

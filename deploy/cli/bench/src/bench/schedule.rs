@@ -18,7 +18,7 @@ pub struct Schedule {
 impl Schedule {
     /// Schedules `rate` records per second from `started`, in ns on the generator's clock.
     pub fn new(started: u64, rate: f64, linger: u64, batch_records: usize) -> Self {
-        assert!(0.0 < rate, "the rate must be positive");
+        assert!(rate > 0.0, "the rate must be positive");
         Self {
             started,
             step: 1e9 / rate,

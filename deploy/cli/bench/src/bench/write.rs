@@ -125,7 +125,7 @@ impl LoadWriter<'_> {
     /// Returns the limits of the requests in flight and of the batches in each.
     fn limits(&self) -> (usize, usize) {
         let producers = self.leader.producers.len();
-        if 1 < producers {
+        if producers > 1 {
             return (producers, 1);
         }
         let batches = REQUEST_BYTES_MAX / self.shape.batch_size as usize;

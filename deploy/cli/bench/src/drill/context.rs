@@ -107,7 +107,7 @@ impl DrillContext {
     /// Returns the leader of a partition, according to the latest metadata.
     pub fn leader(&self, partition: i32) -> Option<i32> {
         let (_, leader) = *self.leaders.borrow().get(&partition)?;
-        (0 <= leader).then_some(leader)
+        (leader >= 0).then_some(leader)
     }
 
     /// Returns true if `predicate` holds in the view of every broker except `excluded`.

@@ -329,7 +329,7 @@ async fn wait_limit_exceeded(ctx: &DrillContext, limit: Duration) -> String {
             .acks
             .lock()
             .longest_gap(std::mem::replace(&mut checked_at, now), now);
-        if limit < gap {
+        if gap > limit {
             return format!(
                 "{}-{partition} had no acknowledgement within the --limit of {} s",
                 ctx.topic,

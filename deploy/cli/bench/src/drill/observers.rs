@@ -45,7 +45,7 @@ impl Observers {
     pub fn start(mut quorum: Quorum, ctx: &Arc<DrillContext>, step: DrillStep) -> Self {
         let before = quorum.members[0].1.clone();
         let mut observers = Self::default();
-        if 1 < quorum.members.len() {
+        if quorum.members.len() > 1 {
             quorum
                 .members
                 .retain(|(_, status)| ![step.controller, step.replaced].contains(&Some(status.id)));

@@ -55,7 +55,7 @@ pub fn from_describe_quorum(
         .iter()
         .find(|voter| voter.replica_id == log.leader_id);
     // Version 0 has no timestamps, not even for the leader, so responsiveness is unknown.
-    let now_ms = own.map(|own| own.last_fetch_timestamp).filter(|now| 0 <= *now);
+    let now_ms = own.map(|own| own.last_fetch_timestamp).filter(|now| *now >= 0);
     // Among the observers, only future voters are listed in `nodes`.
     let learners = log
         .observers
@@ -64,7 +64,7 @@ pub fn from_describe_quorum(
     let members =
         (log.current_voters.iter().map(|item| (item, false))).chain(learners.map(|item| (item, true)));
     let controllers = members.map(|(voter, is_learner)| {
-        let last_fetch = Some(voter.last_fetch_timestamp).filter(|at| 0 <= *at);
+        let last_fetch = Some(voter.last_fetch_timestamp).filter(|at| *at >= 0);
         let ago_ms = |now: i64| last_fetch.map(|at| now.saturating_sub(at));
         let unresponsive = now_ms.and_then(|now| unresponsive_state(ago_ms(now)));
         let role = match (is_learner, voter.replica_id == log.leader_id) {
@@ -78,14 +78,14 @@ pub fn from_describe_quorum(
             learns: is_learner,
             answers: unresponsive.is_none(),
             state: unresponsive.unwrap_or_else(|| role.to_owned()),
-            log_end: Some(voter.log_end_offset).filter(|end| 0 <= *end),
+            log_end: Some(voter.log_end_offset).filter(|end| *end >= 0),
             lag: own.map(|own| own.log_end_offset.saturating_sub(voter.log_end_offset).max(0)),
             ..ControllerView::default()
         }
     });
     let mut view = QuorumView {
         cluster_id: cluster_id.map(str::to_owned),
-        leader: Some(log.leader_id).filter(|id| 0 <= *id),
+        leader: Some(log.leader_id).filter(|id| *id >= 0),
         term: u64::try_from(log.leader_epoch).ok(),
         controllers: controllers.collect(),
         committed_end: Some(log.high_watermark),

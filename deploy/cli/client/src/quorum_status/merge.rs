@@ -270,7 +270,7 @@ impl<'a> Statuses<'a> {
         for (address, reply) in self.set.replies() {
             (by_id.entry(reply.id).or_default()).insert(&reply.directory, address.to_string());
         }
-        let duplicates = by_id.into_iter().filter(|(_, processes)| 1 < processes.len());
+        let duplicates = by_id.into_iter().filter(|(_, processes)| processes.len() > 1);
         let warning = |(id, processes): (i32, BTreeMap<&str, String>)| {
             let addresses = processes.into_values().collect::<Vec<_>>().join(" and ");
             format!(

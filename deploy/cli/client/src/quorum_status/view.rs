@@ -164,7 +164,7 @@ impl ControllerView {
 pub fn unresponsive_state(ago_ms: Option<i64>) -> Option<String> {
     match ago_ms {
         None => Some(NEVER_FETCHED.to_owned()),
-        Some(ago) if UNRESPONSIVE_AFTER_MS <= ago => Some(format!("unresponsive for {} s", ago / 1_000)),
+        Some(ago) if ago >= UNRESPONSIVE_AFTER_MS => Some(format!("unresponsive for {} s", ago / 1_000)),
         Some(_) => None,
     }
 }

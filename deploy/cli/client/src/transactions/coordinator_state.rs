@@ -184,6 +184,6 @@ fn parse_description(state: TransactionState) -> Result<TxnDescription, CliError
         producer_id: state.producer_id,
         producer_epoch: state.producer_epoch,
         timeout_ms: state.transaction_timeout_ms,
-        started_ms: Some(state.transaction_start_time_ms).filter(|time| 0 <= *time),
+        started_ms: Some(state.transaction_start_time_ms).filter(|time| *time >= 0),
     })
 }

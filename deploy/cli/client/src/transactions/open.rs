@@ -96,7 +96,7 @@ pub async fn find_in_partitions(
     let mut rejected = BTreeMap::new();
     for topic in response.iter().flat_map(|response| &response.topics) {
         let name = topic.name.as_deref().unwrap_or_default();
-        let led = topic.partitions.iter().filter(|item| 0 <= item.leader_id);
+        let led = topic.partitions.iter().filter(|item| item.leader_id >= 0);
         leaders.extend(led.map(|item| (TopicPartition::new(name, item.partition_index), item.leader_id)));
         rejected.extend(error_message(topic.error_code, "Metadata").map(|reason| (name, reason)));
     }
@@ -198,7 +198,9 @@ async fn end_offsets(
     let mut ends = BTreeMap::new();
     for (tp, end) in end_offsets::query_leader(client, partitions, isolation).await? {
         match end {
-            Ok(end) => drop(ends.insert(tp, end)),
+            Ok(end) => {
+                ends.insert(tp, end);
+            }
             Err(reason) => open_txns.record_failure(tp, reason, None),
         }
     }
@@ -213,15 +215,15 @@ fn open_transaction(
 ) -> Option<OpenTransaction> {
     let start_offset = producer.current_txn_start_offset;
     // The source of a mirror ends its own transactions, and a promotion aborts the rest.
-    (0 <= start_offset && !ids::ProducerId(producer.producer_id).is_mirrored()).then(|| OpenTransaction {
+    (start_offset >= 0 && !ids::ProducerId(producer.producer_id).is_mirrored()).then(|| OpenTransaction {
         at: tp.clone(),
         leader,
         producer_id: producer.producer_id,
         producer_epoch: producer.producer_epoch,
-        coordinator_epoch: Some(producer.coordinator_epoch).filter(|epoch| 0 <= *epoch),
+        coordinator_epoch: Some(producer.coordinator_epoch).filter(|epoch| *epoch >= 0),
         start_offset,
         waiting: end.saturating_sub(start_offset).max(0),
-        last_written_ms: Some(producer.last_timestamp).filter(|time| 0 <= *time),
+        last_written_ms: Some(producer.last_timestamp).filter(|time| *time >= 0),
     })
 }
 

@@ -80,7 +80,7 @@ pub async fn probe_coordinators(brokers: &mut BrokerFanOut, producers: &[i64]) -
              to check that the partition has a leader"
         ));
     }
-    if probe.incomplete_reason.is_none() && 0 < count {
+    if probe.incomplete_reason.is_none() && count > 0 {
         let checked = check_no_hidden_ids(brokers.cluster.any()).await;
         probe.incomplete_reason = checked.err().map(|error| error.to_string());
     }

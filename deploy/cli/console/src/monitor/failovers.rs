@@ -162,7 +162,7 @@ impl Failovers {
             Some(known) if !reply.active => {
                 let has_lost_leader = reply.leader.is_none() || known.term < reply.term;
                 known.doubted = known.doubted.or(has_lost_leader.then_some((reply.id, now_ms)));
-                SILENCE_MS < now_ms - known.seen_ms
+                now_ms - known.seen_ms > SILENCE_MS
             }
             Some(known) if known.term < reply.term => {
                 let previous = std::mem::replace(known, current);

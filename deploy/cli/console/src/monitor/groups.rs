@@ -58,7 +58,7 @@ impl LagSummary {
             is_partial: sum.is_partial
                 || (partition.view.committed.is_some() && partition.view.lag.is_none()),
             has_uncommitted: sum.has_uncommitted
-                || (partition.view.committed.is_none() && 0 < partition.waiting()),
+                || (partition.view.committed.is_none() && partition.waiting() > 0),
             behind: sum.behind.max(partition.time_behind(now_ms)),
         })
     }
@@ -105,7 +105,7 @@ impl GroupState {
                 .or(Some(now_ms))
         };
         Self {
-            is_rebalance_stuck: unstable_since_ms.is_some_and(|since_ms| STUCK_AFTER_MS <= now_ms - since_ms),
+            is_rebalance_stuck: unstable_since_ms.is_some_and(|since_ms| now_ms - since_ms >= STUCK_AFTER_MS),
             has_problem: false,
             unstable_since_ms,
             partitions: partitions.collect(),
@@ -140,7 +140,7 @@ impl GroupState {
         let is_working = shared
             .in_flight
             .as_ref()
-            .is_some_and(|in_flight| 0 < in_flight.acquired && !is_stalled(in_flight));
+            .is_some_and(|in_flight| in_flight.acquired > 0 && !is_stalled(in_flight));
         !is_working
             && self
                 .members
@@ -159,7 +159,7 @@ impl GroupState {
             let stable_end = stable_ends.get(&(view.topic.as_str(), view.partition));
             let problem = if stable_end.is_some_and(|offset| partition.waits_at(*offset)) {
                 Some(PartitionProblem::Blocked)
-            } else if !has_commits && view.member.is_some() && 0 < partition.waiting() {
+            } else if !has_commits && view.member.is_some() && partition.waiting() > 0 {
                 Some(PartitionProblem::NeverCommitted)
             } else {
                 partition.find_problem(|| self.should_advance(view), now_ms)

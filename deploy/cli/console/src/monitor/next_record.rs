@@ -69,7 +69,7 @@ fn positions(state: &ClusterState, now_ms: i64) -> Vec<RecordPosition> {
             candidates.push((priority, partition));
         }
     }
-    if PROBES_MAX < candidates.len() {
+    if candidates.len() > PROBES_MAX {
         candidates.select_nth_unstable_by_key(PROBES_MAX, |(priority, _)| *priority);
     }
     let first = candidates.into_iter().take(PROBES_MAX);
@@ -126,7 +126,7 @@ fn skip_to_record(next: &mut NextRecord, data: &PartitionData) {
     let mut aborted = AbortedTransactions::from_response(data);
     for batch in Batches::new(data.records.bytes().cloned().unwrap_or_default()).map_while(Result::ok) {
         let header = &batch.header;
-        if !aborted.is_aborted(header) && !header.attributes.is_control() && 0 < header.record_count {
+        if !aborted.is_aborted(header) && !header.attributes.is_control() && header.record_count > 0 {
             next.timestamp = Some(header.max_timestamp);
             return;
         }

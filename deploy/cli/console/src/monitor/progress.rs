@@ -99,7 +99,7 @@ impl GroupPartition {
 
     /// Returns true if records may wait after the committed offset.
     pub fn has_lag(&self) -> bool {
-        self.view.lag.is_some_and(|lag| 0 < lag) && 0 < self.waiting()
+        self.view.lag.is_some_and(|lag| lag > 0) && self.waiting() > 0
     }
 
     /// Returns true if the group has waited for longer than its commits usually take.
@@ -121,7 +121,7 @@ impl GroupPartition {
         let committed = self.view.committed?;
         // Without permission to read the log, a single offset is taken for a marker.
         let has_record =
-            self.next.timestamp.is_some() || (self.next.probed_ms.is_some() && 1 < self.waiting());
+            self.next.timestamp.is_some() || (self.next.probed_ms.is_some() && self.waiting() > 1);
         if self.waiting() < 0 {
             Some(PartitionProblem::BeyondLogEnd)
         } else if committed < self.log_start {
@@ -140,10 +140,10 @@ impl GroupPartition {
             && self
                 .next
                 .probed_ms
-                .is_none_or(|probed_ms| PROBE_BACKOFF_MS <= now_ms - probed_ms)
+                .is_none_or(|probed_ms| now_ms - probed_ms >= PROBE_BACKOFF_MS)
             && self
                 .behind
-                .is_some_and(|behind| behind.is_lower_bound || 0 < behind.millis)
+                .is_some_and(|behind| behind.is_lower_bound || behind.millis > 0)
     }
 
     /// Returns the time for which the next record has waited, by its timestamp if it is older than the samples.

@@ -29,7 +29,7 @@ impl Series {
         while self.0.pop_back_if(|last| seconds <= last.seconds).is_some() {}
         while self
             .0
-            .pop_front_if(|first| RETENTION_SECONDS < seconds - first.seconds)
+            .pop_front_if(|first| seconds - first.seconds > RETENTION_SECONDS)
             .is_some()
         {}
         let value = value.map_or(f32::NAN, |value| value as f32);
@@ -43,8 +43,8 @@ impl Series {
         let newest = self.0[self.0.len() - 1].seconds;
         let mut old = self
             .0
-            .partition_point(|point| FULL_RESOLUTION_SECONDS < newest - point.seconds);
-        while 1 < old {
+            .partition_point(|point| newest - point.seconds > FULL_RESOLUTION_SECONDS);
+        while old > 1 {
             old -= 1;
             if self.0[old - 1].seconds / BUCKET_SECONDS == self.0[old].seconds / BUCKET_SECONDS {
                 self.0.remove(old - 1);

@@ -24,7 +24,7 @@ impl Timeline {
             return;
         }
         self.bytes += estimated_bytes(&step);
-        while let Some(oldest) = self.steps.pop_front_if(|_| BYTES_MAX < self.bytes) {
+        while let Some(oldest) = self.steps.pop_front_if(|_| self.bytes > BYTES_MAX) {
             self.bytes -= estimated_bytes(&oldest);
         }
         self.steps.push_back(step);

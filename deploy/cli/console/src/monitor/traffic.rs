@@ -25,7 +25,7 @@ impl TrafficHistory {
         let increases = totals
             .iter()
             .filter_map(|(broker, now)| increase(self.previous.get(broker)?, now));
-        let sum = if 0.0 < seconds {
+        let sum = if seconds > 0.0 {
             increases.reduce(add)
         } else {
             None

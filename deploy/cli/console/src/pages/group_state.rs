@@ -52,7 +52,7 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
             problem.causes = Vec::new();
             problem.next_step = None;
         }
-        if Health::Degraded < problem.health {
+        if problem.health > Health::Degraded {
             return problem;
         }
     }

@@ -245,7 +245,7 @@ fn notices(scan: &Scan, query: &RecordQuery) -> Vec<Markup> {
         .take(NOTICES_MAX)
         .map(|reason| notice(Tone::Bad, reason))
         .collect();
-    if NOTICES_MAX < scan.problems.len() {
+    if scan.problems.len() > NOTICES_MAX {
         all.push(notice(
             Tone::Bad,
             &format!(
@@ -291,7 +291,7 @@ fn footer(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Markup {
         format::count(selection.scanned_records),
         format_bytes(selection.scanned_bytes)
     );
-    if 0 < scan.skipped {
+    if scan.skipped > 0 {
         summary += &format!("; skipped {} to keep up", format::count(scan.skipped));
     }
     let mut links = Vec::new();
@@ -311,7 +311,7 @@ fn footer(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Markup {
             .cursors
             .values()
             .any(|cursor| !selection.remaining(cursor).is_empty());
-    if has_more && RESUMED_PARTITIONS_MAX < selection.cursors.len() {
+    if has_more && selection.cursors.len() > RESUMED_PARTITIONS_MAX {
         summary += "; choose a partition to see more";
     } else if has_more {
         links.push(next_page(scan, query, request));

@@ -207,7 +207,7 @@ fn source(lines: Vec<String>, class_of: fn(&str) -> &'static str) -> Markup {
         .take(LINES_MAX)
         .map(|line| (class_of(line), escape_control(line)))
         .collect();
-    if LINES_MAX < lines.len() {
+    if lines.len() > LINES_MAX {
         shown.push((
             "muted",
             format!(

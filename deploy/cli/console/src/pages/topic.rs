@@ -177,7 +177,7 @@ fn slow_producers(view: &ClusterView<'_>, topic: &str) -> Vec<Markup> {
 }
 
 fn totals(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
-    let remote = Some(view.state.sizes.remote_bytes(&topic.name)).filter(|bytes| 0 < *bytes);
+    let remote = Some(view.state.sizes.remote_bytes(&topic.name)).filter(|bytes| *bytes > 0);
     let mut items = vec![
         ("Partitions", text(format::count(topic.partitions.len()))),
         (

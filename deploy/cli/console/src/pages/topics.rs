@@ -122,8 +122,8 @@ fn readers<'a>(view: &'a ClusterView<'_>) -> BTreeMap<&'a str, Readers<'a>> {
 }
 
 fn row(view: &ClusterView<'_>, topic: &TopicView, readers: Readers<'_>) -> Vec<Markup> {
-    let others = (1 < readers.count).then(|| muted(&format!("and {} more", readers.count - 1)));
-    let groups = (0 < readers.count).then(|| link(readers.slowest, Href::group(readers.slowest)));
+    let others = (readers.count > 1).then(|| muted(&format!("and {} more", readers.count - 1)));
+    let groups = (readers.count > 0).then(|| link(readers.slowest, Href::group(readers.slowest)));
     vec![
         link(&topic.name, Href::topic(&topic.name)),
         state_badge(topic),

@@ -89,7 +89,7 @@ impl Export {
             }
         }
         self.written += 1;
-        if CHUNK_BYTES <= self.buffer.len() {
+        if self.buffer.len() >= CHUNK_BYTES {
             self.flush().await?;
         }
         Ok(())

@@ -124,7 +124,9 @@ impl Scan {
                     self.selection
                         .add_partition(partition, self.range(partition, offsets), partitions.len())
                 }
-                Err(reason) => drop(self.problems.insert(partition, reason)),
+                Err(reason) => {
+                    self.problems.insert(partition, reason);
+                }
             }
         }
         Ok(())
@@ -198,7 +200,7 @@ impl Scan {
             }
         } else if self
             .fetched_at
-            .is_none_or(|last| TAIL_INTERVAL <= started.since(last))
+            .is_none_or(|last| started.since(last) >= TAIL_INTERVAL)
         {
             self.fetched_at = Some(started);
             self.recover_tail().await?;
@@ -246,7 +248,7 @@ impl Scan {
         }
         self.empty_fetches += 1;
         tokio::time::sleep(EMPTY_FETCH_BACKOFF).await;
-        if EMPTY_FETCHES_MAX <= self.empty_fetches {
+        if self.empty_fetches >= EMPTY_FETCHES_MAX {
             let reason = |(partition, cursor): (i32, &Cursor<SelectedRecord>)| {
                 (
                     partition,

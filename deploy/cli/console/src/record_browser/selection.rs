@@ -146,7 +146,7 @@ impl<R> Selection<R> {
     /// Returns true if the scan has read as much as it may, and the next page would not be the same.
     pub fn is_at_limit(&self) -> bool {
         self.mode != ScanMode::Tail
-            && (SCANNED_RECORDS_MAX <= self.scanned_records || SCANNED_BYTES_MAX <= self.scanned_bytes)
+            && (self.scanned_records >= SCANNED_RECORDS_MAX || self.scanned_bytes >= SCANNED_BYTES_MAX)
             && self
                 .cursors
                 .values()
@@ -223,7 +223,7 @@ impl<R> Selection<R> {
         let Range { start, end } = cursor.window;
         if cursor.is_open() {
             // The records here are larger or denser than those after them, so the newest ones are still far away.
-            if WINDOW_GROWTH * WINDOW_BYTES < cursor.window_bytes {
+            if cursor.window_bytes > WINDOW_GROWTH * WINDOW_BYTES {
                 let length = (cursor.window_records / WINDOW_GROWTH).min(end.abs_diff(cursor.position));
                 cursor.open_window(end, length);
             }

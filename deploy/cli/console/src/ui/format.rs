@@ -74,7 +74,7 @@ pub fn time_of_day(ms: i64) -> String {
 
 fn format_time(ms: i64, pattern: &str, zone: &TimeZone) -> String {
     match Timestamp::from_millisecond(ms) {
-        Ok(time) if 0 <= ms => time.to_zoned_datetime(zone.clone()).strftime(pattern).to_string(),
+        Ok(time) if ms >= 0 => time.to_zoned_datetime(zone.clone()).strftime(pattern).to_string(),
         _ => format!("{ms} ms"),
     }
 }
@@ -96,7 +96,7 @@ pub fn config_value(key: &str, value: &str) -> Option<String> {
         return Some("as the total retention".to_owned());
     }
     let unit_ms = match key.rsplit('.').next()? {
-        "bytes" if 1024 <= number => return Some(format_bytes(number as u64)),
+        "bytes" if number >= 1024 => return Some(format_bytes(number as u64)),
         "ms" => 1,
         "seconds" => 1000,
         "minutes" => 60_000,

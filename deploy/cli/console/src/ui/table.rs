@@ -88,7 +88,7 @@ impl Table {
         let links = [("Previous", number - 1), ("Next", number + 1)]
             .into_iter()
             .filter(|(_, to)| (1..=last).contains(to));
-        if 1 < last {
+        if last > 1 {
             self.pager = Markup::of(&Pager {
                 summary: format!(
                     "{} to {} of {}",

@@ -49,7 +49,7 @@ pub fn format_bytes(bytes: u64) -> String {
     let mut size = bytes as f64 / 1024.0;
     let mut units = UNITS.iter();
     let mut unit = units.next().unwrap_or(&"");
-    while 1024.0 <= size
+    while size >= 1024.0
         && let Some(next) = units.next()
     {
         size /= 1024.0;

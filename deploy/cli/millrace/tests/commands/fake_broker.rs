@@ -221,7 +221,7 @@ fn handle_metadata(
     if let Some(name) = names.find(|name| ["late", "missing", "slow"].contains(&name.as_str())) {
         let mut request_log = request_log.lock().unwrap();
         request_log.push(format!("Metadata {name}"));
-        if name == "slow" && 1 < request_log.len() {
+        if name == "slow" && request_log.len() > 1 {
             return Bytes::new();
         }
         if name == "missing" || request_log.len() <= 2 {

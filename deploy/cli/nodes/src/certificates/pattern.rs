@@ -74,7 +74,7 @@ fn expand_braces(text: &str) -> Result<Vec<String>, String> {
     if high < low || after.contains(['{', '}']) {
         return Err(invalid());
     }
-    if NODES_MAX <= high - low {
+    if high - low >= NODES_MAX {
         return Err(format!(
             "{text:?}: a range can contain at most {NODES_MAX} numbers"
         ));

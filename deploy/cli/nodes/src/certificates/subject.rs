@@ -89,7 +89,7 @@ impl FromStr for Subject {
         let id = |rest: &str| {
             let id: Option<i32> = rest.parse().ok();
             // Accept only the canonical spelling, so that there are no look-alike names.
-            id.filter(|id| 0 <= *id && id.to_string() == rest).map(NodeId)
+            id.filter(|id| *id >= 0 && id.to_string() == rest).map(NodeId)
         };
         for (word, role) in [("broker", Role::Broker), ("controller", Role::Controller)] {
             if let Some(rest) = text.strip_prefix(word).and_then(|rest| rest.strip_prefix('-')) {
@@ -101,7 +101,7 @@ impl FromStr for Subject {
         }
         let plain = |ch: char| ch.is_ascii_alphanumeric() || "-_.".contains(ch);
         let has_valid_start = text.starts_with(|ch: char| ch.is_ascii_alphanumeric());
-        if !has_valid_start || !text.chars().all(plain) || NAME_LEN_MAX < text.len() {
+        if !has_valid_start || !text.chars().all(plain) || text.len() > NAME_LEN_MAX {
             return Err(format!(
                 "{text:?}: a name must start with a letter or digit and contain up to {NAME_LEN_MAX} \
                  letters, digits, '-', '_' and '.'"

@@ -71,7 +71,7 @@ async fn remove_absent(
 fn is_absent(voter: &VoterStatus, set: &str, replicas: i32) -> bool {
     let pod = parse_pod_name(voter.address.split('.').next().unwrap_or_default());
     pod.is_ok_and(|(name, ordinal)| name == set && (1..=ordinal).contains(&replicas))
-        && voter.last_fetch_ms.is_none_or(|ago| SILENCE_MS_MIN < ago)
+        && voter.last_fetch_ms.is_none_or(|ago| ago > SILENCE_MS_MIN)
 }
 
 #[cfg(test)]

@@ -231,7 +231,7 @@ impl Pod<'_> {
     }
 
     async fn report_failure(&self, api: &impl KubeApi, failures: u32, reason: &str) {
-        *self.blocked.0.lock() = (FAILURES_UNTIL_BLOCKED <= failures).then(|| reason.to_owned());
+        *self.blocked.0.lock() = (failures >= FAILURES_UNTIL_BLOCKED).then(|| reason.to_owned());
         let write_event = async {
             let set = api.get("statefulsets", self.set).await?.unwrap_or_default();
             api.write(

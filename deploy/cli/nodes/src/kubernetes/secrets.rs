@@ -133,7 +133,9 @@ pub async fn reconcile_users(
     let mut errors = Vec::new();
     for user in &args.user {
         match secrets.ensure_user(user, &listener).await {
-            Ok(password) => drop(passwords.insert(user.user.clone(), password)),
+            Ok(password) => {
+                passwords.insert(user.user.clone(), password);
+            }
             Err(reason) => errors.push(format!("user {}: {reason}", user.user)),
         }
     }

@@ -82,7 +82,7 @@ impl<'a> Planner<'a> {
         };
         let is_one_rack = || {
             let racks: BTreeSet<_> = image.brokers.keys().filter_map(|id| self.rack(*id)).collect();
-            RACKS_MIN <= racks.len() && batch.iter().all(|id| self.rack(*id) == self.rack(broker))
+            racks.len() >= RACKS_MIN && batch.iter().all(|id| self.rack(*id) == self.rack(broker))
         };
         batch.len() < self.batch_max
             && (is_disjoint() || is_one_rack() && self.objection(broker, batch).is_none())

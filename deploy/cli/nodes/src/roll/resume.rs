@@ -85,7 +85,7 @@ fn is_old(args: &RunArgs) -> bool {
         return false;
     };
     let age_ms = OsClock::new().wall().0.saturating_sub(modified.0);
-    STATE_AGE_MAX < Duration::from_millis(age_ms.try_into().unwrap_or(0))
+    Duration::from_millis(age_ms.try_into().unwrap_or(0)) > STATE_AGE_MAX
 }
 
 /// Checks that the roll belongs to this cluster.

@@ -97,7 +97,7 @@ fn ensure_certificates(plan: &ClusterPlan, now: WallMs) -> Result<Vec<String>, C
             created += 1;
         }
     }
-    if 0 < created {
+    if created > 0 {
         lines.push(format!("created {created} certificates in {}", dir.display()));
     }
     let mut renewed = Vec::new();

@@ -105,7 +105,7 @@ impl RecordFormat {
 
 fn write_headers(record: &ConsumerRecord, out: &mut Vec<u8>) {
     for (index, (key, value)) in record.headers.iter().enumerate() {
-        if 0 < index {
+        if index > 0 {
             out.push(b',');
         }
         out.extend_from_slice(key);
@@ -172,7 +172,7 @@ impl JsonLine<'_> {
     ) -> io::Result<()> {
         out.extend(br#"{"headers":["#);
         for (index, header) in headers.enumerate() {
-            if 0 < index {
+            if index > 0 {
                 out.push(b',');
             }
             out.push(b'{');

@@ -271,7 +271,7 @@ async fn print_topic(
     printer: &Mutex<&mut Printer>,
     consumed: &ConsumedOffsets,
 ) -> Result<TopicEnd, CliError> {
-    while 0 < printer.lock().await.records_left() {
+    while printer.lock().await.records_left() > 0 {
         if fetcher.is_at_end() {
             return Ok(TopicEnd::AllRead);
         }
@@ -285,7 +285,9 @@ async fn print_topic(
         let consumed = consumed.entry(fetcher.topic().to_owned()).or_default();
         match (records.get(printed), records.last()) {
             // The remaining records are left for the next consumer.
-            (Some(next), _) => drop(consumed.insert(next.partition, next.offset)),
+            (Some(next), _) => {
+                consumed.insert(next.partition, next.offset);
+            }
             // Update all partitions once per response, not once per batch.
             (None, Some(last)) if fetcher.has_buffered() => {
                 consumed.insert(last.partition, last.offset + 1);

@@ -121,7 +121,7 @@ impl PartitionPosition {
         } else {
             0
         };
-        if STALLS_MAX <= self.stalls {
+        if self.stalls >= STALLS_MAX {
             found.push(Err(
                 "the length or offset of a batch extends past the end of the log".to_owned(),
             ));

@@ -182,7 +182,7 @@ impl Fetcher {
         let problem = |(partition, state): (&i32, &PartitionPosition)| {
             let unresponsive = || {
                 let leader = self.topic.leader(*partition)?;
-                let is_unresponsive = UNRESPONSIVE_AFTER < self.in_flight.get(&leader)?.waited;
+                let is_unresponsive = self.in_flight.get(&leader)?.waited > UNRESPONSIVE_AFTER;
                 is_unresponsive.then(|| {
                     format!(
                         "broker {leader}, the leader of {}-{partition}, is not responding",
@@ -259,13 +259,13 @@ impl Fetcher {
                     .or_default()
                     .offset_lookups
                     .push(*partition),
-                (Some(leader), Some(offset)) => drop(
+                (Some(leader), Some(offset)) => {
                     by_leader
                         .entry(leader)
                         .or_default()
                         .fetch_offsets
-                        .insert(*partition, offset),
-                ),
+                        .insert(*partition, offset);
+                }
             }
         }
         for (leader, in_flight) in by_leader {

@@ -56,7 +56,7 @@ pub fn decode_records(
         if offset < position {
             continue;
         }
-        if POLL_BYTES_MAX <= size {
+        if size >= POLL_BYTES_MAX {
             return Ok(offset);
         }
         size += record.key.map_or(0, <[u8]>::len)

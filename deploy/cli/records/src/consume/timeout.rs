@@ -90,7 +90,7 @@ impl ReadTimeout {
     fn check_expired(&self) -> Result<(), CliError> {
         let idle = self.clock.now().since(self.last_record_at.get());
         match self.limit {
-            Some(limit) if limit < idle => {
+            Some(limit) if idle > limit => {
                 let wait_reason = self.wait_reason.borrow();
                 let reason = wait_reason
                     .as_ref()

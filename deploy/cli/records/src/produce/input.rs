@@ -118,7 +118,7 @@ impl<R: BufRead> Read for DecodingReader<R> {
             self.input.consume(read);
             self.ended =
                 Some(result).filter(|result| is_last || matches!(result, DecoderResult::Malformed(..)));
-            if 0 < written {
+            if written > 0 {
                 return Ok(written);
             }
         }

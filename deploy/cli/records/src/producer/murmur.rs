@@ -26,7 +26,7 @@ pub fn murmur2(bytes: &[u8]) -> u32 {
 
 /// Returns the partition for a key, in `0..count`.
 pub fn partition_for_key(key: &[u8], count: usize) -> usize {
-    assert!(0 < count, "a topic must have at least one partition");
+    assert!(count > 0, "a topic must have at least one partition");
     (murmur2(key) & 0x7fff_ffff) as usize % count
 }
 

@@ -285,12 +285,12 @@ impl<'a> Sender<'a> {
         let sizes = partitions
             .iter()
             .map(|item| (self.pending[item][0].bytes.len(), *item));
-        let Some((size, partition)) = sizes.max().filter(|(size, _)| DEFAULT_REQUEST_BYTES_MAX < *size)
+        let Some((size, partition)) = sizes.max().filter(|(size, _)| *size > DEFAULT_REQUEST_BYTES_MAX)
         else {
             return Ok(error.to_string());
         };
         match self.fetch_size_limit(ErrorCode::MESSAGE_TOO_LARGE).await {
-            Some(limit) if limit < size => {
+            Some(limit) if size > limit => {
                 Err(self.too_large_error(partition, ErrorCode::MESSAGE_TOO_LARGE, Some(limit)))
             }
             _ => Ok(format!(

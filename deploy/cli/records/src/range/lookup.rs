@@ -30,7 +30,7 @@ impl RecordAddress {
         };
         let is_legal = |ch: char| ch.is_ascii_alphanumeric() || "._-".contains(ch);
         let is_name = !address.topic.is_empty() && address.topic.chars().all(is_legal);
-        (is_name && 0 <= address.partition && 0 <= address.offset).then_some(address)
+        (is_name && address.partition >= 0 && address.offset >= 0).then_some(address)
     }
 }
 
@@ -152,7 +152,7 @@ mod tests {
         fn an_address_reads_back_unless_a_number_is_negative(topic in "[a-z0-9._-]{1,8}", partition: i32, offset: i64) {
             let address = RecordAddress { topic, partition, offset };
             let parsed = format!(" {address}\r").parse::<RecordAddress>();
-            prop_assert_eq!(parsed.as_ref() == Ok(&address), 0 <= partition && 0 <= offset);
+            prop_assert_eq!(parsed.as_ref() == Ok(&address), partition >= 0 && offset >= 0);
             prop_assert!((address.to_string() + ":1").parse::<RecordAddress>().is_err());
         }
     }

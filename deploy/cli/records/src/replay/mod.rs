@@ -66,7 +66,7 @@ async fn execute(args: &ReplayArgs, style: Style) -> Result<(), CliError> {
         Style::Json => print_json(&report),
         Style::Text => report.lines().iter().for_each(|line| print(line)),
     }
-    if 0 < report.skipped {
+    if report.skipped > 0 {
         return Err(CliError::Failed(
             "some dead letters were skipped; see the warnings".to_owned(),
         ));
@@ -126,7 +126,7 @@ async fn replay_until_stopped(
         partitions,
         ..replayer.report
     };
-    if !failure.is_empty() || 0 < report.skipped && report.destinations.is_empty() {
+    if !failure.is_empty() || report.skipped > 0 && report.destinations.is_empty() {
         failure.extend(report.lines());
         return Err(CliError::Failed(failure.join("\n")));
     }

@@ -47,13 +47,13 @@ impl Replayed {
         if lines.is_empty() {
             lines.push(format!("{wrote} no record from {topic}"));
         }
-        if 0 < self.without_headers {
+        if self.without_headers > 0 {
             lines.push(format!(
                 "the headers of {} cannot be restored",
                 pluralize(self.without_headers, "record")
             ));
         }
-        if 0 < self.skipped {
+        if self.skipped > 0 {
             lines.push(format!(
                 "{} of {topic} cannot be replayed",
                 pluralize(self.skipped, "record")

@@ -85,7 +85,7 @@ impl<'a> Writer<'a> {
         let used = self
             .producers
             .iter()
-            .filter(|(_, producer)| 0 < producer.written.records);
+            .filter(|(_, producer)| producer.written.records > 0);
         used.map(|(topic, producer)| (topic.clone(), producer.written.records))
             .collect()
     }

@@ -55,7 +55,7 @@ fn describe(ctx: &impl AdminContext, request: &DescribeConfigsRequest) -> Descri
             .entry((resource.resource_type, resource.resource_name.clone()))
             .or_default();
         *count += 1;
-        if REPEATED_MAX < *count {
+        if *count > REPEATED_MAX {
             let reason = format!("the request lists the resource more than {REPEATED_MAX} times");
             return Err(ResourceError::invalid(reason));
         }

@@ -455,8 +455,12 @@ fn changed_overrides(
     let mut overrides = current.cloned().unwrap_or_default();
     for (key, operation) in operations {
         match operation {
-            AlterConfigOp::Set(value) => drop(overrides.insert(key.clone(), value.clone())),
-            AlterConfigOp::Delete => drop(overrides.remove(key)),
+            AlterConfigOp::Set(value) => {
+                overrides.insert(key.clone(), value.clone());
+            }
+            AlterConfigOp::Delete => {
+                overrides.remove(key);
+            }
             AlterConfigOp::Append(_) | AlterConfigOp::Subtract(_) => {}
         }
     }

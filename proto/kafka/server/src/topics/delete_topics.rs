@@ -116,7 +116,7 @@ fn validate_topics(requested: Vec<RequestedTopic>) -> (Vec<DeletableTopicResult>
     }
     let mut forwarded = Vec::new();
     for (entry, count) in &counts {
-        if 1 < *count {
+        if *count > 1 {
             rejected.push(error_result(
                 entry,
                 ErrorCode::INVALID_REQUEST,

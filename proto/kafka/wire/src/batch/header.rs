@@ -252,7 +252,7 @@ impl BatchHeader {
 /// If `batch` is shorter than a header.
 pub fn checksum(batch: &[u8]) -> u32 {
     assert!(
-        HEADER_SIZE <= batch.len(),
+        batch.len() >= HEADER_SIZE,
         "a batch must begin with a complete header"
     );
     crc32c::crc32c(&batch[CRC_START..])
@@ -273,7 +273,7 @@ pub fn update_checksum(batch: &mut [u8]) {
 /// If the slice is shorter than a header.
 pub fn set_base_offset(header: &mut [u8], base_offset: i64) {
     assert!(
-        HEADER_SIZE <= header.len(),
+        header.len() >= HEADER_SIZE,
         "a batch must begin with a complete header"
     );
     header[0..8].copy_from_slice(&base_offset.to_be_bytes());
@@ -285,7 +285,7 @@ pub fn set_base_offset(header: &mut [u8], base_offset: i64) {
 /// If the slice is shorter than a header.
 pub fn set_leader_epoch(header: &mut [u8], epoch: i32) {
     assert!(
-        HEADER_SIZE <= header.len(),
+        header.len() >= HEADER_SIZE,
         "a batch must begin with a complete header"
     );
     header[12..16].copy_from_slice(&epoch.to_be_bytes());

@@ -241,7 +241,7 @@ impl<'a> ChunkBuffer<'a> {
             if size <= buffered.len() {
                 return Ok(size);
             }
-            if limit < size && self.decompressor.is_some() {
+            if size > limit && self.decompressor.is_some() {
                 return Err(RecordError::TooLarge { size, limit });
             }
             let buffered_len = buffered.len();
@@ -295,7 +295,7 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
             key.ok_or(RecordError::Record("null header key"))?;
             record.skip_nullable()?;
         }
-        if 0 < record.left {
+        if record.left > 0 {
             return Err(RecordError::Record("trailing bytes after the last field"));
         }
         Ok(RecordSummary {
@@ -311,7 +311,7 @@ impl<'p, 'a> SpanningRecord<'p, 'a> {
             .checked_sub(size)
             .ok_or(RecordError::Record(TRUNCATED))?;
         let mut size = size;
-        while 0 < size {
+        while size > 0 {
             self.chunks.fill()?;
             let step = size.min(self.chunks.buffered().len());
             if step == 0 {

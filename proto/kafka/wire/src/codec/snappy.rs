@@ -106,7 +106,7 @@ impl<'a> SnappyBlocks<'a> {
         if size > budget.remaining() {
             return Err(budget.exceeded());
         }
-        if ONE_SHOT_MAX < size {
+        if size > ONE_SHOT_MAX {
             self.large = Some(LargeBlock::new(varint::skip(stored), size));
             return Ok(());
         }

@@ -57,7 +57,7 @@ impl<'a> LargeBlock<'a> {
                     Codec::Snappy.corrupt("a block decompresses to more than its declared size")
                 })?;
         }
-        if self.recent.len() == start && 0 < self.left {
+        if self.recent.len() == start && self.left > 0 {
             return Err(Codec::Snappy.corrupt("a block decompresses to less than its declared size"));
         }
         plain.extend_from_slice(&self.recent[start..]);
@@ -81,7 +81,7 @@ impl<'a> LargeBlock<'a> {
             2 => (high.saturating_add(1), self.read_le(2)?),
             _ => (high.saturating_add(1), self.read_le(4)?),
         };
-        let from = if 0 < offset {
+        let from = if offset > 0 {
             self.recent.len().checked_sub(offset)
         } else {
             None

@@ -132,7 +132,7 @@ impl Frame {
     fn begin(stored: &[u8]) -> Result<Frame, CodecError> {
         // The decoder reports a corrupt or truncated header itself.
         let window = window(stored).unwrap_or(0);
-        if WINDOW_MAX < window {
+        if window > WINDOW_MAX {
             return Err(Codec::Zstd.corrupt(format!(
                 "a window of {window} bytes exceeds the limit of {WINDOW_MAX}; compression level 19 and \
                  below use smaller windows"
@@ -146,7 +146,7 @@ impl Frame {
 
     fn record_output(&mut self, size: usize) -> Result<(), CodecError> {
         self.decompressed = self.decompressed.saturating_add(size as u64);
-        if WINDOW_UNRESTRICTED_MAX < self.window && LARGE_WINDOW_CONTENT_MAX < self.decompressed {
+        if self.window > WINDOW_UNRESTRICTED_MAX && self.decompressed > LARGE_WINDOW_CONTENT_MAX {
             return Err(Codec::Zstd.corrupt(format!(
                 "a frame with a window of {} bytes decompresses to more than {LARGE_WINDOW_CONTENT_MAX} \
                  bytes; compression level 19 and below use smaller windows",

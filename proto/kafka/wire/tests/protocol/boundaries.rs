@@ -168,7 +168,7 @@ fn every_message_field_round_trips_at_its_limits() {
         };
     }
     wire::for_each_api!(check_api);
-    assert!(10_000 < count, "{count}");
+    assert!(count > 10_000, "{count}");
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn every_stored_field_round_trips_at_its_limits() {
         };
     }
     wire::for_each_record!(check_record);
-    assert!(1_000 < count, "{count}");
+    assert!(count > 1_000, "{count}");
 }
 
 #[test]

@@ -69,7 +69,7 @@ where
     T: Encodable + Decodable + TheirMessage + Default,
 {
     for version in message.versions.first..=message.versions.last {
-        if version < T::VERSIONS.min || T::VERSIONS.max < version {
+        if version < T::VERSIONS.min || version > T::VERSIONS.max {
             continue;
         }
         let mut default = BytesMut::new();

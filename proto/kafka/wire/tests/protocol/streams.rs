@@ -190,7 +190,7 @@ fn chunked_compression_round_trips() {
         let ((), peak) = measure_peak(|| (0..30).for_each(|_| compressor.append(&plain[..MIB])));
         assert!(peak < MEMORY_LIMIT, "{codec}: {peak} bytes of memory");
         let compressed = compressor.finish();
-        assert!(compressed.bytes.is_none() && 1000 < compressed.size, "{codec}");
+        assert!(compressed.bytes.is_none() && compressed.size > 1000, "{codec}");
     }
 }
 

@@ -30,7 +30,7 @@ pub(super) fn split(kafka: &Properties, layout: Layout, notes: &mut Vec<String>)
         Layout::Container => assign_container_ids(&mut kafka),
     };
     kafka.0.remove("broker.id");
-    let has_subdirectories = layout == Layout::Container || 1 < ids.len();
+    let has_subdirectories = layout == Layout::Container || ids.len() > 1;
     let node = |(role, id): (Role, String)| {
         let mut node = for_role(&kafka, role);
         set(&mut node, "node.id", id);

@@ -33,13 +33,13 @@ impl Translator<'_> {
                 self.class_depth += 1;
                 self.output.push(c);
             }
-            ']' if 0 < self.class_depth => {
+            ']' if self.class_depth > 0 => {
                 self.class_depth -= 1;
                 self.output.push(c);
             }
             // Inside a class, these can be operators for `regex` but are literals in Java.
-            '-' | '~' | ':' if 0 < self.class_depth => self.in_brackets(c),
-            _ if 0 < self.class_depth => self.output.push(c),
+            '-' | '~' | ':' if self.class_depth > 0 => self.in_brackets(c),
+            _ if self.class_depth > 0 => self.output.push(c),
             '+' if is_quantified => {
                 return Err("a pattern has a possessive quantifier, which is not supported".to_owned());
             }

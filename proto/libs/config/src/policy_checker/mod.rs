@@ -104,7 +104,7 @@ impl<'a> PolicyChecker<'a> {
             .total_partitions
             .and_then(|max| usize::try_from(max).ok())
         {
-            Some(max) if max < used + added => Err(format!(
+            Some(max) if used + added > max => Err(format!(
                 "total-partitions is {max} and {used} are in use, so at most {} can be added, not {added}",
                 max.saturating_sub(used)
             )),

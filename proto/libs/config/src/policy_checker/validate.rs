@@ -16,19 +16,19 @@ const POLICY_BYTES_MAX: usize = 16 << 10;
 /// # Errors
 /// The first mistake.
 pub fn validate(name: &str, policy: &Policy) -> Result<(), String> {
-    if !is_name(name) || NAME_BYTES_MAX < name.len() {
+    if !is_name(name) || name.len() > NAME_BYTES_MAX {
         return Err(format!(
             "the name of a policy has 1 to {NAME_BYTES_MAX} letters, digits, '.', '_' and '-'"
         ));
     }
-    if POLICY_BYTES_MAX < policy.to_string().len() {
+    if policy.to_string().len() > POLICY_BYTES_MAX {
         return Err(format!(
             "a policy may have up to {POLICY_BYTES_MAX} bytes; split it"
         ));
     }
     validate_scope(policy)?;
     if let Some(pattern) = &policy.names {
-        if pattern.is_empty() || PATTERN_BYTES_MAX < pattern.len() {
+        if pattern.is_empty() || pattern.len() > PATTERN_BYTES_MAX {
             return Err(format!(
                 "names: the pattern must have 1 to {PATTERN_BYTES_MAX} bytes"
             ));

@@ -168,8 +168,8 @@ fn the_role_of_a_key_names_every_node_that_acts_on_it() {
             controllers += 1;
         }
     }
-    assert!(20 < brokers, "{brokers} keys of brokers seen at work");
-    assert!(12 < controllers, "{controllers} keys of controllers seen at work");
+    assert!(brokers > 20, "{brokers} keys of brokers seen at work");
+    assert!(controllers > 12, "{controllers} keys of controllers seen at work");
 }
 
 #[test]

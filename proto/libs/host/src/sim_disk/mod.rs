@@ -269,7 +269,7 @@ impl State {
         let allocated = self
             .files
             .iter()
-            .filter(|(inode, contents)| 0 < contents.handles || named.contains(inode));
+            .filter(|(inode, contents)| contents.handles > 0 || named.contains(inode));
         allocated.map(|(_, contents)| contents.live().len() as u64).sum()
     }
 
@@ -391,7 +391,7 @@ impl SimFile {
             state.maybe_corrupt(self.inode, &mut bytes_kept);
             let at = usize::try_from(at).map_err(io::Error::other)?;
             let contents = self.contents(state);
-            if 0 < writable {
+            if writable > 0 {
                 contents.write(at, bytes_kept);
                 contents.modified = wall;
             }

@@ -35,7 +35,9 @@ impl NameChange {
             NameChange::Create(path, name) => {
                 names.insert(path.clone(), *name);
             }
-            NameChange::Remove(path) => drop(take_tree(names, path)),
+            NameChange::Remove(path) => {
+                take_tree(names, path);
+            }
             NameChange::Rename(from, to) => {
                 for (path, name) in take_tree(names, from) {
                     let mut target = to.clone();

@@ -157,13 +157,13 @@ fn crash_keeps_synced_data_and_a_prefix_of_unsynced_writes() {
         assert!(file.len().is_err(), "a handle does not survive the machine");
         let bytes = disk.read_file(Path::new("/d/f"), 100).unwrap();
         assert!(
-            b"synced-one-two".starts_with(&bytes[..]) && 6 <= bytes.len(),
+            b"synced-one-two".starts_with(&bytes[..]) && bytes.len() >= 6,
             "{bytes:?}"
         );
         lengths.insert(bytes.len());
     }
     assert!(
-        lengths.contains(&6) && lengths.contains(&14) && 4 < lengths.len(),
+        lengths.contains(&6) && lengths.contains(&14) && lengths.len() > 4,
         "{lengths:?}"
     );
 }
@@ -240,7 +240,7 @@ fn a_failed_or_lying_sync_saves_nothing() {
             disk.crash(*seed);
             read(&disk) != b"x"
         });
-        assert!(0 < lost.count(), "{fault:?}");
+        assert!(lost.count() > 0, "{fault:?}");
     }
 }
 

@@ -159,7 +159,7 @@ impl<'a> JksReader<'a> {
         let tag = self.read_u32()?;
         let alias = String::from_utf8(self.read_short_bytes()?.to_vec()).ok()?;
         let time = u64::from_be_bytes(self.take(8)?.try_into().ok()?);
-        if TIME_MAX < time {
+        if time > TIME_MAX {
             return None;
         }
         match tag {

@@ -78,7 +78,7 @@ fn measure(cluster: &mut Cluster) -> Result<Vec<FailoverTimes>> {
     let (victim, survivor) = (broker(replicas[0].try_into()?), broker(replicas[1].try_into()?));
     let mut rounds = Vec::new();
     for round in 0..=ROUNDS {
-        if 0 < round {
+        if round > 0 {
             start_broker(cluster, victim, &[TOPIC])?;
         }
         elect_preferred(cluster, victim)?;

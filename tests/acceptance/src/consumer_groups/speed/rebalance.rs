@@ -106,7 +106,7 @@ fn join_and_leave(cluster: &Cluster, group: &mut LargeGroup, pace: Pace) -> Resu
         .iter()
         .filter(|(partition, owner)| before.get(*partition) != Some(*owner))
         .count();
-    ensure!(0 < moved, "the new member got no partition");
+    ensure!(moved > 0, "the new member got no partition");
     group.leave()?;
     group.reconcile(Pace::BackToBack)?;
     Ok(JoinCost { time, cpu, moved })

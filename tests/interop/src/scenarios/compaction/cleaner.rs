@@ -62,7 +62,7 @@ pub fn aborts_on_policy_change() -> Result<String> {
     wait_for_log_line(&cluster, broker(1), &["settings changed", "Some(100)"])?;
     millrace(&bootstrap, &format!("config set topic:users {COMPACT}"))?;
     wait::until("a compaction pass is running", TIMEOUT, || {
-        ensure!(0.0 < metric(&cluster, broker(1), CLEANER_IO_METRIC)?);
+        ensure!(metric(&cluster, broker(1), CLEANER_IO_METRIC)? > 0.0);
         Ok(())
     })?;
 
@@ -139,7 +139,7 @@ pub fn reports_uncleanable_log() -> Result<String> {
         "kafka_log_logcleanermanager_uncleanable_partitions_count{{logDirectory=\"{}\"}}",
         data.display()
     );
-    let marked = || Ok(0.5 < metric(&cluster, broker(1), &series)?);
+    let marked = || Ok(metric(&cluster, broker(1), &series)? > 0.5);
     wait::until_equal("the metric", TIMEOUT, true, marked)?;
     expect_failure(millrace(&bootstrap, "status --check"), "damaged-0 is uncleanable")?;
     let after = file_sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();

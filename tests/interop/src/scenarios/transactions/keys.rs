@@ -147,7 +147,7 @@ pub fn backoff() -> Result<String> {
         code,
         &[ErrorCode::CONCURRENT_TRANSACTIONS],
     )?;
-    ensure!(Duration::from_secs(1) <= elapsed, "it gave up after {elapsed:?}");
+    ensure!(elapsed >= Duration::from_secs(1), "it gave up after {elapsed:?}");
     cluster.start_all()?;
     producer.write(partition, &["second"])?;
     producer.end(TxnResult::Commit)?;

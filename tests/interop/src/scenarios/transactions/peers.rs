@@ -99,7 +99,7 @@ pub fn old_coordinators_skip_verification() -> Result<String> {
                 &[expected],
             )?;
             let seen = proxy.take_seen_versions();
-            let was_queried = seen.iter().any(|version| OLD < *version);
+            let was_queried = seen.iter().any(|version| *version > OLD);
             ensure!(
                 was_queried != is_old,
                 "step {step}: broker {id} serves up to v{serves} and got {seen:?}"

@@ -177,7 +177,7 @@ pub fn corrupt_txn_index_is_rebuilt() -> Result<String> {
     for (what, damage) in damages {
         cluster.terminate(broker(1))?;
         let files = indexes(&dir)?;
-        ensure!(3 <= files.len(), "before it is {what} there are only {files:?}");
+        ensure!(files.len() >= 3, "before it is {what} there are only {files:?}");
         for file in files {
             match damage(fs::read(&file)?) {
                 Some(bytes) => fs::write(&file, bytes)?,

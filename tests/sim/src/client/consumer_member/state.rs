@@ -143,7 +143,7 @@ impl MemberState {
     /// Returns true if the member has joined, and owns exactly its assignment.
     pub fn is_stable(&self) -> bool {
         let has_joined = match &self.protocol {
-            Protocol::Consumer(_) => Generation::JOIN < self.epoch,
+            Protocol::Consumer(_) => self.epoch > Generation::JOIN,
             Protocol::Classic(phase) => *phase == Phase::Stable,
         };
         has_joined && self.owned == self.assigned && !self.is_leaving

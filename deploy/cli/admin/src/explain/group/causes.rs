@@ -101,7 +101,7 @@ pub fn causes(description: &GroupDescription) -> Vec<RebalanceCause> {
 
 /// Converts a duration for which -1 means that it does not apply, or is not reported.
 pub fn reported(millis: i64) -> Option<i64> {
-    (0 <= millis).then_some(millis)
+    (millis >= 0).then_some(millis)
 }
 
 fn classic_causes(group: &describe_groups::DescribedGroup) -> Vec<RebalanceCause> {
@@ -130,7 +130,7 @@ fn consumer_causes(group: &consumer_group_describe::DescribedGroup) -> Vec<Rebal
         causes.push(RebalanceCause::AssignmentPending {
             group_epoch: group.group_epoch,
             assignment_epoch: group.assignment_epoch,
-            delay_ms: reported(group.assignment_delay_ms).filter(|delay| 0 < *delay),
+            delay_ms: reported(group.assignment_delay_ms).filter(|delay| *delay > 0),
         });
     }
     let of_members = group.members.iter();

@@ -140,7 +140,7 @@ pub fn add_description(explanation: &mut Explanation, description: &GroupDescrip
     let (state, default_step) = sentences::state(description);
     let mut lines = vec![state];
     lines.extend(causes.iter().take(SENTENCES_MAX).map(sentences::cause));
-    if SENTENCES_MAX < causes.len() {
+    if causes.len() > SENTENCES_MAX {
         lines.push(format!(
             "and {} more; --json lists all causes",
             causes.len() - SENTENCES_MAX

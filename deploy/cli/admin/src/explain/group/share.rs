@@ -26,7 +26,7 @@ pub fn explain(
         .take(count_max)
         .map(|(partition, in_flight, oldest)| sentence(group, partition, in_flight, oldest))
         .collect();
-    if count_max < held.len() {
+    if held.len() > count_max {
         lines.push(format!(
             "and {} more; --json lists all partitions",
             held.len() - count_max

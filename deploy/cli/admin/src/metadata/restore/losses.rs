@@ -129,7 +129,7 @@ impl Losses {
                 lines.push("These later changes are not in the metadata (users and other secrets are not compared):".to_owned());
                 lines.extend(changes.iter().take(LISTED_CHANGES_MAX).map(|change| format!("  {}", escape_control(change))));
                 let rest = changes.len().saturating_sub(LISTED_CHANGES_MAX);
-                lines.extend((0 < rest).then(|| format!("  and {}; --json lists all", pluralize(rest, "more change"))));
+                lines.extend((rest > 0).then(|| format!("  and {}; --json lists all", pluralize(rest, "more change"))));
             }
         }
         lines

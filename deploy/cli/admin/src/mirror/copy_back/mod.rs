@@ -133,7 +133,7 @@ async fn survey(
 }
 
 fn check_no_other_records(partitions: &[PartitionCopy]) -> Result<(), CliError> {
-    match partitions.iter().find(|copy| 0 < copy.only_at_source) {
+    match partitions.iter().find(|copy| copy.only_at_source > 0) {
         None => Ok(()),
         Some(copy) => Err(CliError::Failed(format!(
             "nothing was written: {}: {OTHER_RECORDS}",
@@ -214,10 +214,10 @@ impl CopiedBack {
             lines.push(String::new());
             lines.extend(self.offset_table());
         }
-        if !self.executed && self.partitions.iter().any(|copy| 0 < copy.only_at_source) {
+        if !self.executed && self.partitions.iter().any(|copy| copy.only_at_source > 0) {
             lines.push(format!("warning: {OTHER_RECORDS}"));
         }
-        if self.partitions.iter().any(|copy| 0 < copy.deleted_offsets) {
+        if self.partitions.iter().any(|copy| copy.deleted_offsets > 0) {
             lines.push(
                 "warning: this cluster has deleted records since the promotion, which cannot be copied"
                     .to_owned(),

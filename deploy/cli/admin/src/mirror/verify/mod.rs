@@ -265,7 +265,7 @@ fn render(results: &[Verified]) -> Vec<String> {
     let mut lines: Vec<String> = different.map(describe).collect();
     let sum = |count: fn(&Verified) -> u64| results.iter().map(count).sum::<u64>();
     let compacted = Some(sum(|result| result.compacted))
-        .filter(|count| 0 < *count)
+        .filter(|count| *count > 0)
         .map(|count| format!("; compaction has removed {count} more on one side"));
     lines.push(format!(
         "{} of {} are equal, with {}{}",

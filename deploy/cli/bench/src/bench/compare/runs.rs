@@ -134,13 +134,13 @@ impl MetricComparison {
             Better::Lower => (theirs, ours),
         };
         // The client's own cost shows how reliable the results are, not which system is better.
-        (!self.name.starts_with("this client") && 0.0 < bad).then_some(good / bad)
+        (!self.name.starts_with("this client") && bad > 0.0).then_some(good / bad)
     }
 
     /// Returns Millrace's CPU use or throughput as a multiple of the benchmark floor's.
     fn floor_ratio(&self) -> Option<f64> {
         let is_compared = [BROKERS_CPU, RECORDS_ACKNOWLEDGED].contains(&self.name);
-        let floor = median(&self.floor).filter(|floor| is_compared && 0.0 < *floor)?;
+        let floor = median(&self.floor).filter(|floor| is_compared && *floor > 0.0)?;
         Some(median(&self.millrace)? / floor)
     }
 

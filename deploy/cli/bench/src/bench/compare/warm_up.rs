@@ -47,7 +47,7 @@ impl WarmUp {
         let min = |values: &[f64]| values.iter().copied().fold(f64::INFINITY, f64::min);
         let (rate_before, rate_since) = self.records_per_second.split_at(earlier);
         let (cpu_before, cpu_since) = self.cpu_per_million.split_at(earlier);
-        0.0 < max(rate_before)
+        max(rate_before) > 0.0
             && max(rate_since) <= max(rate_before) * IMPROVEMENT_MIN
             && min(cpu_before) <= min(cpu_since) * IMPROVEMENT_MIN
     }

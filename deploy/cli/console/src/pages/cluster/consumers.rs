@@ -48,7 +48,7 @@ pub fn blocking_transactions(view: &ClusterView<'_>) -> Option<Markup> {
     let is_shown = |transaction: &&BlockingTransaction| {
         transaction
             .since_ms
-            .is_none_or(|since_ms| STUCK_AFTER_MS <= view.now_ms - since_ms)
+            .is_none_or(|since_ms| view.now_ms - since_ms >= STUCK_AFTER_MS)
             && view
                 .access
                 .allows(Operation::Read, ResourceType::Topic, &transaction.hold.at.topic)

@@ -200,7 +200,7 @@ fn status_health(view: &ClusterView<'_>) -> Health {
     {
         Some(it) if !it.leaderless.is_empty() => Health::Down,
         Some(it) if it.under_min_in_sync.as_ref().is_some_and(|list| !list.is_empty()) => Health::ReadOnly,
-        Some(it) if 0 < it.under_replicated => Health::Degraded,
+        Some(it) if it.under_replicated > 0 => Health::Degraded,
         _ => Health::Healthy,
     }
 }

@@ -86,7 +86,7 @@ impl Scope<'_> {
         changes.retain(|change| self.access.sees_path(&change.path));
         let lines_max = 8 * self.limit;
         ChangeList {
-            is_truncated: is_truncated || lines_max < changes.len(),
+            is_truncated: is_truncated || changes.len() > lines_max,
             changes: changes.into_iter().take(lines_max).collect(),
             partitions: partitions
                 .iter()
@@ -161,7 +161,7 @@ impl ChangeList {
             .filter(|change| !sets_mirror_state || mirror_key(change).is_none_or(|key| key == "state"));
         let mut parts: Vec<String> = notable.filter_map(describe).collect();
         parts.extend(
-            (0 < self.partitions).then(|| format!("{} changed", pluralize(self.partitions, "partition"))),
+            (self.partitions > 0).then(|| format!("{} changed", pluralize(self.partitions, "partition"))),
         );
         let mut seen = BTreeSet::new();
         let is_implied = |part: &str, seen: &BTreeSet<String>| {
@@ -169,7 +169,7 @@ impl ChangeList {
                 .is_some_and(|name| seen.contains(&format!("topic {name} created")))
         };
         parts.retain(|part| !is_implied(part, &seen) && seen.insert(part.clone()));
-        if 3 < parts.len() {
+        if parts.len() > 3 {
             parts.splice(2..parts.len() - 1, ["…".to_owned()]);
         }
         parts.join(", ")

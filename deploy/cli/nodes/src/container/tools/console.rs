@@ -60,7 +60,7 @@ pub async fn consume(args: ConsumerArgs) -> Result<(), CliError> {
     let started_at = clock.now();
     let status = run_millrace(&args.connection, &args.topic, words).await?;
     // Kafka's tool succeeds when its timeout expires.
-    if status.code() == Some(1) && timeout.is_some_and(|timeout| timeout <= clock.now().since(started_at)) {
+    if status.code() == Some(1) && timeout.is_some_and(|timeout| clock.now().since(started_at) >= timeout) {
         return Ok(());
     }
     check_status(status)

@@ -285,5 +285,5 @@ async fn has_consumer_protocol(cluster: &mut Cluster) -> Result<bool, CliError> 
     };
     let (_, response) = cluster.call_any(4, &request).await?;
     let mut features = response.finalized_features.iter();
-    Ok(features.any(|feature| feature.name == GROUP_VERSION && 1 <= feature.max_version_level))
+    Ok(features.any(|feature| feature.name == GROUP_VERSION && feature.max_version_level >= 1))
 }

@@ -101,7 +101,7 @@ impl ShareFetcher {
         printer: &mut Printer,
         read_timeout: &ReadTimeout,
     ) -> Result<(), CliError> {
-        while 0 < printer.records_left() {
+        while printer.records_left() > 0 {
             self.start_fetches(&assigned.borrow(), printer.records_left());
             let fetched = tokio::select! {
                 Some(fetched) = self.fetches.next() => Some(fetched),
@@ -119,7 +119,9 @@ impl ShareFetcher {
                 sleep(BACKOFF).await;
                 for name in BTreeSet::from_iter(self.topics.values().map(|topic| topic.name.clone())) {
                     match self.cluster.topic(&name).await {
-                        Ok(topic) => drop(self.topics.insert(topic.id, topic)),
+                        Ok(topic) => {
+                            self.topics.insert(topic.id, topic);
+                        }
                         Err(error) if error.is_transient() => self.needs_metadata = true,
                         Err(error) => return Err(error),
                     }
@@ -143,7 +145,9 @@ impl ShareFetcher {
                 .get(&topic_id)
                 .and_then(|topic| topic.leader(partition))
             {
-                Some(leader) => drop(by_leader.entry(leader).or_default().insert((topic_id, partition))),
+                Some(leader) => {
+                    by_leader.entry(leader).or_default().insert((topic_id, partition));
+                }
                 None => self.needs_metadata = true,
             }
         }

@@ -53,7 +53,7 @@ impl SaslSession {
         };
         let can_reauthenticate = self
             .last_reauth_at
-            .is_none_or(|last| MIN_REAUTH_INTERVAL <= now.since(last));
+            .is_none_or(|last| now.since(last) >= MIN_REAUTH_INTERVAL);
         if is_handshake && can_reauthenticate {
             SessionDecision::Reauthenticate
         } else if expires_at < now {

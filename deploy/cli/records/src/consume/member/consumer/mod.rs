@@ -235,7 +235,7 @@ impl ConsumerMember {
         self.epoch = response.member_epoch;
         let interval = u64::try_from(response.heartbeat_interval_ms)
             .ok()
-            .filter(|millis| 0 < *millis);
+            .filter(|millis| *millis > 0);
         self.heartbeat_delay = interval.map_or(RETRY_BACKOFF, Duration::from_millis);
         if let Some(assignment) = &response.assignment {
             let topics = assignment.topic_partitions.iter();
