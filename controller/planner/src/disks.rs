@@ -6,8 +6,8 @@ use ids::{BrokerId, DirectoryId};
 use metadata::balancer::Goal;
 
 use crate::cluster::Restriction;
+use crate::cluster_model::Planner;
 use crate::plan::{Cause, Move, MoveKind};
-use crate::state::Planner;
 
 /// A disk is relieved to this many points below the limit, so that it does not cross the limit again at once.
 const RELIEF_PERCENT: u64 = 10;
@@ -20,7 +20,7 @@ impl Planner {
             let over_limit = broker.disks.iter().filter(|disk| disk.excess(limit) > 0);
             logs.extend(over_limit.map(|disk| ((broker.id, disk.id), Vec::new())));
         }
-        for index in &self.by_size {
+        for index in &self.largest_first {
             let partition = &self.partitions[*index];
             for (broker, directory) in partition.replicas.iter().zip(&partition.directories) {
                 if let Some(on_disk) = logs.get_mut(&(*broker, *directory)) {

@@ -2,8 +2,8 @@
 
 use metadata::balancer::Goal;
 
-use crate::load::Measure;
-use crate::state::Planner;
+use crate::cluster_model::Planner;
+use crate::load::Resource;
 
 /// Bytes and counts affect each other. They settle within two or three turns.
 const BALANCE_TURNS_MAX: usize = 10;
@@ -19,12 +19,12 @@ impl Planner {
                 Goal::NewBroker => self.fill_new_brokers(),
                 Goal::LeaderRack => self.move_leaders_to_their_racks(),
                 Goal::Traffic => {
-                    self.even_out_leaders(Measure::Traffic);
-                    self.report_overload(goal, Measure::Traffic);
+                    self.even_out_leaders(Resource::Traffic);
+                    self.report_overload(goal, Resource::Traffic);
                 }
                 Goal::Storage => {
                     self.even_out_storage();
-                    self.report_overload(goal, Measure::Bytes);
+                    self.report_overload(goal, Resource::Bytes);
                 }
             }
         }
@@ -36,7 +36,7 @@ impl Planner {
         for _ in 0..BALANCE_TURNS_MAX {
             let before = self.moves.len();
             self.even_out_storage();
-            self.even_out_leaders(Measure::Leaders);
+            self.even_out_leaders(Resource::Leaders);
             if self.moves.len() == before {
                 return;
             }

@@ -6,10 +6,10 @@ use ids::BrokerId;
 use metadata::balancer::Goal;
 
 use crate::cluster::Partition;
-use crate::evenness::{Band, Threshold};
-use crate::load::{BrokerLoad, Measure};
+use crate::cluster_model::Planner;
+use crate::distribution::{BalancedRange, Phase};
+use crate::load::{BrokerLoad, Resource};
 use crate::plan::{Move, MoveKind};
-use crate::state::Planner;
 
 /// The moves of one broker that the search for a pair considers. Brokers with more have no need for pairs.
 const PAIR_CANDIDATES_MAX: usize = 64;
@@ -19,7 +19,7 @@ const PAIRS_MAX: usize = 16;
 
 impl Planner {
     pub(crate) fn move_leaders_to_their_racks(&mut self) {
-        for index in self.by_size.clone() {
+        for index in self.largest_first.clone() {
             let partition = &self.partitions[index];
             let Some(leader) = partition.leader else {
                 continue;
@@ -35,7 +35,7 @@ impl Planner {
                 .possible_leaders(partition)
                 .filter(|broker| is_in_rack(&broker.id));
             if let Some(to) =
-                candidates.min_by_key(|broker| (broker.id != leader, broker.load(Measure::Leaders)))
+                candidates.min_by_key(|broker| (broker.id != leader, broker.load(Resource::Leaders)))
             {
                 self.apply(Move {
                     partition: index,
@@ -50,14 +50,14 @@ impl Planner {
         }
     }
 
-    pub(crate) fn even_out_leaders(&mut self, measure: Measure) {
-        let band = self.band(measure);
-        let order = self.busy_partitions(&band);
-        self.even_out(Goal::Traffic, &order, |planner, index, threshold| {
-            planner.best_leader_move(&band, index, threshold)
+    pub(crate) fn even_out_leaders(&mut self, resource: Resource) {
+        let range = self.balanced_range(resource);
+        let order = self.busy_partitions(&range);
+        self.even_out(Goal::Traffic, &order, |planner, index, phase| {
+            planner.best_leader_move(&range, index, phase)
         });
         for _ in 0..PAIRS_MAX {
-            let Some(pair) = self.best_pair(&band, &order) else {
+            let Some(pair) = self.best_pair(&range, &order) else {
                 return;
             };
             for planned in pair {
@@ -68,47 +68,47 @@ impl Planner {
 
     /// Returns the heaviest first. A broker's lightest partitions are left out if even all of them together hardly matter,
     /// because they would gather on whichever broker has the least traffic.
-    fn busy_partitions(&self, band: &Band) -> Vec<usize> {
+    fn busy_partitions(&self, range: &BalancedRange) -> Vec<usize> {
         let mut weighed: Vec<_> = self
             .partitions
             .iter()
             .enumerate()
-            .map(|(index, partition)| (band.measure.weight(partition), index, partition.leader))
+            .map(|(index, partition)| (range.resource.weight(partition), index, partition.leader))
             .collect();
         weighed.sort_unstable();
         let mut sums: BTreeMap<Option<BrokerId>, u64> = BTreeMap::new();
         weighed.retain(|(weight, _, leader)| {
             let sum = sums.entry(*leader).or_default();
             *sum += weight;
-            band.tolerance / 2 < *sum
+            *sum > range.margin()
         });
         weighed.into_iter().rev().map(|(_, index, _)| index).collect()
     }
 
-    fn best_leader_move(&self, band: &Band, index: usize, threshold: Threshold) -> Option<Move> {
+    fn best_leader_move(&self, range: &BalancedRange, index: usize, phase: Phase) -> Option<Move> {
         let partition = &self.partitions[index];
-        let weight = band.measure.weight(partition);
-        let load = |id| self.broker(id).load(band.measure);
-        if !band.favours(
-            threshold,
+        let weight = range.resource.weight(partition);
+        let load = |id| self.broker(id).load(range.resource);
+        if !range.is_worth_moving(
+            phase,
             weight,
             load(partition.leader?),
-            self.lowest(band.measure),
+            self.min_load(range.resource),
         ) {
             return None;
         }
         self.leader_moves(index)
-            .filter(|planned| band.favours(threshold, weight, load(planned.from), load(planned.to)))
+            .filter(|planned| range.is_worth_moving(phase, weight, load(planned.from), load(planned.to)))
             .min_by_key(|planned| (planned.to != partition.replicas[0], load(planned.to)))
     }
 
-    /// Finds two moves that help a broker outside the band where no single move does: the broker that gets the first
+    /// Finds two moves that help a broker outside the balanced range where no single move does: the broker that gets the first
     /// partition passes another one on, or gives a lighter one back.
-    fn best_pair(&self, band: &Band, order: &[usize]) -> Option<[Move; 2]> {
-        let load = |id| self.broker(id).load(band.measure);
-        if !self
-            .sharing(band.measure)
-            .any(|broker| band.excludes(broker.load(band.measure)))
+    fn best_pair(&self, range: &BalancedRange, order: &[usize]) -> Option<[Move; 2]> {
+        let load = |id| self.broker(id).load(range.resource);
+        if self
+            .brokers_to_balance(range.resource)
+            .all(|broker| range.contains(broker.load(range.resource)))
         {
             return None;
         }
@@ -122,7 +122,7 @@ impl Planner {
         }
         let mut best = None;
         // As much as a single move gains that shifts half of the tolerance across one and a half times the tolerance.
-        let mut best_gain = i128::from(band.tolerance).pow(2);
+        let mut best_gain = i128::from(range.tolerance).pow(2);
         for first in by_source.values().flatten() {
             for second in by_source.get(&first.to).into_iter().flatten() {
                 let helped = if second.to == first.from {
@@ -130,11 +130,11 @@ impl Planner {
                 } else {
                     second.to
                 };
-                if !band.excludes(load(first.from)) && !band.excludes(load(helped)) {
+                if range.contains(load(first.from)) && range.contains(load(helped)) {
                     continue;
                 }
-                let gain = self.pair_gain(band, first, second);
-                if best_gain < gain {
+                let gain = self.pair_gain(range, first, second);
+                if gain > best_gain {
                     best_gain = gain;
                     best = Some([*first, *second]);
                 }
@@ -144,11 +144,11 @@ impl Planner {
     }
 
     /// Returns by how much two moves lower the cost, if the second starts at the target of the first.
-    fn pair_gain(&self, band: &Band, first: &Move, second: &Move) -> i128 {
-        let load = |id| i128::from(self.broker(id).load(band.measure));
-        let weight = |planned: &Move| i128::from(band.measure.weight(&self.partitions[planned.partition]));
+    fn pair_gain(&self, range: &BalancedRange, first: &Move, second: &Move) -> i128 {
+        let load = |id| i128::from(self.broker(id).load(range.resource));
+        let weight = |planned: &Move| i128::from(range.resource.weight(&self.partitions[planned.partition]));
         let gain = |weight: i128, from: i128, to: i128| 2 * weight * (from - to - weight);
-        let margin = i128::from(band.tolerance / 2);
+        let margin = i128::from(range.margin());
         if second.to == first.from {
             let exchanged = (weight(first) - weight(second)).max(0);
             return gain(exchanged, load(first.from) - margin, load(first.to));

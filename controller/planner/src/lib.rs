@@ -9,20 +9,20 @@
 #![deny(clippy::unwrap_used)]
 
 mod cluster;
+mod cluster_model;
 pub mod diskless;
 mod disks;
-mod evenness;
+mod distribution;
 mod goals;
 mod leaders;
 mod load;
 mod plan;
 mod repair;
+mod replica_distribution;
 mod spread;
-mod state;
-mod storage;
 #[cfg(test)]
 mod tests;
 
 pub use cluster::{Availability, Broker, Cluster, Disk, Limits, Partition, Restriction, Topic};
+pub use cluster_model::Planner;
 pub use plan::{Cause, Move, MoveKind, Obstacle, Plan};
-pub use state::Planner;

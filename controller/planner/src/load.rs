@@ -1,4 +1,4 @@
-//! The planned load of one broker.
+//! The planned load of a broker and of a topic.
 
 use ids::{BrokerId, DirectoryId};
 
@@ -6,14 +6,16 @@ use crate::cluster::{Availability, Disk, Partition};
 
 /// A load that is evened out over the brokers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Measure {
+pub(crate) enum Resource {
     Bytes,
     Replicas,
     Traffic,
     Leaders,
 }
 
-impl Measure {
+impl Resource {
+    pub(crate) const ALL: [Self; 4] = [Self::Bytes, Self::Replicas, Self::Traffic, Self::Leaders];
+
     /// Returns what a replica or the leader of this partition adds to its broker.
     pub(crate) fn weight(self, partition: &Partition) -> u64 {
         match self {
@@ -22,6 +24,17 @@ impl Measure {
             Self::Replicas | Self::Leaders => 1,
         }
     }
+}
+
+/// A topic after the moves so far.
+#[derive(Debug)]
+pub(crate) struct TopicLoad {
+    /// `preferred.leader.rack`, numbered like [`BrokerLoad::rack`].
+    pub leader_rack: Option<usize>,
+    /// For a diskless topic, the brokers that may lead it.
+    pub diskless_leaders: Option<Vec<BrokerId>>,
+    /// Indexed by [`BrokerLoad::index`]. Empty if the topic is diskless, or has one partition, whose replicas tell the same.
+    pub replicas_per_broker: Vec<u32>,
 }
 
 /// A broker after the moves so far.
@@ -34,13 +47,13 @@ pub(crate) struct BrokerLoad {
     pub rack: Option<usize>,
     pub availability: Availability,
     pub disks: Vec<Disk>,
-    /// Indexed by [`Measure`].
+    /// Indexed by [`Resource`].
     pub loads: [u64; 4],
 }
 
 impl BrokerLoad {
-    pub(crate) fn load(&self, measure: Measure) -> u64 {
-        self.loads[measure as usize]
+    pub(crate) fn load(&self, resource: Resource) -> u64 {
+        self.loads[resource as usize]
     }
 
     pub(crate) fn is_open(&self) -> bool {

@@ -4,31 +4,31 @@ use ids::{BrokerId, DirectoryId};
 use metadata::balancer::Goal;
 
 use crate::cluster::{Availability, Partition, Restriction};
-use crate::load::{BrokerLoad, Measure};
+use crate::cluster_model::Planner;
+use crate::load::{BrokerLoad, Resource};
 use crate::plan::{Cause, Move, MoveKind};
-use crate::state::Planner;
 
 impl Planner {
     /// Adds or removes replicas until the partition has `factor` of them. Returns its replicas, which are fewer if no
     /// broker can take another.
     pub fn resize(&mut self, index: usize, factor: usize) -> &[BrokerId] {
-        while factor < self.partitions[index].replicas.len() {
+        while self.partitions[index].replicas.len() > factor {
             let removed = self.least_needed_replica(&self.partitions[index]);
-            self.change(index, |partition| {
+            self.update_partition(index, |partition| {
                 partition.replicas.retain(|id| Some(*id) != removed)
             });
         }
         while self.partitions[index].replicas.len() < factor
             && let Ok((broker, directory)) = self.best_target(Goal::Repair, &self.partitions[index], None)
         {
-            self.reserve(broker, directory, self.partitions[index].size_bytes);
-            self.change(index, |partition| partition.replicas.push(broker));
+            self.reserve_space(broker, directory, self.partitions[index].size_bytes);
+            self.update_partition(index, |partition| partition.replicas.push(broker));
         }
         &self.partitions[index].replicas
     }
 
     pub(crate) fn replace_leaving_brokers(&mut self) {
-        for index in self.by_size.clone() {
+        for index in self.largest_first.clone() {
             let mut leaving = self.partitions[index].replicas.clone();
             leaving.retain(|id| self.broker(*id).availability == Availability::Leaving);
             for from in leaving {
@@ -41,7 +41,7 @@ impl Planner {
         let mut racks: Vec<usize> = self.open_brokers().filter_map(|broker| broker.rack).collect();
         racks.sort_unstable();
         racks.dedup();
-        for index in self.by_size.clone() {
+        for index in self.largest_first.clone() {
             let partition = &self.partitions[index];
             let replicas = || partition.replicas.iter().map(|id| self.broker(*id));
             if racks
@@ -138,11 +138,11 @@ impl Planner {
 
     /// Returns the load by which a broker is chosen for this partition.
     fn placement_load(&self, partition: &Partition, broker: &BrokerLoad) -> (u64, u64) {
-        let counts = self.counts(partition, broker);
+        let counts = self.replica_counts(partition, broker);
         if self.is_small(partition) {
             (counts.in_topic, counts.total)
         } else {
-            (broker.load(Measure::Bytes), counts.in_topic)
+            (broker.load(Resource::Bytes), counts.in_topic)
         }
     }
 

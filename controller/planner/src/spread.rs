@@ -20,7 +20,7 @@ impl SpreadRule {
 
     /// Returns true if the move narrows a gap of more than `tolerance_percent`.
     pub(crate) fn applies(self, from: Counts, to: Counts, tolerance_percent: u64) -> bool {
-        let is_uneven = |from: u64, to: u64| to + 1 + from * tolerance_percent / 100 < from;
+        let is_uneven = |from: u64, to: u64| from > to + 1 + from * tolerance_percent / 100;
         match self {
             Self::Topic => is_uneven(from.in_topic, to.in_topic),
             Self::Total => to.in_topic < from.in_topic && is_uneven(from.total, to.total),

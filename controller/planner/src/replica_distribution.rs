@@ -5,28 +5,28 @@ use std::cmp::Reverse;
 use metadata::balancer::Goal;
 
 use crate::cluster::Partition;
-use crate::evenness::{Band, Threshold};
-use crate::load::{BrokerLoad, Measure};
+use crate::cluster_model::Planner;
+use crate::distribution::{BalancedRange, Phase};
+use crate::load::{BrokerLoad, Resource};
 use crate::plan::{Move, MoveKind};
 use crate::spread::SpreadRule;
-use crate::state::Planner;
 
 /// What stays the same through the moves of one goal.
 struct Search {
     goal: Goal,
     /// The indexes of the brokers that may get replicas, grouped by rack.
     targets: Vec<Vec<usize>>,
-    bytes: Band,
-    traffic: Band,
+    bytes: BalancedRange,
+    traffic: BalancedRange,
 }
 
 impl Planner {
     /// A broker is new while it has less than half of its share.
     pub(crate) fn fill_new_brokers(&mut self) {
-        let bytes = self.band(Measure::Bytes).mean;
-        let replicas = self.band(Measure::Replicas).mean;
+        let bytes = self.balanced_range(Resource::Bytes).mean;
+        let replicas = self.balanced_range(Resource::Replicas).mean;
         self.move_replicas(Goal::NewBroker, |broker| {
-            2 * broker.load(Measure::Bytes) <= bytes && 2 * broker.load(Measure::Replicas) < replicas
+            2 * broker.load(Resource::Bytes) <= bytes && 2 * broker.load(Resource::Replicas) < replicas
         });
     }
 
@@ -46,15 +46,15 @@ impl Planner {
             targets: racks
                 .map(|rack| rack.iter().map(|broker| broker.index).collect())
                 .collect(),
-            bytes: self.band(Measure::Bytes),
-            traffic: self.band(Measure::Traffic),
+            bytes: self.balanced_range(Resource::Bytes),
+            traffic: self.balanced_range(Resource::Traffic),
         };
         let (mut small, mut large): (Vec<usize>, Vec<usize>) = self
-            .by_size
+            .largest_first
             .iter()
             .partition(|index| self.is_small(&self.partitions[**index]));
-        self.even_out(goal, &large, |planner, index, threshold| {
-            planner.move_for_bytes(&search, index, threshold)
+        self.even_out(goal, &large, |planner, index, phase| {
+            planner.move_for_bytes(&search, index, phase)
         });
         // Their sizes hardly matter, and memory is read much faster in order.
         small.sort_unstable();
@@ -69,28 +69,32 @@ impl Planner {
         });
     }
 
-    fn move_for_bytes(&self, search: &Search, index: usize, threshold: Threshold) -> Option<Move> {
+    fn move_for_bytes(&self, search: &Search, index: usize, phase: Phase) -> Option<Move> {
         let partition = &self.partitions[index];
-        let in_topic = |broker: &BrokerLoad| self.counts(partition, broker).in_topic;
-        let bytes = |broker: &BrokerLoad| broker.load(Measure::Bytes);
-        let is_worth = |from, to| search.bytes.favours(threshold, partition.size_bytes, from, to);
+        let in_topic = |broker: &BrokerLoad| self.replica_counts(partition, broker).in_topic;
+        let bytes = |broker: &BrokerLoad| broker.load(Resource::Bytes);
+        let is_worth = |from, to| {
+            search
+                .bytes
+                .is_worth_moving(phase, partition.size_bytes, from, to)
+        };
         self.best_move(
             search,
             index,
             bytes,
-            |from| is_worth(from, self.lowest(Measure::Bytes)),
+            |from| is_worth(from, self.min_load(Resource::Bytes)),
             |from, to| {
                 is_worth(bytes(from), bytes(to))
-                    && (threshold != Threshold::Direct || in_topic(to) < in_topic(from))
+                    && (phase != Phase::AcrossMean || in_topic(to) < in_topic(from))
             },
         )
     }
 
     fn move_for_counts(&self, search: &Search, index: usize, rule: SpreadRule) -> Option<Move> {
         let partition = &self.partitions[index];
-        let counts = |broker: &BrokerLoad| self.counts(partition, broker);
+        let counts = |broker: &BrokerLoad| self.replica_counts(partition, broker);
         let is_worth = |from, to| rule.applies(from, to, self.limits.imbalance_percent);
-        let lowest = self.lowest_counts(partition);
+        let lowest = self.min_replica_counts(partition);
         self.best_move(
             search,
             index,
@@ -98,7 +102,7 @@ impl Planner {
             |from| is_worth(from, lowest),
             |from, to| {
                 is_worth(counts(from), counts(to))
-                    && (self.is_small(partition) || search.bytes.allows(partition.size_bytes, from, to))
+                    && (self.is_small(partition) || search.bytes.accepts_move(partition.size_bytes, from, to))
             },
         )
     }
@@ -160,7 +164,8 @@ impl Planner {
         if partition.replicas[0] != from.id {
             return partition.leader != Some(from.id);
         }
-        let keeps_traffic = search.goal < Goal::Traffic || search.traffic.allows(partition.traffic, from, to);
+        let keeps_traffic =
+            search.goal < Goal::Traffic || search.traffic.accepts_move(partition.traffic, from, to);
         keeps_traffic && self.keeps_leader_rack(partition, from, to)
     }
 }
