@@ -1,12 +1,17 @@
-//! When a log may use the journal, and how it stops depending on it.
+//! Decides whether a sync goes to the log directory's journal or to the segment.
 //!
-//! The first sync of a segment goes to the segment, and covers a new marker. Later ones may go to the journal.
+//! After a power loss, a journal entry is replayed into its segment only if the segment's marker file exists. So:
+//!
+//! 1. A sync may go to the journal only if the marker and all earlier records are durable. The first sync of a segment
+//!    therefore goes to the segment, and also makes its new marker durable.
+//! 2. While a marker exists, its segment only grows. Before a truncation or compaction, the log syncs the segment, removes the
+//!    marker and syncs the directory, in that order. Otherwise records would be lost, or a replay would bring back old ones.
 
 use std::sync::Arc;
 
 use ids::Offset;
 
-use super::journal_state::Tail;
+use super::journal_state::{AppendBuffer, JournalState};
 use super::{DirState, Log};
 use crate::errors::LogFault;
 use crate::files::remove_if_exists;
@@ -16,74 +21,66 @@ impl Log {
     /// Returns true if [`Log::records_sync_job`] would use the journal, and so would touch no file, once the records below
     /// `synced_end` are durable.
     pub fn can_use_journal(&self, synced_end: Offset) -> bool {
-        let (Some(marker), Some(tail)) = (&self.journal.marker, &self.journal.tail) else {
+        let JournalState::Buffering(marker, buffer) = &self.journal else {
             return false;
         };
         self.config.uses_journal
             && marker.is_durable()
             && marker.base == self.active_segment().base
-            && tail.start <= synced_end
+            && buffer.start_offset <= synced_end
             && self.unsynced.is_empty()
     }
 
-    /// Returns the entry that makes all records durable, if the journal can, and starts to collect the next one.
+    /// Returns the entry that makes all records durable, if the journal can, and starts to buffer the next one.
     pub(super) fn take_journal_entry(&mut self) -> Result<Option<JournalEntry>, LogFault> {
         let is_usable = self.can_use_journal(self.synced_end());
-        let tail = self.journal.tail.take();
+        let entry = self.journal.take_entry(self.bounds.log_end);
         if self.config.uses_journal {
-            self.start_tail()?;
+            self.start_buffering()?;
         }
-        let (true, Some(tail), Some(marker)) = (is_usable, tail, self.journal.marker.clone()) else {
-            return Ok(None);
-        };
-        Ok(Some(JournalEntry {
-            marker,
-            position: tail.position,
-            batches: tail.batches,
-            end: self.bounds.log_end,
-        }))
+        Ok(if is_usable { entry } else { None })
     }
 
-    fn start_tail(&mut self) -> Result<(), LogFault> {
-        let base = self.active_segment().base;
-        if self.journal.marker.is_none() {
-            match JournalMarker::create(&self.host, &self.dir, base) {
+    fn start_buffering(&mut self) -> Result<(), LogFault> {
+        let marker = match self.journal.marker() {
+            Some(marker) => Arc::clone(marker),
+            None => match JournalMarker::create(&self.host, &self.dir, self.active_segment().base) {
+                Ok(marker) => {
+                    self.unsynced.dir_state = DirState::Changed;
+                    Arc::new(marker)
+                }
+                // The journal is optional, and the next sync tries again.
                 Err(fault) if fault.is_retriable() => return Ok(()),
-                created => self.journal.marker = Some(Arc::new(created?)),
-            }
-            self.unsynced.dir_state = DirState::Changed;
-        }
-        self.journal.tail = Some(Tail {
-            start: self.bounds.log_end,
+                Err(fault) => return Err(fault),
+            },
+        };
+        let buffer = AppendBuffer {
+            start_offset: self.bounds.log_end,
             position: self.active_segment().size(),
             batches: Vec::new(),
-        });
+        };
+        self.journal = JournalState::Buffering(marker, buffer);
         Ok(())
     }
 
     /// Removes the marker of a closed segment once that segment is durable, so that the active one can have a marker.
     pub(super) fn remove_rolled_marker(&mut self) {
-        let Some(marker) = &self.journal.marker else {
+        let Some(marker) = self.journal.marker() else {
             return;
         };
-        let next = self
-            .segments
-            .partition_point(|segment| segment.base <= marker.base);
-        if self
-            .segments
-            .get(next)
-            .is_some_and(|next| marker.is_synced_to(next.base))
-        {
+        let segments = &self.segments;
+        let next = segments.partition_point(|segment| segment.base <= marker.base);
+        if next < segments.len() && marker.is_synced_to(segments[next].base) {
             // After a failure the marker stays, and syncs go to the segments.
             let _: Result<(), LogFault> = self.remove_marker();
         }
     }
 
     fn remove_marker(&mut self) -> Result<(), LogFault> {
-        if let Some(marker) = &self.journal.marker {
+        if let Some(marker) = self.journal.marker() {
             remove_if_exists(&*self.host.disk, &marker.path(&self.dir))?;
             self.release_journal();
-            self.journal.has_unsynced_removal = true;
+            self.has_unsynced_marker_removal = true;
         }
         Ok(())
     }
@@ -93,7 +90,7 @@ impl Log {
     /// # Errors
     /// I/O errors. The segments must then not be changed, except by appends.
     pub(super) fn leave_journal(&mut self) -> Result<(), LogFault> {
-        if let Some(marker) = self.journal.marker.clone() {
+        if let Some(marker) = self.journal.marker().cloned() {
             if let Some(job) = self.sync_job()? {
                 self.finish_sync(job.run()?);
             }
@@ -112,19 +109,19 @@ impl Log {
 
     /// Like [`Log::leave_journal`], for a change of closed segments only.
     pub(super) fn leave_journal_before_compaction(&mut self) -> Result<(), LogFault> {
-        match &self.journal.marker {
+        match self.journal.marker() {
             Some(marker) if marker.base < self.active_segment().base => self.leave_journal(),
             _ => self.sync_marker_removal(),
         }
     }
 
     fn sync_marker_removal(&mut self) -> Result<(), LogFault> {
-        if self.journal.has_unsynced_removal {
+        if self.has_unsynced_marker_removal {
             self.host
                 .disk
                 .sync_dir(&self.dir)
                 .map_err(LogFault::io("sync", &self.dir))?;
-            self.journal.has_unsynced_removal = false;
+            self.has_unsynced_marker_removal = false;
         }
         Ok(())
     }
@@ -142,9 +139,9 @@ impl Log {
 
     /// Lets the journal overwrite this log's entries. Call it only if the log is deleted, or is durable elsewhere.
     pub fn release_journal(&mut self) {
-        self.journal.tail = None;
-        if let Some(marker) = self.journal.marker.take() {
+        if let Some(marker) = self.journal.marker() {
             marker.release();
         }
+        self.journal = JournalState::Unmarked;
     }
 }

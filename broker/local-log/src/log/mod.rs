@@ -104,6 +104,8 @@ pub struct Log {
     /// The records below this offset are durable, in their segments or in the journal. Their indexes may not be.
     synced_records_end: Offset,
     journal: JournalState,
+    /// True if a power loss may bring back a removed journal marker, whether or not the log has a new one.
+    has_unsynced_marker_removal: bool,
     epochs: Arc<LeaderEpochCache>,
     epoch_checkpoint: EpochCheckpointState,
     producers: ProducerStateTable,
@@ -203,7 +205,8 @@ impl Log {
             bounds: parts.bounds,
             recovery_point: parts.recovery_point,
             synced_records_end: Offset::ZERO,
-            journal: JournalState::default(),
+            journal: JournalState::Unmarked,
+            has_unsynced_marker_removal: false,
             epochs,
             epoch_checkpoint: parts.epoch_checkpoint,
             producers: parts.producers,

@@ -189,7 +189,7 @@ impl Log {
                 recovery_point,
                 records_end,
                 is_journaled: false,
-                marker: self.journal.marker.clone(),
+                marker: self.journal.marker().cloned(),
                 generation: self.generation,
                 sync_state: self.sync_state.clone(),
             },
