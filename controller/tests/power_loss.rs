@@ -21,9 +21,9 @@ fn change_and_lose_power(change: impl FnOnce(&mut CrashTestStore) -> PendingWrit
         );
     }
     let dir = tempfile::tempdir().unwrap();
-    let floor = dir.path().join("floor");
+    let checkpoint = dir.path().join("floor");
     let medium = MemMedium::default();
-    let mut store = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor).unwrap();
+    let mut store = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &checkpoint).unwrap();
     let (reached, at_sync) = channel();
     let (go_on, gate) = channel::<()>();
     medium.set_sync_hook(move || {
@@ -47,8 +47,8 @@ fn change_and_lose_power(change: impl FnOnce(&mut CrashTestStore) -> PendingWrit
     drop(go_on);
     drop(store);
 
-    let fresh_floor = dir.path().join("floor of the survivor");
-    let after = CrashTestStore::open_with_backend(survivor.open(), &OsDisk, &fresh_floor).unwrap();
+    let fresh_checkpoint = dir.path().join("checkpoint of the survivor");
+    let after = CrashTestStore::open_with_backend(survivor.open(), &OsDisk, &fresh_checkpoint).unwrap();
     (acknowledged, after)
 }
 

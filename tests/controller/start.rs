@@ -224,12 +224,12 @@ async fn a_sole_controller_never_starts_on_a_damaged_log() {
         before.len() <= std::fs::read(&db).unwrap().len(),
         "nothing is deleted"
     );
-    let floor = controllers.data_dir(0).join("metadata.floor");
-    assert!(floor.exists(), "nothing is set aside");
+    let checkpoint = controllers.data_dir(0).join("metadata.floor");
+    assert!(checkpoint.exists(), "nothing is set aside");
 }
 
 #[tokio::test]
-async fn missing_store_floor_counts_as_corruption() {
+async fn missing_sync_checkpoint_counts_as_corruption() {
     let mut controllers = Controllers::start(1);
     controllers.active().await;
     controllers.terminate(0);

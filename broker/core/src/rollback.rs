@@ -26,8 +26,8 @@ pub fn adopted_partitions(before: &Image, after: &Image, me: BrokerId) -> BTreeS
         let has_records = reported.is_some_and(|report| report.log().is_some())
             || change.after.is_in_isr_or_elr(me)
             || change.after.last_known_leader == Some(me);
-        // A partition that was created empty since the rollback is below the floor.
-        !was_here && has_records && rollback.floor.leader_epoch <= change.after.leader_epoch
+        // A partition that was created empty since the rollback has a lower leader epoch.
+        !was_here && has_records && change.after.leader_epoch >= rollback.raised_to.leader_epoch
     });
     adopted.map(|(id, _)| id).collect()
 }

@@ -7,7 +7,7 @@ use metadata::remote_log::ObjectId;
 
 use crate::format::PackedManifest;
 
-/// The contents of all packs from before one rollback that are not below the pack floor.
+/// The contents of all packs from before one rollback that are not below the pack cutoff.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PackCatalog {
     /// The offset to which that rollback has raised the metadata log.

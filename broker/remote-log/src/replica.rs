@@ -105,7 +105,7 @@ fn covers_remote_log(image: &Image, partition: PartitionId, local: &LocalLog) ->
     let is_after_rollback = image
         .rollback
         .last
-        .is_some_and(|rollback| log.last_epoch < Some(rollback.floor.leader_epoch));
+        .is_some_and(|rollback| log.last_epoch < Some(rollback.raised_to.leader_epoch));
     let has_diverged = log.manifest.is_some()
         && (is_after_unclean_election || is_after_rollback)
         && !local.continues(log.end, log.last_epoch);

@@ -46,8 +46,8 @@ pub struct PackSettings {
     pub merge_interval: Duration,
     /// The number of packed segments at which a partition merges them.
     pub merge_segments: usize,
-    /// The pack floor stays this far behind, so that a flush in progress is not rejected.
-    pub floor_delay: Duration,
+    /// The pack cutoff stays this far behind, so that a flush in progress is not rejected.
+    pub cutoff_delay: Duration,
 }
 
 impl PackSettings {
@@ -58,7 +58,7 @@ impl PackSettings {
             linger: Duration::from_millis(250),
             merge_interval,
             merge_segments: 128,
-            floor_delay: merge_interval.clamp(Duration::from_secs(5), Duration::from_secs(60)),
+            cutoff_delay: merge_interval.clamp(Duration::from_secs(5), Duration::from_secs(60)),
         }
     }
 }

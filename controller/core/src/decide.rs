@@ -56,7 +56,7 @@ fn dispatch(
         Command::DeleteTopics(command) => delete_topics::delete(context, command),
         Command::AlterPartition(command) => alter_partition::alter(context, liveness, command),
         Command::AllocateProducerIds { broker, epoch } => {
-            producer_ids::allocate(context, *broker, *epoch, liveness.producer_id_floor)
+            producer_ids::allocate(context, *broker, *epoch, liveness.min_producer_id)
         }
         Command::AssignDirectories(command) => assignment::assign(context, command),
         Command::ElectPreferredLeaders => Ok(preferred::elect(context)),

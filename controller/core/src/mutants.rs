@@ -62,7 +62,7 @@ metadata::define_mutants! {
     /// A flush also releases the WALs that were closed after it began.
     UnknownWalsReleased = "unknown_wals_released",
     /// A pointer is committed although it uses a pack that the collector may delete.
-    PackFloorIgnored = "pack_floor_ignored",
+    PackCutoffIgnored = "pack_cutoff_ignored",
     /// A broker may trim its WAL after it was closed.
     ClosedWalTrimmed = "closed_wal_trimmed",
     /// The balancer plans as if no broker had a rack.

@@ -8,7 +8,7 @@ use std::path::Path;
 
 use host::Disk;
 
-use super::{FLOOR_FILE, LOG_DIR, RecoveryError, StartupRecovery, create_backup_dir};
+use super::{LOG_DIR, RecoveryError, SYNC_CHECKPOINT_FILE, StartupRecovery, create_backup_dir};
 use crate::quorum::{RaftStorage, SnapshotContents};
 use crate::restore::seed::{Seed, seed_path};
 
@@ -63,10 +63,10 @@ impl StartupRecovery<'_> {
     }
 }
 
-/// Moves the log and its floor to a new `replaced-N` directory.
+/// Moves the log and its checkpoint to a new `replaced-N` directory.
 fn keep_old_log(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
     let mut present = Vec::new();
-    for name in [LOG_DIR, FLOOR_FILE] {
+    for name in [LOG_DIR, SYNC_CHECKPOINT_FILE] {
         present.extend(disk.exists(&dir.join(name))?.then_some(name));
     }
     if present.is_empty() {

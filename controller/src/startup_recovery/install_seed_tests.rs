@@ -83,8 +83,8 @@ async fn a_start_after_a_crash_at_any_step_ends_in_the_restored_state() {
     let snapshots = format!("{LOG_DIR}/snapshots");
     let crashes: [(&Path, &Path, &[&str]); 6] = [
         (&before, &before, &[LOG_DIR]),
-        (&before, &before, &[LOG_DIR, FLOOR_FILE]),
-        (&after, &before, &[&snapshots, FLOOR_FILE]),
+        (&before, &before, &[LOG_DIR, SYNC_CHECKPOINT_FILE]),
+        (&after, &before, &[&snapshots, SYNC_CHECKPOINT_FILE]),
         (&after, &before, &[]),
         (&after, &before, &["meta.properties"]),
         (&after, &after, &[]),

@@ -3,7 +3,7 @@
 //! then replicates everything again as a new incarnation.
 //!
 //! Any single file may be empty or missing, so any trace shows that the directory was in a quorum: `meta.properties`
-//! has a cluster ID only once the floor file exists, and the floor holds the last vote. This module must not delete
+//! has a cluster ID only once the checkpoint file exists, and the checkpoint holds the last vote. This module must not delete
 //! a log. `install_seed` replaces the log with a backup when an operator has requested that.
 
 mod install_seed;
@@ -28,8 +28,8 @@ pub const LOG_DIR: &str = "__cluster_metadata-0";
 pub const DAMAGED_DIR_PREFIX: &str = "damaged-";
 /// The start of the name of a directory with a log that a restore replaced.
 pub const REPLACED_DIR_PREFIX: &str = "replaced-";
-/// The store floor, which records the minimum that the log must contain.
-const FLOOR_FILE: &str = "metadata.floor";
+/// The sync checkpoint, which records the minimum that the log must contain.
+const SYNC_CHECKPOINT_FILE: &str = "metadata.floor";
 /// The time that the other controllers have to elect a leader, in case all started together.
 const PEER_QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
 /// The pause between probes for a leader.
@@ -117,8 +117,8 @@ impl<'a> StartupRecovery<'a> {
     ) -> StartupRecovery<'a> {
         let dir = directory.path();
         let layout = StorageLayout {
-            // The floor is outside the log directory, so that deleting only that directory is detected.
-            floor: dir.join(FLOOR_FILE),
+            // The checkpoint is outside the log directory, so that deleting only that directory is detected.
+            checkpoint: dir.join(SYNC_CHECKPOINT_FILE),
             ..StorageLayout::in_dir(&dir.join(LOG_DIR))
         };
         StartupRecovery {
@@ -139,8 +139,8 @@ impl<'a> StartupRecovery<'a> {
         if let Some(storage) = self.install_stored_seed().await? {
             return Ok(DirectoryContents::Intact(Box::new(storage)));
         }
-        let has_floor = has_content(self.disk.as_ref(), &self.layout.floor)?;
-        let has_log = has_floor || self.disk.exists(&self.directory.path().join(LOG_DIR))?;
+        let has_checkpoint = has_content(self.disk.as_ref(), &self.layout.checkpoint)?;
+        let has_log = has_checkpoint || self.disk.exists(&self.directory.path().join(LOG_DIR))?;
         let missing_id = if has_log {
             self.directory.missing_id_reason()
         } else {
@@ -151,10 +151,10 @@ impl<'a> StartupRecovery<'a> {
         let has_cluster = self.directory.cluster_id().is_some();
         match missing_id.clone() {
             // A sole controller can restore its directory ID from its own log.
-            Some(reason) if !self.quorum_config.is_standalone() || !has_floor => {
+            Some(reason) if !self.quorum_config.is_standalone() || !has_checkpoint => {
                 return Ok(DirectoryContents::Corrupt(reason));
             }
-            None if has_cluster && !has_floor && self.directory.missing_id_reason().is_none() => {
+            None if has_cluster && !has_checkpoint && self.directory.missing_id_reason().is_none() => {
                 return Ok(DirectoryContents::Corrupt(
                     "its floor file is missing or empty".into(),
                 ));
@@ -229,7 +229,7 @@ impl<'a> StartupRecovery<'a> {
         let backup_dir = create_backup_dir(disk, &dir, DAMAGED_DIR_PREFIX)?;
         // Assign the new ID first: an empty store with the old ID could vote twice in a term.
         self.directory.assign_new_id(&backup_dir, entropy)?;
-        for name in [LOG_DIR, FLOOR_FILE] {
+        for name in [LOG_DIR, SYNC_CHECKPOINT_FILE] {
             if disk.exists(&dir.join(name))? {
                 disk.rename(&dir.join(name), &backup_dir.join(name))?;
             }

@@ -103,15 +103,15 @@ async fn directory_that_lost_files_is_damaged_or_gets_a_new_id() {
     let harms: [fn(&Path); 3] = [keep, remove, empty];
     let mut tried = 0;
     for meta in harms {
-        for (at, floor) in harms.iter().enumerate() {
-            // The store's own tests cover an emptied store with an intact floor.
+        for (at, checkpoint) in harms.iter().enumerate() {
+            // The store's own tests cover an emptied store with an intact checkpoint.
             let logs = if at == 0 { &harms[..2] } else { &harms[..] };
             for log in logs {
                 tried += 1;
                 let dir = root.path().join(tried.to_string());
                 copy(&original, &dir);
                 meta(&dir.join("meta.properties"));
-                floor(&dir.join(FLOOR_FILE));
+                checkpoint(&dir.join(SYNC_CHECKPOINT_FILE));
                 log(&dir.join(LOG_DIR));
                 let settings = settings(&dir, &others);
                 let mut opening = recovery(&settings);
@@ -150,7 +150,7 @@ async fn damaged_files_are_kept_and_the_directory_gets_a_new_id() {
         fs::read(backup_dir.join("meta.properties")).unwrap(),
         b"#\nnode.id=1"
     );
-    assert!(backup_dir.join(FLOOR_FILE).exists() && backup_dir.join(LOG_DIR).exists());
+    assert!(backup_dir.join(SYNC_CHECKPOINT_FILE).exists() && backup_dir.join(LOG_DIR).exists());
 }
 
 /// There is no peer to replicate from or to contradict it, and its own log has its directory ID.

@@ -74,7 +74,7 @@ impl Topology {
 pub struct Host {
     /// The log.
     pub medium: MemMedium,
-    /// Floor and snapshots.
+    /// The sync checkpoint and snapshots.
     pub disk: SimDisk,
     /// The directory ID of the current disk.
     pub directory: String,

@@ -44,7 +44,7 @@ impl MetadataBatch {
         self.records
             .iter()
             .fold(self.base_offset, |offset, record| match record {
-                Record::EpochsRaised { floor, .. } => offset.max(floor.next_offset).next(),
+                Record::EpochsRaised { to, .. } => offset.max(to.next_offset).next(),
                 _ => offset.next(),
             })
     }

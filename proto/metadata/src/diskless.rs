@@ -44,11 +44,11 @@ pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
         .reports
         .iter()
         .map(|(id, report)| WalChange::Reported(*id, Some(*report)));
-    let floor = (wal.pack_floor > MetadataOffset(0)).then_some(WalChange::PackFloor(wal.pack_floor));
+    let cutoff = (wal.pack_cutoff > MetadataOffset(0)).then_some(WalChange::PackCutoff(wal.pack_cutoff));
     let handovers = wal.handovers.iter().map(|(id, handover)| (*id, Some(*handover)));
     release_records(wal.released.clone())
         .into_iter()
-        .chain(logs.chain(reports).chain(floor).map(Record::WalChanged))
+        .chain(logs.chain(reports).chain(cutoff).map(Record::WalChanged))
         .chain(handover_records(handovers))
 }
 
@@ -56,8 +56,8 @@ pub(crate) fn wal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
 pub(crate) fn removal_records(wal: &WalImage) -> impl Iterator<Item = Record> {
     let logs = wal.logs.keys().map(|id| WalChange::Set(*id, None));
     let reports = wal.reports.keys().map(|id| WalChange::Reported(*id, None));
-    let floor = (wal.pack_floor > MetadataOffset(0)).then_some(WalChange::PackFloor(MetadataOffset(0)));
-    logs.chain(reports).chain(floor).map(Record::WalChanged)
+    let cutoff = (wal.pack_cutoff > MetadataOffset(0)).then_some(WalChange::PackCutoff(MetadataOffset(0)));
+    logs.chain(reports).chain(cutoff).map(Record::WalChanged)
 }
 
 impl Image {
@@ -102,12 +102,12 @@ impl Image {
         self.predates_rollback(id, self.wal.released_below(id))
     }
 
-    /// Returns the highest pack floor that the pointers allow. It covers a pack that was written with this very image.
+    /// Returns the highest pack cutoff that the pointers allow. It covers a pack that was written with this very image.
     #[must_use]
-    pub fn pack_floor_max(&self) -> MetadataOffset {
+    pub fn max_pack_cutoff(&self) -> MetadataOffset {
         // After a rollback, any pack may hold the newest manifest of a partition.
         if self.diskless_partitions().any(|id| self.is_remote_log_stale(id)) {
-            return self.wal.pack_floor;
+            return self.wal.pack_cutoff;
         }
         let in_use = self.remote.logs.values().filter_map(|log| log.packs);
         in_use

@@ -106,9 +106,9 @@ pub enum Record {
     TermsListed(TermHistory),
     /// Some of [`crate::rollback::RollbackImage::deleted_topics`]. Only snapshots contain it.
     DeletedTopicsListed(Vec<TopicId>),
-    /// The metadata was rolled back, and every counter continues at its floor, the metadata offset included.
+    /// The metadata was rolled back, and every counter continues at its value in `to`, the metadata offset included.
     EpochsRaised {
-        floor: Counters,
+        to: Counters,
         /// The brokers whose state is from before the rollback. They are fenced and leave every ISR and ELR, and the
         /// election is deferred in partitions that depend only on them.
         distrusted: Vec<BrokerId>,

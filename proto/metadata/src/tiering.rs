@@ -89,7 +89,8 @@ impl Image {
             .zip(self.partition(id))
             .is_some_and(|(rollback, partition)| {
                 // A partition that was created after the rollback has a lower leader epoch.
-                rollback.floor.leader_epoch <= partition.leader_epoch && offset < rollback.floor.next_offset
+                rollback.raised_to.leader_epoch <= partition.leader_epoch
+                    && offset < rollback.raised_to.next_offset
             })
     }
 }

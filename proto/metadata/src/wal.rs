@@ -75,7 +75,7 @@ pub struct WalImage {
     /// The latest report of each broker since it was unfenced.
     pub reports: OrdMap<BrokerId, StoreReport>,
     /// No pointer uses a pack that was written below this offset, and the controller rejects one that does.
-    pub pack_floor: MetadataOffset,
+    pub pack_cutoff: MetadataOffset,
     /// A finished handover stays until the partition has released its WAL.
     pub handovers: OrdMap<PartitionId, Handover>,
 }
@@ -88,7 +88,7 @@ pub enum WalChange {
     /// Each partition has flushed the WALs that were closed below its offset.
     Released(Vec<(PartitionId, MetadataOffset)>),
     Reported(BrokerId, Option<StoreReport>),
-    PackFloor(MetadataOffset),
+    PackCutoff(MetadataOffset),
     Handovers(Vec<(PartitionId, Option<Handover>)>),
 }
 
@@ -105,8 +105,8 @@ pub enum WalRequest {
         first_live: u64,
     },
     Report(StoreReport),
-    /// Raises the pack floor as far towards this offset as the pointers allow.
-    RaisePackFloor(MetadataOffset),
+    /// Raises the pack cutoff as far towards this offset as the pointers allow.
+    RaisePackCutoff(MetadataOffset),
     /// The broker is ready to take over a partition that is being handed to it.
     Prepared(PartitionId),
     /// A request that only the current leader of a partition may make.

@@ -211,7 +211,7 @@ named_enum! {
         RemoteLogCompacted = "remote_log_compacted",
         /// A merge read a packed segment from the local log.
         MergedFromLocalLog = "merged_from_local_log",
-        /// Packs below the pack floor were deleted.
+        /// Packs below the pack cutoff were deleted.
         PackDeleted = "pack_deleted",
         /// A leader found packed segments again after a metadata rollback.
         PacksRecovered = "packs_recovered",

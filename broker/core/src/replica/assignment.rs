@@ -100,7 +100,7 @@ impl ReplicaAssignment {
                 .recopies
                 .get(&partition)
                 .map(|recopy| recopy.leader_epoch),
-            rollback_epoch: image.rollback.last.map(|last| last.floor.leader_epoch),
+            rollback_epoch: image.rollback.last.map(|last| last.raised_to.leader_epoch),
         })
     }
 

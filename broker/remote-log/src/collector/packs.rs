@@ -1,11 +1,11 @@
 //! Deletes the packs that no partition uses any more.
 //!
 //! ```text
-//!  a listing shows unused packs ─► wait for flushes ─► raise the pack floor ─► a metadata copy has the floor
+//!  a listing shows unused packs ─► wait for flushes ─► raise the pack cutoff ─► a metadata copy has the cutoff
 //!                                                   ─► wait for readers ─► delete the packs below it
 //! ```
 //!
-//! The floor is what makes this safe, because the controller rejects a pointer that uses a pack below it.
+//! The cutoff is what makes this safe, because the controller rejects a pointer that uses a pack below it.
 
 use ids::{MetadataOffset, Moment};
 use metadata::feature::RequiredLevel;
@@ -14,7 +14,7 @@ use metadata::remote_log::RemoteChange;
 use metadata::wal::{WalImage, WalRequest};
 
 use super::context::CollectorStep;
-use super::topics::{kept_below, rollback_floor};
+use super::topics::{kept_below, offset_after_rollback};
 use crate::keys::{PACKS, parse_pack};
 use crate::settings::RemoteSettings;
 use crate::step::{Outcome, StoreRequest};
@@ -23,17 +23,17 @@ use crate::step::{Outcome, StoreRequest};
 pub(super) struct PackSweep {
     settings: RemoteSettings,
     rollback: Option<MetadataOffset>,
-    /// The next offset and the pack floor of the last metadata copy that this broker has stored.
+    /// The next offset and the pack cutoff of the last metadata copy that this broker has stored.
     copied_offset: MetadataOffset,
-    copied_floor: MetadataOffset,
-    /// The time by which the readers of the packs below `copied_floor` have finished.
+    copied_cutoff: MetadataOffset,
+    /// The time by which the readers of the packs below `copied_cutoff` have finished.
     deletable_at: Moment,
     must_list: bool,
     listed: Vec<String>,
     to_delete: Vec<String>,
-    /// The next floor, and when to request it.
-    next_floor: Option<(MetadataOffset, Moment)>,
-    is_raising_floor: bool,
+    /// The next cutoff, and when to request it.
+    next_cutoff: Option<(MetadataOffset, Moment)>,
+    is_raising_cutoff: bool,
 }
 
 impl PackSweep {
@@ -42,26 +42,26 @@ impl PackSweep {
             settings,
             rollback: None,
             copied_offset: MetadataOffset(0),
-            copied_floor: MetadataOffset(0),
+            copied_cutoff: MetadataOffset(0),
             deletable_at: Moment::START,
             must_list: false,
             listed: Vec::new(),
             to_delete: Vec::new(),
-            next_floor: None,
-            is_raising_floor: false,
+            next_cutoff: None,
+            is_raising_cutoff: false,
         }
     }
 
     /// Records that the store's newest metadata copy is this image.
     pub(super) fn on_copied(&mut self, copy: &Image, now: Moment) {
-        if self.rollback != rollback_floor(copy) {
+        if self.rollback != offset_after_rollback(copy) {
             *self = Self {
-                rollback: rollback_floor(copy),
+                rollback: offset_after_rollback(copy),
                 ..Self::new(self.settings)
             };
         }
-        if self.copied_floor != copy.wal.pack_floor {
-            self.copied_floor = copy.wal.pack_floor;
+        if self.copied_cutoff != copy.wal.pack_cutoff {
+            self.copied_cutoff = copy.wal.pack_cutoff;
             self.deletable_at = now.after(self.settings.delete_delay);
         }
         // A cluster that has never had a diskless topic pays for no listing here.
@@ -76,15 +76,15 @@ impl PackSweep {
 
     /// Returns a step, or the time at which there may be one.
     pub(super) fn next_step(&mut self, image: &Image, now: Moment) -> Result<CollectorStep, Option<Moment>> {
-        if self.rollback != rollback_floor(image) || !RequiredLevel::FOR_DISKLESS.is_met(image) {
+        if self.rollback != offset_after_rollback(image) || !RequiredLevel::FOR_DISKLESS.is_met(image) {
             return Err(None);
         }
         self.examine_listing(image, now);
-        let due_floor = self.next_floor.filter(|(_, at)| *at <= now);
-        self.is_raising_floor = due_floor.is_some();
-        if let Some((floor, _)) = due_floor {
+        let due_cutoff = self.next_cutoff.filter(|(_, at)| *at <= now);
+        self.is_raising_cutoff = due_cutoff.is_some();
+        if let Some((cutoff, _)) = due_cutoff {
             return Ok(CollectorStep::Commit(RemoteChange::Wal(
-                WalRequest::RaisePackFloor(floor),
+                WalRequest::RaisePackCutoff(cutoff),
             )));
         }
         if !self.to_delete.is_empty() {
@@ -99,17 +99,17 @@ impl PackSweep {
             }));
         }
         let timers = [
-            self.next_floor.map(|(_, at)| at),
+            self.next_cutoff.map(|(_, at)| at),
             self.must_list.then_some(self.deletable_at),
         ];
         Err(timers.into_iter().flatten().min())
     }
 
     pub(super) fn complete(&mut self, outcome: Outcome, now: Moment) {
-        match (outcome, &mut self.next_floor) {
+        match (outcome, &mut self.next_cutoff) {
             (Outcome::Listed(keys), _) => self.on_listed(keys),
             (Outcome::Rejected, Some((_, at))) => *at = now.after(self.settings.failure_pause()),
-            _ if self.is_raising_floor => self.next_floor = None,
+            _ if self.is_raising_cutoff => self.next_cutoff = None,
             _ => self.to_delete.clear(),
         }
     }
@@ -117,23 +117,23 @@ impl PackSweep {
     fn on_listed(&mut self, keys: Vec<String>) {
         let is_page_full = keys.len() >= self.settings.request_keys;
         let is_deletable =
-            |key: &String| parse_pack(key).is_some_and(|pack| pack.written_at < self.copied_floor);
+            |key: &String| parse_pack(key).is_some_and(|pack| pack.written_at < self.copied_cutoff);
         (self.to_delete, self.listed) = keys.into_iter().partition(is_deletable);
         self.must_list = is_page_full && !self.to_delete.is_empty();
     }
 
     fn examine_listing(&mut self, image: &Image, now: Moment) {
         let listed = std::mem::take(&mut self.listed);
-        if listed.is_empty() || self.next_floor.is_some() {
+        if listed.is_empty() || self.next_cutoff.is_some() {
             return;
         }
-        let unused = image.wal.pack_floor..image.pack_floor_max();
+        let unused = image.wal.pack_cutoff..image.max_pack_cutoff();
         if listed
             .iter()
             .filter_map(|key| parse_pack(key))
             .any(|pack| unused.contains(&pack.written_at))
         {
-            self.next_floor = Some((unused.end, now.after(self.settings.packs.floor_delay)));
+            self.next_cutoff = Some((unused.end, now.after(self.settings.packs.cutoff_delay)));
         }
     }
 }

@@ -42,7 +42,7 @@ impl TopicSweep {
 
     /// Returns `None` when the sweep has finished, or when another rollback may have brought topics back.
     pub(super) fn next_request(&self, current: &Image) -> Option<StoreRequest> {
-        if rollback_floor(current) != rollback_floor(&self.image) {
+        if offset_after_rollback(current) != offset_after_rollback(&self.image) {
             return None;
         }
         if !self.to_delete.is_empty() {
@@ -87,7 +87,7 @@ impl TopicSweep {
             self.to_delete = keys;
         } else if keys
             .iter()
-            .any(|key| rollback_floor(&self.image) <= written_at(key))
+            .any(|key| offset_after_rollback(&self.image) <= written_at(key))
         {
             self.is_deletable = true;
             self.listed_to = None;
@@ -102,13 +102,13 @@ impl TopicSweep {
     }
 }
 
-pub(super) fn rollback_floor(image: &Image) -> Option<MetadataOffset> {
-    image.rollback.last.map(|rollback| rollback.floor.next_offset)
+pub(super) fn offset_after_rollback(image: &Image) -> Option<MetadataOffset> {
+    image.rollback.last.map(|rollback| rollback.raised_to.next_offset)
 }
 
 /// Returns the offset below which packs, WALs and metadata copies are kept, because retention is paused. They may have
 /// topics that the rollback has lost.
 pub(super) fn kept_below(image: &Image) -> Option<MetadataOffset> {
     let paused = image.rollback.last.filter(|last| last.is_retention_paused);
-    paused.map(|last| last.floor.next_offset)
+    paused.map(|last| last.raised_to.next_offset)
 }

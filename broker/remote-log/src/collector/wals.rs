@@ -7,7 +7,7 @@ use std::sync::Arc;
 use ids::MetadataOffset;
 use metadata::image::Image;
 
-use super::topics::{kept_below, rollback_floor};
+use super::topics::{kept_below, offset_after_rollback};
 use crate::keys::{WAL, parse_wal_object};
 use crate::mutants::{self, Mutant};
 use crate::step::{Outcome, StoreRequest};
@@ -27,7 +27,7 @@ pub(super) struct WalSweep {
 impl WalSweep {
     pub(super) fn new(image: Arc<Image>, request_keys: usize) -> Self {
         let lost_below = if image.diskless_partitions().any(|id| image.has_lost_wals(id)) {
-            rollback_floor(&image)
+            offset_after_rollback(&image)
         } else {
             kept_below(&image)
         };
@@ -43,7 +43,7 @@ impl WalSweep {
 
     /// Returns `None` when the sweep has finished, or after another rollback.
     pub(super) fn next_request(&self, current: &Image) -> Option<StoreRequest> {
-        if rollback_floor(current) != rollback_floor(&self.image) {
+        if offset_after_rollback(current) != offset_after_rollback(&self.image) {
             return None;
         }
         if !self.to_delete.is_empty() {

@@ -175,7 +175,7 @@ impl Recovery {
             .clone()
             .ok_or(RemoteError::Pending)?
             .map_err(RemoteError::Unreadable)?;
-        if ctx.image.rollback.last.map(|rollback| rollback.floor.next_offset) != Some(catalog.written_below) {
+        if ctx.image.rollback.last.map(|last| last.raised_to.next_offset) != Some(catalog.written_below) {
             return Err(RemoteError::Pending);
         }
         let manifests = catalog.manifests_of(ctx.partition).filter(|packed| {
@@ -367,7 +367,7 @@ fn recovered_update(ctx: &mut LeaderContext<'_>, manifest: Manifest) -> Result<U
     })
 }
 
-/// Returns true if a manifest that is newer than the pointer uses a pack below the pack floor. The controller rejects that.
+/// Returns true if a manifest that is newer than the pointer uses a pack below the pack cutoff. The controller rejects that.
 fn was_never_committed(ctx: &LeaderContext<'_>, id: ObjectId, manifest: &Manifest) -> bool {
     let is_newer = ctx.log().manifest.is_none_or(|own| own.id != id);
     let live = manifest
@@ -375,7 +375,7 @@ fn was_never_committed(ctx: &LeaderContext<'_>, id: ObjectId, manifest: &Manifes
         .iter()
         .filter(|segment| ctx.log_start() < segment.summary.end);
     let mut packs = live.filter_map(|segment| segment.packed);
-    is_newer && packs.any(|packed| packed.pack.written_at < ctx.image.wal.pack_floor)
+    is_newer && packs.any(|packed| packed.pack.written_at < ctx.image.wal.pack_cutoff)
 }
 
 /// Returns true if the manifest was written when all records were deleted. Its end was then the log start offset.
@@ -401,11 +401,11 @@ fn is_in_local_log(ctx: &LeaderContext<'_>, offsets: Range<Offset>, last_epoch: 
 
 /// Returns true if the serving log shows that an unclean election before the rollback replaced the record before `end`.
 fn is_superseded(ctx: &LeaderContext<'_>, end: Offset, epoch: Option<LeaderEpoch>) -> bool {
-    let floor = ctx.image.rollback.last.map(|last| last.floor.leader_epoch);
+    let rollback_epoch = ctx.image.rollback.last.map(|last| last.raised_to.leader_epoch);
     let mut entries = ctx.local.epochs.entries().iter();
     ctx.is_serving
         && !ctx.local.continues(end, epoch)
-        && entries.any(|entry| epoch < Some(entry.epoch) && Some(entry.epoch) < floor)
+        && entries.any(|entry| epoch < Some(entry.epoch) && Some(entry.epoch) < rollback_epoch)
 }
 
 fn unreadable_segment(ctx: &LeaderContext<'_>, id: ObjectId, reason: FormatError) -> RemoteError {

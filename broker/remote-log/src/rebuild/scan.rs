@@ -49,7 +49,7 @@ impl SegmentScan {
         if is_stale || listed.is_none() {
             scan.find_own_segments(client, partition)?;
             if image.is_diskless(partition.topic) {
-                scan.find_packed_segments(client, image.wal.pack_floor, partition)?;
+                scan.find_packed_segments(client, image.wal.pack_cutoff, partition)?;
             }
         }
         let mut bounds = BTreeMap::new();
@@ -130,11 +130,11 @@ impl SegmentScan {
     fn find_packed_segments(
         &mut self,
         client: &mut dyn RebuildClient,
-        pack_floor: MetadataOffset,
+        pack_cutoff: MetadataOffset,
         partition: PartitionId,
     ) -> Result<(), RebuildError> {
         for (key, _) in client.list(PACKS)? {
-            let Some(pack) = keys::parse_pack(&key).filter(|pack| pack_floor <= pack.written_at) else {
+            let Some(pack) = keys::parse_pack(&key).filter(|pack| pack_cutoff <= pack.written_at) else {
                 continue;
             };
             let Some(start) = read_object_start(client, &key, PackDirectory::lists_bytes)? else {

@@ -80,7 +80,7 @@ fn is_needed(image: &Image, partition: PartitionId, wal: WalId, number: u64) -> 
     let predates_rollback = image
         .rollback
         .last
-        .is_some_and(|rollback| wal.opened_at < rollback.floor.next_offset);
+        .is_some_and(|rollback| wal.opened_at < rollback.raised_to.next_offset);
     state.is_some_and(|state| state.pending.contains(&partition))
         || (predates_rollback && image.has_lost_wals(partition))
 }

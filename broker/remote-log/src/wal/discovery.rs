@@ -69,7 +69,7 @@ impl Discovery {
             image.rollback.last
         };
         let lost_below = rollback
-            .map(|rollback| rollback.floor.next_offset)
+            .map(|rollback| rollback.raised_to.next_offset)
             .unwrap_or_default();
         let needed = image.wal.logs.iter().filter(|(id, wal)| {
             id.opened_at < lost_below || found.keys().any(|partition| wal.pending.contains(partition))

@@ -34,7 +34,7 @@ pub(super) struct PackScanner {
 #[derive(Debug)]
 struct Scan {
     catalog: PackCatalog,
-    pack_floor: MetadataOffset,
+    pack_cutoff: MetadataOffset,
     listed_to: Option<String>,
     unsent: Vec<PackRequest>,
     in_flight: usize,
@@ -46,7 +46,7 @@ impl PackScanner {
         let written_below = image
             .rollback
             .last
-            .map(|rollback| rollback.floor.next_offset)
+            .map(|rollback| rollback.raised_to.next_offset)
             .unwrap_or_default();
         let is_needed =
             poll.ctx.is_store_verified && poll.led.keys().any(|id| image.is_remote_log_stale(*id));
@@ -63,7 +63,7 @@ impl PackScanner {
                     written_below,
                     ..PackCatalog::default()
                 },
-                pack_floor: image.wal.pack_floor,
+                pack_cutoff: image.wal.pack_cutoff,
                 listed_to: None,
                 unsent: vec![PackRequest::List],
                 in_flight: 0,
@@ -136,7 +136,7 @@ impl PackScanner {
 
 impl Scan {
     fn on_listed(&mut self, mut listed: Vec<String>, settings: &WalSettings) {
-        let usable = self.pack_floor..self.catalog.written_below;
+        let usable = self.pack_cutoff..self.catalog.written_below;
         let packs = listed.iter().filter_map(|key| keys::parse_pack(key));
         for pack in packs.filter(|pack| usable.contains(&pack.written_at)) {
             self.catalog.packs.insert(pack);

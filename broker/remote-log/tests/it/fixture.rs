@@ -160,15 +160,15 @@ impl Fixture {
     }
 
     pub fn roll_back_to(&mut self, backup: Arc<Image>) {
-        let (offset, floor) = (backup.next_offset, self.image.counters().raised(0).unwrap());
+        let (offset, raised_to) = (backup.next_offset, self.image.counters().raised(0).unwrap());
         self.image = backup;
         self.replay(&Record::EpochsRaised {
-            floor,
+            to: raised_to,
             distrusted: Vec::new(),
         });
         self.replay(&Record::RollbackSet(Some(Rollback {
             offset,
-            floor,
+            raised_to,
             is_accepted: true,
             may_share_epochs: false,
             min_isr_changed: false,
@@ -370,8 +370,8 @@ impl Fixture {
                 Record::RemoteLogsChanged(vec![(PARTITION, Some(RemoteLog { version, ..log }))])
             }
             RemoteChange::Store(store) => Record::ObjectStoreSet(Some(store)),
-            RemoteChange::Wal(WalRequest::RaisePackFloor(floor)) => {
-                Record::WalChanged(WalChange::PackFloor(floor.min(self.image.pack_floor_max())))
+            RemoteChange::Wal(WalRequest::RaisePackCutoff(cutoff)) => {
+                Record::WalChanged(WalChange::PackCutoff(cutoff.min(self.image.max_pack_cutoff())))
             }
             RemoteChange::Wal(request) => panic!("the fixture has no WAL: {request:?}"),
         });

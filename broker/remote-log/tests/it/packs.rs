@@ -299,17 +299,17 @@ fn the_newest_packed_manifest_is_found_after_a_rollback_and_no_pack_is_deleted_m
     assert_readable(&mut fixture, 3);
 }
 
-/// The recovery chose an uncommitted manifest whose pack was below the pack floor, and the controller rejected it for ever.
+/// The recovery chose an uncommitted manifest whose pack was below the pack cutoff, and the controller rejected it for ever.
 #[test]
-fn a_recovery_ignores_a_manifest_below_the_pack_floor() {
-    let recovered_end = |is_below_floor| {
+fn a_recovery_ignores_a_manifest_below_the_pack_cutoff() {
+    let recovered_end = |is_below_cutoff| {
         let mut fixture = flushed(0);
         let backup = Arc::clone(&fixture.image);
         flush(&mut fixture, 1);
-        let floor = fixture.image.next_offset;
+        let cutoff = fixture.image.next_offset;
         fixture.image = backup;
-        if is_below_floor {
-            Arc::make_mut(&mut fixture.image).wal.pack_floor = floor;
+        if is_below_cutoff {
+            Arc::make_mut(&mut fixture.image).wal.pack_cutoff = cutoff;
         }
         fixture.restore(Arc::clone(&fixture.image));
         scan_packs(&mut fixture);

@@ -11,7 +11,7 @@ use crate::refusal::Refusal;
 /// The number of producer IDs in a block.
 pub const BLOCK_SIZE: i32 = 1000;
 
-/// Allocates the next block of producer IDs to a broker. It starts at `floor` or later.
+/// Allocates the next block of producer IDs to a broker. It starts at `min_id` or later.
 ///
 /// # Errors
 /// The broker is not registered with this epoch, or the IDs are exhausted.
@@ -19,10 +19,10 @@ pub fn allocate(
     context: &DecisionContext<'_>,
     broker: BrokerId,
     epoch: BrokerEpoch,
-    floor: ProducerId,
+    min_id: ProducerId,
 ) -> Result<Decision, Refusal> {
     check_broker_epoch(context.image, broker, epoch)?;
-    let first = context.image.next_producer_id.max(floor);
+    let first = context.image.next_producer_id.max(min_id);
     let next = first
         .0
         .checked_add(i64::from(BLOCK_SIZE))

@@ -24,7 +24,7 @@ pub struct WalCommit {
     resigned: BTreeSet<PartitionId>,
     handovers: BTreeMap<PartitionId, Option<Handover>>,
     handed_over: BTreeMap<PartitionId, WalPosition>,
-    pack_floor: Option<MetadataOffset>,
+    pack_cutoff: Option<MetadataOffset>,
 }
 
 impl WalCommit {
@@ -45,7 +45,7 @@ impl WalCommit {
                 let is_new = image.wal.reports.get(&broker) != Some(&report);
                 self.report = is_new.then_some(report);
             }
-            WalRequest::RaisePackFloor(floor) => self.pack_floor = Some(floor),
+            WalRequest::RaisePackCutoff(cutoff) => self.pack_cutoff = Some(cutoff),
             WalRequest::Prepared(id) => {
                 if let Some(handover) = image.wal.running_handover(id)
                     && handover.to == broker
@@ -115,12 +115,12 @@ impl WalCommit {
         broker: BrokerId,
         new_packs: impl Iterator<Item = MetadataOffset>,
     ) -> Vec<Record> {
-        let pack_floor = self
-            .pack_floor
-            .map(|floor| new_packs.fold(floor.min(image.pack_floor_max()), MetadataOffset::min))
-            .filter(|floor| image.wal.pack_floor < *floor);
+        let pack_cutoff = self
+            .pack_cutoff
+            .map(|cutoff| new_packs.fold(cutoff.min(image.max_pack_cutoff()), MetadataOffset::min))
+            .filter(|cutoff| image.wal.pack_cutoff < *cutoff);
         let changes = [
-            pack_floor.map(WalChange::PackFloor),
+            pack_cutoff.map(WalChange::PackCutoff),
             self.log.map(|(id, wal)| WalChange::Set(id, Some(wal))),
             self.report
                 .map(|report| WalChange::Reported(broker, Some(report))),

@@ -38,8 +38,8 @@ impl Driver {
             && !mutants::is_selected(Mutant::RollbackKeepsProducerIds)
             && let Some(raised) = lineage.and_then(|lineage| lineage.seen.raised(now.wall_time_ms))
         {
-            let floor = &mut self.liveness.producer_id_floor;
-            *floor = raised.next_producer_id.max(*floor);
+            let min_id = &mut self.liveness.min_producer_id;
+            *min_id = raised.next_producer_id.max(*min_id);
         }
     }
 

@@ -36,7 +36,7 @@ pub struct BrokerLiveness {
     disconnects: DisconnectTracker,
     pub log_reports: LogReports,
     /// The lowest producer ID that no lost history has used, going by the brokers that were rejected for following one.
-    pub producer_id_floor: ProducerId,
+    pub min_producer_id: ProducerId,
     pub startups: BrokerStartups,
     pub restarts: RestartTracker,
 }

@@ -119,7 +119,7 @@ fn can_replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> bool {
         || mutants::is_selected(Mutant::RemoteCommitIgnoresVersion);
     let has_valid_packs = log.packs.is_none_or(|packs| {
         image.is_diskless(partition.topic)
-            && (image.wal.pack_floor <= packs.oldest || mutants::is_selected(Mutant::PackFloorIgnored))
+            && (image.wal.pack_cutoff <= packs.oldest || mutants::is_selected(Mutant::PackCutoffIgnored))
     });
     let needs_manifest =
         log.start < log.end || (log.start == log.end && image.keeps_producers(partition.topic));

@@ -363,7 +363,7 @@ fn created_record(
     replicas: Vec<BrokerId>,
     directories: Vec<DirectoryId>,
 ) -> Record {
-    let floor = image.rollback.last.map(|last| last.floor).unwrap_or_default();
+    let raised_to = image.rollback.last.map(|last| last.raised_to).unwrap_or_default();
     Record::PartitionCreated(PartitionCreated {
         partition: id,
         state: Partition {
@@ -378,8 +378,8 @@ fn created_record(
             removing_replicas: Vec::new(),
             leader: None,
             recovery: LeaderRecovery::Recovered,
-            leader_epoch: floor.leader_epoch,
-            epoch: floor.partition_epoch,
+            leader_epoch: raised_to.leader_epoch,
+            epoch: raised_to.partition_epoch,
         },
     })
 }

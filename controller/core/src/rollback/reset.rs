@@ -21,15 +21,15 @@ use crate::refusal::Refusal;
 /// Returns true if the quorum was recovered or restored, and the metadata does not show that yet.
 #[must_use]
 pub fn is_recovery_unrecorded(image: &Image, term: Term) -> bool {
-    let raised_to = image.rollback.last.map(|last| last.floor.term);
+    let raised_to = image.rollback.last.map(|last| last.raised_to.term);
     !image.is_empty() && is_recovery_term(image.last_term.max(raised_to.unwrap_or_default()), term)
 }
 
 /// Returns the term that the quorum must reach before its leader in `term` may decide anything.
 #[must_use]
 pub fn term_to_reach(image: &Image, term: Option<Term>) -> Option<Term> {
-    let floor = image.rollback.last?.floor.term;
-    (term? < floor).then_some(floor)
+    let raised_to = image.rollback.last?.raised_to.term;
+    (term? < raised_to).then_some(raised_to)
 }
 
 /// Records that the quorum was recovered or restored. This precedes every other decision, so no broker has served from
@@ -61,7 +61,7 @@ pub(super) fn reset_if_needed(
         .rollback
         .last
         .filter(|last| fork.is_none_or(|fork| fork <= last.offset));
-    if known.is_some_and(|last| seen.is_below(&last.floor)) {
+    if known.is_some_and(|last| seen.is_below(&last.raised_to)) {
         return Ok(());
     }
     let distrusted = match fork {
@@ -120,10 +120,10 @@ fn reset(
         records: 0,
     });
     let distrusted = distrusted.unwrap_or_default();
-    let floor = floor_above(context, seen)?;
+    let raised_to = raised_counters(context, seen)?;
     let rollback = Rollback {
         offset: image.next_offset,
-        floor,
+        raised_to,
         is_accepted: false,
         may_share_epochs: image
             .partitions()
@@ -135,7 +135,10 @@ fn reset(
     let level = level_record(image, &distrusted)?;
     // These records are first in the decision and few, so they commit in one batch.
     let mut records = Vec::from_iter(level);
-    records.push(Record::EpochsRaised { floor, distrusted });
+    records.push(Record::EpochsRaised {
+        to: raised_to,
+        distrusted,
+    });
     records.push(Record::RollbackSet(Some(rollback)));
     records.extend(losses::record_events(
         image,
@@ -170,10 +173,10 @@ fn level_record(image: &Image, distrusted: &[BrokerId]) -> Result<Option<Record>
     }))
 }
 
-fn floor_above(context: &DecisionContext<'_>, seen: Counters) -> Result<Counters, Refusal> {
+fn raised_counters(context: &DecisionContext<'_>, seen: Counters) -> Result<Counters, Refusal> {
     let own = context.image.counters();
     let exhausted = || Refusal::InvalidRequest(format!("the counters cannot be raised past {seen:?}"));
-    let mut floor = Counters {
+    let mut raised_to = Counters {
         term: seen.term,
         ..own.max(seen)
     }
@@ -181,24 +184,24 @@ fn floor_above(context: &DecisionContext<'_>, seen: Counters) -> Result<Counters
     .ok_or_else(exhausted)?;
     if seen.term == Term(0) {
         // No broker reports a lost history, so no election is needed.
-        floor.term = context.term;
+        raised_to.term = context.term;
     }
-    floor.term = floor.term.max(context.term);
+    raised_to.term = raised_to.term.max(context.term);
     let keeps = mutants::is_selected;
     if keeps(Mutant::RollbackKeepsProducerIds) {
-        floor.next_producer_id = own.next_producer_id;
+        raised_to.next_producer_id = own.next_producer_id;
     }
     if keeps(Mutant::RollbackKeepsLeaderEpochs) {
-        floor.leader_epoch.0 = own.leader_epoch.0 + 1;
+        raised_to.leader_epoch.0 = own.leader_epoch.0 + 1;
     }
     if keeps(Mutant::RollbackKeepsPartitionEpochs) {
-        floor.partition_epoch.0 = own.partition_epoch.0 + 1;
+        raised_to.partition_epoch.0 = own.partition_epoch.0 + 1;
     }
     if keeps(Mutant::RollbackKeepsBrokerEpochs) {
-        floor.next_offset = own.next_offset;
+        raised_to.next_offset = own.next_offset;
     }
     if keeps(Mutant::RollbackKeepsTerm) {
-        floor.term = context.term;
+        raised_to.term = context.term;
     }
-    Ok(floor)
+    Ok(raised_to)
 }

@@ -157,8 +157,8 @@ fn add_partitions(
         let mut state = initial_partition_state(image, replicas, directories);
         // The metadata that a rollback has lost may have had this partition already.
         if let Some(rollback) = image.rollback.last {
-            state.leader_epoch = rollback.floor.leader_epoch;
-            state.epoch = rollback.floor.partition_epoch;
+            state.leader_epoch = rollback.raised_to.leader_epoch;
+            state.epoch = rollback.raised_to.partition_epoch;
         }
         Record::PartitionCreated(PartitionCreated { partition, state })
     });

@@ -224,22 +224,22 @@ fn a_topic_stays_diskless() {
 }
 
 #[test]
-fn the_pack_floor_never_passes_a_pointer_and_no_pointer_goes_below_it() {
+fn the_pack_cutoff_never_passes_a_pointer_and_no_pointer_goes_below_it() {
     let (mut cluster, leader) = (cluster(), BrokerId(1));
-    let raise = |offset| RemoteChange::Wal(WalRequest::RaisePackFloor(MetadataOffset(offset)));
+    let raise = |offset| RemoteChange::Wal(WalRequest::RaisePackCutoff(MetadataOffset(offset)));
 
     let together = vec![raise(9), packed_at(&cluster, 5)];
     assert!(commit(&mut cluster, leader, together));
     assert!(commit(&mut cluster, leader, vec![raise(9)]));
     assert!(commit(&mut cluster, leader, vec![raise(2)]));
-    assert_eq!(cluster.image().wal.pack_floor, MetadataOffset(5));
+    assert_eq!(cluster.image().wal.pack_cutoff, MetadataOffset(5));
 
     let [below, above] = [4, 7].map(|offset| vec![packed_at(&cluster, offset)]);
     assert!(!commit(&mut cluster, leader, below));
     assert!(commit(&mut cluster, leader, above));
     assert!(commit(&mut cluster, leader, vec![raise(9)]));
     let image = cluster.image();
-    assert_eq!(image.wal.pack_floor, MetadataOffset(7));
+    assert_eq!(image.wal.pack_cutoff, MetadataOffset(7));
     assert_eq!(
         &Image::from_snapshot(image.snapshot_header(), snapshot_records(image)).unwrap(),
         image

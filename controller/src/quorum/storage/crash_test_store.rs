@@ -75,9 +75,11 @@ impl CrashTestStore {
     pub fn open_with_backend(
         backend: impl LogBackend,
         disk: &dyn Disk,
-        floor: &Path,
+        checkpoint: &Path,
     ) -> Result<CrashTestStore, StoreOpenError> {
-        Ok(CrashTestStore::from_store(LogStore::open(backend, disk, floor)?))
+        Ok(CrashTestStore::from_store(LogStore::open(
+            backend, disk, checkpoint,
+        )?))
     }
 
     fn from_store(store: LogStore) -> CrashTestStore {

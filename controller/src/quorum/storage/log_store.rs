@@ -1,6 +1,6 @@
 //! The log store for openraft. It reads from memory and writes through the [`StoreWriter`].
 //!
-//! Opening it verifies the store. This module must not start on a log that has a gap, is below its floor, or is behind
+//! Opening it verifies the store. This module must not start on a log that has a gap, is behind its sync checkpoint, or is behind
 //! its snapshot.
 
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ use parking_lot::RwLock;
 use tokio::sync::oneshot;
 
 use super::corruption::operator_hint;
-use super::floor::{FloorFile, StoreFloor};
 use super::log_backend::{COMMITTED, LoadedLog, LogBackend, LogContents, PURGED, VOTE};
+use super::sync_checkpoint::{CheckpointFile, SyncCheckpoint};
 use super::write_times::WriteTimes;
 use super::writer::{StoreChange, StoreWriter, WriteCallback};
 use crate::quorum::types::{
@@ -86,31 +86,31 @@ impl LogStore {
     pub fn open(
         backend: impl LogBackend,
         disk: &dyn Disk,
-        floor_path: &Path,
+        checkpoint_path: &Path,
     ) -> Result<LogStore, StoreOpenError> {
-        LogStore::open_with_writer(backend, disk, floor_path, StoreWriter::start)
+        LogStore::open_with_writer(backend, disk, checkpoint_path, StoreWriter::start)
     }
 
     /// As [`LogStore::open`], with the writer that `start` makes.
     pub fn open_with_writer<B: LogBackend>(
         mut backend: B,
         disk: &dyn Disk,
-        floor_path: &Path,
-        start: impl FnOnce(B, FloorFile, LogContents) -> io::Result<StoreWriter>,
+        checkpoint_path: &Path,
+        start: impl FnOnce(B, CheckpointFile, LogContents) -> io::Result<StoreWriter>,
     ) -> Result<LogStore, StoreOpenError> {
         let loaded = backend.load()?;
         let state = State::from_loaded(&loaded)?;
-        if !FloorFile::is_written(disk, floor_path)? && !state.is_uninitialized() {
+        if !CheckpointFile::is_written(disk, checkpoint_path)? && !state.is_uninitialized() {
             return Err(StoreOpenError::Corrupt(
                 "the floor file is missing or empty".into(),
             ));
         }
-        let mut floor = FloorFile::open(disk, floor_path)?;
+        let mut checkpoint = CheckpointFile::open(disk, checkpoint_path)?;
         state
-            .check_floor(floor.current())
+            .check_against(checkpoint.current())
             .map_err(StoreOpenError::Corrupt)?;
-        floor.rewrite()?;
-        let writer = start(backend, floor, LogContents::from(&loaded))?;
+        checkpoint.rewrite()?;
+        let writer = start(backend, checkpoint, LogContents::from(&loaded))?;
         Ok(LogStore {
             state: Arc::new(RwLock::new(state)),
             writer: Arc::new(writer),
@@ -242,17 +242,17 @@ impl State {
         last.or(self.purged)
     }
 
-    /// Checks that the store has everything that the floor records.
-    fn check_floor(&self, floor: &StoreFloor) -> Result<(), String> {
+    /// Checks that the store has everything that the checkpoint records.
+    fn check_against(&self, checkpoint: &SyncCheckpoint) -> Result<(), String> {
         let last = self.last().map(|id| id.index);
-        if last < floor.index {
+        if last < checkpoint.index {
             return Err(format!(
                 "the log ends at {}, but entries up to {} were synced",
                 last.map_or("nothing".into(), |index| index.to_string()),
-                floor.index.unwrap_or_default()
+                checkpoint.index.unwrap_or_default()
             ));
         }
-        let behind = match (&self.vote, &floor.vote) {
+        let behind = match (&self.vote, &checkpoint.vote) {
             (_, None) => false,
             (None, Some(_)) => true,
             // A vote for the same term and node can only have become committed since.

@@ -1,12 +1,11 @@
 //! The Raft log, the vote and the snapshots on disk.
 //!
 //! `log_store` and `state_machine` implement openraft's storage traits, and `open` loads them at startup. `writer` makes changes
-//! durable through a [`log_backend`]. [`floor`] and `corruption` detect a store that has lost data, and [`reserve`] keeps disk
-//! space for a full disk.
+//! durable through a [`log_backend`]. [`sync_checkpoint`] and `corruption` detect a store that has lost data, and
+//! [`reserve`] keeps disk space for a full disk.
 
 pub(super) mod corruption;
 pub mod crash_test_store;
-pub mod floor;
 pub mod log_backend;
 pub(super) mod log_store;
 pub mod mem_backend;
@@ -22,5 +21,6 @@ pub(super) mod state_machine;
 mod store_tests;
 #[cfg(test)]
 mod suite_tests;
+pub mod sync_checkpoint;
 pub(super) mod write_times;
 pub(super) mod writer;

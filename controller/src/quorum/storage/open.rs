@@ -1,4 +1,4 @@
-//! Opens a member's store, store floor and snapshots. The member starts only if they are intact.
+//! Opens a member's store, sync checkpoint and snapshots. The member starts only if they are intact.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -23,14 +23,14 @@ const ATTEMPTS_PER_WARNING: u32 = 30;
 #[derive(Clone, Debug)]
 pub struct StorageLayout {
     pub store: PathBuf,
-    pub floor: PathBuf,
+    pub checkpoint: PathBuf,
     pub snapshots: PathBuf,
 }
 
 impl StorageLayout {
-    /// Returns the disk reserve, which is stored next to the floor file.
+    /// Returns the disk reserve, which is stored next to the checkpoint file.
     fn reserve(&self, disk: &Arc<dyn Disk>) -> DiskReserve {
-        DiskReserve::new(disk.clone(), self.floor.parent().unwrap_or(Path::new(".")))
+        DiskReserve::new(disk.clone(), self.checkpoint.parent().unwrap_or(Path::new(".")))
     }
 
     /// Returns a layout with all files in one directory, for tests.
@@ -38,7 +38,7 @@ impl StorageLayout {
     pub fn in_dir(dir: &Path) -> StorageLayout {
         StorageLayout {
             store: dir.join("raft"),
-            floor: dir.join("floor"),
+            checkpoint: dir.join("floor"),
             snapshots: dir.join("snapshots"),
         }
     }
@@ -84,11 +84,13 @@ impl RaftStorage {
         layout: &StorageLayout,
         latency: impl FnMut() -> Duration + Send + 'static,
     ) -> Result<RaftStorage, StoreOpenError> {
-        if let Some(dir) = layout.floor.parent() {
+        if let Some(dir) = layout.checkpoint.parent() {
             disk.create_dir_all(dir)?;
         }
-        let task = |backend, floor, contents| Ok(StoreWriter::start_task(backend, floor, contents, latency));
-        let store = LogStore::open_with_writer(medium.open(), disk.as_ref(), &layout.floor, task)?;
+        let task = |backend, checkpoint, contents| {
+            Ok(StoreWriter::start_task(backend, checkpoint, contents, latency))
+        };
+        let store = LogStore::open_with_writer(medium.open(), disk.as_ref(), &layout.checkpoint, task)?;
         let snapshots = SnapshotStore::open(disk.clone(), &layout.snapshots, BlockingMode::Inline)?;
         RaftStorage::from_parts(store, snapshots)
     }
@@ -136,7 +138,7 @@ pub(crate) fn open_log(disk: &Arc<dyn Disk>, layout: &StorageLayout) -> Result<L
         disk.create_dir_all(dir).map_err(classify_io_error)?;
     }
     let backend = SledBackend::open(disk, &layout.store, layout.reserve(disk))?;
-    LogStore::open(backend, disk.as_ref(), &layout.floor)
+    LogStore::open(backend, disk.as_ref(), &layout.checkpoint)
 }
 
 #[cfg(test)]

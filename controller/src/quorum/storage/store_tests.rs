@@ -96,8 +96,8 @@ fn entry_larger_than_a_sled_value_round_trips() {
 fn a_store_that_lost_its_tail_is_damaged() {
     let dir = tempfile::tempdir().unwrap();
     let medium = MemMedium::default();
-    let floor = dir.path().join("floor");
-    let mut first = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor).unwrap();
+    let checkpoint = dir.path().join("floor");
+    let mut first = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &checkpoint).unwrap();
     first.append(payloads(5)).wait().unwrap();
     drop(first);
     let lost = WriteBatch {
@@ -106,7 +106,7 @@ fn a_store_that_lost_its_tail_is_damaged() {
     };
     medium.open().apply(&lost).unwrap();
 
-    let rejected = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &floor)
+    let rejected = CrashTestStore::open_with_backend(medium.open(), &OsDisk, &checkpoint)
         .err()
         .unwrap();
 
@@ -120,18 +120,19 @@ fn a_store_that_lost_its_tail_is_damaged() {
 #[test]
 fn store_that_lost_its_vote_or_all_data_is_damaged() {
     let dir = tempfile::tempdir().unwrap();
-    let floor = dir.path().join("floor");
-    let mut first = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &floor).unwrap();
+    let checkpoint = dir.path().join("floor");
+    let mut first =
+        CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &checkpoint).unwrap();
     first.vote(3).wait().unwrap();
     drop(first);
 
-    let rejected = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &floor);
+    let rejected = CrashTestStore::open_with_backend(MemMedium::default().open(), &OsDisk, &checkpoint);
 
     assert!(matches!(rejected, Err(StoreOpenError::Corrupt(_))));
 }
 
 #[test]
-fn a_store_without_its_floor_is_damaged_unless_it_is_new() {
+fn a_store_without_its_checkpoint_is_damaged_unless_it_is_new() {
     let dir = tempfile::tempdir().unwrap();
     let medium = MemMedium::default();
     let mut first =
@@ -266,8 +267,8 @@ fn file_damage_is_reported_as_corruption_or_is_harmless() {
 #[tokio::test]
 async fn entries_covered_by_a_snapshot_are_purged_by_size() {
     let dir = tempfile::tempdir().unwrap();
-    let floor = dir.path().join("floor");
-    let mut store = LogStore::open(MemMedium::default().open(), &OsDisk, &floor).unwrap();
+    let checkpoint = dir.path().join("floor");
+    let mut store = LogStore::open(MemMedium::default().open(), &OsDisk, &checkpoint).unwrap();
     let large = Proposal(Bytes::from(vec![1; 1024 * 1024]));
     let entries = (0..8).map(|index| Entry {
         log_id: LogId::new(CommittedLeader::new(1), index),

@@ -1,7 +1,7 @@
 //! The thread (a task in simulations) that owns the store. It merges all queued changes into one batch and one sync;
 //! this group commit makes the store fast enough.
 //!
-//! A commit lowers the floor (if it truncates), applies, syncs, raises the floor, and only then acknowledges. Must not
+//! A commit lowers the checkpoint (if it truncates), applies, syncs, raises the checkpoint, and only then acknowledges. Must not
 //! acknowledge anything that a power loss could undo.
 
 use std::io;
@@ -14,8 +14,8 @@ use bytes::Bytes;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::corruption::{is_transient, operator_hint};
-use super::floor::{FloorFile, StoreFloor};
 use super::log_backend::{COMMITTED, LogBackend, LogContents, MetaKey, PURGED, VOTE, WriteBatch};
+use super::sync_checkpoint::{CheckpointFile, SyncCheckpoint};
 use crate::quorum::types::{LogId, Vote, encode_log_id, encode_vote};
 
 /// The size at which a merged batch stops growing. Later changes go into the next batch.
@@ -62,17 +62,17 @@ pub struct StoreWriter {
 }
 
 impl StoreWriter {
-    /// Starts the writer thread on a store that is loaded and verified against its floor.
+    /// Starts the writer thread on a store that is loaded and verified against its checkpoint.
     ///
     /// # Errors
     /// The thread cannot be spawned.
     pub fn start(
         backend: impl LogBackend,
-        floor: FloorFile,
+        checkpoint: CheckpointFile,
         contents: LogContents,
     ) -> io::Result<StoreWriter> {
         let (jobs, queue) = unbounded_channel();
-        let committer = GroupCommitter::new(backend, floor, contents);
+        let committer = GroupCommitter::new(backend, checkpoint, contents);
         let shutting_down = committer.shutting_down.clone();
         let thread = task::spawn_thread("metadata-log", move || committer.run(queue))?;
         Ok(StoreWriter {
@@ -86,12 +86,12 @@ impl StoreWriter {
     /// write and the sync.
     pub fn start_task(
         backend: impl LogBackend,
-        floor: FloorFile,
+        checkpoint: CheckpointFile,
         contents: LogContents,
         latency: impl FnMut() -> Duration + Send + 'static,
     ) -> StoreWriter {
         let (jobs, queue) = unbounded_channel();
-        let committer = GroupCommitter::new(backend, floor, contents);
+        let committer = GroupCommitter::new(backend, checkpoint, contents);
         let shutting_down = committer.shutting_down.clone();
         task::spawn(committer.run_simulated(queue, latency));
         StoreWriter {
@@ -146,7 +146,7 @@ impl Drop for StoreWriter {
 
 struct GroupCommitter<B> {
     backend: B,
-    floor: FloorFile,
+    checkpoint: CheckpointFile,
     /// The expected contents of the store.
     contents: LogContents,
     batch: WriteBatch,
@@ -159,16 +159,16 @@ struct GroupCommitter<B> {
 
 /// A batch that is written but not yet synced.
 struct UnsyncedBatch {
-    /// The floor before and after the batch is durable.
-    floors: [StoreFloor; 2],
+    /// The checkpoint before and after the batch is durable.
+    checkpoints: [SyncCheckpoint; 2],
     result: io::Result<()>,
 }
 
 impl<B: LogBackend> GroupCommitter<B> {
-    fn new(backend: B, floor: FloorFile, contents: LogContents) -> Self {
+    fn new(backend: B, checkpoint: CheckpointFile, contents: LogContents) -> Self {
         Self {
             backend,
-            floor,
+            checkpoint,
             contents,
             shutting_down: Arc::default(),
             batch: WriteBatch::default(),
@@ -266,41 +266,41 @@ impl<B: LogBackend> GroupCommitter<B> {
         if crate::mutants::commit_before_sync() {
             self.waiting.drain(..).for_each(|done| done(Ok(())));
         }
-        let mut lowered = self.floor.current().clone();
+        let mut lowered = self.checkpoint.current().clone();
         if let Some(from) = batch.truncate_from
             && lowered.index.is_some_and(|index| from <= index)
         {
             lowered.index = from.checked_sub(1);
         }
         let last = batch.append.last().map(|(index, _)| *index);
-        let raised = StoreFloor {
+        let raised = SyncCheckpoint {
             vote: vote.or(lowered.vote),
             index: lowered.index.max(last).max(batch.purge_upto),
         };
-        // Lower the floor before truncating. In the reverse order, a crash in between would look like corruption.
+        // Lower the checkpoint before truncating. In the reverse order, a crash in between would look like corruption.
         let result = match &self.failed {
             Some(reason) => Err(io::Error::other(reason.clone())),
             None => {
-                let written = self.floor.set(lowered.clone());
+                let written = self.checkpoint.set(lowered.clone());
                 written.and_then(|()| self.backend.apply(&batch))
             }
         };
         self.contents.apply(&batch);
         UnsyncedBatch {
-            floors: [lowered, raised],
+            checkpoints: [lowered, raised],
             result,
         }
     }
 
-    /// Syncs the batch, raises the floor, and notifies all waiters.
+    /// Syncs the batch, raises the checkpoint, and notifies all waiters.
     fn sync_and_acknowledge(&mut self, written: UnsyncedBatch) {
-        let UnsyncedBatch { floors, result } = written;
-        let [_, raised] = &floors;
+        let UnsyncedBatch { checkpoints, result } = written;
+        let [_, raised] = &checkpoints;
         let durable = result
             .and_then(|()| self.backend.sync())
-            .and_then(|()| self.floor.set(raised.clone()));
+            .and_then(|()| self.checkpoint.set(raised.clone()));
         let result = match durable {
-            Err(fault) if self.failed.is_none() => self.rebuild_with_retry(fault, &floors),
+            Err(fault) if self.failed.is_none() => self.rebuild_with_retry(fault, &checkpoints),
             done => done,
         };
         if let Err(fault) = &result
@@ -319,10 +319,10 @@ impl<B: LogBackend> GroupCommitter<B> {
 
     /// Rebuilds a failed store from the in-memory contents, because its disk contents are unknown. Retries while disk
     /// space or other resources are exhausted, and acknowledges nothing meanwhile.
-    fn rebuild_with_retry(&mut self, fault: io::Error, floors: &[StoreFloor; 2]) -> io::Result<()> {
+    fn rebuild_with_retry(&mut self, fault: io::Error, checkpoints: &[SyncCheckpoint; 2]) -> io::Result<()> {
         let mut attempts = 0_u32;
         loop {
-            let again = match self.rebuild(floors) {
+            let again = match self.rebuild(checkpoints) {
                 Ok(()) => {
                     tracing::warn!(%fault, "a write to the metadata log failed; the log was rebuilt from memory");
                     return Ok(());
@@ -343,11 +343,11 @@ impl<B: LogBackend> GroupCommitter<B> {
         }
     }
 
-    fn rebuild(&mut self, [lowered, raised]: &[StoreFloor; 2]) -> io::Result<()> {
-        self.floor.set(lowered.clone())?;
-        self.floor.rewrite()?;
+    fn rebuild(&mut self, [lowered, raised]: &[SyncCheckpoint; 2]) -> io::Result<()> {
+        self.checkpoint.set(lowered.clone())?;
+        self.checkpoint.rewrite()?;
         self.backend.rebuild(&self.contents)?;
-        self.floor.set(raised.clone())
+        self.checkpoint.set(raised.clone())
     }
 
     /// Rebuilds a store that is far larger than its contents. This also bounds sled's memory use.

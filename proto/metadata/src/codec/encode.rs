@@ -67,8 +67,8 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
         ),
         Record::DeletedTopicsListed(topics) => typed(Type::NoOp, &rollback::encode_deleted_topics(topics)),
         Record::TermsListed(terms) => typed(Type::NoOp, &rollback::encode_terms(terms)),
-        Record::EpochsRaised { floor, distrusted } => {
-            typed(Type::EpochsRaised, &encode_epochs_raised(floor, distrusted))
+        Record::EpochsRaised { to, distrusted } => {
+            typed(Type::EpochsRaised, &encode_epochs_raised(to, distrusted))
         }
         Record::RestartLeaseSet { node, lease } => restart::encode_lease(*node, lease.as_ref()),
         Record::MaintenanceSet { broker, is_on } => restart::encode_maintenance(*broker, *is_on),

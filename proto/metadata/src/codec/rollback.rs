@@ -164,23 +164,23 @@ fn decode_counters(fields: FieldReader, it: &StoredCounters) -> Result<Counters,
     }
 }
 
-pub(super) fn encode_epochs_raised(floor: &Counters, distrusted: &[BrokerId]) -> EpochsRaised {
+pub(super) fn encode_epochs_raised(raised_to: &Counters, distrusted: &[BrokerId]) -> EpochsRaised {
     EpochsRaised {
-        floor: Some(encode_counters(floor)),
+        floor: Some(encode_counters(raised_to)),
         distrusted: distrusted.iter().map(|id| id.0).collect(),
     }
 }
 
 pub(super) fn decode_epochs_raised(fields: FieldReader, it: EpochsRaised) -> Result<Record, DecodeError> {
     Ok(Record::EpochsRaised {
-        floor: decode_counters(fields, &it.floor.ok_or(fields.invalid("floor"))?)?,
+        to: decode_counters(fields, &it.floor.ok_or(fields.invalid("floor"))?)?,
         distrusted: fields.brokers("distrusted", it.distrusted)?,
     })
 }
 
 pub(super) fn encode_rollback(rollback: Option<&Rollback>) -> RollbackSet {
     rollback.map_or_else(RollbackSet::default, |rollback| RollbackSet {
-        floor: Some(encode_counters(&rollback.floor)),
+        floor: Some(encode_counters(&rollback.raised_to)),
         offset: rollback.offset.0,
         is_accepted: rollback.is_accepted,
         may_share_epochs: rollback.may_share_epochs,
@@ -190,12 +190,12 @@ pub(super) fn encode_rollback(rollback: Option<&Rollback>) -> RollbackSet {
 }
 
 pub(super) fn decode_rollback(fields: FieldReader, it: &RollbackSet) -> Result<Record, DecodeError> {
-    let Some(floor) = &it.floor else {
+    let Some(raised_to) = &it.floor else {
         return Ok(Record::RollbackSet(None));
     };
     Ok(Record::RollbackSet(Some(Rollback {
         offset: MetadataOffset(fields.non_negative_i64("offset", it.offset)?),
-        floor: decode_counters(fields, floor)?,
+        raised_to: decode_counters(fields, raised_to)?,
         is_accepted: it.is_accepted,
         may_share_epochs: it.may_share_epochs,
         min_isr_changed: it.min_isr_changed,

@@ -15,7 +15,7 @@ const FIELDS: FieldReader = FieldReader {
     kind: RecordType::WalChanged,
 };
 
-/// The record sets a WAL if it has `id`, a report if it has `reporter`, the pack floor, or handovers. Otherwise it
+/// The record sets a WAL if it has `id`, a report if it has `reporter`, the pack cutoff, or handovers. Otherwise it
 /// releases partitions.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct WalChanged {
@@ -139,7 +139,7 @@ pub(super) fn encode_change(change: &WalChange) -> WalChanged {
             stored.reporter = Some(broker.0);
             stored.report = report.map(encode_report);
         }
-        WalChange::PackFloor(floor) => stored.pack_floor = Some(floor.0),
+        WalChange::PackCutoff(cutoff) => stored.pack_floor = Some(cutoff.0),
         WalChange::Handovers(handovers) => stored.handovers = handovers.iter().map(encode_handover).collect(),
         WalChange::Released(released) => {
             stored.released = released
@@ -165,7 +165,7 @@ pub(super) fn decode_change(stored: &WalChanged) -> Result<WalChange, DecodeErro
             FIELDS.broker("reporter", broker)?,
             stored.report.map(decode_report),
         ),
-        (.., Some(floor)) => WalChange::PackFloor(MetadataOffset(floor)),
+        (.., Some(cutoff)) => WalChange::PackCutoff(MetadataOffset(cutoff)),
         _ if !stored.handovers.is_empty() => {
             let handovers = stored.handovers.iter().map(decode_handover);
             WalChange::Handovers(handovers.collect::<Result<_, _>>()?)
@@ -189,7 +189,7 @@ pub(super) fn encode_request(request: WalRequest) -> Request {
             stored.first_live = first_live;
         }
         WalRequest::Report(report) => stored.report = Some(encode_report(report)),
-        WalRequest::RaisePackFloor(floor) => stored.pack_floor = Some(floor.0),
+        WalRequest::RaisePackCutoff(cutoff) => stored.pack_floor = Some(cutoff.0),
         WalRequest::Prepared(partition) => {
             stored.partition = Some(encode_partition(partition, None));
             stored.is_prepared = true;
@@ -237,7 +237,7 @@ pub(super) fn decode_request(stored: &Request) -> Result<WalRequest, DecodeError
                     request,
                 )
             }
-            _ => WalRequest::RaisePackFloor(MetadataOffset(
+            _ => WalRequest::RaisePackCutoff(MetadataOffset(
                 stored.pack_floor.ok_or(FIELDS.invalid("request"))?,
             )),
         },

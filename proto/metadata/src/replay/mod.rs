@@ -179,8 +179,8 @@ impl Image {
                 self.terms = terms.clone();
                 Ok(())
             }
-            Record::EpochsRaised { floor, distrusted } => {
-                self.replay_epochs_raised(floor, distrusted, touched);
+            Record::EpochsRaised { to, distrusted } => {
+                self.replay_epochs_raised(to, distrusted, touched);
                 Ok(())
             }
             Record::DeletedTopicsListed(topics) => {

@@ -13,7 +13,7 @@ use crate::rollback::{Counters, ReportedLogs};
 impl Image {
     pub(super) fn replay_epochs_raised(
         &mut self,
-        floor: &Counters,
+        raised_to: &Counters,
         distrusted: &[BrokerId],
         touched: &mut ChangedKeys,
     ) {
@@ -27,8 +27,8 @@ impl Image {
             .collect();
         for (id, before) in partitions {
             let mut after = Partition {
-                leader_epoch: floor.leader_epoch.max(before.leader_epoch),
-                epoch: floor.partition_epoch.max(before.epoch.next()),
+                leader_epoch: raised_to.leader_epoch.max(before.leader_epoch),
+                epoch: raised_to.partition_epoch.max(before.epoch.next()),
                 ..without_members(&before, distrusted)
             };
             if self.depends_only_on(&before, distrusted) {
@@ -48,9 +48,9 @@ impl Image {
                 touched.brokers.insert(*id);
             }
         }
-        self.next_producer_id = self.next_producer_id.max(floor.next_producer_id);
+        self.next_producer_id = self.next_producer_id.max(raised_to.next_producer_id);
         touched.producer_ids = true;
-        self.next_offset = self.next_offset.max(floor.next_offset);
+        self.next_offset = self.next_offset.max(raised_to.next_offset);
     }
 
     /// Returns the brokers that are fenced and have not registered since the last rollback.

@@ -22,7 +22,7 @@ impl Image {
             WalChange::Reported(broker, None) => {
                 self.wal.reports.remove(broker);
             }
-            WalChange::PackFloor(floor) => self.wal.pack_floor = *floor,
+            WalChange::PackCutoff(cutoff) => self.wal.pack_cutoff = *cutoff,
             WalChange::Released(released) => {
                 if let Some((unknown, _)) = released.iter().find(|(id, _)| self.partition(*id).is_none()) {
                     return Err(ReplayErrorKind::UnknownPartition(*unknown));

@@ -47,14 +47,14 @@ impl Counters {
         }
     }
 
-    /// Returns true if every counter is below its value in `floor`.
+    /// Returns true if every counter is below its value in `other`.
     #[must_use]
-    pub fn is_below(&self, floor: &Self) -> bool {
-        self.next_offset < floor.next_offset
-            && self.term < floor.term
-            && self.next_producer_id < floor.next_producer_id
-            && self.leader_epoch < floor.leader_epoch
-            && self.partition_epoch < floor.partition_epoch
+    pub fn is_below(&self, other: &Self) -> bool {
+        self.next_offset < other.next_offset
+            && self.term < other.term
+            && self.next_producer_id < other.next_producer_id
+            && self.leader_epoch < other.leader_epoch
+            && self.partition_epoch < other.partition_epoch
     }
 
     /// Returns the values at which to continue after these were seen, or `None` if too few values would remain.

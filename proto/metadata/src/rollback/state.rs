@@ -24,7 +24,7 @@ pub struct Rollback {
     /// The offset at which the counters were raised. A lost history forked at or before it.
     pub offset: MetadataOffset,
     /// The values that the counters were raised to.
-    pub floor: Counters,
+    pub raised_to: Counters,
     /// An operator has accepted the loss, so brokers that followed the lost history may rejoin.
     pub is_accepted: bool,
     /// Some partition was served from the old metadata before the rollback was noticed. The two histories may then have

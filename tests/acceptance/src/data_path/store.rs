@@ -1,5 +1,5 @@
 //! The controllers' store: openraft's test suite, SIGKILL during writes, and corrupted tails. An acknowledged entry is
-//! never lost, and no store starts with a hole or below its store floor.
+//! never lost, and no store starts with a hole or behind its sync checkpoint.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -374,7 +374,7 @@ pub const ALL: &[Mutant] = &[
         DISKLESS_STORED,
     ),
     by_sim_with(
-        "pack_floor_ignored",
+        "pack_cutoff_ignored",
         "--diskless --only pause,busy-controller --topology 1+3 --without groups",
         "every pointer leads to objects that exist",
     ),

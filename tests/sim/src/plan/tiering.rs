@@ -151,7 +151,7 @@ fn pack_settings(seed: u64) -> PackSettings {
         merge_interval: millis(*rng.pick(&[500, 4000])),
         merge_segments: *rng.pick(&[3, 8, 24]),
         // Like the product's, the delay exceeds the commit interval. A shorter one can reject every commit of a pack.
-        floor_delay: millis(*rng.pick(&[1100, 1500])),
+        cutoff_delay: millis(*rng.pick(&[1100, 1500])),
     }
 }
 

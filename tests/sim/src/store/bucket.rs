@@ -229,7 +229,7 @@ impl Bucket {
 fn is_kept_after_rollback(key: &str, image: &Image) -> bool {
     image.rollback.last.is_some_and(|rollback| {
         let is_older =
-            ObjectName::parse(key).is_some_and(|name| name.id.written_at < rollback.floor.next_offset);
+            ObjectName::parse(key).is_some_and(|name| name.id.written_at < rollback.raised_to.next_offset);
         let topic = image
             .topics
             .values()

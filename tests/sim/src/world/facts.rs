@@ -143,8 +143,8 @@ impl World {
                 self.note_broker(Fact::Registered, id.0);
             }
         }
-        let floor = |image: &Image| image.rollback.last.map(|rollback| rollback.floor.next_offset);
-        if floor(after) != floor(before) {
+        let raised_offset = |image: &Image| image.rollback.last.map(|last| last.raised_to.next_offset);
+        if raised_offset(after) != raised_offset(before) {
             self.note(Fact::EpochsRaised.into(), None, None);
         }
         for (id, state) in after.partitions() {

@@ -123,7 +123,7 @@ impl World {
         let mirrors = &image.mirrors;
         let partitions = self.mirror_partitions();
         // A rollback can lose the mark of a stale partition.
-        let rollback_epoch = image.rollback.last.map(|last| last.floor.leader_epoch);
+        let rollback_epoch = image.rollback.last.map(|last| last.raised_to.leader_epoch);
         let is_doubtful = |id: &PartitionId| {
             let predates_rollback = mirrors.recopies.get(id).map(|recopy| recopy.leader_epoch)
                 < rollback_epoch

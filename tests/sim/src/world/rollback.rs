@@ -78,8 +78,8 @@ impl World {
     /// Without the brokers' disks, only the clock keeps two recoveries from choosing the same epochs, and a run is too short
     /// for that.
     pub(super) fn has_last_recovery(&self, image: &Image) -> bool {
-        let floor = |image: &Image| image.rollback.last.map(|rollback| rollback.floor.next_offset);
-        floor(image) == floor(&self.latest_image)
+        let raised_offset = |image: &Image| image.rollback.last.map(|last| last.raised_to.next_offset);
+        raised_offset(image) == raised_offset(&self.latest_image)
     }
 
     /// Restarts the controllers from a point, and returns its offset.

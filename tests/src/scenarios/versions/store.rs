@@ -198,7 +198,7 @@ pub fn written_by_a_newer_release() -> Result<String> {
             .replace("version=1", "version=99")
             .into()
     };
-    let floor: fn(&[u8]) -> Vec<u8> = |bytes| {
+    let checkpoint: fn(&[u8]) -> Vec<u8> = |bytes| {
         let slot = [b"MFL9", &bytes[4..44]].concat();
         [&slot[..], &crc32c::crc32c(&slot).to_be_bytes(), &bytes[48..]].concat()
     };
@@ -218,7 +218,7 @@ pub fn written_by_a_newer_release() -> Result<String> {
         (
             controller(1),
             "metadata.floor",
-            floor,
+            checkpoint,
             "format MFL9, but this release reads only MFL1",
         ),
     ] {

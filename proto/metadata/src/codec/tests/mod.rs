@@ -118,7 +118,7 @@ fn golden() -> Vec<(Record, &'static str)> {
 }
 
 fn golden_rollback() -> Vec<(Record, &'static str)> {
-    let floor = Counters {
+    let raised_to = Counters {
         next_offset: MetadataOffset(1),
         term: Term(2),
         next_producer_id: ProducerId(3),
@@ -127,7 +127,7 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
     };
     let rollback = Rollback {
         offset: MetadataOffset(6),
-        floor,
+        raised_to,
         is_accepted: true,
         may_share_epochs: true,
         min_isr_changed: true,
@@ -158,7 +158,7 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
         ),
         (
             Record::EpochsRaised {
-                floor,
+                to: raised_to,
                 distrusted: vec![BrokerId(1)],
             },
             "08ea0710011a0f0a0a08011002180320042805120101",
@@ -692,7 +692,7 @@ fn wal_records() -> Vec<(Record, &'static str)> {
     };
     vec![
         (
-            Record::WalChanged(WalChange::PackFloor(MetadataOffset(8))),
+            Record::WalChanged(WalChange::PackCutoff(MetadataOffset(8))),
             "08f10710011a023008",
         ),
         (
