@@ -276,8 +276,9 @@ fn open_directory(settings: &ControllerSettings, platform: &Platform) -> Result<
     Ok(directory)
 }
 
-/// The metrics and health endpoint of this node.
+/// The audit log, metrics and health endpoint of this node.
 struct Monitoring {
+    audit: AuditLog,
     metrics: Arc<ControllerMetrics>,
     health: Arc<ControllerHealth>,
     endpoint: Option<JoinHandle<()>>,
@@ -292,8 +293,8 @@ fn start_monitoring(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Res
         clock,
         settings.idle_interval,
     ));
-    metrics
-        .audit
+    let audit = AuditLog::default();
+    audit
         .start(
             settings.audit.as_ref(),
             format!("controller-{}", settings.node_id),
@@ -311,6 +312,7 @@ fn start_monitoring(settings: &ControllerSettings, clock: Arc<dyn Clock>) -> Res
         }
     };
     Ok(Monitoring {
+        audit,
         metrics,
         health: watch,
         endpoint,
@@ -459,7 +461,7 @@ impl Components<'_> {
             progress_interval: settings::progress_interval(self.settings),
             tls_configs: self.security.tls_configs.clone(),
             security: self.security.health(),
-            audit: self.monitoring.metrics.audit.clone(),
+            audit: self.monitoring.audit.clone(),
             denials: self.monitoring.metrics.denials.clone(),
             inventories: Default::default(),
             observers: Mutex::default(),

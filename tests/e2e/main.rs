@@ -37,6 +37,7 @@ mod outages;
 mod pki_dir;
 mod pods;
 mod policies;
+mod private_apis;
 mod racks;
 mod readiness;
 mod recovery;

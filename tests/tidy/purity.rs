@@ -48,6 +48,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "proto/metadata-history/src",
     "proto/libs/observe/src",
     "proto/libs/audit/src",
+    "proto/kafka/connection/src",
     "proto/kafka/server/src",
     "controller/src",
     "controller/core/src",

@@ -2,8 +2,9 @@
 //!
 //! | Module | Subject |
 //! |---|---|
-//! | `configs` | config resources, quotas and mirrors |
+//! | `configs` | config resources and quotas |
 //! | `cluster` | brokers and log directories |
+//! | `private` | Millrace's own APIs |
 //!
 //! The admin APIs that controllers serve too are in the crate [`server`].
 //!
@@ -12,6 +13,7 @@
 mod cluster;
 mod configs;
 mod local;
+mod private;
 
 use std::sync::Arc;
 
@@ -21,8 +23,8 @@ use server::cluster::{unregister_broker, update_features, voters};
 use server::configs::{alter_configs, describe_configs};
 use server::sasl::{sasl_authenticate, sasl_handshake};
 use server::security::{
-    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
-    describe_acls, describe_user_scram_credentials,
+    alter_client_quotas, alter_policy, alter_user_scram_credentials, create_acls, delegation_tokens,
+    delete_acls, describe_acls, describe_user_scram_credentials,
 };
 use server::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics, elect_leaders,
@@ -30,8 +32,9 @@ use server::topics::{
 };
 use wire::ApiKey;
 
-use self::cluster::{alter_replica_log_dirs, broker_report, describe_cluster, describe_log_dirs};
-use self::configs::{alter_mirror, describe_client_quotas, list_config_resources};
+use self::cluster::{alter_replica_log_dirs, describe_cluster, describe_log_dirs};
+use self::configs::{describe_client_quotas, list_config_resources};
+use self::private::{adapter, alter_mirror, describe_broker, describe_policies, schemas, sync_mirror};
 
 /// The most frequent APIs come first.
 static ALL_HANDLERS: [&HandlerTable; 3] = [
@@ -60,14 +63,14 @@ static ADMIN_HANDLERS: HandlerTable = &[
     (ApiKey::ExpireDelegationToken, |raw| raw.run_async(delegation_tokens::expire)),
     (ApiKey::DescribeDelegationToken, |raw| raw.run_sync(delegation_tokens::describe)),
     (ApiKey::ElectLeaders, |raw| raw.run_async(elect_leaders::handle)),
-    (ApiKey::IncrementalAlterConfigs, |raw| raw.run_async(alter_mirror::handle)),
+    (ApiKey::IncrementalAlterConfigs, |raw| raw.run_async(adapter::incremental_alter_configs)),
     (ApiKey::AlterPartitionReassignments, |raw| raw.run_async(alter_partition_reassignments::handle)),
     (ApiKey::ListPartitionReassignments, |raw| raw.run_async(list_partition_reassignments::handle)),
     (ApiKey::DescribeClientQuotas, |raw| raw.run_sync(describe_client_quotas::handle)),
     (ApiKey::AlterClientQuotas, |raw| raw.run_async(alter_client_quotas::handle)),
     (ApiKey::DescribeUserScramCredentials, |raw| raw.run_sync(describe_user_scram_credentials::handle)),
     (ApiKey::AlterUserScramCredentials, |raw| raw.run_async(alter_user_scram_credentials::handle)),
-    (ApiKey::DescribeQuorum, |raw| raw.run_async(broker_report::handle)),
+    (ApiKey::DescribeQuorum, |raw| raw.run_async(adapter::describe_quorum)),
     (ApiKey::UpdateFeatures, |raw| raw.run_async(update_features::handle)),
     (ApiKey::DescribeCluster, |raw| raw.run_sync_or_close(describe_cluster::has_no_live_brokers, describe_cluster::handle)),
     (ApiKey::UnregisterBroker, |raw| raw.run_async(unregister_broker::handle)),
@@ -75,6 +78,14 @@ static ADMIN_HANDLERS: HandlerTable = &[
     (ApiKey::AddRaftVoter, |raw| raw.run_async(voters::add)),
     (ApiKey::RemoveRaftVoter, |raw| raw.run_async(voters::remove)),
     (ApiKey::UnregisterController, |raw| raw.run_async(voters::unregister)),
+    (ApiKey::DescribeBroker, |raw| raw.run_async(describe_broker::handle)),
+    (ApiKey::SyncMirror, |raw| raw.run_async(sync_mirror::handle)),
+    (ApiKey::AlterMirror, |raw| raw.run_async(alter_mirror::handle)),
+    (ApiKey::DescribePolicies, |raw| raw.run_async(describe_policies::handle)),
+    (ApiKey::AlterPolicy, |raw| raw.run_async(alter_policy::handle)),
+    (ApiKey::CallSchemaRegistry, |raw| raw.run_async(schemas::call)),
+    (ApiKey::ForwardSchemaWrite, |raw| raw.run_async(schemas::write)),
+    (ApiKey::FetchSchemas, |raw| raw.run_async(schemas::fetch)),
 ];
 
 /// Returns the dispatcher for all APIs.

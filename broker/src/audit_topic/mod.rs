@@ -41,7 +41,7 @@ struct TopicWriter {
 
 /// Writes events until the process exits.
 pub async fn run(node: Arc<Node>) {
-    if node.metrics.audit.uses_topic() {
+    if node.audit.uses_topic() {
         let writer = TopicWriter {
             leaders: PeerQueues::new(&node.connector),
             node,
@@ -60,7 +60,7 @@ fn leader(image: &Image) -> Option<BrokerId> {
 
 impl TopicWriter {
     async fn write_own_events(&self) {
-        let log = &self.node.metrics.audit;
+        let log = &self.node.audit;
         loop {
             let mut batch = log.next_for_topic(None);
             while !batch.lines.is_empty() {

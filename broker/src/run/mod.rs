@@ -237,11 +237,10 @@ fn start_node(
         sasl_servers.collect(),
         security.brokers.as_ref(),
     ));
-    let metrics = &node.metrics;
-    let started = metrics.audit.start(
+    let started = node.audit.start(
         node.settings.audit.as_ref(),
         format!("broker-{}", node.id),
-        &metrics.metrics,
+        &node.metrics.metrics,
     );
     started.map_err(|problem| ExitReason::StartupFailed(vec![problem]))?;
     let running = RunningBroker::start(services, security, authenticators);

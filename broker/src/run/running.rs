@@ -244,7 +244,7 @@ impl RunningBroker {
         {
             error!(%fault, "cannot record a clean shutdown");
         }
-        self.node.metrics.audit.close().await;
+        self.node.audit.close().await;
         // Measure from the shutdown request, which is the time that the operator waited.
         let now = self.node.clock.now();
         let took_ms = now

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use audit::AuditLog;
 use controller_core::liveness::FenceCause;
 use host::Clock;
 use ids::Moment;
@@ -48,7 +47,6 @@ pub struct ControllerMetrics {
     pub rejected_connections: Arc<RejectedConnections>,
     /// Denied requests of the brokers' clients.
     pub denials: Arc<DenialLog>,
-    pub audit: AuditLog,
     clock: Arc<dyn Clock>,
     /// The time of the last applied entry, in nanoseconds on `clock`.
     applied_at: AtomicU64,
@@ -123,7 +121,6 @@ impl ControllerMetrics {
             fetched: WindowedStats::default(),
             commit_ms: WindowedStats::default(),
             rejected_connections: Arc::new(RejectedConnections::new(&metrics, Arc::clone(&clock))),
-audit: AuditLog::default(),
             denials: Arc::new(DenialLog::new(&metrics, Arc::clone(&clock))),
             applied_at: AtomicU64::new(clock.now().as_nanos()),
             clock,

@@ -1058,7 +1058,7 @@ pub struct RejectedBroker {
     pub reason: ::prost::alloc::string::String,
 }
 /// A broker's view of itself and of the controllers, for tools that may not connect to the controllers. It is sent in a
-/// tagged field of Kafka's DescribeQuorum response.
+/// DescribeBroker response.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct BrokerReport {
     #[prost(string, tag = "1")]

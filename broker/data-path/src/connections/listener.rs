@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use audit::Event;
+use audit::{AuditLog, Event};
 use broker_node::metrics::BrokerMetrics;
 use broker_node::sockets::reader::FrameReader;
 use broker_node::sockets::socket::Socket;
@@ -95,12 +95,11 @@ impl ClientListener {
         stream: TcpStream,
         host: IpAddr,
     ) -> Option<AcceptedConnection> {
-        let (socket, peer) = self.accept_tls(stream, host).await?;
+        let audit = &dispatcher.services.node.audit;
+        let (socket, peer) = self.accept_tls(audit, stream, host).await?;
         let Some(authenticator) = &self.authenticator else {
             if peer != Peer::anonymous() {
-                self.metrics
-                    .audit
-                    .record(|| Event::authenticated(&self.name, host, &peer.principal, "TLS"));
+                audit.record(|| Event::authenticated(&self.name, host, &peer.principal, "TLS"));
             }
             return Some(AcceptedConnection::without_sasl(socket, peer));
         };
@@ -121,7 +120,7 @@ impl ClientListener {
         }
     }
 
-    async fn accept_tls(&self, stream: TcpStream, host: IpAddr) -> Option<(Socket, Peer)> {
+    async fn accept_tls(&self, audit: &AuditLog, stream: TcpStream, host: IpAddr) -> Option<(Socket, Peer)> {
         let Some(tls) = &self.tls else {
             return Some((Socket::Plain(stream), Peer::anonymous()));
         };
@@ -135,9 +134,7 @@ impl ClientListener {
                 ) => {}
             Err(TlsAcceptError::Failed(error)) => {
                 let reason = tls::describe_error(&error);
-                self.metrics
-                    .audit
-                    .record(|| Event::rejected(&self.name, host, None, "TLS", &reason));
+                audit.record(|| Event::rejected(&self.name, host, None, "TLS", &reason));
                 self.record_rejection(host, "handshake", &reason);
             }
             Err(TlsAcceptError::PlainText(stream)) => {

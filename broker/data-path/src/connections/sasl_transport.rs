@@ -56,7 +56,7 @@ impl UnauthenticatedPeer<'_> {
     }
 
     fn audit(&self, result: &Result<Authenticated, AuthFailure>) {
-        let log = &self.dispatcher.services.node.metrics.audit;
+        let log = &self.dispatcher.services.node.audit;
         let ConnectionContext { listener, host, .. } = self.client;
         match result {
             Ok(Authenticated {

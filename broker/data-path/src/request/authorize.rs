@@ -41,14 +41,14 @@ impl Authorize for RequestContext {
             client_id: self.client_id.as_deref().unwrap_or_default(),
             service: &self.listener,
         };
-        (&self.node.metrics.audit, client)
+        (&self.node.audit, client)
     }
 }
 
 impl RequestContext {
     /// Like [`Self::authorize`], but cached, because most requests use the same few topics.
     pub fn authorize_topic(&self, operation: Operation, topic: &str) -> bool {
-        if self.node.settings.authorizer.is_none() && !self.node.metrics.audit.is_enabled() {
+        if self.node.settings.authorizer.is_none() && !self.node.audit.is_enabled() {
             return true;
         }
         let version = self.cache_version();

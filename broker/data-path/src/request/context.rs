@@ -146,7 +146,7 @@ impl RequestContext {
         CacheVersion {
             acls_offset: self.published.acls_offset,
             peer: Arc::clone(&self.peer),
-            audit_interval: self.node.metrics.audit.access_interval(),
+            audit_interval: self.node.audit.access_interval(),
         }
     }
 

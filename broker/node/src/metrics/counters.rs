@@ -4,7 +4,6 @@
 
 use std::sync::{Arc, OnceLock};
 
-use audit::AuditLog;
 use broker_partitions::metrics::StorageMetrics;
 use host::Clock;
 use observe::{Counter, DenialLog, Metrics, RejectedConnections};
@@ -37,7 +36,6 @@ pub struct BrokerMetrics {
     pub rejected_connections: RejectedConnections,
     /// Authorization denials.
     pub denials: DenialLog,
-    pub audit: AuditLog,
     /// The number of times the controller fenced this broker.
     pub fenced: Counter,
     /// Partitions that fetch requests read.
@@ -63,7 +61,6 @@ impl BrokerMetrics {
         let metrics = Metrics::new(Arc::clone(&clock));
         Arc::new(BrokerMetrics {
             rejected_connections: RejectedConnections::new(&metrics, Arc::clone(&clock)),
-audit: AuditLog::default(),
             denials: DenialLog::new(&metrics, Arc::clone(&clock)),
             cleaner: CleanerMetrics::new(&metrics, &clock),
             transactions: TransactionMetrics::new(&metrics),

@@ -134,13 +134,13 @@ impl HistogramFamilies {
 pub struct RequestMetrics {
     families: HistogramFamilies,
     produce_stages: ProduceStageMetrics,
-    /// Indexed by API key; created on the first request.
+    /// Indexed by API; created on the first request.
     by_api: Vec<OnceLock<RequestHistograms>>,
     consumer_fetch: OnceLock<RequestHistograms>,
     follower_fetch: OnceLock<RequestHistograms>,
-    /// Indexed by API key, then version.
+    /// Indexed by API, then version.
     counts: Arc<Vec<[AtomicU64; VERSIONS]>>,
-    /// Indexed by API key; created on the first response.
+    /// Indexed by API; created on the first response.
     errors: Arc<Vec<OnceLock<ErrorTotals>>>,
 }
 
@@ -150,11 +150,7 @@ impl RequestMetrics {
             let name = format!("kafka_network_requestmetrics_{name}");
             metrics.histogram_vec(&name, &format!("{help}, in milliseconds."), "request")
         };
-        let kinds = ApiKey::ALL
-            .iter()
-            .map(|api| api_index(*api) + 1)
-            .max()
-            .unwrap_or(0);
+        let kinds = ApiKey::ALL.len();
         let none = || std::array::from_fn(|_| AtomicU64::new(0));
         let counters: Arc<Vec<_>> = Arc::new((0..kinds).map(|_| none()).collect());
         let counted = Arc::clone(&counters);
@@ -201,7 +197,7 @@ impl RequestMetrics {
 
     /// Records a completed request. `sent` is `None` if it had no response.
     pub fn record(&self, timings: &RequestTimings, sent: Option<&SentResponse<'_>>) {
-        let slot = api_index(timings.api);
+        let slot = timings.api.index();
         let version = usize::try_from(timings.version.0).unwrap_or(0).min(VERSIONS - 1);
         self.counts[slot][version].fetch_add(1, Ordering::Relaxed);
         if let Some(sent) = sent {
@@ -233,7 +229,7 @@ impl RequestMetrics {
 
     /// Returns the bucket counts of the total time of Produce requests. Empty before the first request.
     pub fn produce_latency_buckets(&self) -> Vec<u64> {
-        let histograms = self.by_api[api_index(ApiKey::Produce)].get();
+        let histograms = self.by_api[ApiKey::Produce.index()].get();
         histograms.map_or_else(Vec::new, |histograms| histograms.total.counts())
     }
 
@@ -278,10 +274,6 @@ impl RequestMetrics {
     }
 }
 
-fn api_index(api: ApiKey) -> usize {
-    usize::try_from(api.code()).expect("API keys are not negative")
-}
-
 /// Returns the index of a code in the sorted list of all codes.
 fn error_index(code: ErrorCode) -> Option<usize> {
     ErrorCode::ALL.binary_search(&code).ok()
@@ -290,7 +282,7 @@ fn error_index(code: ErrorCode) -> Option<usize> {
 /// Collects the codes that were returned at least once. `NONE` is included, as in Kafka.
 fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
     for api in ApiKey::ALL {
-        let Some(totals) = totals[api_index(*api)].get() else {
+        let Some(totals) = totals[api.index()].get() else {
             continue;
         };
         for (code, total) in ErrorCode::ALL.iter().zip(totals) {
@@ -307,7 +299,7 @@ fn collect_errors(totals: &[OnceLock<ErrorTotals>], collected: &mut Collected) {
 /// Collects the APIs and versions that were requested at least once.
 fn collect(counters: &[[AtomicU64; VERSIONS]], collected: &mut Collected) {
     for api in ApiKey::ALL {
-        for (version, count) in counters[api_index(*api)].iter().enumerate() {
+        for (version, count) in counters[api.index()].iter().enumerate() {
             let count = count.load(Ordering::Relaxed);
             if count > 0 {
                 let labels = [("request", api.name()), ("version", &version.to_string())];

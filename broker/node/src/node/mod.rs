@@ -17,6 +17,7 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
+use audit::AuditLog;
 use broker_core::outage::Activity;
 use broker_core::quota::QuotaWindows;
 use broker_core::replica_changes::{self, StrayReason};
@@ -109,6 +110,7 @@ pub struct Node {
     pub published: ArcSwap<PublishedMetadata>,
     /// Requests a shutdown of the node.
     pub stop: StopSignal,
+    pub audit: AuditLog,
     pub metrics: Arc<BrokerMetrics>,
     pub health: Arc<Health>,
     /// The counts of client connections.
@@ -200,6 +202,7 @@ impl Node {
             config: parts.config,
             fetch_sessions: FetchSessions::new(sessions_max),
             connections: Arc::default(),
+            audit: AuditLog::default(),
             metrics: parts.metrics,
             health: parts.health,
             settings: parts.settings,

@@ -1,4 +1,4 @@
-//! Connections to other brokers for transactions and share groups.
+//! Connections to other brokers for transactions, share groups and the schema registry.
 //!
 //! A broker handles one request per connection at a time, and these requests wait for replication. So there are several
 //! connections to each broker. Only when all are busy do calls queue, and they are then batched into the next request.
@@ -7,6 +7,7 @@
 //! This module must not know what an error code means.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::future::ready;
 use std::io;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -28,6 +29,8 @@ const CONNECTIONS_MAX: usize = 8;
 const BATCH_MAX: usize = 256;
 /// The ApiVersions version that every broker supports.
 const API_VERSIONS_VERSION: ApiVersion = ApiVersion(0);
+/// The first ApiVersions version that can request the private APIs.
+const PRIVATE_API_VERSIONS_VERSION: ApiVersion = ApiVersion(3);
 
 /// The reason that a call to another broker failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,6 +62,15 @@ pub trait PeerRequest: Send + Sync + Sized + 'static {
 
     /// Splits the response into one result per call, in order.
     fn parse_response(all: &[Self], response: <Self::Request as Request>::Response) -> Vec<Self::Output>;
+
+    /// Sends the request in another form, to a broker that lacks its API. Returns `None` if that gives no result.
+    fn fall_back(
+        _client: &mut BrokerClient,
+        _request: &Self::Request,
+        _timeout: Duration,
+    ) -> impl Future<Output = io::Result<Option<<Self::Request as Request>::Response>>> + Send {
+        ready(Ok(None))
+    }
 }
 
 /// The per-broker queues for one request type.
@@ -186,34 +198,44 @@ async fn exchange<Q: PeerRequest>(
     let mut connection =
         match idle.and_then(|mut connection| (!connection.0.is_closed()).then_some(connection)) {
             Some(connection) => connection,
-            None => connect::<Q>(connector, address, timeout).await?,
+            None => connect(connector, address, Q::API, Q::VERSIONS, timeout).await?,
         };
-    let responses = match connection.1 {
-        Some(version) => {
-            let response = connection
-                .0
-                .call(version, &Q::build_request(requests), timeout)
-                .await?;
-            Q::parse_response(requests, response)
-                .into_iter()
-                .map(Ok)
-                .collect()
-        }
+    let request = Q::build_request(requests);
+    let response = match connection.1 {
+        Some(version) => Some(connection.0.call(version, &request, timeout).await?),
+        None => Q::fall_back(&mut connection.0, &request, timeout).await?,
+    };
+    let responses = match response {
+        Some(response) => Q::parse_response(requests, response)
+            .into_iter()
+            .map(Ok)
+            .collect(),
         None => vec![Err(PeerError::UnsupportedVersion); requests.len()],
     };
     Ok((connection, responses))
 }
 
 /// Connects and negotiates the API version, because the peer may support fewer versions during an upgrade (BC-135).
-async fn connect<Q: PeerRequest>(
+async fn connect(
     connector: &Connector,
     address: &BrokerAddress,
+    api: ApiKey,
+    versions: RangeInclusive<i16>,
     timeout: Duration,
 ) -> io::Result<PeerConnection> {
     let mut client = connector.connect(address.clone()).await?;
-    let api_versions = client
-        .call(API_VERSIONS_VERSION, &ApiVersionsRequest::default(), timeout)
-        .await?;
+    let request = ApiVersionsRequest {
+        client_software_name: "millrace".to_owned(),
+        client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
+        include_private_apis: true,
+        ..Default::default()
+    };
+    let version = if api.is_private() {
+        PRIVATE_API_VERSIONS_VERSION
+    } else {
+        API_VERSIONS_VERSION
+    };
+    let api_versions = client.call(version, &request, timeout).await?;
     // A broker that cannot serve at the moment lists only ApiVersions.
     if api_versions.api_keys.len() <= 1 {
         return Err(io::Error::other("the broker is not serving requests"));
@@ -221,10 +243,10 @@ async fn connect<Q: PeerRequest>(
     let range = api_versions
         .api_keys
         .iter()
-        .find(|api| api.api_key == Q::API.code());
+        .find(|range| range.api_key == api.code());
     let version = range.and_then(|range| {
-        let newest = range.max_version.min(*Q::VERSIONS.end());
-        (range.min_version.max(*Q::VERSIONS.start()) <= newest).then_some(ApiVersion(newest))
+        let newest = range.max_version.min(*versions.end());
+        (range.min_version.max(*versions.start()) <= newest).then_some(ApiVersion(newest))
     });
     Ok(PeerConnection(client, version))
 }

@@ -1,53 +1,44 @@
-//! The schema registry's calls between brokers. They are extensions of DescribeQuorum.
+//! The schema registry's calls between brokers: FetchSchemas and ForwardSchemaWrite.
 
+use std::io;
 use std::ops::RangeInclusive;
+use std::time::Duration;
 
-use wire::ApiKey;
-use wire::messages::describe_quorum::{SchemaFetch, SchemaLog, SchemaRequest, SchemaResponse};
-use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
+use wire::messages::DescribeQuorumRequest;
+use wire::{ApiKey, ApiVersion, Fallback};
 
+use super::broker_client::BrokerClient;
 use super::queues::PeerRequest;
 
-impl PeerRequest for SchemaFetch {
-    type Request = DescribeQuorumRequest;
-    type Output = SchemaLog;
-    const API: ApiKey = ApiKey::DescribeQuorum;
-    const VERSIONS: RangeInclusive<i16> = 2..=2;
+/// The version of DescribeQuorum in which earlier releases take these calls.
+const CARRIER_VERSION: ApiVersion = ApiVersion(2);
+
+impl<R: Fallback<Carrier = DescribeQuorumRequest> + 'static> PeerRequest for R {
+    type Request = R;
+    type Output = R::Response;
+    const API: ApiKey = R::KEY;
+    const VERSIONS: RangeInclusive<i16> = 0..=0;
 
     fn can_join(&self, _: &Self) -> bool {
         false
     }
 
-    fn build_request(all: &[Self]) -> DescribeQuorumRequest {
-        DescribeQuorumRequest {
-            schema_fetch: all[0].clone(),
-            ..Default::default()
-        }
+    fn build_request(all: &[R]) -> R {
+        all[0].clone()
     }
 
-    fn parse_response(_: &[Self], response: DescribeQuorumResponse) -> Vec<SchemaLog> {
-        vec![response.schema_log]
-    }
-}
-
-impl PeerRequest for SchemaRequest {
-    type Request = DescribeQuorumRequest;
-    type Output = SchemaResponse;
-    const API: ApiKey = ApiKey::DescribeQuorum;
-    const VERSIONS: RangeInclusive<i16> = 2..=2;
-
-    fn can_join(&self, _: &Self) -> bool {
-        false
+    fn parse_response(_: &[R], response: R::Response) -> Vec<R::Response> {
+        vec![response]
     }
 
-    fn build_request(all: &[Self]) -> DescribeQuorumRequest {
-        DescribeQuorumRequest {
-            schema_request: all[0].clone(),
-            ..Default::default()
-        }
-    }
-
-    fn parse_response(_: &[Self], response: DescribeQuorumResponse) -> Vec<SchemaResponse> {
-        vec![response.schema_response]
+    async fn fall_back(
+        client: &mut BrokerClient,
+        request: &R,
+        timeout: Duration,
+    ) -> io::Result<Option<R::Response>> {
+        let response = client
+            .call(CARRIER_VERSION, &request.to_carrier(), timeout)
+            .await?;
+        Ok(R::from_carrier(response))
     }
 }

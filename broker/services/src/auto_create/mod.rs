@@ -215,7 +215,7 @@ fn record_for_client(node: &Node, caller: &v1::Caller, reply: &v1::CreateTopicsR
                 _ => {}
             }
         }
-        node.metrics.audit.record(|| {
+        node.audit.record(|| {
             let resources = vec![Resource::new("TOPIC", &topic.name)];
             Event::new(audit::Kind::Admin, client, "CreateTopics (automatic)", resources)
                 .with_failure(failure(topic))

@@ -63,16 +63,14 @@ impl ProvedCredentials {
             Ok(user) => {
                 let previous = self.0.lock().replace((header.clone(), offset, user.clone()));
                 if previous.is_none_or(|(proved, ..)| proved != header) {
-                    node.metrics
-                        .audit
+                    node.audit
                         .record(|| Event::authenticated(AUDIT_SERVICE, host, &user.principal, "HTTP"));
                 }
                 Ok(user.principal)
             }
             Err(reason) => {
                 let user = basic_credentials(header.to_str().unwrap_or_default()).map(|(user, _)| user);
-                node.metrics
-                    .audit
+                node.audit
                     .record(|| Event::rejected(AUDIT_SERVICE, host, user.as_deref(), "HTTP", &reason));
                 node.metrics
                     .rejected_connections

@@ -60,7 +60,7 @@ impl Authorize for ClientAcls<'_> {
     }
 
     fn audit(&self) -> (&AuditLog, Client<'_>) {
-        (&self.node.metrics.audit, self.client.for_audit())
+        (&self.node.audit, self.client.for_audit())
     }
 }
 

@@ -13,7 +13,7 @@ use schema_registry::{ApiError, ErrorKind, Registry};
 use tokio::sync::{Notify, watch};
 use tracing::{info, warn};
 use wire::batch::{BatchError, Batches};
-use wire::messages::describe_quorum::{SchemaFetch, SchemaLog};
+use wire::messages::{FetchSchemasRequest, FetchSchemasResponse};
 
 use super::topic::SchemasTopic;
 use super::{log, peers};
@@ -49,7 +49,7 @@ struct Round {
 pub struct Follower {
     node: Arc<Node>,
     remote: Option<Arc<RemoteStorage>>,
-    fetches: PeerQueues<SchemaFetch>,
+    fetches: PeerQueues<FetchSchemasRequest>,
     /// `None` until the whole topic has been read once.
     loaded: ArcSwapOption<RegistryCopy>,
     rounds_started: AtomicU64,
@@ -176,23 +176,27 @@ impl Follower {
         }
     }
 
-    async fn fetch(&self, topic: &SchemasTopic, copy: &RegistryCopy) -> Result<SchemaLog, ApiError> {
+    async fn fetch(
+        &self,
+        topic: &SchemasTopic,
+        copy: &RegistryCopy,
+    ) -> Result<FetchSchemasResponse, ApiError> {
         let leader = topic.require_leader()?;
-        let fetch = SchemaFetch {
+        let fetch = FetchSchemasRequest {
             topic_id: topic.partition.topic.0,
             offset: copy.next_offset,
             leader_epoch: copy.leader_epoch,
             batch_epoch: copy.batch_epoch,
         };
         let log = if leader == self.node.id {
-            Some(log::read(&self.node, self.remote.as_ref(), &fetch).await)
+            log::read(&self.node, self.remote.as_ref(), &fetch).await
         } else {
             peers::call_leader(&self.node, &self.fetches, leader, fetch, FETCH_TIMEOUT).await
         };
-        let makes_progress = |log: &SchemaLog| {
+        let makes_progress = |log: &FetchSchemasResponse| {
             log.has_diverged || copy.next_offset < log.next_offset || log.high_watermark <= copy.next_offset
         };
-        log.filter(|log| log.is_served && makes_progress(log)).ok_or_else(|| {
+        log.filter(|log| !log.error_code.is_error() && makes_progress(log)).ok_or_else(|| {
             ErrorKind::NoLeader.because(format!("broker {leader}, the leader of {SCHEMAS_TOPIC}, does not serve its records; run `millrace status`"))
         })
     }
@@ -207,7 +211,7 @@ impl RegistryCopy {
         };
     }
 
-    fn apply(&mut self, log: &SchemaLog) -> Result<(), BatchError> {
+    fn apply(&mut self, log: &FetchSchemasResponse) -> Result<(), BatchError> {
         for batch in Batches::new(log.batches.clone()) {
             let batch = batch?;
             batch.check()?;

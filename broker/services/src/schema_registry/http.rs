@@ -25,7 +25,7 @@ use tls::{Peer, Tls};
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, SemaphorePermit, watch};
 use tracing::debug;
-use wire::messages::describe_quorum::SchemaResponse;
+use wire::messages::CallSchemaRegistryResponse;
 
 use super::authentication::{AUDIT_SERVICE, LISTENER, ProvedCredentials};
 use super::client::SchemaClient;
@@ -113,7 +113,6 @@ impl HttpListener {
         if self.sasl.is_none() && peer != Peer::anonymous() {
             self.registry
                 .node
-                .metrics
                 .audit
                 .record(|| Event::authenticated(AUDIT_SERVICE, host, &peer.principal, "TLS"));
         }
@@ -160,7 +159,6 @@ impl HttpListener {
                 let reason = tls::describe_error(&error);
                 self.registry
                     .node
-                    .metrics
                     .audit
                     .record(|| Event::rejected(AUDIT_SERVICE, host, None, "TLS", &reason));
                 self.record_rejection(host, "handshake", &reason);
@@ -211,7 +209,7 @@ impl HttpListener {
 }
 
 impl Connection {
-    async fn serve(&self, request: hyper::Request<Incoming>) -> Result<SchemaResponse, ApiError> {
+    async fn serve(&self, request: hyper::Request<Incoming>) -> Result<CallSchemaRegistryResponse, ApiError> {
         let registry = &self.listener.registry;
         let (head, body) = request.into_parts();
         let mut client = self.client.clone();
@@ -232,6 +230,7 @@ impl Connection {
             .unwrap_or_default();
         Ok(registry
             .serve(
+                head.method.as_str(),
                 &client,
                 &Request {
                     method: head.method.to_string(),
@@ -266,7 +265,7 @@ fn check_media_type(headers: &HeaderMap) -> Result<(), ApiError> {
     })
 }
 
-fn to_http(response: SchemaResponse) -> Response<Full<Bytes>> {
+fn to_http(response: CallSchemaRegistryResponse) -> Response<Full<Bytes>> {
     let status =
         StatusCode::from_u16(response.status.cast_unsigned()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut http = Response::new(Full::new(response.body));

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use broker_core::replica::ServingState;
 use broker_node::node::Node;
 use broker_node::sockets::disk_read;
-use ids::{LeaderEpoch, Offset, PartitionId};
+use ids::{LeaderEpoch, Offset};
 use local_log::{EpochEnd, FirstBatch, ListLimits, ListedBatch};
-use wire::messages::describe_quorum::{SchemaFetch, SchemaLog};
+use wire::messages::{FetchSchemasRequest, FetchSchemasResponse};
 
 use super::topic::SchemasTopic;
 use crate::remote_log::RemoteStorage;
@@ -19,25 +19,16 @@ const LIMITS: ListLimits = ListLimits {
     first: FirstBatch::Always,
 };
 
-/// Returns the next batches. The result is not served if this broker cannot tell the committed records yet.
-pub async fn read(node: &Node, remote: Option<&Arc<RemoteStorage>>, fetch: &SchemaFetch) -> SchemaLog {
-    let Ok(Some(SchemasTopic { partition, .. })) = SchemasTopic::find(&node.published.load().image) else {
-        return SchemaLog::default();
-    };
-    if partition.topic.0 != fetch.topic_id {
-        return SchemaLog::default();
-    }
-    read_partition(node, remote, partition, fetch)
-        .await
-        .unwrap_or_default()
-}
-
-async fn read_partition(
+/// Returns the next batches, or `None` if this broker does not lead the topic or cannot tell the committed records yet.
+pub async fn read(
     node: &Node,
     remote: Option<&Arc<RemoteStorage>>,
-    partition: PartitionId,
-    fetch: &SchemaFetch,
-) -> Option<SchemaLog> {
+    fetch: &FetchSchemasRequest,
+) -> Option<FetchSchemasResponse> {
+    let partition = SchemasTopic::find(&node.published.load().image).ok()??.partition;
+    if partition.topic.0 != fetch.topic_id {
+        return None;
+    }
     let handle = node.partitions.get(partition)?;
     let view = handle.snapshot.load().view.clone();
     let bounds = handle.log.bounds();
@@ -52,8 +43,7 @@ async fn read_partition(
         matches!(handle.log.end_offset_for_epoch(last), EpochEnd::At { epoch, end } if epoch == last && offset <= end)
     };
     let is_new_leader = fetch.offset > 0 && fetch.leader_epoch != view.leader_epoch.0;
-    let mut log = SchemaLog {
-        is_served: true,
+    let mut log = FetchSchemasResponse {
         has_diverged: bounds.log_end < offset || (is_new_leader && !has_last_batch()),
         leader_epoch: view.leader_epoch.0,
         next_offset: fetch.offset,

@@ -11,7 +11,8 @@ use observe::{Counter, LatencyHistogram};
 use schema_registry::api::{self, Request};
 use schema_registry::{ApiError, ErrorKind};
 use tokio::sync::Mutex;
-use wire::messages::describe_quorum::{SchemaRequest, SchemaResponse};
+use wire::ErrorCode;
+use wire::messages::{CallSchemaRegistryResponse, ForwardSchemaWriteRequest};
 
 use super::client::{ClientAcls, SchemaClient};
 use super::follower::Follower;
@@ -37,7 +38,7 @@ pub struct SchemaRegistry {
     /// Set once the listener is bound.
     pub url: OnceLock<String>,
     mirrors: Arc<RunningMirrors>,
-    forwarded: PeerQueues<SchemaRequest>,
+    forwarded: PeerQueues<ForwardSchemaWriteRequest>,
     /// Held during a write.
     writing: Arc<Mutex<()>>,
     durations: Arc<LatencyHistogram>,
@@ -48,18 +49,32 @@ pub struct SchemaRegistry {
 }
 
 /// Converts the outcome of a request.
-pub fn to_response(result: Result<String, ApiError>) -> SchemaResponse {
+pub fn to_response(result: Result<String, ApiError>) -> CallSchemaRegistryResponse {
     match result {
-        Ok(body) => SchemaResponse {
+        Ok(body) => CallSchemaRegistryResponse {
+            error_code: ErrorCode::NONE,
             status: 200,
             code: 0,
             body: body.into(),
         },
-        Err(error) => SchemaResponse {
+        Err(error) => CallSchemaRegistryResponse {
+            error_code: error_code(&error),
             status: error.status().cast_signed(),
             code: error.kind as i32,
             body: error.body().into(),
         },
+    }
+}
+
+/// Returns the nearest Kafka error, for the request metrics and the audit log.
+fn error_code(error: &ApiError) -> ErrorCode {
+    match error.kind {
+        ErrorKind::Forbidden => ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+        ErrorKind::Timeout | ErrorKind::Forwarding => ErrorCode::REQUEST_TIMED_OUT,
+        ErrorKind::NoLeader => ErrorCode::LEADER_NOT_AVAILABLE,
+        ErrorKind::Store => ErrorCode::UNKNOWN_SERVER_ERROR,
+        _ if error.status() == 404 => ErrorCode::RESOURCE_NOT_FOUND,
+        _ => ErrorCode::INVALID_REQUEST,
     }
 }
 
@@ -113,22 +128,26 @@ impl SchemaRegistry {
         tokio::join!(self.follower.run(), protect);
     }
 
-    /// Serves a request of a client.
-    pub async fn serve(self: &Arc<Self>, client: &SchemaClient, request: &Request) -> SchemaResponse {
+    /// Serves a request of a client. `operation` names it in the audit log.
+    pub async fn serve(
+        self: &Arc<Self>,
+        operation: &str,
+        client: &SchemaClient,
+        request: &Request,
+    ) -> CallSchemaRegistryResponse {
         let began = self.node.now();
         let response = match self.look_up_quickly(client, request) {
             Some(body) => to_response(Ok(body)),
             None => self
-                .serve_current(client, request)
+                .serve_current(operation, client, request)
                 .await
                 .unwrap_or_else(|error| to_response(Err(error))),
         };
         if response.status == 200 {
             let path = request.target.split('?').next().unwrap_or_default();
             self.node
-                .metrics
                 .audit
-                .record_access(client.for_audit(), &request.method, PATH, path);
+                .record_access(client.for_audit(), operation, PATH, path);
         }
         self.durations.record(self.node.now().since(began));
         self.responses[usize::from(response.status >= 400) + usize::from(response.status >= 500)].inc();
@@ -147,9 +166,10 @@ impl SchemaRegistry {
 
     async fn serve_current(
         self: &Arc<Self>,
+        operation: &str,
         client: &SchemaClient,
         request: &Request,
-    ) -> Result<SchemaResponse, ApiError> {
+    ) -> Result<CallSchemaRegistryResponse, ApiError> {
         let deadline = self.node.now().after(REQUEST_TIMEOUT);
         let time_left = || deadline.since(self.node.now());
         let copy = match self.follower.catch_up(FAILOVER_TIMEOUT).await {
@@ -164,12 +184,7 @@ impl SchemaRegistry {
             return Ok(to_response(Ok(reply.body)));
         }
         let resources = vec![Resource::new(PATH, &request.target)];
-        let audited = AdminRequest::new(
-            &self.node.metrics.audit,
-            client.for_audit(),
-            &request.method,
-            resources,
-        );
+        let audited = AdminRequest::new(&self.node.audit, client.for_audit(), operation, resources);
         loop {
             let response = self
                 .submit(client, request)
@@ -212,7 +227,7 @@ impl SchemaRegistry {
         self: &Arc<Self>,
         client: &SchemaClient,
         request: &Request,
-    ) -> Result<SchemaResponse, ApiError> {
+    ) -> Result<CallSchemaRegistryResponse, ApiError> {
         let image = Arc::clone(&self.node.published.load().image);
         topic::check_writable(&image)?;
         let Some(topic) = SchemasTopic::find(&image)? else {
@@ -225,7 +240,7 @@ impl SchemaRegistry {
         if leader == self.node.id {
             return Ok(self.write(client.clone(), request.clone()).await);
         }
-        let forwarded = SchemaRequest {
+        let forwarded = ForwardSchemaWriteRequest {
             method: request.method.clone(),
             target: request.target.clone(),
             body: request.body.clone(),
@@ -234,15 +249,25 @@ impl SchemaRegistry {
         };
         let response =
             peers::call_leader(&self.node, &self.forwarded, leader, forwarded, REQUEST_TIMEOUT).await;
-        response.filter(|response| response.status != 0).ok_or_else(|| {
+        let response = response.filter(|response| response.status != 0).ok_or_else(|| {
             ErrorKind::Forwarding.because(format!(
                 "broker {leader}, the leader of {SCHEMAS_TOPIC}, did not respond, so the change may or may not take effect; run `millrace status`"
             ))
+        })?;
+        Ok(CallSchemaRegistryResponse {
+            error_code: response.error_code,
+            status: response.status,
+            code: response.code,
+            body: response.body,
         })
     }
 
     /// Makes a change as the leader.
-    pub async fn write(self: &Arc<Self>, client: SchemaClient, request: Request) -> SchemaResponse {
+    pub async fn write(
+        self: &Arc<Self>,
+        client: SchemaClient,
+        request: Request,
+    ) -> CallSchemaRegistryResponse {
         let Ok(turn) = task::timeout(REQUEST_TIMEOUT, Arc::clone(&self.writing).lock_owned()).await else {
             return to_response(Err(
                 ErrorKind::NoLeader.because("too many changes are waiting; try again")

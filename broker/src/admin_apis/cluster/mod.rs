@@ -1,9 +1,5 @@
 //! Cluster-wide APIs: supported versions, brokers, controllers and log directories.
 
 pub mod alter_replica_log_dirs;
-pub mod broker_report;
-mod client_report;
 pub mod describe_cluster;
 pub mod describe_log_dirs;
-mod policy_report;
-mod schema_calls;

@@ -11,8 +11,8 @@ use server::configs::{alter_configs, describe_configs, incremental_alter_configs
 use server::response::encode;
 use server::sasl::{sasl_authenticate, sasl_handshake};
 use server::security::{
-    alter_client_quotas, alter_user_scram_credentials, create_acls, delegation_tokens, delete_acls,
-    describe_acls, describe_user_scram_credentials,
+    alter_client_quotas, alter_policy, alter_user_scram_credentials, create_acls, delegation_tokens,
+    delete_acls, describe_acls, describe_user_scram_credentials,
 };
 use server::topics::{
     alter_partition_reassignments, create_partitions, create_topics, delete_topics, elect_leaders,
@@ -60,6 +60,7 @@ const HANDLERS: &[(ApiKey, HandlerFn)] = &[
     (ApiKey::AddRaftVoter, |raw| raw.run_async(voters::add)),
     (ApiKey::RemoveRaftVoter, |raw| raw.run_async(voters::remove)),
     (ApiKey::UnregisterController, |raw| raw.run_async(voters::unregister)),
+    (ApiKey::AlterPolicy, |raw| raw.run_async(alter_policy::handle)),
 ];
 
 /// Starts the handler of a request. Returns `None` if controllers do not serve its API in that version.

@@ -1,11 +1,14 @@
-//! Requests a broker's report on itself and on the controllers. It is a Millrace extension of DescribeQuorum.
+//! Requests a broker's report on itself and on the controllers.
 
+use bytes::Bytes;
 use cli_io::error::ClientError;
 use grpc::Message as _;
 use grpc::v1::BrokerReport;
-use wire::messages::DescribeQuorumRequest;
+use wire::ErrorCode;
+use wire::messages::DescribeBrokerRequest;
 
 use super::client::Client;
+use super::private_apis;
 
 /// The contents of a report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,9 +21,7 @@ pub enum ReportScope {
 
 /// Returns the report, or `None` if the broker does not provide one to this caller, as in earlier releases.
 pub async fn fetch(client: &mut Client, scope: ReportScope) -> Option<BrokerReport> {
-    // The request names no partition, so a broker without the extension responds immediately.
-    let request = DescribeQuorumRequest {
-        include_broker_report: true,
+    let request = DescribeBrokerRequest {
         include_controller_statuses: scope == ReportScope::WithControllers,
         ..Default::default()
     };
@@ -33,9 +34,16 @@ pub async fn fetch(client: &mut Client, scope: ReportScope) -> Option<BrokerRepo
 /// The broker does not respond.
 pub async fn request(
     client: &mut Client,
-    request: &DescribeQuorumRequest,
+    request: &DescribeBrokerRequest,
 ) -> Result<Option<BrokerReport>, ClientError> {
-    let (_, response) = client.call(2, request).await?;
-    let encoded = Some(response.broker_report).filter(|bytes| !bytes.is_empty());
-    Ok(encoded.and_then(|bytes| BrokerReport::decode(bytes).ok()))
+    let response = private_apis::call(client, request, None).await?;
+    Ok(response.and_then(|response| decode(response.error_code, response.report)))
+}
+
+/// Returns the report of a successful response.
+pub(crate) fn decode(code: ErrorCode, report: Bytes) -> Option<BrokerReport> {
+    if code.is_error() {
+        return None;
+    }
+    BrokerReport::decode(report).ok()
 }

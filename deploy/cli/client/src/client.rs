@@ -1,29 +1,26 @@
 //! A connection to one broker. It sends one request at a time, in the newest version that both sides support.
 
 use std::collections::BTreeMap;
-use std::io::{Error, ErrorKind};
+use std::io::ErrorKind;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use bytes::Bytes;
 use cli_io::address::Address;
 use cli_io::error::{ClientError, wait_hint};
 use cli_io::terminal::progress::WaitReporter;
+use connection::{AnyRequest, AuthError, Connection, ConnectionError, StreamTransport};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use host::{Clock as _, OsClock};
 use ids::Moment;
-use net::Stream;
 use task::OwnedTask;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::AsyncReadExt as _;
 use tokio::time::timeout;
 use wire::messages::ApiVersionsRequest;
-use wire::{ApiKey, ApiVersion, CorrelationId, Part, Request, frame};
+use wire::{ApiKey, ApiVersion, ErrorCode, Message as _, Reader, Request};
 
 use super::connection_config::ConnectionConfig;
-use super::sasl_client::{self, AuthStep};
-use crate::exchange::{Exchange, TypedExchange};
 
 /// The timeout for connecting to a broker and negotiating API versions.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -34,9 +31,6 @@ const HEDGE_DELAY: Duration = Duration::from_millis(250);
 
 /// The response timeout. It is longer than any server-side wait that the CLI requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
-
-/// The maximum response size, enough for the metadata of a few hundred thousand partitions.
-const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
 /// The fraction of the session lifetime after which the client re-authenticates, as in Kafka's clients.
 const REAUTH_FRACTION: f64 = 0.85;
@@ -58,25 +52,14 @@ impl From<String> for ConnectError {
     }
 }
 
-impl From<ConnectError> for String {
-    fn from((ConnectError::Unreachable(reason) | ConnectError::AuthFailed(reason)): ConnectError) -> Self {
-        reason
-    }
-}
-
 /// A connection to one broker.
 #[derive(Debug)]
 pub struct Client {
-    stream: Stream,
+    connection: Connection<StreamTransport>,
     address: Address,
     /// The settings for reconnecting.
     conn_config: ConnectionConfig,
     api_versions: BTreeMap<i16, (i16, i16)>,
-    correlation_id: i32,
-    request_timeout: Duration,
-    /// True if a request timed out or was cancelled before its response was read. The next response on this connection
-    /// would belong to that request.
-    response_pending: bool,
     /// The time to re-authenticate, if the session expires.
     reauth_at: Option<(OsClock, Moment)>,
 }
@@ -135,22 +118,23 @@ impl Client {
     }
 
     async fn handshake(address: &Address, conn_config: &ConnectionConfig) -> Result<Self, ConnectError> {
+        let stream = conn_config.dial(address, CONNECT_TIMEOUT).await?;
+        let timeout = REQUEST_TIMEOUT;
         let mut client = Self {
-            stream: conn_config.dial(address, CONNECT_TIMEOUT).await?,
+            connection: Connection::new(StreamTransport { stream, timeout }, "millrace"),
             address: address.clone(),
             conn_config: conn_config.clone(),
             api_versions: BTreeMap::new(),
-            correlation_id: 0,
-            request_timeout: REQUEST_TIMEOUT,
-            response_pending: false,
             reauth_at: None,
         };
         let request = ApiVersionsRequest {
             client_software_name: "millrace".to_owned(),
             client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
+            include_private_apis: true,
             ..Default::default()
         };
-        let response = client.round_trip(API_VERSIONS, &request).await?;
+        let response = client.connection.call(API_VERSIONS, &request).await;
+        let response = response.map_err(|error| client.describe_error(&error))?;
         if response.error_code.is_error() {
             return Err(format!("the ApiVersions request failed: {}", response.error_code).into());
         }
@@ -164,30 +148,19 @@ impl Client {
 
     /// Authenticates or re-authenticates, if SASL is configured.
     async fn authenticate(&mut self) -> Result<(), ConnectError> {
-        let Some(sasl) = self.conn_config.sasl.clone() else {
+        let Some(sasl) = &self.conn_config.sasl else {
             return Ok(());
         };
-        let response = self
-            .round_trip(
-                sasl_client::HANDSHAKE_VERSION,
-                &sasl_client::handshake_request(&sasl),
-            )
-            .await?;
-        // Brokers often require SASL while controllers do not, and one configuration serves both.
-        if response.error_code == wire::ErrorCode::ILLEGAL_SASL_STATE && self.is_controller() {
-            return Ok(());
-        }
-        let mut auth = sasl_client::start(&sasl, &self.address().host, &response)
-            .await
-            .map_err(ConnectError::AuthFailed)?;
-        let lifetime = loop {
-            let response = self
-                .round_trip(sasl_client::AUTHENTICATE_VERSION, &auth.next_request)
-                .await?;
-            match auth.on_response(&response).map_err(ConnectError::AuthFailed)? {
-                AuthStep::Continue(next) => auth = next,
-                AuthStep::Done(lifetime) => break lifetime,
+        let lifetime = match self.connection.authenticate(sasl, &self.address.host).await {
+            Ok(lifetime) => lifetime,
+            // Brokers often require SASL while controllers do not, and one configuration serves both.
+            Err(ConnectionError::Auth(AuthError::Handshake(_, response)))
+                if response.error_code == ErrorCode::ILLEGAL_SASL_STATE && self.is_controller() =>
+            {
+                None
             }
+            Err(ConnectionError::Auth(error)) => return Err(ConnectError::AuthFailed(error.to_string())),
+            Err(error) => return Err(self.describe_error(&error).into()),
         };
         let due = |lifetime: Duration| {
             let clock = OsClock::new();
@@ -198,12 +171,12 @@ impl Client {
         Ok(())
     }
 
-    /// Prepares for a request: reconnects if a response is still pending, and re-authenticates if that is due.
+    /// Reconnects if a response is still pending, and re-authenticates if that is due.
     async fn ensure_ready(&mut self) -> Result<(), ConnectError> {
-        if self.response_pending {
-            let timeout = self.request_timeout;
+        if self.connection.response_pending {
+            let timeout = self.connection.transport.timeout;
             *self = Self::connect_to(&self.address.clone(), &self.conn_config.clone()).await?;
-            self.request_timeout = timeout;
+            self.connection.transport.timeout = timeout;
         }
         let is_due = |(clock, due): &(OsClock, Moment)| *due <= clock.now();
         if self.reauth_at.as_ref().is_some_and(is_due) {
@@ -215,8 +188,9 @@ impl Client {
 
     /// Waits until an abandoned response starts to arrive, so that the next request cannot overtake the previous one.
     pub async fn await_pending_response(&mut self) {
-        if self.response_pending {
-            let _ = timeout(self.request_timeout, self.stream.read_u8()).await;
+        if self.connection.response_pending {
+            let transport = &mut self.connection.transport;
+            let _ = timeout(transport.timeout, transport.stream.read_u8()).await;
         }
     }
 
@@ -230,7 +204,7 @@ impl Client {
     /// # Errors
     /// The connection is broken.
     pub fn local_address(&self) -> std::io::Result<std::net::SocketAddr> {
-        self.stream.socket().local_addr()
+        self.connection.transport.stream.socket().local_addr()
     }
 
     /// Returns the connection settings.
@@ -240,14 +214,15 @@ impl Client {
 
     /// Sets the timeout for later requests.
     pub const fn set_request_timeout(&mut self, timeout: Duration) {
-        self.request_timeout = timeout;
+        self.connection.transport.timeout = timeout;
     }
 
-    /// Returns the name, the key and the versions of each API that the broker serves.
+    /// Returns the name, the key and the versions of each public API that the broker serves.
     pub fn served_apis(&self) -> impl Iterator<Item = (&'static str, i16, RangeInclusive<i16>)> {
         let name = |code| ApiKey::from_code(code).map_or("UNKNOWN", ApiKey::name);
         self.api_versions
             .iter()
+            .filter(|(code, _)| !ApiKey::from_code(**code).is_some_and(ApiKey::is_private))
             .map(move |(code, (min, max))| (name(*code), *code, *min..=*max))
     }
 
@@ -269,34 +244,42 @@ impl Client {
         max_version: i16,
         request: &R,
     ) -> Result<(ApiVersion, R::Response), ClientError> {
-        let mut exchange = TypedExchange::new(request);
-        let version = self.call_with_cause(max_version, &mut exchange, None).await?;
-        Ok((version, exchange.into_response()))
+        self.call_with_cause(max_version, request, None).await
     }
 
     /// Like [`Self::call`]. `cause` replaces the text that explains a long wait.
-    pub(crate) fn call_with_cause<'a>(
+    pub(crate) async fn call_with_cause<R: Request>(
+        &mut self,
+        max_version: i16,
+        request: &R,
+        cause: Option<&(dyn Fn() -> String + Sync)>,
+    ) -> Result<(ApiVersion, R::Response), ClientError> {
+        let (version, mut body) = self.exchange(max_version, request, cause).await?;
+        match R::Response::decode(version, &mut body) {
+            Ok(response) => Ok((version, response)),
+            Err(error) => Err(self.request_error(R::KEY, &error.into())),
+        }
+    }
+
+    fn exchange<'a>(
         &'a mut self,
         max_version: i16,
-        exchange: &'a mut dyn Exchange,
+        request: &'a dyn AnyRequest,
         cause: Option<&'a (dyn Fn() -> String + Sync)>,
-    ) -> BoxFuture<'a, Result<ApiVersion, ClientError>> {
+    ) -> BoxFuture<'a, Result<(ApiVersion, Reader), ClientError>> {
         Box::pin(async move {
-            let api = exchange.api();
-            let version = self.negotiate_version(api, max_version)?;
+            let api = request.api();
             let address = self.address.clone();
             let describe_wait = || match cause {
                 Some(cause) => cause(),
                 None => format!("{address} has not answered {api} yet{}", wait_hint(api)),
             };
             let task = async {
-                self.ensure_ready().await?;
-                self.exchange(version, exchange).await
+                let version = self.prepare(api, max_version).await?;
+                let body = self.connection.exchange(version, request).await;
+                Ok((version, body.map_err(|error| self.request_error(api, &error))?))
             };
-            match WaitReporter::start().report_during(describe_wait, task).await {
-                Ok(()) => Ok(version),
-                Err(reason) => Err(self.no_response_error(version, exchange, reason)),
-            }
+            WaitReporter::start().report_during(describe_wait, task).await
         })
     }
 
@@ -309,16 +292,18 @@ impl Client {
         max_version: i16,
         message: &R,
     ) -> Result<(), ClientError> {
-        let version = self.negotiate_version(R::KEY, max_version)?;
-        let exchange = TypedExchange::new(message);
-        let sent = match self.ensure_ready().await {
-            Ok(()) => self.send(version, &exchange).await.map(drop),
-            Err(cause) => Err(cause.into()),
-        };
-        sent.map_err(|reason| self.no_response_error(version, &exchange, reason))
+        let version = self.prepare(R::KEY, max_version).await?;
+        let sent = self.connection.send(version, message).await;
+        sent.map_err(|error| self.request_error(R::KEY, &error))
     }
 
-    fn negotiate_version(&self, api: ApiKey, max_version: i16) -> Result<ApiVersion, ClientError> {
+    /// Prepares for a request, and then chooses its version: after a reconnect, the broker may be of another release.
+    async fn prepare(&mut self, api: ApiKey, max_version: i16) -> Result<ApiVersion, ClientError> {
+        let ready = self.ensure_ready().await;
+        if let Err(ConnectError::Unreachable(reason) | ConnectError::AuthFailed(reason)) = ready {
+            let address = self.address.clone();
+            return Err(ClientError::NoResponse { address, api, reason });
+        }
         self.usable_version(api, max_version).ok_or_else(|| {
             let address = self.address.clone();
             if self.is_controller() {
@@ -334,60 +319,29 @@ impl Client {
         serves(ApiKey::DescribeQuorum) && !serves(ApiKey::Metadata)
     }
 
-    fn no_response_error(&self, version: ApiVersion, exchange: &dyn Exchange, reason: String) -> ClientError {
+    fn request_error(&self, api: ApiKey, error: &ConnectionError) -> ClientError {
         // An encoding error is not retriable.
-        if let Err(error) = exchange.encode_request(version, CorrelationId(0)) {
+        if let ConnectionError::Encode(error) = error {
             return ClientError::Encode(error.to_string());
         }
         ClientError::NoResponse {
             address: self.address.clone(),
-            api: exchange.api(),
-            reason,
+            api,
+            reason: self.describe_error(error),
         }
-    }
-
-    async fn round_trip<R: Request>(
-        &mut self,
-        version: ApiVersion,
-        request: &R,
-    ) -> Result<R::Response, String> {
-        let mut exchange = TypedExchange::new(request);
-        self.exchange(version, &mut exchange).await?;
-        Ok(exchange.into_response())
-    }
-
-    async fn exchange(&mut self, version: ApiVersion, exchange: &mut dyn Exchange) -> Result<(), String> {
-        self.response_pending = true;
-        let max_wait = self.request_timeout;
-        let task = async {
-            let sent_id = self.send(version, exchange).await?;
-            let received = read_frame(&mut self.stream).await;
-            Ok::<_, String>((sent_id, received.map_err(|error| self.describe_io_error(&error))?))
-        };
-        let (sent_id, received) = match timeout(max_wait, task).await {
-            Ok(received) => received?,
-            Err(_) => return Err(format!("no response within {} s", max_wait.as_secs_f32())),
-        };
-        let received_id = exchange
-            .decode_response(version, received)
-            .map_err(|error| error.to_string())?;
-        if received_id != sent_id {
-            return Err(format!(
-                "the response has correlation ID {received_id}, expected {sent_id}"
-            ));
-        }
-        self.response_pending = false;
-        Ok(())
     }
 
     /// Describes why no response arrived. Only a server of another protocol closes the connection on the first request.
-    fn describe_io_error(&self, error: &Error) -> String {
+    fn describe_error(&self, error: &ConnectionError) -> String {
+        let ConnectionError::Io(error) = error else {
+            return error.to_string();
+        };
         let is_closed = matches!(
             error.kind(),
             ErrorKind::ConnectionReset | ErrorKind::ConnectionAborted | ErrorKind::UnexpectedEof
         );
         let reason = self.conn_config.describe_io_error(error);
-        match self.correlation_id {
+        match self.connection.request_count {
             1 if is_closed => format!(
                 "{reason}; the server closed the connection on the first request: this may be the \
                  address of a controller, not of a broker"
@@ -399,53 +353,5 @@ impl Client {
             ),
             _ => reason,
         }
-    }
-
-    async fn send(&mut self, version: ApiVersion, exchange: &dyn Exchange) -> Result<CorrelationId, String> {
-        self.correlation_id += 1;
-        let sent_id = CorrelationId(self.correlation_id);
-        let sent = exchange
-            .encode_request(version, sent_id)
-            .map_err(|error| error.to_string())?;
-        for part in sent.into_parts() {
-            if let Part::Bytes(bytes) = part {
-                let written = self.stream.write_all(&bytes).await;
-                written.map_err(|error| self.conn_config.describe_io_error(&error))?;
-            }
-        }
-        let flushed = self.stream.flush().await;
-        flushed.map_err(|error| self.conn_config.describe_io_error(&error))?;
-        Ok(sent_id)
-    }
-}
-
-/// Reads a frame and strips its length prefix. The buffer grows with the data received, not with the claimed length.
-async fn read_frame(stream: &mut Stream) -> std::io::Result<Bytes> {
-    let mut prefix = [0; frame::PREFIX];
-    stream.read_exact(&mut prefix).await?;
-    if let Some(other) = detect_other_protocol(prefix) {
-        return Err(Error::other(other));
-    }
-    let size = frame::length(prefix, RESPONSE_BYTES_MAX).map_err(Error::other)?;
-    let mut body = Vec::new();
-    let read = stream.take(size as u64).read_to_end(&mut body).await?;
-    if read < size {
-        return Err(ErrorKind::UnexpectedEof.into());
-    }
-    Ok(body.into())
-}
-
-/// Recognizes another protocol by its first bytes, which as a frame length would exceed every limit.
-fn detect_other_protocol(prefix: [u8; frame::PREFIX]) -> Option<&'static str> {
-    match prefix {
-        [b'H', b'T', b'T', b'P'] => {
-            Some("the server speaks HTTP, not the Kafka protocol; this may be the metrics port")
-        }
-        // A TLS alert: the server expected a TLS handshake.
-        [0x15, 0x03, ..] => Some(
-            "the listener requires TLS: use --command-config with a file that sets \
-             security.protocol=SSL or SASL_SSL, or connect to a plaintext listener",
-        ),
-        _ => None,
     }
 }

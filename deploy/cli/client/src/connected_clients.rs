@@ -7,7 +7,7 @@ use cli_io::error::CliError;
 use grpc::v1::{BrokerReport, ClientConnection};
 use serde::Serialize;
 use wire::ApiKey;
-use wire::messages::DescribeQuorumRequest;
+use wire::messages::DescribeBrokerRequest;
 
 use super::broker_report;
 use super::client::Client;
@@ -117,8 +117,7 @@ async fn list_on_broker(
     _: i32,
     client: &mut Client,
 ) -> Result<(Vec<ClientConnection>, Vec<SlowProducer>), CliError> {
-    let request = DescribeQuorumRequest {
-        include_broker_report: true,
+    let request = DescribeBrokerRequest {
         include_clients: true,
         ..Default::default()
     };

@@ -2,7 +2,7 @@
 //!
 //! Each layer imports only from those before it:
 //!
-//! 1. `connection_config`, `sasl_client`, `client` (one connection), `errors` and `retry`.
+//! 1. `connection_config`, `client` (one connection), `errors` and `retry`.
 //! 2. `describe`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out` (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
 //!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`,
@@ -28,7 +28,6 @@ pub mod describe;
 pub mod diskless;
 pub mod end_offsets;
 pub mod errors;
-mod exchange;
 pub mod fan_out;
 pub mod fetch;
 pub mod following;
@@ -42,6 +41,7 @@ pub mod outages;
 pub mod permissions;
 pub mod policies;
 pub mod position_lags;
+mod private_apis;
 pub mod producer_id;
 pub mod profiles;
 pub mod quorum;
@@ -50,7 +50,6 @@ pub mod quotas;
 pub mod recovery;
 pub mod restart_lease;
 pub mod retry;
-pub mod sasl_client;
 pub mod schemas;
 pub mod share_groups;
 pub mod sizes;

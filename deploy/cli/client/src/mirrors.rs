@@ -1,4 +1,4 @@
-//! Changes mirrors, and merges the brokers' reports on them. Both are Millrace extensions of Kafka's admin requests.
+//! Changes mirrors, and merges the brokers' reports on them.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,13 @@ use cli_io::error::CliError;
 use grpc::v1::{MirrorPartitionReport, MirrorReport};
 use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState, StopCause};
 use serde::Serialize;
-use wire::messages::{DescribeQuorumRequest, IncrementalAlterConfigsRequest};
+use wire::messages::{AlterMirrorRequest, DescribeBrokerRequest, SyncMirrorRequest};
 
-use super::broker_report;
 use super::client::Client;
 use super::describe::MirrorProblem;
 use super::errors::check_write_error;
 use super::fan_out::BrokerFanOut;
+use super::{broker_report, private_apis};
 
 /// The message for a selection that matches no topic.
 pub const EMPTY_SELECTION: &str = "no topic of the source is selected; --include takes a regular expression that must match the whole \
@@ -244,12 +244,11 @@ pub async fn alter(client: &mut Client, mirror: &str, action: MirrorAction) -> R
         source_cluster_id: String::new(),
         action,
     };
-    let request = IncrementalAlterConfigsRequest {
-        mirror_command: command.encode(),
-        ..Default::default()
+    let request = AlterMirrorRequest {
+        command: command.encode(),
     };
-    let (_, response) = client.call(1, &request).await?;
-    let result = response.responses.first().ok_or_else(|| {
+    let response = private_apis::call(client, &request, None).await?;
+    let result = response.ok_or_else(|| {
         CliError::Failed(format!(
             "{} has no mirrors; pass a Millrace broker of this release to --bootstrap",
             client.address()
@@ -267,13 +266,18 @@ pub async fn alter(client: &mut Client, mirror: &str, action: MirrorAction) -> R
 /// # Errors
 /// No broker reports.
 pub async fn describe(brokers: &mut BrokerFanOut, sync: Option<&str>) -> Result<Vec<MirrorView>, CliError> {
-    let request = DescribeQuorumRequest {
-        include_broker_report: true,
+    let request = DescribeBrokerRequest {
         include_mirror_partitions: true,
-        sync_mirror: sync.unwrap_or_default().to_owned(),
         ..Default::default()
     };
     let query = async |_, client: &mut Client| {
+        // A client that may not sync still gets the state of the last round.
+        if let Some(mirror) = sync.map(str::to_owned)
+            && let Some(response) = private_apis::call(client, &SyncMirrorRequest { mirror }, None).await?
+            && let Some(report) = broker_report::decode(response.error_code, response.report)
+        {
+            return Ok(report);
+        }
         let report = broker_report::request(client, &request).await?;
         report.ok_or_else(|| {
             CliError::Failed("it sends no report; mirrors need Describe on a Millrace cluster".to_owned())

@@ -1,14 +1,14 @@
-//! Reads and changes policies, through Millrace extensions of Kafka's admin requests.
+//! Reads and changes policies.
 
 use std::collections::BTreeMap;
 
 use cli_io::error::{CliError, ClientError};
 use metadata::topic_policy::Policy;
-use wire::messages::{DescribeQuorumRequest, IncrementalAlterConfigsRequest};
+use wire::messages::{AlterPolicyRequest, DescribePoliciesRequest};
 
-use super::broker_report;
 use super::client::Client;
 use super::errors::check_write_error;
+use super::{broker_report, private_apis};
 
 /// The message for a cluster that reports no policies.
 pub const NOT_REPORTED: &str = "policies need a Millrace broker, and Describe on the cluster";
@@ -49,16 +49,16 @@ async fn query(
     client: &mut Client,
     proposed: Option<&Policy>,
 ) -> Result<Option<BTreeMap<String, PolicyView>>, CliError> {
-    let request = DescribeQuorumRequest {
-        include_broker_report: true,
-        include_policies: true,
+    let request = DescribePoliciesRequest {
         proposed_policy: proposed.map(Policy::encode).unwrap_or_default(),
-        ..Default::default()
     };
-    let report = match broker_report::request(client, &request).await {
-        Ok(Some(report)) => report,
+    let response = match private_apis::call(client, &request, None).await {
+        Ok(Some(response)) => response,
         Ok(None) | Err(ClientError::UnsupportedApi { .. }) => return Ok(None),
         Err(error) => return Err(error.into()),
+    };
+    let Some(report) = broker_report::decode(response.error_code, response.report) else {
+        return Ok(None);
     };
     let mut views = BTreeMap::new();
     for reported in report.policies {
@@ -90,14 +90,13 @@ pub async fn alter(
     policy: Option<&Policy>,
     validate_only: bool,
 ) -> Result<(), CliError> {
-    let request = IncrementalAlterConfigsRequest {
-        policy_name: name.to_owned(),
+    let request = AlterPolicyRequest {
+        name: name.to_owned(),
         policy: policy.map(Policy::encode).unwrap_or_default(),
         validate_only,
-        ..Default::default()
     };
-    let (_, response) = client.call(1, &request).await?;
-    let result = response.responses.first().ok_or_else(|| {
+    let response = private_apis::call(client, &request, None).await?;
+    let result = response.ok_or_else(|| {
         CliError::Failed(format!(
             "{} has no policies; pass a Millrace broker of this release to --bootstrap",
             client.address()

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use grpc::v1::PositionLag;
 use wire::ApiKey;
-use wire::messages::DescribeQuorumRequest;
+use wire::messages::DescribeBrokerRequest;
 
 use super::broker_report;
 use super::client::Client;
@@ -23,8 +23,7 @@ pub fn has_telemetry(client: &Client) -> bool {
 impl PositionLags {
     /// Asks every broker. One that does not respond, or does not report lags to this caller, adds none.
     pub async fn query(brokers: &mut BrokerFanOut) -> Self {
-        let request = DescribeQuorumRequest {
-            include_broker_report: true,
+        let request = DescribeBrokerRequest {
             include_position_lags: true,
             ..Default::default()
         };

@@ -1,4 +1,4 @@
-//! The schema registry's REST API, over the connection to a broker. That is a Millrace extension of DescribeQuorum.
+//! The schema registry's REST API, over the connection to a broker.
 
 use std::collections::BTreeSet;
 
@@ -8,11 +8,10 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use schema_formats::{Budget, Import, ParsedSchema, SchemaType};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use wire::messages::DescribeQuorumRequest;
-use wire::messages::describe_quorum::{SchemaRequest, SchemaResponse};
+use wire::messages::{CallSchemaRegistryRequest, CallSchemaRegistryResponse};
 
 use super::client::Client;
-use crate::exchange::TypedExchange;
+use super::private_apis;
 
 /// The message for a broker without a registry.
 pub const NO_REGISTRY: &str =
@@ -138,23 +137,17 @@ impl Registry<'_> {
         method: &str,
         target: &str,
         body: Bytes,
-    ) -> Result<SchemaResponse, CliError> {
-        let schema_request = SchemaRequest {
+    ) -> Result<CallSchemaRegistryResponse, CliError> {
+        let request = CallSchemaRegistryRequest {
             method: method.to_owned(),
             target: target.to_owned(),
             body,
-            ..Default::default()
-        };
-        let request = DescribeQuorumRequest {
-            schema_request,
-            ..Default::default()
         };
         let cause = || {
             "the schema registry has not answered yet; it needs a leader and enough in-sync replicas for _schemas".to_owned()
         };
-        let mut exchange = TypedExchange::new(&request);
-        self.0.call_with_cause(2, &mut exchange, Some(&cause)).await?;
-        Ok(exchange.into_response().schema_response)
+        let response = private_apis::call(self.0, &request, Some(&cause)).await?;
+        Ok(response.unwrap_or_default())
     }
 
     /// Returns true if the broker has a registry.
@@ -162,7 +155,7 @@ impl Registry<'_> {
     /// # Errors
     /// The broker does not respond.
     pub async fn is_enabled(&mut self) -> Result<bool, CliError> {
-        // Apache Kafka before 3.9 lacks the version that has the extension.
+        // Apache Kafka before 3.9 lacks the version that the fallback needs.
         if self
             .0
             .usable_version(wire::ApiKey::DescribeQuorum, 2)
@@ -309,7 +302,7 @@ impl ResolvedSchema {
     }
 }
 
-fn parse_response<T: DeserializeOwned>(response: &SchemaResponse) -> Result<T, CliError> {
+fn parse_response<T: DeserializeOwned>(response: &CallSchemaRegistryResponse) -> Result<T, CliError> {
     match response.status {
         0 => Err(CliError::Failed(NO_REGISTRY.to_owned())),
         200 => parse_body(&response.body),

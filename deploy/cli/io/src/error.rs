@@ -45,6 +45,8 @@ const fn write_hint(api: ApiKey) -> &'static str {
         | ApiKey::CreatePartitions
         | ApiKey::DeleteTopics
         | ApiKey::IncrementalAlterConfigs
+        | ApiKey::AlterMirror
+        | ApiKey::AlterPolicy
         | ApiKey::AlterPartitionReassignments
         | ApiKey::ElectLeaders
         | ApiKey::UnregisterBroker
@@ -70,6 +72,8 @@ pub const fn wait_hint(api: ApiKey) -> &'static str {
         | ApiKey::CreatePartitions
         | ApiKey::DeleteTopics
         | ApiKey::IncrementalAlterConfigs
+        | ApiKey::AlterMirror
+        | ApiKey::AlterPolicy
         | ApiKey::AlterPartitionReassignments
         | ApiKey::ListPartitionReassignments
         | ApiKey::CreateAcls

@@ -3,6 +3,9 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
+/// Confluent's own keys start at 10000, Redpanda's at 15000, and AutoMQ's near 500.
+const FIRST_PRIVATE_KEY: i16 = 18000;
+
 /// A version of one API's messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ApiVersion(pub i16);
@@ -53,6 +56,12 @@ macro_rules! api_keys {
                 }
             }
 
+            /// Returns the position in [`Self::ALL`].
+            pub fn index(self) -> usize {
+                enum Position { $($name,)* }
+                match self { $(ApiKey::$name => Position::$name as usize,)* }
+            }
+
             /// Returns Kafka's name for the API.
             pub fn name(self) -> &'static str {
                 match self { $(ApiKey::$name => stringify!($name),)* }
@@ -76,6 +85,11 @@ impl ApiKey {
     /// Returns the key on the wire.
     pub fn code(self) -> i16 {
         self as i16
+    }
+
+    /// Returns true for Millrace's own APIs.
+    pub fn is_private(self) -> bool {
+        self.code() >= FIRST_PRIVATE_KEY
     }
 
     /// Returns the versions that have a schema, as in Kafka 4.4. A broker advertises Produce from version 0.

@@ -39,6 +39,7 @@ pub mod batch;
 pub mod codec;
 mod error;
 mod error_counts;
+mod fallback;
 pub mod frame;
 mod header;
 pub mod internal_topics;
@@ -76,6 +77,7 @@ pub mod messages {
 pub use api::{ApiKey, ApiVersion, CorrelationId};
 pub use error::ErrorCode;
 pub use error_counts::ErrorCounts;
+pub use fallback::Fallback;
 pub use header::{RequestHeader, ResponseHeader};
 use ids::Uuid;
 pub use message::{Message, Request};

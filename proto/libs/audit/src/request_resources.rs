@@ -65,6 +65,12 @@ pub(crate) fn summarize(header: &RequestHeader, body: &Reader) -> Option<Summary
         ApiKey::RemoveRaftVoter => {
             summary.add_node(request.decode::<messages::RemoveRaftVoterRequest>()?.voter_id)
         }
+        ApiKey::AlterMirror => summary.add_mirror(&request.decode::<messages::AlterMirrorRequest>()?.command),
+        ApiKey::AlterPolicy => {
+            let request: messages::AlterPolicyRequest = request.decode()?;
+            summary.validate_only = request.validate_only;
+            summary.add_policy(&request.name, &request.policy);
+        }
         _ => return None,
     }
     Some(summary)
@@ -246,20 +252,27 @@ impl Summary {
         }
     }
 
+    fn add_mirror(&mut self, command: &[u8]) {
+        if let Ok(command) = MirrorCommand::decode(command) {
+            self.add("MIRROR", &command.mirror, &mirror_change(&command.action));
+        }
+    }
+
+    fn add_policy(&mut self, name: &str, encoded: &[u8]) {
+        let change = match Policy::decode(encoded) {
+            Ok(_) if encoded.is_empty() => "delete".to_owned(),
+            policy => format!("set {}", policy.unwrap_or_default()),
+        };
+        self.add("POLICY", name, &change);
+    }
+
     fn alter_configs(&mut self, request: messages::IncrementalAlterConfigsRequest) {
         if !request.mirror_command.is_empty() {
-            if let Ok(command) = MirrorCommand::decode(&request.mirror_command) {
-                self.add("MIRROR", &command.mirror, &mirror_change(&command.action));
-            }
-            return;
+            return self.add_mirror(&request.mirror_command);
         }
         self.validate_only = request.validate_only;
         if !request.policy_name.is_empty() {
-            let change = match Policy::decode(&request.policy) {
-                Ok(_) if request.policy.is_empty() => "delete".to_owned(),
-                policy => format!("set {}", policy.unwrap_or_default()),
-            };
-            return self.add("POLICY", &request.policy_name, &change);
+            return self.add_policy(&request.policy_name, &request.policy);
         }
         for resource in request.resources {
             for config in resource.configs {

@@ -8,7 +8,7 @@ use interop::load::under_load;
 use interop::load::write::{Load, LoadConfig};
 use interop::{consumers, kafka};
 use tests::client_config::ConnectionConfig;
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, NodeId};
 use tests::diskless::diskless_topic;
 use tests::fixtures::mirrors;
 use tests::process::Process;
@@ -117,14 +117,20 @@ fn start_cluster(previous: &Path, source: &Cluster) -> Result<TieredCluster> {
 /// Restarts every node on this release, or on the one in `previous`, each when `millrace roll check` allows it.
 fn roll(cluster: &mut Cluster, cli: &Cli, previous: Option<&Path>) -> Result<()> {
     for id in [cluster.controllers(), cluster.brokers()].concat() {
-        ensure!(cluster.terminate(id)?.success(), "node {id} has failed to stop");
-        match previous {
-            Some(dir) => cluster.roll_back(id, dir)?,
-            None => cluster.upgrade(id)?,
-        }
-        cluster.start_all()?;
-        wait::until("every node is in sync", TIMEOUT, || cli.run("roll check"))?;
+        restart(cluster, cli, id, previous)?;
     }
+    Ok(())
+}
+
+/// Restarts one node as [`roll`] does.
+pub fn restart(cluster: &mut Cluster, cli: &Cli, id: NodeId, previous: Option<&Path>) -> Result<()> {
+    ensure!(cluster.terminate(id)?.success(), "node {id} has failed to stop");
+    match previous {
+        Some(dir) => cluster.roll_back(id, dir)?,
+        None => cluster.upgrade(id)?,
+    }
+    cluster.start_all()?;
+    wait::until("every node is in sync", TIMEOUT, || cli.run("roll check"))?;
     Ok(())
 }
 

@@ -2,10 +2,11 @@
 //! million partitions.
 
 mod all_features;
+mod private_apis;
 mod scale;
 mod tools;
 
-use std::path::Path;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -34,16 +35,13 @@ pub fn run_suite(report: &mut Report) {
     tools::checks(report);
     report.check("probes", probes);
     report.check("upgrade drill, BC-132", || {
-        let dir = std::env::var_os("MILLRACE_ACCEPTANCE_RELEASED");
-        levels::drill(Path::new(
-            &dir.context("MILLRACE_ACCEPTANCE_RELEASED is needed: see tests/README.md")?,
-        ))
+        levels::drill(&release("MILLRACE_ACCEPTANCE_RELEASED")?)
     });
     report.check("upgrade with all features", || {
-        let dir = std::env::var_os("MILLRACE_ACCEPTANCE_PREVIOUS");
-        all_features::upgrade_and_roll_back(Path::new(
-            &dir.context("MILLRACE_ACCEPTANCE_PREVIOUS is needed: see tests/README.md")?,
-        ))
+        all_features::upgrade_and_roll_back(&release("MILLRACE_ACCEPTANCE_PREVIOUS")?)
+    });
+    report.check("private APIs during a roll", || {
+        private_apis::upgrade_and_roll_back(&release("MILLRACE_ACCEPTANCE_TAGGED")?)
     });
     report.check("explain", explained::situations);
     report.check("history", history::changes_are_attributed);
@@ -53,6 +51,12 @@ pub fn run_suite(report: &mut Report) {
     scenarios(report);
     report.check("sim upgrades and unclean elections", simulate_upgrades);
     mutants::checks_by_name(report, &MUTANTS);
+}
+
+/// Returns the folder of programs that a variable names.
+fn release(variable: &str) -> Result<PathBuf> {
+    let dir = std::env::var_os(variable).map(PathBuf::from);
+    dir.with_context(|| format!("{variable} is needed: see tests/README.md"))
 }
 
 fn probes() -> Result<String> {

@@ -6,16 +6,15 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::sasl_client::{self, AuthStep};
 use cli_io::address::Address;
+use connection::{Connection, RESPONSE_BYTES_MAX, StreamTransport};
+use net::Stream;
 use tokio::runtime::Handle;
-use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiVersion, CorrelationId, Part, Request, frame};
 
 use super::tls_stream;
 
-/// The maximum response size.
-const RESPONSE_BYTES_MAX: usize = 256 << 20;
+const CLIENT_ID: &str = "millrace-bench";
 
 /// The benchmark fails if a broker is unresponsive for this long.
 const IO_TIMEOUT: Duration = Duration::from_secs(30);
@@ -56,57 +55,46 @@ impl Connector {
     /// # Errors
     /// I/O, TLS and authentication errors.
     pub fn connect(&self, address: &Address) -> io::Result<(RequestWriter, ResponseReader)> {
-        let dialled = net::dial(&address.host, address.port, CONNECT_TIMEOUT);
-        let stream = self.runtime.block_on(dialled)?.into_std()?;
+        let (stream, tls) = self.runtime.block_on(self.handshake(address))?.into_parts();
+        let stream = stream.into_std()?;
         stream.set_nonblocking(false)?;
         stream.set_read_timeout(Some(IO_TIMEOUT))?;
         stream.set_write_timeout(Some(IO_TIMEOUT))?;
-        let (out, responses): (Box<dyn Write + Send>, Box<dyn Read + Send>) = match &self.conn_config.tls {
+        let (out, responses): (Box<dyn Write + Send>, Box<dyn Read + Send>) = match tls {
             None => (Box::new(stream.try_clone()?), Box::new(stream.try_clone()?)),
             Some(tls) => {
-                let (out, responses) =
-                    tls_stream::connect_split(stream.try_clone()?, address.tls_server_name(), tls)?;
+                let (out, responses) = tls_stream::split(stream.try_clone()?, tls)?;
                 (Box::new(out), Box::new(responses))
             }
         };
-        let mut requests = RequestWriter { out, stream };
-        let mut responses = ResponseReader {
+        let requests = RequestWriter { out, stream };
+        let responses = ResponseReader {
             stream: responses,
             buffer: Vec::new(),
         };
-        self.authenticate(&address.host, &mut requests, &mut responses)?;
         Ok((requests, responses))
     }
 
-    /// Authenticates once if SASL is configured. There is no re-authentication: a load should end before the session
+    /// Connects, with TLS and SASL as configured. There is no re-authentication: a load should end before the session
     /// expires.
-    fn authenticate(
-        &self,
-        host: &str,
-        requests: &mut RequestWriter,
-        responses: &mut ResponseReader,
-    ) -> io::Result<()> {
-        let Some(sasl) = &self.conn_config.sasl else {
-            return Ok(());
-        };
-        requests.send(
-            sasl_client::HANDSHAKE_VERSION,
-            0,
-            &sasl_client::handshake_request(sasl),
-        )?;
-        let (response, _) =
-            responses.read_response::<SaslHandshakeRequest>(sasl_client::HANDSHAKE_VERSION)?;
-        let started = self.runtime.block_on(sasl_client::start(sasl, host, &response));
-        let mut auth = started.map_err(io::Error::other)?;
-        loop {
-            requests.send(sasl_client::AUTHENTICATE_VERSION, 0, &auth.next_request)?;
-            let (response, _) =
-                responses.read_response::<SaslAuthenticateRequest>(sasl_client::AUTHENTICATE_VERSION)?;
-            match auth.on_response(&response).map_err(io::Error::other)? {
-                AuthStep::Continue(next) => auth = next,
-                AuthStep::Done(_) => return Ok(()),
+    async fn handshake(&self, address: &Address) -> io::Result<Stream> {
+        let timeout = IO_TIMEOUT;
+        let stream = net::dial(&address.host, address.port, CONNECT_TIMEOUT).await?;
+        let stream = match &self.conn_config.tls {
+            Some(tls) => {
+                let handshake = task::timeout(timeout, Stream::connect_tls(stream, &address.host, tls)).await;
+                let secured = handshake.map_err(|_| io::ErrorKind::TimedOut)?;
+                let describe = |error| io::Error::other(tls::describe_error(&error));
+                secured.map_err(describe)?.0
             }
+            None => Stream::Plain(stream),
+        };
+        let mut connection = Connection::new(StreamTransport { stream, timeout }, CLIENT_ID);
+        if let Some(sasl) = &self.conn_config.sasl {
+            let authenticated = connection.authenticate(sasl, &address.host).await;
+            authenticated.map_err(io::Error::other)?;
         }
+        Ok(connection.transport.stream)
     }
 }
 
@@ -121,12 +109,7 @@ impl RequestWriter {
         correlation_id: i32,
         request: &R,
     ) -> io::Result<()> {
-        let encoded = frame::request(
-            version,
-            CorrelationId(correlation_id),
-            Some("millrace-bench"),
-            request,
-        );
+        let encoded = frame::request(version, CorrelationId(correlation_id), Some(CLIENT_ID), request);
         let parts = encoded.map_err(io::Error::other)?.into_parts();
         let bytes = parts.iter().filter_map(|part| match part {
             Part::Bytes(bytes) => Some(IoSlice::new(bytes)),

@@ -8,9 +8,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rustls::ClientConnection;
-use rustls::pki_types::ServerName;
-use tls::Tls;
+use rustls::Connection;
 
 /// The maximum number of bytes encrypted per send.
 const ENCRYPT_BYTES_MAX: usize = 256 << 10;
@@ -20,7 +18,7 @@ const RECEIVED_BYTES_MAX: usize = 256 << 10;
 /// The sending half. Every write is sent immediately.
 pub struct TlsWriter {
     stream: TcpStream,
-    state: Arc<Mutex<ClientConnection>>,
+    state: Arc<Mutex<Connection>>,
     /// Encrypted bytes that are not sent yet.
     ciphertext: Vec<u8>,
 }
@@ -28,23 +26,17 @@ pub struct TlsWriter {
 /// The receiving half.
 pub struct TlsReader {
     stream: TcpStream,
-    state: Arc<Mutex<ClientConnection>>,
+    state: Arc<Mutex<Connection>>,
     received: Vec<u8>,
     /// The range of `received` that is not decrypted yet.
     pending: std::ops::Range<usize>,
 }
 
-/// Performs the TLS handshake with the broker `name`.
+/// Splits a connection whose handshake is complete.
 ///
 /// # Errors
-/// Fails if either side does not trust the other.
-pub fn connect_split(mut stream: TcpStream, name: &str, tls: &Tls) -> io::Result<(TlsWriter, TlsReader)> {
-    let name = ServerName::try_from(name.to_owned()).map_err(io::Error::other)?;
-    let mut state = ClientConnection::new(tls.client(), name).map_err(io::Error::other)?;
-    while state.is_handshaking() {
-        let handshake = state.complete_io(&mut stream);
-        handshake.map_err(|error| io::Error::new(error.kind(), tls::describe_error(&error)))?;
-    }
+/// The socket cannot be cloned.
+pub fn split(stream: TcpStream, mut state: Connection) -> io::Result<(TlsWriter, TlsReader)> {
     state.set_buffer_limit(Some(ENCRYPT_BYTES_MAX));
     let state = Arc::new(Mutex::new(state));
     let writer = TlsWriter {

@@ -63,6 +63,8 @@ pub fn handle(
     if version >= CLIENT_SOFTWARE_MIN_VERSION {
         ctx.set_client_software(&request.client_software_name, &request.client_software_version);
     }
+    // Stock tools print the keys that they do not know.
+    let served = served.filter(|api| request.include_private_apis || !api.is_private());
     ApiVersionsResponse {
         api_keys: version_ranges(served, |api| supported_versions(api, ctx.node().config)),
         supported_features: supported_features(ctx),

@@ -3,6 +3,7 @@
 //! This module must not validate a key or value. The controller validates keys and values.
 
 use wire::ErrorCode;
+use wire::messages::AlterPolicyRequest;
 use wire::messages::incremental_alter_configs::{
     AlterConfigsResource, AlterConfigsResourceResponse, AlterableConfig, IncrementalAlterConfigsRequest,
     IncrementalAlterConfigsResponse,
@@ -22,8 +23,15 @@ pub async fn handle(
     ctx: impl AdminContext,
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
+    // Earlier releases send AlterPolicy as tagged fields, also to controllers.
     if !request.policy_name.is_empty() {
-        return alter_policy::handle(&ctx, request).await;
+        let request = AlterPolicyRequest {
+            name: request.policy_name,
+            policy: request.policy,
+            validate_only: request.validate_only,
+        };
+        let response = alter_policy::handle(ctx, request).await;
+        return single_result(response.error_code, response.error_message);
     }
     let requested = request.resources.iter().map(|resource| RequestedResource {
         kind: resource.resource_type,
@@ -36,6 +44,21 @@ pub async fn handle(
         responses: responses
             .map(|(resource, result)| resource_response(resource, result))
             .collect(),
+        ..Default::default()
+    }
+}
+
+/// Returns the response to a command that came as tagged fields.
+pub fn single_result(
+    error_code: ErrorCode,
+    error_message: Option<String>,
+) -> IncrementalAlterConfigsResponse {
+    IncrementalAlterConfigsResponse {
+        responses: vec![AlterConfigsResourceResponse {
+            error_code,
+            error_message,
+            ..Default::default()
+        }],
         ..Default::default()
     }
 }

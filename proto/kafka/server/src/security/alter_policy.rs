@@ -1,32 +1,27 @@
-//! Sets or deletes a policy. The change is in tagged fields of IncrementalAlterConfigs, and the response has one result for it.
+//! AlterPolicy, a private API: sets or deletes a policy. The controller authorizes the change.
 
-use grpc::v1::AlterPolicyRequest;
+use grpc::v1;
 use metadata::feature::RequiredLevel;
 use wire::ErrorCode;
-use wire::messages::incremental_alter_configs::{
-    AlterConfigsResourceResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-};
+use wire::messages::{AlterPolicyRequest, AlterPolicyResponse};
 
 use super::{ApiError, forward_and_wait};
-use crate::context::AdminContext;
+use crate::context::{AdminContext, ErrorResponse};
 
-/// Handles a request that names a policy.
-pub async fn handle(
-    ctx: &impl AdminContext,
-    request: IncrementalAlterConfigsRequest,
-) -> IncrementalAlterConfigsResponse {
-    let (error_code, error_message) = alter(ctx, request).await.err().unwrap_or((ErrorCode::NONE, None));
-    IncrementalAlterConfigsResponse {
-        responses: vec![AlterConfigsResourceResponse {
-            error_code,
-            error_message,
-            ..Default::default()
-        }],
+/// Handles the request.
+pub async fn handle(ctx: impl AdminContext, request: AlterPolicyRequest) -> AlterPolicyResponse {
+    let (error_code, error_message) = alter(&ctx, request)
+        .await
+        .err()
+        .unwrap_or((ErrorCode::NONE, None));
+    AlterPolicyResponse {
+        error_code,
+        error_message,
         ..Default::default()
     }
 }
 
-async fn alter(ctx: &impl AdminContext, request: IncrementalAlterConfigsRequest) -> Result<(), ApiError> {
+async fn alter(ctx: &impl AdminContext, request: AlterPolicyRequest) -> Result<(), ApiError> {
     let required = RequiredLevel::FOR_POLICIES;
     // A controller of an earlier release would not respond.
     if !required.is_met(ctx.image()) {
@@ -36,13 +31,22 @@ async fn alter(ctx: &impl AdminContext, request: IncrementalAlterConfigsRequest)
         );
         return Err((ErrorCode::UNSUPPORTED_VERSION, Some(message)));
     }
-    let command = AlterPolicyRequest {
+    let command = v1::AlterPolicyRequest {
         caller: Some(ctx.caller()),
-        name: request.policy_name,
+        name: request.name,
         policy: request.policy,
         validate_only: request.validate_only,
     };
     forward_and_wait(ctx, command, |reply| reply.visible_at)
         .await
         .map(drop)
+}
+
+impl<C: AdminContext> ErrorResponse<C> for AlterPolicyRequest {
+    fn error_response(&self, _: &C, error_code: ErrorCode) -> Option<AlterPolicyResponse> {
+        Some(AlterPolicyResponse {
+            error_code,
+            ..Default::default()
+        })
+    }
 }

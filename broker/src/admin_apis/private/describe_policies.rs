@@ -1,17 +1,40 @@
-//! Reports the policies, with the existing topics that break them.
+//! DescribePolicies: reports the policies, with the existing topics that break them.
 
 use broker_data_path::request::context::RequestContext;
 use config::policy_checker::{PolicyChecker, validate};
-use grpc::v1::{PolicyReport, PolicyViolation};
+use grpc::Message as _;
+use grpc::v1::{BrokerReport, PolicyReport, PolicyViolation};
 use metadata::security::{Operation, ResourceType};
 use metadata::topic_policy::Policy;
 use server::Authorize as _;
+use wire::ErrorCode;
+use wire::messages::{DescribePoliciesRequest, DescribePoliciesResponse};
+
+use super::errors;
 
 /// The limit for the listed violations of all policies together.
 const LISTED_BYTES_MAX: usize = 16 << 20;
 
+/// Handles the request.
+pub async fn handle(ctx: RequestContext, request: DescribePoliciesRequest) -> DescribePoliciesResponse {
+    // Commands ask for the policies in case there are any, which must not count as a denial.
+    if !ctx.authorize_cluster_quietly(Operation::Describe) {
+        return errors::fail(&ctx, &request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+    }
+    let report = BrokerReport {
+        policies: task::run_blocking(move || describe(&ctx, &request.proposed_policy)).await,
+        // In a tagged field, an empty report would look like none.
+        release: grpc::RELEASE.to_owned(),
+        ..Default::default()
+    };
+    DescribePoliciesResponse {
+        report: report.encode_to_vec().into(),
+        ..Default::default()
+    }
+}
+
 /// Reports an encoded policy that the client proposes, or all stored ones if that is empty.
-pub fn describe(ctx: &RequestContext, proposed: &[u8]) -> Vec<PolicyReport> {
+fn describe(ctx: &RequestContext, proposed: &[u8]) -> Vec<PolicyReport> {
     const PROPOSED: &str = "proposed";
     let mut listed_bytes = 0;
     if proposed.is_empty() {

@@ -1,4 +1,4 @@
-//! Changes a mirror. The command is a tagged field of IncrementalAlterConfigs, and the response has one result for it.
+//! AlterMirror: creates, changes or deletes a mirror.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,36 +10,24 @@ use broker_services::services::Services;
 use grpc::v1;
 use metadata::mirror::{MirrorAction, MirrorCommand, MirrorSettings};
 use metadata::security::Operation;
-use server::configs::incremental_alter_configs;
 use server::errors::{code_for_forward_error, code_for_refusal};
 use server::{AdminContext as _, Authorize as _};
 use wire::ErrorCode;
-use wire::messages::incremental_alter_configs::{
-    AlterConfigsResourceResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
-};
+use wire::messages::{AlterMirrorRequest, AlterMirrorResponse};
 
 const TIMEOUT_MS: i32 = 20_000;
 /// More than a source can lose at once and still serve.
 const KNOWN_BROKERS_MAX: usize = 8;
 
-/// Handles IncrementalAlterConfigs, with or without a command for a mirror.
-pub async fn handle(
-    ctx: RequestContext,
-    request: IncrementalAlterConfigsRequest,
-) -> IncrementalAlterConfigsResponse {
-    if request.mirror_command.is_empty() {
-        return incremental_alter_configs::handle(ctx, request).await;
-    }
-    let (error_code, error_message) = match alter(&ctx, &request.mirror_command).await {
+/// Handles the request.
+pub async fn handle(ctx: RequestContext, request: AlterMirrorRequest) -> AlterMirrorResponse {
+    let (error_code, error_message) = match alter(&ctx, &request.command).await {
         Ok(()) => (ErrorCode::NONE, None),
         Err((code, message)) => (code, Some(message)),
     };
-    IncrementalAlterConfigsResponse {
-        responses: vec![AlterConfigsResourceResponse {
-            error_code,
-            error_message,
-            ..Default::default()
-        }],
+    AlterMirrorResponse {
+        error_code,
+        error_message,
         ..Default::default()
     }
 }

@@ -1,18 +1,16 @@
-//! The broker's report for `millrace status`, which is requested through a tagged field of DescribeQuorum.
+//! DescribeBroker: the broker's report for `millrace status` and other commands.
 
 use broker_data_path::request::context::RequestContext;
 use broker_services::mirror::report::{self, Detail};
-use broker_services::mirror::sync::{self, Trigger};
 use broker_services::outages;
 use broker_services::remote_log::problems::{check_store, partition_problem, store_problem};
 use broker_services::schema_registry;
 use grpc::{Message as _, v1};
 use metadata::security::Operation;
-use server::cluster::describe_quorum;
 use server::{AdminContext as _, Authorize as _};
-use wire::messages::{DescribeQuorumRequest, DescribeQuorumResponse};
+use wire::messages::{DescribeBrokerRequest, DescribeBrokerResponse};
 
-use super::{client_report, policy_report, schema_calls};
+use super::{client_report, errors};
 
 /// A lost bucket affects every partition, and a few examples show that.
 const TIERING_PROBLEMS_MAX: usize = 100;
@@ -20,38 +18,19 @@ const TIERING_PROBLEMS_MAX: usize = 100;
 /// Keeps the lists of outages and losses to about a megabyte each.
 const LISTED_MAX: usize = 5000;
 
-/// Handles DescribeQuorum, with the report in place of the quorum if the client requests it.
-pub async fn handle(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
-    if let Some(response) = schema_calls::handle(&ctx, &request).await {
-        return response;
+/// Handles the request.
+pub async fn handle(ctx: RequestContext, request: DescribeBrokerRequest) -> DescribeBrokerResponse {
+    if !ctx.authorize_cluster(Operation::Describe) {
+        return errors::deny(&ctx, &request);
     }
-    // Commands ask for the policies in case there are any, which must not count as a denial.
-    if request.include_policies && !ctx.authorize_cluster_quietly(Operation::Describe) {
-        return DescribeQuorumResponse::default();
-    }
-    if !request.include_broker_report || !ctx.authorize_cluster_quietly(Operation::Describe) {
-        return describe_quorum::handle(ctx, request).await;
-    }
-    let report = if request.include_policies {
-        let policies =
-            task::run_blocking(move || policy_report::describe(&ctx, &request.proposed_policy)).await;
-        // An empty report would look like none.
-        v1::BrokerReport {
-            policies,
-            release: grpc::RELEASE.to_owned(),
-            ..Default::default()
-        }
-    } else {
-        broker_report(&ctx, &request).await
-    };
-    DescribeQuorumResponse {
-        broker_report: report.encode_to_vec().into(),
+    DescribeBrokerResponse {
+        report: broker_report(&ctx, &request).await.encode_to_vec().into(),
         ..Default::default()
     }
 }
 
 /// Builds the report for `millrace status`. It does not wait for an active controller.
-async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) -> v1::BrokerReport {
+pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest) -> v1::BrokerReport {
     let controllers = &ctx.node.controllers;
     let mut outages = outages::report::outages(&ctx.node, ctx.services.remote.as_deref());
     let outage_count = outages.len().try_into().unwrap_or(u32::MAX);
@@ -79,11 +58,11 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
         release: grpc::RELEASE.to_owned(),
         not_serving: ctx.node.health.not_serving_reason(ctx.node.now()),
         security_problem: ctx.node.health.security_problem(),
-        audit_problem: ctx.node.metrics.audit.problem(),
+        audit_problem: ctx.node.audit.problem(),
         tiering_problems: tiering_problems(ctx).await,
         paused_retention: paused_retention(ctx),
         coordinator_problems: ctx.node.health.damaged_records.problems(),
-        mirrors: mirrors(ctx, request).await,
+        mirrors: mirrors(ctx, request),
         clients: request.include_clients.then(|| client_report::connections(ctx)),
         position_lags: if request.include_position_lags {
             client_report::position_lags(ctx)
@@ -100,27 +79,13 @@ async fn broker_report(ctx: &RequestContext, request: &DescribeQuorumRequest) ->
     }
 }
 
-async fn mirrors(ctx: &RequestContext, request: &DescribeQuorumRequest) -> Vec<v1::MirrorReport> {
-    let node = &ctx.node;
-    let to_sync = ctx.services.mirrors.lock().get(&request.sync_mirror).cloned();
-    let mut synced = None;
-    // A round sends requests to the source, which a client that may only describe the cluster must not cause.
-    if let Some(mirror) = to_sync
-        && ctx.authorize_cluster(Operation::Alter)
-    {
-        sync::run_once(node, &mirror, Trigger::Request).await;
-        synced = Some(&request.sync_mirror);
-    }
+fn mirrors(ctx: &RequestContext, request: &DescribeBrokerRequest) -> Vec<v1::MirrorReport> {
     let detail = if request.include_mirror_partitions {
         Detail::All
     } else {
         Detail::Examples
     };
-    let mut reports = report::describe_all(node, &ctx.services.mirrors, &ctx.latest_image(), detail);
-    reports
-        .iter_mut()
-        .for_each(|report| report.is_synced = synced == Some(&report.name));
-    reports
+    report::describe_all(&ctx.node, &ctx.services.mirrors, &ctx.latest_image(), detail)
 }
 
 fn traffic_totals(ctx: &RequestContext) -> v1::TrafficTotals {

@@ -1,0 +1,54 @@
+//! The error responses of the private APIs.
+
+use audit::{Event, Kind, Resource};
+use broker_data_path::request::context::RequestContext;
+use metadata::security::{CLUSTER_NAME, ResourceType};
+use server::{Authorize as _, ErrorResponse};
+use wire::{ApiKey, ErrorCode, messages};
+
+use crate::admin_apis::local::Local;
+
+/// Adds a denied call to the audit log, where the authorizer's event names only the missing permission.
+pub fn audit_denied(ctx: &RequestContext, api: ApiKey) {
+    let (log, client) = ctx.audit();
+    let cluster = Resource::new(ResourceType::Cluster.name(), &CLUSTER_NAME);
+    log.record(|| Event::new(Kind::Denial, client, api.name(), vec![cluster]));
+}
+
+/// Audits a denied call, and returns its response.
+pub fn deny<R: ErrorResponse<RequestContext, Local>>(ctx: &RequestContext, request: &R) -> R::Response {
+    audit_denied(ctx, R::KEY);
+    fail(ctx, request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
+}
+
+/// Returns a response that has only an error code.
+pub fn fail<R: ErrorResponse<RequestContext, Local>>(
+    ctx: &RequestContext,
+    request: &R,
+    code: ErrorCode,
+) -> R::Response {
+    request
+        .error_response(ctx, code)
+        .expect("every private API has a response")
+}
+
+macro_rules! error_responses {
+    ($($request:ident),*) => {$(
+        impl ErrorResponse<RequestContext, Local> for messages::$request {
+            fn error_response(&self, _: &RequestContext, error_code: ErrorCode) -> Option<Self::Response> {
+                type Response = <messages::$request as wire::Request>::Response;
+                Some(Response { error_code, ..Default::default() })
+            }
+        }
+    )*};
+}
+
+error_responses!(
+    DescribeBrokerRequest,
+    SyncMirrorRequest,
+    AlterMirrorRequest,
+    DescribePoliciesRequest,
+    CallSchemaRegistryRequest,
+    ForwardSchemaWriteRequest,
+    FetchSchemasRequest
+);

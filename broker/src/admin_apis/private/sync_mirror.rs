@@ -1,0 +1,41 @@
+//! SyncMirror: compares a mirror with its source now, and reports the mirrors.
+
+use audit::{AdminRequest, Resource};
+use broker_data_path::request::context::RequestContext;
+use broker_services::mirror::report::{Detail, describe_all};
+use broker_services::mirror::sync::{self, Trigger};
+use grpc::{Message as _, v1};
+use metadata::security::Operation;
+use server::{AdminContext as _, Authorize as _};
+use wire::ApiKey;
+use wire::messages::{SyncMirrorRequest, SyncMirrorResponse};
+
+use super::errors;
+
+/// Handles the request. A mirror that is not running is only reported.
+pub async fn handle(ctx: RequestContext, request: SyncMirrorRequest) -> SyncMirrorResponse {
+    // A round sends requests to the source, which a client that may only describe the cluster must not cause.
+    if !ctx.authorize_cluster(Operation::Alter) || !ctx.authorize_cluster(Operation::Describe) {
+        return errors::deny(&ctx, &request);
+    }
+    let running = ctx.services.mirrors.lock().get(&request.mirror).cloned();
+    if let Some(mirror) = &running {
+        let (log, client) = ctx.audit();
+        let resources = vec![Resource::new("MIRROR", &request.mirror)];
+        let audited = AdminRequest::new(log, client, ApiKey::SyncMirror.name(), resources);
+        sync::run_once(&ctx.node, mirror, Trigger::Request).await;
+        audited.finish_with(None);
+    }
+    let mut mirrors = describe_all(&ctx.node, &ctx.services.mirrors, &ctx.latest_image(), Detail::All);
+    for mirror in &mut mirrors {
+        mirror.is_synced = running.is_some() && mirror.name == request.mirror;
+    }
+    let report = v1::BrokerReport {
+        mirrors,
+        ..Default::default()
+    };
+    SyncMirrorResponse {
+        report: report.encode_to_vec().into(),
+        ..Default::default()
+    }
+}

@@ -1,0 +1,250 @@
+//! Millrace's own APIs, and the tagged fields that earlier releases use instead.
+
+use std::collections::BTreeMap;
+
+use grpc::Message as _;
+use grpc::v1::BrokerReport;
+use metadata::mirror::{MirrorAction, MirrorCommand};
+use tests::cluster::version_proxy::VersionProxy;
+use tests::cluster::{Cluster, broker, ports};
+use tests::fixtures::audit::{search, wait_for_event};
+use tests::fixtures::metrics::scrape_all;
+use tests::fixtures::private_apis::Workload;
+use tests::fixtures::session::{brokers, run};
+use tests::fixtures::users;
+use tests::raw::Connection;
+use tests::schemas::RegistryCluster;
+use wire::messages::describe_quorum::{RequestPartitionData, RequestTopicData};
+use wire::{ApiKey, ErrorCode, Fallback, Request, messages};
+
+const DENIED: ErrorCode = ErrorCode::CLUSTER_AUTHORIZATION_FAILED;
+
+fn private_apis() -> impl Iterator<Item = ApiKey> {
+    ApiKey::ALL.iter().copied().filter(|api| api.is_private())
+}
+
+/// Returns the private APIs that the brokers' request metrics name.
+fn counted(cluster: &Cluster) -> Vec<ApiKey> {
+    let scrape = scrape_all(cluster, &cluster.brokers()).unwrap();
+    private_apis()
+        .filter(|api| scrape.contains(&format!("request=\"{api}\"")))
+        .collect()
+}
+
+fn in_audit_log(cluster: &Cluster, filter: &str) -> String {
+    format!("{}/audit.log {filter}", cluster.dir().display())
+}
+
+#[track_caller]
+fn expect_event(cluster: &Cluster, filter: &str) {
+    wait_for_event(cluster, &in_audit_log(cluster, filter));
+}
+
+/// Sends a request as an earlier release does.
+fn call_tagged<R: Fallback>(connection: &mut Connection, request: &R) -> Option<R::Response> {
+    let version = <R::Carrier as Request>::KEY.versions().end().0;
+    R::from_carrier(connection.call(version, &request.to_carrier()).unwrap())
+}
+
+#[test]
+fn private_apis_are_hidden_from_stock_clients_and_are_counted_audited_and_authorized() {
+    let builder = users::builder(2).set("audit.log.file", "audit.log");
+    let registry = RegistryCluster::start(builder, "PLAINTEXT").unwrap();
+    let cluster = &registry.cluster;
+    stock_requests_see_and_change_nothing(cluster);
+    run(cluster, "acl create --allow User:bob --to describe --cluster").success();
+
+    let mut workload = Workload::start(&cluster.bootstrap()).unwrap();
+    workload.run(&registry).unwrap();
+
+    assert_eq!(counted(cluster), Vec::from_iter(private_apis()));
+    for api in [
+        "SyncMirror",
+        "AlterMirror",
+        "AlterPolicy",
+        "CallSchemaRegistry",
+        "ForwardSchemaWrite",
+    ] {
+        expect_event(cluster, &format!("--kind admin --operation {api}"));
+    }
+    assert!(
+        search(cluster, &in_audit_log(cluster, "--operation DescribeQuorum"))
+            .unwrap()
+            .is_empty()
+    );
+    reports_need_describe(cluster);
+    changes_need_alter(cluster);
+    registry_calls_need_their_permissions(cluster);
+}
+
+fn stock_requests_see_and_change_nothing(cluster: &Cluster) {
+    let mut admin = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
+    let mut versions = messages::ApiVersionsRequest {
+        client_software_name: "stock".to_owned(),
+        client_software_version: "1".to_owned(),
+        ..Default::default()
+    };
+    let stock = admin.call(3, &versions).unwrap().api_keys;
+    assert!(stock.iter().all(|range| range.api_key < 100), "{stock:?}");
+    versions.include_private_apis = true;
+    let all = admin.call(3, &versions).unwrap().api_keys;
+    assert_eq!(all.len(), stock.len() + private_apis().count());
+
+    let before = (run(cluster, "export").success(), counted(cluster));
+    let request = messages::DescribeQuorumRequest {
+        topics: vec![RequestTopicData {
+            topic_name: "__cluster_metadata".to_owned(),
+            partitions: vec![RequestPartitionData::default()],
+        }],
+        ..Default::default()
+    };
+    let response = admin.call(2, &request).unwrap();
+    assert_eq!(response.topics[0].partitions[0].current_voters.len(), 1);
+    assert!(response.broker_report.is_empty() && response.schema_response.status == 0);
+    assert_eq!((run(cluster, "export").success(), counted(cluster)), before);
+}
+
+fn reports_need_describe(cluster: &Cluster) {
+    let mut eve = users::connect(cluster, "eve");
+    let report = messages::DescribeBrokerRequest::default();
+    assert_eq!(eve.call(0, &report).unwrap().error_code, DENIED);
+    assert_eq!(call_tagged(&mut eve, &report), None);
+    expect_event(
+        cluster,
+        "--kind denial --principal eve --operation DescribeBroker",
+    );
+
+    let policies = messages::DescribePoliciesRequest::default();
+    assert_eq!(eve.call(0, &policies).unwrap().error_code, DENIED);
+    assert_eq!(call_tagged(&mut eve, &policies), None);
+}
+
+fn changes_need_alter(cluster: &Cluster) {
+    let mut bob = users::connect(cluster, "bob");
+    let sync = messages::SyncMirrorRequest {
+        mirror: "m".to_owned(),
+    };
+    assert_eq!(bob.call(0, &sync).unwrap().error_code, DENIED);
+    let report = BrokerReport::decode(call_tagged(&mut bob, &sync).unwrap().report).unwrap();
+    assert!(!report.mirrors[0].is_synced);
+
+    let command = MirrorCommand {
+        mirror: "m".to_owned(),
+        source_cluster_id: String::new(),
+        action: MirrorAction::Delete { deletes_topics: true },
+    };
+    let mirror = messages::AlterMirrorRequest {
+        command: command.encode(),
+    };
+    assert_eq!(bob.call(0, &mirror).unwrap().error_code, DENIED);
+    assert_eq!(call_tagged(&mut bob, &mirror).unwrap().error_code, DENIED);
+
+    let policy = messages::AlterPolicyRequest {
+        name: "p".to_owned(),
+        ..Default::default()
+    };
+    assert_eq!(bob.call(0, &policy).unwrap().error_code, DENIED);
+    assert_eq!(call_tagged(&mut bob, &policy).unwrap().error_code, DENIED);
+    for api in ["SyncMirror", "AlterMirror", "AlterPolicy"] {
+        expect_event(cluster, &format!("--failed --principal bob --operation {api}"));
+    }
+}
+
+fn registry_calls_need_their_permissions(cluster: &Cluster) {
+    let mut bob = users::connect(cluster, "bob");
+    let call = messages::CallSchemaRegistryRequest {
+        method: "DELETE".to_owned(),
+        target: "/subjects/n10".to_owned(),
+        ..Default::default()
+    };
+    assert_eq!(bob.call(0, &call).unwrap().error_code, DENIED);
+    assert_eq!(call_tagged(&mut bob, &call).unwrap().status, 403);
+
+    let write = messages::ForwardSchemaWriteRequest {
+        method: call.method,
+        target: call.target,
+        body: call.body,
+        principal: "User:ANONYMOUS".to_owned(),
+        host: "127.0.0.1".to_owned(),
+    };
+    assert_eq!(bob.call(0, &write).unwrap().error_code, DENIED);
+    assert_eq!(call_tagged(&mut bob, &write).unwrap().status, 403);
+
+    let fetch = messages::FetchSchemasRequest::default();
+    assert_eq!(bob.call(0, &fetch).unwrap().error_code, DENIED);
+    for api in ["CallSchemaRegistry", "ForwardSchemaWrite", "FetchSchemas"] {
+        expect_event(
+            cluster,
+            &format!("--kind denial --principal bob --operation {api}"),
+        );
+    }
+}
+
+#[test]
+fn cli_and_brokers_use_the_tagged_fields_of_a_broker_without_private_apis() {
+    let mut cluster = brokers(2).set("audit.log.file", "audit.log").prepare().unwrap();
+    let mut proxies = Vec::new();
+    let mut bootstrap = Vec::new();
+    let mut addresses = BTreeMap::new();
+    for id in cluster.brokers() {
+        // Each proxy of the chain hides one API.
+        let mut address = cluster.address(id).unwrap();
+        for api in private_apis() {
+            let proxy = VersionProxy::start(address, api.code()).unwrap();
+            proxy.set_max_version(-1);
+            address = proxy.address.clone();
+            proxies.push(proxy);
+        }
+        let http = format!("127.0.0.1:{}", ports::free().unwrap());
+        let keys = [
+            ("advertised.listeners", &*format!("PLAINTEXT://{address}")),
+            ("schema.registry.listener", &*format!("PLAINTEXT://{http}")),
+        ];
+        cluster.configure(id, &keys).unwrap();
+        bootstrap.push(address);
+        addresses.insert(id, http);
+    }
+    cluster.start_all().unwrap();
+    let registry = RegistryCluster { cluster, addresses };
+    let cluster = &registry.cluster;
+
+    let mut workload = Workload::start(&bootstrap.join(",")).unwrap();
+    workload.run(&registry).unwrap();
+
+    assert_eq!(counted(cluster), []);
+    assert!(proxies.iter().all(|proxy| proxy.take_seen_versions().is_empty()));
+    expect_event(cluster, "--operation IncrementalAlterConfigs --resource m");
+    expect_event(cluster, "--operation IncrementalAlterConfigs --resource n10");
+    expect_event(cluster, "--kind admin --operation CallSchemaRegistry");
+    tagged_reports_have_their_optional_parts(cluster);
+}
+
+fn tagged_reports_have_their_optional_parts(cluster: &Cluster) {
+    let mut connection = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
+    let request = messages::DescribeBrokerRequest {
+        include_controller_statuses: true,
+        include_mirror_partitions: true,
+        include_clients: true,
+        include_position_lags: true,
+    };
+    let report = BrokerReport::decode(call_tagged(&mut connection, &request).unwrap().report).unwrap();
+    assert_eq!(report.controllers.len(), 1);
+    assert_eq!(report.mirrors[0].topics[0].name, "orders");
+    assert!(report.clients.is_some());
+
+    let set = "policy set narrow --partitions ..1";
+    tests::clients::millrace(&cluster.address(broker(1)).unwrap(), set).unwrap();
+    let mut describe = |proposed_policy| {
+        let response = call_tagged(
+            &mut connection,
+            &messages::DescribePoliciesRequest { proposed_policy },
+        );
+        BrokerReport::decode(response.unwrap().report)
+            .unwrap()
+            .policies
+            .remove(0)
+    };
+    let stored = describe(bytes::Bytes::new());
+    assert_eq!(stored.name, "narrow");
+    assert_eq!(describe(stored.policy).name, "proposed");
+}
