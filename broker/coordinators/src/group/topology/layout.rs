@@ -119,23 +119,18 @@ pub fn configure(topology: &Topology, image: &Image) -> Result<Layout, TopologyP
             .filter_map(|name| counts.get(name).copied())
             .max()
             .unwrap_or(0);
-        counts.extend(
-            subtopology
-                .changelog_topics
-                .iter()
-                .map(|topic| (&topic.name, count)),
-        );
+        for topic in &subtopology.changelog_topics {
+            counts.insert(&topic.name, count);
+        }
         for topic in subtopology.internal_topics() {
             let partitions = counts.get(&topic.name).copied().unwrap_or(0);
             match existing(&topic.name) {
                 None => {
-                    to_create.insert(
-                        &topic.name,
-                        InternalTopic {
-                            partitions,
-                            ..topic.clone()
-                        },
-                    );
+                    let missing = InternalTopic {
+                        partitions,
+                        ..topic.clone()
+                    };
+                    to_create.insert(&topic.name, missing);
                 }
                 Some(found) if found != partitions => {
                     return Err(wrong_count(&topic.name, found, partitions));
