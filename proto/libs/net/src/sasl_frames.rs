@@ -27,8 +27,20 @@ const MAX_RESPONSE_BYTES: u32 = 64 * 1024;
 /// The first bytes of a gRPC client that skips SASL.
 const HTTP2_PREFACE: u32 = u32::from_be_bytes(*b"PRI ");
 
-const NO_SASL_RESPONSE: &str = "the peer did not respond to SASL authentication; check that its listener uses \
-                                SASL (listener.security.protocol.map)";
+/// The peer's listener does not seem to use SASL.
+#[derive(Debug)]
+struct NoSaslResponse;
+
+impl std::fmt::Display for NoSaslResponse {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(
+            "the peer did not respond to SASL authentication; check that its listener uses \
+             SASL (listener.security.protocol.map)",
+        )
+    }
+}
+
+impl std::error::Error for NoSaslResponse {}
 
 /// The reason why SASL authentication of a peer failed.
 #[derive(Debug)]
@@ -140,11 +152,8 @@ pub async fn try_authenticate_client(
 ) -> io::Result<bool> {
     match authenticate_client(stream, sasl_client, host).await {
         Ok(()) => Ok(true),
-        Err(error)
-            if error.kind() == io::ErrorKind::PermissionDenied && error.to_string() != NO_SASL_RESPONSE =>
-        {
-            Err(error)
-        }
+        Err(error) if error.get_ref().is_some_and(|cause| cause.is::<NoSaslResponse>()) => Ok(false),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Err(error),
         Err(_) => Ok(false),
     }
 }
@@ -152,7 +161,7 @@ pub async fn try_authenticate_client(
 /// A gRPC server without SASL sends something else, or closes the connection.
 fn map_read_error(error: io::Error) -> io::Error {
     if error.kind() == io::ErrorKind::UnexpectedEof || oversized_length(&error).is_some() {
-        denied(NO_SASL_RESPONSE)
+        denied(NoSaslResponse)
     } else {
         error
     }

@@ -77,6 +77,7 @@ pub fn from_describe_quorum(
             address: address_of(voter.replica_id, nodes),
             learns: is_learner,
             answers: unresponsive.is_none(),
+            never_fetched: unresponsive.is_some() && last_fetch.is_none(),
             state: unresponsive.unwrap_or_else(|| role.to_owned()),
             log_end: Some(voter.log_end_offset).filter(|end| *end >= 0),
             lag: own.map(|own| own.log_end_offset.saturating_sub(voter.log_end_offset).max(0)),

@@ -152,6 +152,7 @@ impl<'a> Statuses<'a> {
                     view.state = "running on an empty or new data directory".to_owned();
                 } else if let Some(unresponsive) = unresponsive {
                     view.isolated = true;
+                    view.never_fetched = member.last_fetch_ms.is_none();
                     view.state = format!("running, but to the leader {unresponsive}");
                 }
                 view
@@ -175,16 +176,21 @@ impl<'a> Statuses<'a> {
             .find(|(address, _)| address.to_string() == member.address)
             .and_then(|(_, response)| response.as_ref().err())
             .map(|reason| format!("not responding: {reason}"));
+        let mut never_fetched = false;
         let problem = match (self.leader, self.set.source) {
             _ if is_foreign => Some("replaced by a controller of another cluster".to_owned()),
             (None, _) => failure.or_else(|| Some("not responding".to_owned())),
-            (Some(_), AddressSource::Operator) => failure.or(unresponsive),
-            (Some(_), AddressSource::Broker) => unresponsive.or(failure),
+            (Some(_), AddressSource::Operator) if failure.is_some() => failure,
+            (Some(_), _) => {
+                never_fetched = member.last_fetch_ms.is_none();
+                unresponsive.or(failure)
+            }
         };
         ControllerView {
             id: Some(member.id),
             address: Some(member.address.clone()),
             answers: problem.is_none(),
+            never_fetched,
             state: problem.unwrap_or_else(|| "not queried".to_owned()),
             ..ControllerView::default()
         }

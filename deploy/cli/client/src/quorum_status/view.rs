@@ -10,9 +10,6 @@ use crate::controller_set::ForeignController;
 /// within which a live follower fetches several times.
 const UNRESPONSIVE_AFTER_MS: i64 = 2_000;
 
-/// The state of a member that has never fetched from the current leader.
-pub const NEVER_FETCHED: &str = "unresponsive since the leader was elected";
-
 /// The role reported by a controller that is, or believes it is, the leader.
 pub const LEADER: &str = "leader";
 
@@ -79,6 +76,9 @@ pub struct ControllerView {
     pub isolated: bool,
     /// True if it is a voter that runs without the data that it voted with.
     pub lost_data: bool,
+    /// True if `state` reports that it has never fetched from the current leader.
+    #[serde(skip)]
+    pub never_fetched: bool,
 }
 
 /// A broker that may not follow the metadata.
@@ -99,7 +99,7 @@ impl RejectedBroker {
 impl QuorumView {
     /// Returns true if a member has never fetched from the leader: either the member is down or the leader is new.
     pub(super) fn has_never_fetched_member(&self) -> bool {
-        (self.controllers.iter()).any(|item| item.state.ends_with(NEVER_FETCHED))
+        self.controllers.iter().any(|member| member.never_fetched)
     }
 
     /// Returns true if a controller of this cluster responds.
@@ -163,7 +163,7 @@ impl ControllerView {
 /// Describes how long a member has not fetched, or returns `None` if it fetched recently.
 pub fn unresponsive_state(ago_ms: Option<i64>) -> Option<String> {
     match ago_ms {
-        None => Some(NEVER_FETCHED.to_owned()),
+        None => Some("unresponsive since the leader was elected".to_owned()),
         Some(ago) if ago >= UNRESPONSIVE_AFTER_MS => Some(format!("unresponsive for {} s", ago / 1_000)),
         Some(_) => None,
     }
