@@ -7,7 +7,7 @@ use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
 use cli_client::options::BootstrapArgs;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, or_unknown, table};
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use serde::Serialize;
 use wire::messages::DescribeLogDirsRequest;
 
@@ -59,9 +59,10 @@ pub async fn run(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
         Style::Json => print_json(&Vec::from_iter(listings)),
         Style::Text => {
             let rows: Vec<_> = listings.map(row).collect();
-            table(&["broker", "endpoint", "rack", "state", "release", "size"], &rows)
-                .iter()
-                .for_each(|line| print(line));
+            print_lines(table(
+                &["broker", "endpoint", "rack", "state", "release", "size"],
+                &rows,
+            ));
         }
     }
     Ok(())

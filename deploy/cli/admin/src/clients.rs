@@ -7,7 +7,7 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_ids, table};
 use cli_io::terminal::times::format_duration;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 
 /// Arguments of `millrace clients`.
 #[derive(Debug, Args)]
@@ -46,9 +46,7 @@ async fn execute(args: &ClientsArgs, style: Style) -> Result<(), CliError> {
                 "connected",
                 "APIs",
             ];
-            table(&heading, &clients.iter().map(row).collect::<Vec<_>>())
-                .iter()
-                .for_each(|line| print(line));
+            print_lines(table(&heading, &clients.iter().map(row).collect::<Vec<_>>()));
             for producer in clients.iter().flat_map(|client| &client.slow_on) {
                 print(&producer.advice());
             }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, table};
 use cli_io::terminal::times::format_time;
-use cli_io::terminal::{Style, escape_control, print, print_json};
+use cli_io::terminal::{Style, escape_control, print, print_json, print_lines};
 use host::{Disk as _, EntryKind, OsDisk};
 use local_log::TruncatedFile;
 use serde_json::json;
@@ -42,9 +42,7 @@ pub fn run(dirs: &[PathBuf], style: Style) -> Result<(), CliError> {
         ]
     };
     let rows: Vec<_> = files.iter().map(row).collect();
-    for line in table(&["TRUNCATED", "FIRST OFFSET", "SIZE", "FILE"], &rows) {
-        print(&line);
-    }
+    print_lines(table(&["TRUNCATED", "FIRST OFFSET", "SIZE", "FILE"], &rows));
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use cli_io::config_files::read_argument;
 use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json};
+use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json, print_lines};
 use ids::properties::{parse_properties, render_property};
 use serde_json::json;
 
@@ -214,9 +214,10 @@ fn list(store: &ProfileStore, names: &[String], style: Style) -> Result<(), CliE
     match style {
         Style::Json => print_json(&entries),
         Style::Text if names.is_empty() => print("no profiles"),
-        Style::Text => table(&["profile", "current", "bootstrap", "protocol", "file"], &rows)
-            .iter()
-            .for_each(|line| print(line)),
+        Style::Text => print_lines(table(
+            &["profile", "current", "bootstrap", "protocol", "file"],
+            &rows,
+        )),
     }
     loaded
 }

@@ -8,7 +8,7 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::quantity::{Unit, parse_integer, parse_number};
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use metadata::security::{EntityName, QuotaEntity, QuotaKey, Rate, canonical_ip};
 use serde_json::{Map, Value, json};
 
@@ -196,9 +196,7 @@ fn print_all<'a>(all: impl Iterator<Item = (&'a QuotaEntity, &'a Limits)>, style
             let rows: Vec<_> = all
                 .map(|(entity, limits)| vec![entity_text(entity), limits_text(limits)])
                 .collect();
-            table(&["entity", "quotas"], &rows)
-                .iter()
-                .for_each(|line| print(line));
+            print_lines(table(&["entity", "quotas"], &rows));
         }
     }
 }

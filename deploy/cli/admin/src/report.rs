@@ -1,7 +1,7 @@
 //! The result of a change or of its dry run, for the terminal and the console.
 
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print_json, print_lines};
 use serde_json::Value;
 
 /// The parts of a change that succeeded, and the errors of the others.
@@ -61,7 +61,7 @@ impl ChangeReport {
     pub fn print(&self, style: Style) -> Result<(), CliError> {
         match style {
             Style::Json => print_json(&self.json),
-            Style::Text => self.lines.iter().for_each(|line| print(line)),
+            Style::Text => print_lines(&self.lines),
         }
         if self.failures.is_empty() {
             return Ok(());

@@ -11,7 +11,7 @@ use cli_client::users::{self, Credentials};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json};
+use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json, print_lines};
 use config::Secret;
 use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, Operation, ScramMechanism};
 use serde_json::json;
@@ -149,9 +149,7 @@ async fn list(client: &mut Client, style: Style) -> Result<(), CliError> {
             let rows: Vec<_> = each
                 .map(|(name, names)| vec![name.clone(), names.join(",")])
                 .collect();
-            table(&["user", "mechanisms"], &rows)
-                .iter()
-                .for_each(|line| print(line));
+            print_lines(table(&["user", "mechanisms"], &rows));
         }
     }
     Ok(())

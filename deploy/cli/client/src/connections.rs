@@ -9,12 +9,12 @@ use cli_io::error::{CliError, ClientError};
 use futures::future::{Either, select};
 use ids::Uuid;
 use tokio::time::timeout;
-use wire::messages::MetadataRequest;
-use wire::messages::metadata::{MetadataRequestTopic, MetadataResponse, MetadataResponseTopic};
+use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use wire::{ApiVersion, ErrorCode, Request};
 
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
+use super::describe::metadata_request;
 use super::errors::check_error;
 use super::retry::{RETRY_BACKOFF, Retry};
 
@@ -142,16 +142,7 @@ impl Cluster {
     /// # Errors
     /// No broker responds.
     pub async fn metadata(&mut self, names: &[&str]) -> Result<MetadataResponse, CliError> {
-        let topic = |name: &&str| MetadataRequestTopic {
-            name: Some((*name).to_owned()),
-            ..Default::default()
-        };
-        let request = MetadataRequest {
-            topics: Some(names.iter().map(topic).collect()),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        };
-        let (_, response) = self.call_any(12, &request).await?;
+        let (_, response) = self.call_any(12, &metadata_request(names)).await?;
         for broker in &response.brokers {
             if let Ok(port) = u16::try_from(broker.port) {
                 let host = broker.host.clone();

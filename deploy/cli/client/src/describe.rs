@@ -15,7 +15,8 @@ use wire::messages::describe_topic_partitions::{
 };
 use wire::messages::metadata::{MetadataRequestTopic, MetadataResponsePartition, MetadataResponseTopic};
 use wire::messages::{
-    DescribeClusterRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest, MetadataRequest,
+    ApiVersionsRequest, DescribeClusterRequest, DescribeConfigsRequest, DescribeTopicPartitionsRequest,
+    MetadataRequest,
 };
 
 use super::client::Client;
@@ -264,6 +265,28 @@ fn format_endpoint(host: &str, port: i32) -> String {
     }
 }
 
+/// Builds an ApiVersions request that names this program and its release.
+pub fn api_versions_request() -> ApiVersionsRequest {
+    ApiVersionsRequest {
+        client_software_name: "millrace".to_owned(),
+        client_software_version: grpc::RELEASE.to_owned(),
+        ..Default::default()
+    }
+}
+
+/// Builds a Metadata request for these topics that does not create them.
+pub fn metadata_request(names: &[&str]) -> MetadataRequest {
+    let topic = |name: &&str| MetadataRequestTopic {
+        name: Some((*name).to_owned()),
+        ..Default::default()
+    };
+    MetadataRequest {
+        topics: Some(names.iter().map(topic).collect()),
+        allow_auto_topic_creation: false,
+        ..Default::default()
+    }
+}
+
 /// Returns all topics, sorted by name.
 ///
 /// # Errors
@@ -271,15 +294,9 @@ fn format_endpoint(host: &str, port: i32) -> String {
 pub async fn describe_all_topics(client: &mut Client) -> Result<Vec<TopicView>, CliError> {
     let request = MetadataRequest {
         topics: None,
-        allow_auto_topic_creation: false,
-        ..Default::default()
+        ..metadata_request(&[])
     };
-    let (_, response) = client.call(12, &request).await?;
-    let mut topics = Vec::new();
-    for topic in &response.topics {
-        check_topic_error(topic.error_code, topic.name.as_deref())?;
-        topics.push(from_metadata(topic));
-    }
+    let mut topics = describe_by_metadata(client, &request).await?;
     topics.sort_by(|item: &TopicView, other| item.name.cmp(&other.name));
     Ok(topics)
 }
@@ -302,7 +319,8 @@ pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Ve
         let response = match client.call(0, &request).await {
             Ok((_, response)) => response,
             Err(ClientError::UnsupportedApi { .. }) => {
-                return describe_topics_by_metadata(client, names).await;
+                let names: Vec<&str> = names.iter().map(String::as_str).collect();
+                return describe_by_metadata(client, &metadata_request(&names)).await;
             }
             Err(error) => return Err(error.into()),
         };
@@ -331,21 +349,11 @@ pub async fn describe_topics(client: &mut Client, names: &[String]) -> Result<Ve
     }
 }
 
-async fn describe_topics_by_metadata(
+async fn describe_by_metadata(
     client: &mut Client,
-    names: &[String],
+    request: &MetadataRequest,
 ) -> Result<Vec<TopicView>, CliError> {
-    let topic = |name: &String| MetadataRequestTopic {
-        name: Some(name.clone()),
-        ..Default::default()
-    };
-    let topics = Some(names.iter().map(topic).collect());
-    let request = MetadataRequest {
-        topics,
-        allow_auto_topic_creation: false,
-        ..Default::default()
-    };
-    let (_, response) = client.call(12, &request).await?;
+    let (_, response) = client.call(12, request).await?;
     let mut found = Vec::new();
     for topic in &response.topics {
         check_topic_error(topic.error_code, topic.name.as_deref())?;

@@ -7,12 +7,11 @@ use futures::future::join_all;
 use grpc::v1::BrokerReport;
 use ids::PartitionId;
 use tokio::time::timeout;
-use wire::messages::ApiVersionsRequest;
 
 use super::broker_report::{self, ReportScope};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
-use super::describe::{self, BrokerView, CoordinatorProblem, TieringProblem};
+use super::describe::{self, BrokerView, CoordinatorProblem, TieringProblem, api_versions_request};
 use super::mirrors;
 use super::retry::{RETRY_BACKOFF, Retry};
 
@@ -122,11 +121,7 @@ fn add_report(broker: &mut BrokerView, report: BrokerReport) {
 
 /// Returns the end of the broker's metadata. Every release reports its last offset as the epoch of the features.
 async fn metadata_end(client: &mut Client) -> Option<i64> {
-    let request = ApiVersionsRequest {
-        client_software_name: "millrace".to_owned(),
-        client_software_version: grpc::RELEASE.to_owned(),
-        ..Default::default()
-    };
+    let request = api_versions_request();
     let (_, response) = client.call(3, &request).await.ok()?;
     (response.finalized_features_epoch >= 0).then(|| response.finalized_features_epoch.saturating_add(1))
 }

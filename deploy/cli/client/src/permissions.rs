@@ -4,11 +4,9 @@
 use cli_io::error::{CliError, ClientError};
 use metadata::security::{Operation, ResourceType};
 use wire::ErrorCode;
-use wire::messages::metadata::MetadataRequestTopic;
-use wire::messages::{
-    DescribeClusterRequest, DescribeGroupsRequest, DescribeGroupsResponse, MetadataRequest,
-};
+use wire::messages::{DescribeClusterRequest, DescribeGroupsRequest, DescribeGroupsResponse};
 
+use super::describe::metadata_request;
 use crate::Cluster;
 use crate::client::Client;
 use crate::coordinator::{self, CoordinatorKey};
@@ -36,16 +34,8 @@ pub async fn check_cluster(client: &mut Client, operation: Operation) -> Result<
 /// # Errors
 /// The permission or the topic is missing, or the broker does not respond.
 pub async fn check_topic(client: &mut Client, name: &str, operation: Operation) -> Result<(), CliError> {
-    let topic = MetadataRequestTopic {
-        name: Some(name.to_owned()),
-        ..Default::default()
-    };
-    let request = MetadataRequest {
-        topics: Some(vec![topic]),
-        allow_auto_topic_creation: false,
-        include_topic_authorized_operations: true,
-        ..Default::default()
-    };
+    let mut request = metadata_request(&[name]);
+    request.include_topic_authorized_operations = true;
     for topic in client.call(12, &request).await?.1.topics {
         check_error(topic.error_code, None, name)?;
         check(

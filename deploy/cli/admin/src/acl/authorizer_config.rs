@@ -1,13 +1,10 @@
 //! Reads the authorizer settings that apply in addition to ACLs from a broker's configuration.
 
 use cli_client::Cluster;
-use cli_client::errors::check_error;
 use cli_io::error::CliError;
 use metadata::security::Authorizer;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs::DescribeConfigsResource;
 
-use crate::config::target::{ConfigTarget, single_result, wire_resource};
+use crate::config::target::{ConfigTarget, checked_result, describe_request};
 
 const SUPER_USERS: &str = "super.users";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
@@ -41,22 +38,10 @@ async fn config_entries(cluster: &mut Cluster) -> Result<Vec<ConfigEntry>, CliEr
     cluster.metadata(&[]).await?;
     let (id, mut client) = cluster.connect_to_responsive().await?;
     let target = ConfigTarget::Broker(id);
-    let (resource_type, resource_name) = wire_resource(&target);
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type,
-            resource_name,
-            configuration_keys: Some(vec![SUPER_USERS.to_owned(), ALLOW_EVERYONE.to_owned()]),
-        }],
-        ..Default::default()
-    };
+    let keys = vec![SUPER_USERS.to_owned(), ALLOW_EVERYONE.to_owned()];
+    let request = describe_request(&target, Some(keys));
     let (_, response) = client.call(4, &request).await?;
-    let result = single_result(&target, &response.results)?;
-    check_error(
-        result.error_code,
-        result.error_message.as_deref(),
-        &target.to_string(),
-    )?;
+    let result = checked_result(&target, &response.results)?;
     let value = result.configs.iter();
     Ok(value
         .map(|item| (item.name.clone(), item.value.clone()))

@@ -6,7 +6,7 @@ use clap::Args;
 use cli_client::{Cluster, acls};
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use metadata::principal::Principal;
 use metadata::security::{Acl, AclFilter, PatternFilter};
 
@@ -46,7 +46,7 @@ pub async fn run(cluster: &mut Cluster, list_filter: &ListFilter, style: Style) 
     match style {
         Style::Json => print_json(&format::views(&found)),
         Style::Text if found.is_empty() => print("no ACLs"),
-        Style::Text => format::table_lines(&found).iter().for_each(|line| print(line)),
+        Style::Text => print_lines(format::table_lines(&found)),
     }
     Ok(())
 }

@@ -28,7 +28,7 @@ use cli_io::config_files::read_argument;
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{self, Style, eprint, print, print_json};
+use cli_io::terminal::{self, Style, eprint, print, print_json, print_lines};
 use config::Secret;
 use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC};
@@ -130,7 +130,7 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
             .for_each(|line| eprint(&format!("warning: {line}")));
     }
     if style == Style::Text {
-        lines.iter().for_each(|line| print(line));
+        print_lines(&lines);
         effects.iter().for_each(|line| print(&format!("! {line}")));
         kept.iter()
             .for_each(|line| print(&format!("only with --prune: {line}")));

@@ -3,18 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::describe::{self, TopicView};
-use cli_client::errors::check_error;
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
 use config::{ConfigLayers, ConfigSource, NodeConfig, NodeId, Role, TopicSettings, catalogue};
 use serde::Serialize;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs::DescribeConfigsResource;
 
 use super::change::ConfigChangeArgs;
 use super::suggest::scope;
-use super::target::{ConfigTarget, single_result, wire_resource};
+use super::target::{ConfigTarget, checked_result, describe_request};
 
 /// The maximum number of names per output line.
 const LISTED_MAX: usize = 5;
@@ -325,23 +322,10 @@ async fn fetch_layers(cluster: &mut Cluster, broker: Option<i32>) -> Result<Brok
         None => cluster.connect_to_responsive().await?,
     };
     let target = ConfigTarget::Broker(id);
-    let (resource_type, resource_name) = wire_resource(&target);
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type,
-            resource_name,
-            configuration_keys: None,
-        }],
-        include_synonyms: true,
-        ..Default::default()
-    };
+    let mut request = describe_request(&target, None);
+    request.include_synonyms = true;
     let (_, response) = client.call(4, &request).await?;
-    let result = single_result(&target, &response.results)?;
-    check_error(
-        result.error_code,
-        result.error_message.as_deref(),
-        &target.to_string(),
-    )?;
+    let result = checked_result(&target, &response.results)?;
     let from = |source: ConfigSource| {
         let entries = result
             .configs

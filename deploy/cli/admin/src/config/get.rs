@@ -1,17 +1,15 @@
 //! `millrace config get`.
 
 use cli_client::Cluster;
-use cli_client::errors::check_error;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_json, shell_quote};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines, shell_quote};
 use metadata::feature::MIN_ISR_CONFIG;
 use serde::Serialize;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResourceResult};
+use wire::messages::describe_configs::DescribeConfigsResourceResult;
 
 use super::suggest;
-use super::target::{ConfigTarget, client_for, single_result, wire_resource};
+use super::target::{ConfigTarget, checked_result, client_for, describe_request};
 
 /// One configuration entry.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -74,7 +72,7 @@ pub async fn run(
         Style::Text if values.is_empty() => {
             print(&nothing_set_message(target));
         }
-        Style::Text => lines(&values).iter().for_each(|line| print(line)),
+        Style::Text => print_lines(lines(&values)),
     }
     Ok(())
 }
@@ -88,20 +86,10 @@ pub async fn describe(
     target: &ConfigTarget,
     keys: &[String],
 ) -> Result<Vec<ConfigEntryView>, CliError> {
-    let (resource_type, resource_name) = wire_resource(target);
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type,
-            resource_name,
-            configuration_keys: (!keys.is_empty()).then(|| keys.to_vec()),
-        }],
-        ..Default::default()
-    };
+    let request = describe_request(target, (!keys.is_empty()).then(|| keys.to_vec()));
     let mut client = client_for(cluster, target).await?;
     let (_, response) = client.call(4, &request).await?;
-    let result = single_result(target, &response.results)?;
-    let reason = result.error_message.as_deref();
-    check_error(result.error_code, reason, &target.to_string())?;
+    let result = checked_result(target, &response.results)?;
     let mut values: Vec<ConfigEntryView> = result.configs.iter().map(|item| view(target, item)).collect();
     values.sort_by(|item, other| item.key.cmp(&other.key));
     Ok(values)

@@ -6,7 +6,7 @@ use clap::{ArgGroup, Args};
 use cli_io::config_files::{local_sources, read_argument};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_json, shell_quote};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines, shell_quote};
 use config::{ImportStatus, ImportedConfig, InitialTopic, import_kafka_config};
 use host::{Disk as _, OsDisk, PathKind};
 use serde_json::json;
@@ -132,9 +132,7 @@ fn report(imported: &ImportedConfig, paths: &[PathBuf], style: Style) {
             ]
         })
         .collect();
-    table(&["key", "status", "note"], &rows)
-        .iter()
-        .for_each(|line| print(line));
+    print_lines(table(&["key", "status", "note"], &rows));
     for note in notes {
         print(&format!("note: {note}"));
     }

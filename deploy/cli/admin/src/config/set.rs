@@ -5,7 +5,7 @@ use cli_client::errors::check_write_error;
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use serde::Serialize;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
@@ -67,7 +67,7 @@ pub async fn run(
     let result = alter(cluster, target, change, mode, &mut eprint).await?;
     match style {
         Style::Json => print_json(&result),
-        Style::Text => result.lines().iter().for_each(|line| print(line)),
+        Style::Text => print_lines(result.lines()),
     }
     Ok(())
 }

@@ -7,11 +7,10 @@ use cli_client::client::Client;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
 use config::{Key, KeyState, Scope, catalogue};
 use wire::ErrorCode;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs::{DescribeConfigsResource, DescribeConfigsResult};
+use wire::messages::describe_configs::DescribeConfigsResult;
 
 use super::suggest;
-use super::target::{ConfigTarget, wire_resource};
+use super::target::{ConfigTarget, describe_request};
 
 /// The number of retries until the broker has seen a newly created topic.
 const RETRIES_MAX: usize = 20;
@@ -88,17 +87,9 @@ async fn no_effect_warnings(
     if suspects.is_empty() {
         return Vec::new();
     }
-    let (resource_type, resource_name) = wire_resource(target);
     let keys = suspects.iter().map(|key| key.name.to_owned());
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type,
-            resource_name,
-            configuration_keys: Some(keys.collect()),
-        }],
-        include_documentation: true,
-        ..Default::default()
-    };
+    let mut request = describe_request(target, Some(keys.collect()));
+    request.include_documentation = true;
     // The broker may not have seen a newly created topic yet.
     let is_unknown_topic =
         |result: &DescribeConfigsResult| result.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION;

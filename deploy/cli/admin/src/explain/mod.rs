@@ -23,7 +23,7 @@ use cli_client::{coordinator, following};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::origin::OriginView;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use group::GroupReport;
 use ids::{BrokerId, PartitionIndex};
 use metadata::feature::parse_level;
@@ -196,7 +196,7 @@ async fn execute(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
     };
     match style {
         Style::Json => print_json(&view),
-        Style::Text => view.lines().iter().for_each(|line| print(line)),
+        Style::Text => print_lines(view.lines()),
     }
     Ok(())
 }

@@ -10,16 +10,17 @@ use std::collections::BTreeMap;
 
 use clap::{Args, Subcommand};
 use cli_client::client::Client;
+use cli_client::describe::api_versions_request;
 use cli_client::errors::{check_error, check_write_error};
 use cli_client::options::{ControllerArgs, parse_key_value};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use metadata::feature::{ELIGIBLE_LEADER_REPLICAS, format_level, parse_level, supported_features};
 use serde_json::json;
 use wire::messages::update_features::FeatureUpdateKey;
-use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, UpdateFeaturesRequest};
+use wire::messages::{ApiVersionsResponse, UpdateFeaturesRequest};
 
 /// Kafka's codes for the upgrade type.
 const UPGRADE: i8 = 1;
@@ -134,11 +135,7 @@ fn dedup_levels(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, CliErro
 }
 
 async fn query_levels(client: &mut Client) -> Result<ApiVersionsResponse, CliError> {
-    let request = ApiVersionsRequest {
-        client_software_name: "millrace".to_owned(),
-        client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
-        ..Default::default()
-    };
+    let request = api_versions_request();
     let (_, response) = client.call(4, &request).await?;
     check_error(response.error_code, None, "cannot read the feature levels").map(|()| response)
 }
@@ -170,7 +167,7 @@ async fn describe(at: &ControllerArgs, style: Style) -> Result<(), CliError> {
     };
     match style {
         Style::Json => print_json(&features.map(|(name, [level, min, max])| json!({ "feature": name, "level": level, "min": min, "max": max })).collect::<Vec<_>>()),
-        Style::Text => table(&["feature", "finalised", "min", "max"], &features.map(row).collect::<Vec<_>>()).iter().for_each(|line| print(line)),
+        Style::Text => print_lines(table(&["feature", "finalised", "min", "max"], &features.map(row).collect::<Vec<_>>())),
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use cli_client::connected_clients::{self, ConnectedClient};
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
 use cli_client::options::ControllerArgs;
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel, format_level};
 use metadata_history::what_if::UpgradePreview;
 use serde_json::{Value, json};
@@ -55,10 +55,7 @@ pub async fn run(at: &ControllerArgs, levels: &BTreeMap<&str, i16>, style: Style
                 .collect::<Vec<_>>(),
         ),
         Style::Text => {
-            results
-                .iter()
-                .flat_map(|preview| lines(preview, &clients))
-                .for_each(|line| print(&line));
+            print_lines(results.iter().flat_map(|preview| lines(preview, &clients)));
             print(match (results.is_empty(), is_blocked) {
                 (true, _) => "All features are already finalised at the requested levels.",
                 (_, true) => {

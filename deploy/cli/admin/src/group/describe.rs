@@ -11,7 +11,7 @@ use cli_client::{Cluster, group_offsets, offsets};
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{pluralize, table};
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print_json, print_lines};
 use serde::Serialize;
 
 use super::describe_share::{self, ShareGroupView};
@@ -106,7 +106,7 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
     };
     match style {
         Style::Json => print_json(&views),
-        Style::Text => views.iter().flat_map(lines).for_each(|line| print(&line)),
+        Style::Text => print_lines(views.iter().flat_map(lines)),
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
 use cli_client::groups::{self, GroupListing, LIST_TIMEOUT};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use serde::Serialize;
 
 #[derive(Serialize)]
@@ -52,7 +52,7 @@ pub async fn run(conn_config: &ConnectionConfig, style: Style) -> Result<(), Cli
         Style::Json => print_json(&groups),
         Style::Text if groups.is_empty() && !missing.is_empty() => {}
         Style::Text if groups.is_empty() => print("no groups"),
-        Style::Text => lines(&groups).iter().for_each(|line| print(line)),
+        Style::Text => print_lines(lines(&groups)),
     }
     if missing.is_empty() {
         Ok(())

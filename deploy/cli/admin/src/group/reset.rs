@@ -14,7 +14,7 @@ use cli_client::{Cluster, coordinator, groups, permissions, share_groups};
 use cli_io::error::CliError;
 use cli_io::parse::{parse_duration, parse_timestamp};
 use cli_io::terminal::table::{pluralize, table};
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use host::{Clock as _, OsClock};
 use metadata::security::Operation;
 use serde::Serialize;
@@ -128,7 +128,7 @@ pub async fn run(args: &ResetArgs, style: Style) -> Result<(), CliError> {
         return Ok(());
     }
     let rows: Vec<_> = resets.iter().map(row).collect();
-    table(&HEADING, &rows).iter().for_each(|line| print(line));
+    print_lines(table(&HEADING, &rows));
     print(&if args.execute {
         format!("The offsets of group {group} were reset.")
     } else {

@@ -15,7 +15,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::origin::OriginView;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{self, Style, eprint, print, print_json};
+use cli_io::terminal::{self, Style, eprint, print, print_json, print_lines};
 use clock_jumps::ClockJumps;
 use host::{Clock as _, OsClock};
 use metadata::delta::Delta;
@@ -351,12 +351,10 @@ async fn blame(history: MetadataHistory, path: &Path, style: Style) -> Result<()
                 .map(|(path, value, origin)| json!({ "path": path, "value": value, "origin": origin }))
                 .collect::<Vec<_>>(),
         ),
-        Style::Text => table(
+        Style::Text => print_lines(table(
             &["path", "value", "offset", "time", "by"],
             &lines.map(row).collect::<Vec<_>>(),
-        )
-        .iter()
-        .for_each(|line| print(line)),
+        )),
     }
     Ok(())
 }

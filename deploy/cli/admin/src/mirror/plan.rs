@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cli_client::describe::{self, TopicView};
+use cli_client::describe::{self, TopicView, api_versions_request};
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec};
@@ -12,7 +12,7 @@ use cli_client::{Cluster, acls, groups, mirrors, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{format_bytes, pluralize, table};
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print_json, print_lines};
 use metadata::feature::RequiredLevel;
 use metadata::mirror::MirrorSettings;
 use metadata::remote_log::REMOTE_STORAGE_ENABLE;
@@ -20,7 +20,6 @@ use metadata::security::AclFilter;
 use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
 use serde::Serialize;
 use wire::batch::{BatchError, BatchHeader};
-use wire::messages::ApiVersionsRequest;
 use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreatableTopicConfigs, CreateTopicsRequest,
 };
@@ -95,7 +94,7 @@ pub(super) async fn run(
         .await?;
     match style {
         Style::Json => print_json(&plan),
-        Style::Text => plan.render().iter().for_each(|line| print(line)),
+        Style::Text => print_lines(plan.render()),
     }
     if plan.blockers.is_empty() {
         Ok(())
@@ -311,11 +310,7 @@ impl Plan {
         topics: &[TopicView],
         settings: &MirrorSettings,
     ) -> Result<(), CliError> {
-        let request = ApiVersionsRequest {
-            client_software_name: "millrace".to_owned(),
-            client_software_version: grpc::RELEASE.to_owned(),
-            ..Default::default()
-        };
+        let request = api_versions_request();
         let features = local.any().call(3, &request).await?.1.finalized_features;
         let needed = RequiredLevel::FOR_MIRRORS;
         if !features

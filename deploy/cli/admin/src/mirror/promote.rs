@@ -10,7 +10,7 @@ use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use host::{Clock as _, OsClock};
 use ids::{Moment, Offset};
 use metadata::mirror::{MirrorAction, MirrorState};
@@ -94,7 +94,7 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
     };
     match style {
         Style::Json => print_json(&promotion),
-        Style::Text => promotion.render().iter().for_each(|line| print(line)),
+        Style::Text => print_lines(promotion.render()),
     }
     Ok(())
 }

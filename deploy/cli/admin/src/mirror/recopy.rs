@@ -5,7 +5,7 @@ use cli_client::permissions;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
 use cli_io::terminal::table::{pluralize, table};
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use metadata::mirror::{MirrorAction, MirrorState, RECOPY_PARTITIONS_MAX};
 use metadata::security::Operation;
 use serde::Serialize;
@@ -47,7 +47,7 @@ pub(super) async fn run(args: &RecopyArgs, style: Style) -> Result<(), CliError>
         partitions,
     };
     if style == Style::Text {
-        result.render_plan().iter().for_each(|line| print(line));
+        print_lines(result.render_plan());
     }
     if args.execute {
         for chunk in result.partitions.chunks(RECOPY_PARTITIONS_MAX) {

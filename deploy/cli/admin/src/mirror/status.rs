@@ -3,7 +3,7 @@
 use cli_client::mirrors::{self, MirrorLag, MirrorView, MirroredPartition};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, pluralize, table};
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use metadata::mirror::MirrorState;
 use serde::Serialize;
 
@@ -33,10 +33,7 @@ pub(super) async fn run(args: &StatusArgs, style: Style) -> Result<(), CliError>
         Style::Text if views.is_empty() => {
             print("there are no mirrors; `millrace mirror plan` is the first step to one")
         }
-        Style::Text => views
-            .iter()
-            .flat_map(|view| render(view, args.partitions))
-            .for_each(|line| print(&line)),
+        Style::Text => print_lines(views.iter().flat_map(|view| render(view, args.partitions))),
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize, table};
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use serde::Serialize;
 use serde_json::json;
 
@@ -57,12 +57,10 @@ pub async fn run(args: &ReassignmentsArgs, style: Style) -> Result<(), CliError>
         print("No reassignment is in progress.");
     } else {
         let rows: Vec<_> = views.iter().map(ReassignmentView::row).collect();
-        table(
+        print_lines(table(
             &["PARTITION", "TARGET", "ADDING", "REMOVING", "COPIED", "STATE"],
             &rows,
-        )
-        .iter()
-        .for_each(|line| print(line));
+        ));
         print(&format!(
             "{} in progress, {} left to copy.",
             pluralize(views.len(), "reassignment"),

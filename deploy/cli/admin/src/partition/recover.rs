@@ -10,7 +10,7 @@ use cli_client::errors::check_write_error;
 use cli_client::options::{ControllerArgs, parse_partition};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use grpc::v1::admin_client::AdminClient;
 use grpc::v1::{Candidate, NamedPartition, PreviewElectionReply, RefusalKind};
 use serde_json::{Value, json};
@@ -64,7 +64,7 @@ pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliErr
         reply = check(reply)?;
     }
     if style == Style::Text {
-        lines(&reply).iter().for_each(|line| print(line));
+        print_lines(lines(&reply));
     }
     let (topic, index) = &args.partition;
     if reply.chosen.is_none() {

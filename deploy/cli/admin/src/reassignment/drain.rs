@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::describe::metadata_request;
 use cli_client::errors::check_write_error;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
@@ -15,8 +16,7 @@ use cli_io::terminal::table::{format_ids, pluralize};
 use host::{Clock as _, OsClock};
 use ids::Moment;
 use wire::ErrorCode;
-use wire::messages::metadata::MetadataRequestTopic;
-use wire::messages::{MetadataRequest, UnregisterBrokerRequest};
+use wire::messages::UnregisterBrokerRequest;
 
 use super::cluster_state::ClusterState;
 use super::configs::KeyChanges;
@@ -311,14 +311,7 @@ fn with_next_step(error: CliError, marked: &[i32]) -> CliError {
 
 /// Accepts a topic that is hidden only because it was just created or deleted.
 async fn validate_hidden_topic(client: &mut Client, topic: &str) -> Result<(), CliError> {
-    let request = MetadataRequest {
-        topics: Some(vec![MetadataRequestTopic {
-            name: Some(topic.to_owned()),
-            ..Default::default()
-        }]),
-        allow_auto_topic_creation: false,
-        ..Default::default()
-    };
+    let request = metadata_request(&[topic]);
     let (_, response) = client.call(12, &request).await?;
     match response.topics.first().map(|topic| topic.error_code) {
         Some(ErrorCode::TOPIC_AUTHORIZATION_FAILED) => Err(hidden_topic_error(topic)),

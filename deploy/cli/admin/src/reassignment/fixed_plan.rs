@@ -6,7 +6,7 @@ use cli_client::client::Client;
 use cli_client::policies;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use config::policy_checker::PolicyChecker;
 
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
@@ -136,9 +136,7 @@ impl FixedPlan {
 
     fn print_text(&self, style: Style) {
         if style == Style::Text {
-            proposal::lines(&self.before, &self.targets, self.scope)
-                .iter()
-                .for_each(|line| print(line));
+            print_lines(proposal::lines(&self.before, &self.targets, self.scope));
         }
     }
 

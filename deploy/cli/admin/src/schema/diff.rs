@@ -7,7 +7,7 @@ use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
 use cli_client::schemas::{Registry, Schema};
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use schema_formats::json::Json;
 use serde_json::json;
 use similar::{ChangeTag, TextDiff};
@@ -63,7 +63,7 @@ pub(super) async fn run(args: &DiffArgs, style: Style) -> Result<(), CliError> {
         Style::Text => {
             print(&format!("--- {subject}, version {} (ID {})", old.version, old.id));
             print(&format!("+++ {subject}, version {} (ID {})", new.version, new.id));
-            lines.iter().for_each(|line| print(line));
+            print_lines(&lines);
         }
     }
     Ok(())

@@ -6,7 +6,7 @@ use cli_client::options::BootstrapArgs;
 use cli_client::schemas::{Registry, Schema};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_ids, table};
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use serde_json::{Value, json};
 
 use super::diff::readable_lines;
@@ -63,12 +63,10 @@ pub async fn list(args: &ListArgs, style: Style) -> Result<(), CliError> {
                     summary.compatibility,
                 ]
             });
-            table(
+            print_lines(table(
                 &["SUBJECT", "TYPE", "VERSION", "ID", "COMPATIBILITY"],
                 &Vec::from_iter(rows),
-            )
-            .iter()
-            .for_each(|line| print(line));
+            ));
         }
     }
     Ok(())
@@ -128,6 +126,6 @@ pub async fn show(args: &ShowArgs, style: Style) -> Result<(), CliError> {
             reference.name, reference.subject, reference.version
         ));
     }
-    readable_lines(&schema).iter().for_each(|line| print(line));
+    print_lines(readable_lines(&schema));
     Ok(())
 }

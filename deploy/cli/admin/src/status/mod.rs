@@ -22,7 +22,7 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
-use cli_io::terminal::{self, Style, clear_screen, eprint, print, print_json};
+use cli_io::terminal::{self, Style, clear_screen, eprint, print, print_json, print_lines};
 
 use args::StatusArgs;
 use gather::collect_status;
@@ -61,7 +61,7 @@ async fn watch(
             (Ok(view), Style::Json) => cli_io::terminal::print_json_line(&serde_json::json!(view.to_json())),
             (Ok(view), Style::Text) => {
                 clear_screen();
-                lines(view).iter().for_each(|line| print(line));
+                print_lines(lines(view));
                 print("");
                 view.problems()
                     .iter()
@@ -81,7 +81,7 @@ async fn once(args: &StatusArgs, conn_config: &ConnectionConfig, style: Style) -
     let view = collect_status(args, conn_config).await?;
     match style {
         Style::Json => print_json(&view.to_json()),
-        Style::Text => lines(&view).iter().for_each(|line| print(line)),
+        Style::Text => print_lines(lines(&view)),
     }
     let problems = view.problems();
     let bad = !view.broker_responded || (args.check && !problems.is_empty());

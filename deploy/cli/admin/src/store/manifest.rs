@@ -12,7 +12,7 @@ use cli_client::{Cluster, describe, recovery, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{format_bytes, pluralize};
-use cli_io::terminal::{self, Style, escape_control, print, print_json};
+use cli_io::terminal::{self, Style, escape_control, print, print_json, print_lines};
 use host::{Clock as _, Entropy as _, OsClock, OsEntropy};
 use ids::{Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
@@ -68,7 +68,7 @@ pub async fn run(args: &RebuildManifestArgs, style: Style) -> Result<(), CliErro
     let executes = args.execute && is_allowed && !plan.is_intact;
     let summary = to_json(args, &plan, executes);
     if style == Style::Text {
-        plan_lines(&name, &plan).iter().for_each(|line| print(line));
+        print_lines(plan_lines(&name, &plan));
         terminal::check_stdout()?;
     }
     let next_step = next_step(&name, &plan, executes);

@@ -4,7 +4,7 @@ use std::fmt::Display;
 
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use config::StoreLocation;
 use serde::Serialize;
 use serde_json::json;
@@ -83,9 +83,7 @@ pub fn print_results(location: &StoreLocation, results: &[CheckResult], style: S
         }));
     }
     let rows: Vec<_> = results.iter().map(CheckResult::row).collect();
-    table(&["CHECK", "RESULT", "MEDIAN", "MAX"], &rows)
-        .iter()
-        .for_each(|line| print(line));
+    print_lines(table(&["CHECK", "RESULT", "MEDIAN", "MAX"], &rows));
     for line in errors(results, CheckStatus::Warning) {
         eprint(&format!("warning: {line}"));
     }

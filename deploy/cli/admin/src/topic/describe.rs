@@ -7,7 +7,7 @@ use cli_client::describe::{self, PartitionView, TopicView};
 use cli_client::sizes::TierSizes;
 use cli_io::error::{CliError, ClientError};
 use cli_io::terminal::table::{format_bytes, format_ids, or_unknown, table};
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use serde::Serialize;
 
 use super::extents::{Extent, Extents};
@@ -67,10 +67,7 @@ pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<
     if described.is_empty() {
         print("no topics");
     }
-    described
-        .iter()
-        .flat_map(description_lines)
-        .for_each(|line| print(&line));
+    print_lines(described.iter().flat_map(description_lines));
     Ok(())
 }
 

@@ -4,7 +4,7 @@ use cli_client::client::Client;
 use cli_client::describe::{self, TopicView};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]
@@ -44,9 +44,7 @@ pub async fn run(client: &mut Client, filters: &[String], style: Style) -> Resul
         ]
     };
     let rows: Vec<_> = topics.iter().map(to_listing).map(row).collect();
-    table(&["topic", "partitions", "replicas", "id"], &rows)
-        .iter()
-        .for_each(|line| print(line));
+    print_lines(table(&["topic", "partitions", "replicas", "id"], &rows));
     Ok(())
 }
 

@@ -9,7 +9,7 @@ use cli_client::transactions::open::TopicPartition;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
-use cli_io::terminal::{Style, eprint, escape_control, print, print_json, shell_operand};
+use cli_io::terminal::{Style, eprint, escape_control, print, print_json, print_lines, shell_operand};
 use host::{Clock as _, OsClock};
 use metadata::security::Operation;
 use serde_json::json;
@@ -111,7 +111,7 @@ async fn abort_by_id(
         )));
     }
     if style == Style::Text {
-        (describe::lines(&view, OsClock::new().wall().0).iter()).for_each(|line| print(line));
+        print_lines(describe::lines(&view, OsClock::new().wall().0));
     }
     if phase == TxnPhase::Ongoing && description.is_two_phase() {
         eprint(

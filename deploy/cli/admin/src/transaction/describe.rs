@@ -6,7 +6,7 @@ use cli_client::transactions::open::{self, OpenTransactions, TopicPartition};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
 use cli_io::terminal::times::{format_duration, format_time};
-use cli_io::terminal::{Style, escape_control, print, print_json};
+use cli_io::terminal::{Style, escape_control, print_json, print_lines};
 use host::{Clock as _, OsClock};
 use serde::Serialize;
 
@@ -50,7 +50,7 @@ pub async fn run(brokers: &mut BrokerFanOut, ids: &[String], style: Style) -> Re
     let now_ms = OsClock::new().wall().0;
     match style {
         Style::Json => print_json(&views),
-        Style::Text => (views.iter().flat_map(|view| lines(view, now_ms))).for_each(|line| print(&line)),
+        Style::Text => print_lines(views.iter().flat_map(|view| lines(view, now_ms))),
     }
     Ok(())
 }

@@ -18,7 +18,7 @@ use cli_io::error::CliError;
 use cli_io::parse::parse_duration;
 use cli_io::terminal::table::table;
 use cli_io::terminal::times::format_duration;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use host::{Clock as _, OsClock};
 use serde::Serialize;
 use wire::messages::ListTransactionsRequest;
@@ -142,7 +142,7 @@ pub async fn run(
         Style::Text if listed.is_empty() && !missing.is_empty() => {}
         Style::Text if listed.is_empty() && is_filtered => print("no matching transactions"),
         Style::Text if listed.is_empty() => print("no transactions"),
-        Style::Text => lines(&listed).iter().for_each(|line| print(line)),
+        Style::Text => print_lines(lines(&listed)),
     }
     if missing.is_empty() {
         Ok(())

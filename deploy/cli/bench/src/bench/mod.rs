@@ -29,7 +29,7 @@ use cli_client::temp_topic;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
-use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use cli_io::terminal::{Style, print_dry_run, print_json, print_lines};
 use host::Process;
 use metadata::security::Operation;
 
@@ -134,6 +134,6 @@ async fn run_single(args: &RunArgs, style: Style) -> Result<(), CliError> {
 fn print_report(load: &LoadSpec, result: &LoadResult, style: Style) {
     match style {
         Style::Json => print_json(&report::json(load, result)),
-        Style::Text => report::lines(load, result).iter().for_each(|line| print(line)),
+        Style::Text => print_lines(report::lines(load, result)),
     }
 }

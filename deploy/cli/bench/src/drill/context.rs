@@ -7,6 +7,7 @@ use std::time::Duration;
 use cli_client::TopicLeaders;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::describe::metadata_request;
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use host::{Clock as _, OsClock};
@@ -14,8 +15,7 @@ use ids::{Moment, Uuid};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::sleep;
-use wire::messages::MetadataRequest;
-use wire::messages::metadata::{MetadataRequestTopic, MetadataResponseTopic};
+use wire::messages::metadata::MetadataResponseTopic;
 
 use super::acks::AckLog;
 
@@ -123,14 +123,7 @@ impl DrillContext {
 
     /// Polls one broker for the topic's metadata forever, even while the broker is down.
     pub async fn poll_metadata(self: Arc<Self>, broker: i32) {
-        let request = MetadataRequest {
-            topics: Some(vec![MetadataRequestTopic {
-                name: Some(self.topic.clone()),
-                ..Default::default()
-            }]),
-            allow_auto_topic_creation: false,
-            ..Default::default()
-        };
+        let request = metadata_request(&[&self.topic]);
         loop {
             if let Ok(mut client) = self.connect(broker).await {
                 while let Ok((_, response)) = client.call(12, &request).await {

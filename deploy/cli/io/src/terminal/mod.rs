@@ -56,6 +56,13 @@ pub fn print(line: &str) {
     print_verbatim(&escape_control(line));
 }
 
+/// Prints each line as [`print()`] does.
+pub fn print_lines(lines: impl IntoIterator<Item = impl AsRef<str>>) {
+    for line in lines {
+        print(line.as_ref());
+    }
+}
+
 /// Prints a document that has its own way of escaping, and may have several lines.
 pub fn print_verbatim(line: &str) {
     if NON_BLOCKING.load(Ordering::Relaxed) {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, print, print_json, shell_path};
+use cli_io::terminal::{Style, print_json, print_lines, shell_path};
 use host::{Clock as _, OsClock, WallMs};
 use serde::Serialize;
 
@@ -49,7 +49,7 @@ pub fn run(args: &ListCertificatesArgs, style: Style) -> Result<(), CliError> {
             };
             let cells: Vec<_> = rows.iter().map(cells).collect();
             let lines = table(&["name", "expires", "left", "names"], &cells);
-            lines.iter().for_each(|line| print(line));
+            print_lines(&lines);
         }
     }
     let expiring: Vec<&str> = (rows.iter())

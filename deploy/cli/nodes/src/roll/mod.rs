@@ -22,7 +22,7 @@ use cli_client::options::ControllerArgs;
 use cli_client::restart_lease::RestartLeases;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use cli_io::terminal::{Style, print, print_dry_run, print_json, print_lines};
 use metadata::restart::ClusterNode;
 use serde_json::json;
 
@@ -134,7 +134,7 @@ async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
     match style {
         Style::Json => print_json(&json!({ "blocked": blocked })),
         Style::Text if blocked.is_empty() => print(&success),
-        Style::Text => blocked.iter().for_each(|line| print(line)),
+        Style::Text => print_lines(&blocked),
     }
     blocked.is_empty().then_some(()).ok_or(CliError::Negative)
 }

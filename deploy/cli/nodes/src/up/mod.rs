@@ -28,7 +28,7 @@ use cli_client::options::config_from_file;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
-use cli_io::terminal::{self, Style, eprint, print, shell_quote};
+use cli_io::terminal::{self, Style, eprint, print_lines, shell_quote};
 use config::StoreLocation;
 use layout::Layout;
 use nodes::{NodeExit, Supervisor};
@@ -189,7 +189,7 @@ async fn announce(
                 String::new(),
                 "Press Ctrl-C to shut down the cluster gracefully.".to_owned(),
             ]);
-            lines.iter().for_each(|line| print(line));
+            print_lines(&lines);
         }
     }
 }

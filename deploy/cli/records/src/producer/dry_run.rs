@@ -1,13 +1,12 @@
 //! Predicts whether a topic would accept batches. It must not write.
 
+use cli_client::describe::metadata_request;
 use cli_client::errors::check_error;
 use cli_client::options::Acks;
 use cli_client::{Cluster, TopicLeaders, describe, unavailable};
 use cli_io::error::CliError;
 use metadata::security::Operation;
 use wire::ErrorCode;
-use wire::messages::MetadataRequest;
-use wire::messages::metadata::MetadataRequestTopic;
 
 use super::batch::ProducerBatch;
 
@@ -77,15 +76,8 @@ pub async fn check_available(
 }
 
 async fn check_may_write(cluster: &mut Cluster, topic: &str) -> Result<(), CliError> {
-    let request = MetadataRequest {
-        topics: Some(vec![MetadataRequestTopic {
-            name: Some(topic.to_owned()),
-            ..Default::default()
-        }]),
-        allow_auto_topic_creation: false,
-        include_topic_authorized_operations: true,
-        ..Default::default()
-    };
+    let mut request = metadata_request(&[topic]);
+    request.include_topic_authorized_operations = true;
     let (_, response) = cluster.call_any(12, &request).await?;
     let code = match response.topics.first() {
         Some(found) if found.is_internal => ErrorCode::INVALID_TOPIC_EXCEPTION,

@@ -15,7 +15,7 @@ use cli_client::{Cluster, TopicLeaders};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print_json, print_lines};
 
 use crate::range::records::RecordReader;
 pub use args::ReplayArgs;
@@ -64,7 +64,7 @@ async fn execute(args: &ReplayArgs, style: Style) -> Result<(), CliError> {
     };
     match style {
         Style::Json => print_json(&report),
-        Style::Text => report.lines().iter().for_each(|line| print(line)),
+        Style::Text => print_lines(report.lines()),
     }
     if report.skipped > 0 {
         return Err(CliError::Failed(

@@ -12,7 +12,7 @@ use cli_client::options::ControllerArgs;
 use cli_io::error::CliError;
 use cli_io::parse::parse_duration;
 use cli_io::terminal::table::{format_bytes, pluralize};
-use cli_io::terminal::{Style, eprint, eprint_json, print, print_dry_run, print_json};
+use cli_io::terminal::{Style, eprint, eprint_json, print_dry_run, print_json, print_lines};
 use serde::Serialize;
 
 use super::backup_file::BackupSummary;
@@ -63,7 +63,7 @@ pub async fn run(args: &BackupArgs, style: Style) -> Result<(), CliError> {
     match (style, destination == Destination::Stdout) {
         (Style::Json, false) => print_json(&report),
         (Style::Json, true) => eprint_json(&serde_json::json!(report)),
-        (Style::Text, false) => describe(&report).iter().for_each(|line| print(line)),
+        (Style::Text, false) => print_lines(describe(&report)),
         (Style::Text, true) => describe(&report).iter().for_each(|line| eprint(line)),
     }
     Ok(())

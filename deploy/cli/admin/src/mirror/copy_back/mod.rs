@@ -17,7 +17,7 @@ use cli_client::mirrors::{self, MirrorView};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{pluralize, table};
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print_json, print_lines};
 use metadata::mirror::MirrorState;
 use serde::Serialize;
 
@@ -96,7 +96,7 @@ pub(super) async fn run(args: &CopyBackArgs, style: Style) -> Result<(), CliErro
     };
     match style {
         Style::Json => print_json(&result),
-        Style::Text => result.render().iter().for_each(|line| print(line)),
+        Style::Text => print_lines(result.render()),
     }
     Ok(())
 }

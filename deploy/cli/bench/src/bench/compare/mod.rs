@@ -18,7 +18,7 @@ mod warm_up;
 use std::path::PathBuf;
 
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print_json, print_lines};
 use host::{Disk as _, OsDisk};
 
 use super::args::CompareArgs;
@@ -65,7 +65,7 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
     if let Some(measured) = comparison.into_measured() {
         match style {
             Style::Json => print_json(&measured.json()),
-            Style::Text => measured.lines().iter().for_each(|line| print(line)),
+            Style::Text => print_lines(measured.lines()),
         }
     }
     outcome

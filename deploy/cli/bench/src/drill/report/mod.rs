@@ -15,7 +15,7 @@ use host::{Disk as _, OsDisk, replace_file};
 pub use self::baseline::Baseline;
 pub use self::results::{DrillParams, Phase, Report, StepResult, ThroughputSample, TimelineEvent, millis};
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print_json, print_lines};
 
 /// The destination of the HTML report.
 pub enum HtmlOutput {
@@ -58,7 +58,7 @@ impl Report {
         match (style, &page) {
             (Style::Json, _) => print_json(self),
             (Style::Text, Some(HtmlOutput::Stdout)) => cli_io::terminal::print_verbatim(&html::page(self)),
-            (Style::Text, _) => text::lines(self).iter().for_each(|line| print(line)),
+            (Style::Text, _) => print_lines(text::lines(self)),
         }
         if let Some(HtmlOutput::File(path)) = page {
             let written = replace_file(&OsDisk, &path, html::page(self).as_bytes());

@@ -11,7 +11,7 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::parse::CommaList;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{print, print_verbatim};
+use cli_io::terminal::{print, print_lines, print_verbatim};
 
 use super::connection::Connection;
 
@@ -92,9 +92,7 @@ pub async fn describe(args: ClusterArgs) -> Result<(), CliError> {
     let rows: Vec<_> = nodes
         .map(|node| vec![node.id.to_string(), node.endpoint])
         .collect();
-    table(&["id", "endpoint"], &rows)
-        .iter()
-        .for_each(|line| print(line));
+    print_lines(table(&["id", "endpoint"], &rows));
     Ok(())
 }
 

@@ -9,11 +9,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use metadata::feature::GROUP_VERSION;
-use wire::messages::{ApiVersionsRequest, OffsetCommitRequest};
+use wire::messages::OffsetCommitRequest;
 use wire::{ApiKey, ErrorCode};
 
 pub use link::HeartbeatOutcome;
 
+use cli_client::describe::api_versions_request;
 use cli_client::errors::check_error;
 use cli_client::group_offsets::{self, MAX_TOPIC_NAME_VERSION};
 use cli_client::{Cluster, TopicLeaders, coordinator};
@@ -278,11 +279,7 @@ async fn has_consumer_protocol(cluster: &mut Cluster) -> Result<bool, CliError> 
     {
         return Ok(false);
     }
-    let request = ApiVersionsRequest {
-        client_software_name: "millrace".to_owned(),
-        client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
-        ..Default::default()
-    };
+    let request = api_versions_request();
     let (_, response) = cluster.call_any(4, &request).await?;
     let mut features = response.finalized_features.iter();
     Ok(features.any(|feature| feature.name == GROUP_VERSION && feature.max_version_level >= 1))
