@@ -29,11 +29,6 @@ use crate::metadata_dir::random_u128;
 #[doc(alias = "ControllerApis")]
 pub struct AdminService(pub Arc<ServiceContext>);
 
-/// Returns the error for a reply that does not match its command, which is a bug.
-pub(super) fn unexpected_reply(reply: &Reply) -> Refusal {
-    Refusal::DecisionFailed(format!("the reply does not match its command: {reply:?}"))
-}
-
 /// Splits a result into the inner reply and the throttle time.
 fn split_throttle(response: CommandResult) -> (CommandResult, i32) {
     match response.result {
@@ -70,6 +65,19 @@ impl AdminService {
 
     pub(super) fn encode_refusal(&self, refusal: &Refusal) -> Option<v1::Refusal> {
         Some(self.0.encode_refusal(refusal))
+    }
+
+    /// Encodes a refusal, or a reply that does not match its command, which is a bug.
+    pub(super) fn encode_failure(&self, result: Result<Reply, Refusal>) -> Option<v1::Refusal> {
+        let refusal = match result {
+            Ok(reply) => Refusal::DecisionFailed(format!("the reply does not match its command: {reply:?}")),
+            Err(refusal) => refusal,
+        };
+        self.encode_refusal(&refusal)
+    }
+
+    fn origin_with_lineage(&self, broker: i32, lineage: Option<&v1::Lineage>) -> CommandOrigin {
+        broker_origin(broker, self.0.broker_lineage(broker, lineage, None))
     }
 
     fn encode_create_result(&self, creation: CreateTopicResult) -> v1::NewTopicResult {
@@ -148,8 +156,7 @@ impl v1::admin_server::Admin for AdminService {
                     .map(|topic| self.encode_create_result(topic))
                     .collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }
@@ -188,8 +195,7 @@ impl v1::admin_server::Admin for AdminService {
                     .map(|topic| self.encode_delete_result(topic))
                     .collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }
@@ -221,12 +227,8 @@ impl v1::admin_server::Admin for AdminService {
             epoch: BrokerEpoch(request.broker_epoch),
             partitions,
         });
-        let lineage = self
-            .0
-            .broker_lineage(request.broker, request.lineage.as_ref(), None);
-        let result = self
-            .execute(command, broker_origin(request.broker, lineage))
-            .await;
+        let origin = self.origin_with_lineage(request.broker, request.lineage.as_ref());
+        let result = self.execute(command, origin).await;
         let mut reply = v1::AlterPartitionReply::default();
         match result.result {
             Ok(Reply::PartitionsAltered(outcomes)) => {
@@ -235,8 +237,7 @@ impl v1::admin_server::Admin for AdminService {
                     .map(|outcome| self.encode_partition_outcome(outcome))
                     .collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }
@@ -257,20 +258,15 @@ impl v1::admin_server::Admin for AdminService {
             broker: BrokerId(request.broker),
             epoch: BrokerEpoch(request.broker_epoch),
         };
-        let lineage = self
-            .0
-            .broker_lineage(request.broker, request.lineage.as_ref(), None);
-        let result = self
-            .execute(command, broker_origin(request.broker, lineage))
-            .await;
+        let origin = self.origin_with_lineage(request.broker, request.lineage.as_ref());
+        let result = self.execute(command, origin).await;
         let mut reply = v1::AllocateProducerIdsReply::default();
         match result.result {
             Ok(Reply::ProducerIds { first, count }) => {
                 reply.first = first.0;
                 reply.count = count;
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }
@@ -297,17 +293,10 @@ impl v1::admin_server::Admin for AdminService {
                 return Ok(Response::new(reply));
             }
         };
-        let lineage = self
-            .0
-            .broker_lineage(request.broker, request.lineage.as_ref(), None);
-        match self
-            .execute(command, broker_origin(request.broker, lineage))
-            .await
-            .result
-        {
+        let origin = self.origin_with_lineage(request.broker, request.lineage.as_ref());
+        match self.execute(command, origin).await.result {
             Ok(Reply::RemoteCommitted(accepted)) => reply.accepted = accepted,
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }
@@ -353,12 +342,8 @@ impl v1::admin_server::Admin for AdminService {
             (_, Err(problem)) => reply.refusal = Some(malformed(RefusalKind::InvalidRequest, &problem)),
             (Ok(()), Ok(command)) => {
                 let command = Command::AssignDirectories(command);
-                let lineage = self
-                    .0
-                    .broker_lineage(request.broker, request.lineage.as_ref(), None);
-                let result = self
-                    .execute(command, broker_origin(request.broker, lineage))
-                    .await;
+                let origin = self.origin_with_lineage(request.broker, request.lineage.as_ref());
+                let result = self.execute(command, origin).await;
                 reply.visible_at = result.visible_at.0;
                 reply.refusal = result
                     .result
@@ -394,8 +379,7 @@ impl v1::admin_server::Admin for AdminService {
         };
         match response.result {
             Ok(Reply::PartitionsCreated(topics)) => reply.topics = topics.into_iter().map(result).collect(),
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }
@@ -432,8 +416,7 @@ impl v1::admin_server::Admin for AdminService {
             Ok(Reply::ConfigsAltered(refusals)) => {
                 reply.resources = refusals.into_iter().map(result).collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }
@@ -473,8 +456,7 @@ impl v1::admin_server::Admin for AdminService {
             Ok(Reply::LeadersElected(outcomes)) => {
                 reply.elections = outcomes.into_iter().map(result).collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         Ok(Response::new(reply))
     }

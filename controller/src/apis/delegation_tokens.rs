@@ -4,7 +4,7 @@ use controller_core::command::{AlterDelegationToken, Command, NewToken, Reply, T
 use grpc::v1::alter_delegation_token_request::Action;
 use grpc::v1::{self, RefusalKind};
 
-use super::admin::{AdminService, unexpected_reply};
+use super::admin::AdminService;
 use super::caller::client_origin;
 use super::refusal::new_refusal;
 
@@ -33,8 +33,7 @@ impl AdminService {
                 reply.expiry_ms = expiry_ms;
                 reply.max_ms = max_ms;
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         reply
     }

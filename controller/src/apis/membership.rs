@@ -6,7 +6,7 @@ use controller_core::voters::requests::{VoterChange, VoterRequest};
 use grpc::v1;
 use ids::{BrokerId, ControllerId};
 
-use super::admin::{AdminService, unexpected_reply};
+use super::admin::AdminService;
 use super::caller::client_origin;
 
 impl AdminService {
@@ -33,8 +33,7 @@ impl AdminService {
         };
         match response.result {
             Ok(Reply::Reassigned(refusals)) => reply.partitions = refusals.into_iter().map(result).collect(),
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         reply
     }

@@ -4,7 +4,7 @@ use controller_core::command::{Candidate, Command, Reply};
 use controller_core::refusal::PartitionName;
 use grpc::v1;
 
-use super::admin::{AdminService, unexpected_reply};
+use super::admin::AdminService;
 use super::caller::client_origin;
 
 impl AdminService {
@@ -33,8 +33,7 @@ impl AdminService {
                 reply.verdict = election.to_string();
                 reply.starting = election.starting.iter().map(|id| id.0).collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         reply
     }

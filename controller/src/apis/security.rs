@@ -8,7 +8,7 @@ use controller_core::refusal::Refusal;
 use grpc::v1;
 use metadata::security::{Acl, AclFilter, Rate, ScramCredential};
 
-use super::admin::{AdminService, unexpected_reply};
+use super::admin::AdminService;
 use super::caller::client_origin;
 
 impl AdminService {
@@ -26,8 +26,7 @@ impl AdminService {
         };
         match response.result {
             Ok(Reply::AclsCreated(refusals)) => reply.acls = refusals.into_iter().map(result).collect(),
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         reply
     }
@@ -53,8 +52,7 @@ impl AdminService {
         };
         match response.result {
             Ok(Reply::AclsDeleted(results)) => reply.filters = results.into_iter().map(result).collect(),
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         reply
     }
@@ -80,8 +78,7 @@ impl AdminService {
                 });
                 reply.entries = encoded.collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         reply
     }
@@ -110,8 +107,7 @@ impl AdminService {
                 });
                 reply.users = encoded.collect();
             }
-            Ok(other) => reply.refusal = self.encode_refusal(&unexpected_reply(&other)),
-            Err(refusal) => reply.refusal = self.encode_refusal(&refusal),
+            other => reply.refusal = self.encode_failure(other),
         }
         reply
     }
