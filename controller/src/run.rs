@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use config::{ConfigError, ControllerSettings, NodeConfig};
+use config::{ConfigError, ControllerSettings, NodeConfig, keys};
 use host::{Clock, ExitReason, OsClock, OsDisk, OsEntropy};
 use observe::Signals;
 
@@ -50,7 +50,7 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
         Ok(signals) => signals,
         Err(error) => return ExitReason::Failed(format!("cannot install signal handlers: {error}")),
     };
-    let lease_wait = config.millis("restart.lease.wait.ms");
+    let lease_wait = config.millis(keys::RESTART_LEASE_WAIT_MS);
     let started = tokio::select! {
         started = ControllerServer::start(settings, config, platform) => started,
         // An interrupted startup is like a crash, and the next start recovers from it.

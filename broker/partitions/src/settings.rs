@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use config::{
     CleanupPolicy, Compression, ConfigLayer, ConfigLayers, NodeConfig, TimestampType, TopicSettings,
-    broker_value,
+    broker_value, keys,
 };
 use ids::{BrokerId, PartitionId, StorageMode, TopicId};
 use local_log::{
@@ -54,14 +54,12 @@ impl TopicConfigs {
     pub fn log_config(&self, image: &Image, topic: TopicId) -> LogConfig {
         let broker = image.configs.get(&self.broker_resource());
         let cluster = image.configs.get(&ConfigResource::ClusterDefault);
-        let expiration_ms = broker_value("producer.id.expiration.ms", &self.node, &broker, &cluster)
-            .integer()
-            .and_then(|millis| u64::try_from(millis).ok())
-            .expect("config validation keeps producer.id.expiration.ms positive");
+        let expiration_ms =
+            broker_value(keys::PRODUCER_ID_EXPIRATION_MS, &self.node, &broker, &cluster).unsigned_abs();
         let mut config = log_config(&self.settings(image, topic), Duration::from_millis(expiration_ms));
         config.uses_journal = RequiredLevel::FOR_JOURNALS.is_met(image);
         if RequiredLevel::FOR_LAZY_LOGS.is_met(image) {
-            config.lazy_creation_threshold = self.node.integer("log.lazy.creation.threshold").try_into().ok();
+            config.lazy_creation_threshold = self.node.get(keys::LOG_LAZY_CREATION_THRESHOLD).try_into().ok();
         }
         config
     }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use broker_core::produce::WaiterId;
 use broker_core::replica::MinIsr;
-use config::NodeConfig;
+use config::{NodeConfig, keys};
 use host::{Clock, WallMs};
 use ids::{BrokerId, Moment, PartitionId, TopicId};
 use local_log::LogConfig;
@@ -87,5 +87,5 @@ impl<'a> LogConfigs<'a> {
 
 /// Returns this broker's static `min.insync.replicas`, which applies if there is no override.
 pub fn configured_min_isr(config: &NodeConfig) -> MinIsr {
-    MinIsr(usize::try_from(config.integer("min.insync.replicas")).unwrap_or(1))
+    MinIsr(config.size(keys::MIN_INSYNC_REPLICAS))
 }

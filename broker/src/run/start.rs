@@ -18,6 +18,7 @@ use broker_services::lifecycle::events::LifecycleInput;
 use broker_services::lifecycle::lifecycle_manager::{LifecycleManager, LifecycleStatus};
 use broker_services::lifecycle::metadata_loader::MetadataStream;
 use broker_services::lifecycle::rollback;
+use config::keys;
 use ids::{IncarnationId, Uuid};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
@@ -64,8 +65,8 @@ pub fn session(
         heartbeat_interval: node.settings.heartbeat_interval,
         session_timeout: node.settings.session_timeout,
         registration_timeout: node.settings.registration_timeout,
-        directory_failure_timeout: node.config.millis("log.dir.failure.timeout.ms"),
-        restart_lease_wait: node.config.millis("restart.lease.wait.ms"),
+        directory_failure_timeout: node.config.millis(keys::LOG_DIR_FAILURE_TIMEOUT_MS),
+        restart_lease_wait: node.config.millis(keys::RESTART_LEASE_WAIT_MS),
     };
     let mut bits = [0; 16];
     node.entropy.fill(&mut bits);
@@ -86,7 +87,7 @@ pub fn metadata_loader(
     lifecycle_tx: &UnboundedSender<LifecycleInput>,
 ) {
     let count = NonZeroUsize::new(lanes.len()).expect("the broker must have at least one lane");
-    let idle = node.config.millis("metadata.max.idle.interval.ms");
+    let idle = node.config.millis(keys::METADATA_MAX_IDLE_INTERVAL_MS);
     // Without no-op records an idle controller looks dead, so rely on the stream's keep-alive.
     let idle = if idle.is_zero() {
         Duration::from_secs(60)

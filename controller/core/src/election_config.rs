@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use config::{ConfigLayers, TopicSettings};
+use config::{ConfigLayers, TopicSettings, topic_keys};
 use ids::{BrokerId, TopicId};
 use metadata::feature::{self, ELIGIBLE_LEADER_REPLICAS};
 use metadata::image::{Image, Topic};
@@ -12,7 +12,7 @@ use metadata::record::ConfigResource;
 use crate::settings::Settings;
 
 /// The configuration key that allows unclean elections.
-pub(crate) const UNCLEAN_LEADER_ELECTION_ENABLE: &str = "unclean.leader.election.enable";
+pub(crate) const UNCLEAN_LEADER_ELECTION_ENABLE: &str = topic_keys::UNCLEAN_LEADER_ELECTION_ENABLE.name;
 
 /// The policy for electing a replica that may lack committed records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use config::topic_keys;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::schema_registry::{
@@ -40,7 +41,7 @@ pub fn check_overrides(
         overrides.retain(|key, _| !TOPIC_KEYS.contains(&key.as_str()));
     }
     let is_compacted = overrides
-        .get("cleanup.policy")
+        .get(topic_keys::CLEANUP_POLICY.name)
         .is_some_and(|policy| policy.trim() == "compact");
     if is_enabled(overrides, PROTECTED)
         && !(topic == SCHEMAS_TOPIC && (is_compacted || is_protected(image, topic)))

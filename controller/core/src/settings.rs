@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{ControllerSettings, NodeConfig, TopicDefaults};
+use config::{ControllerSettings, NodeConfig, TopicDefaults, keys};
 use metadata::security::{Authorizer, ScramCredential, ScramMechanism};
 
 /// The default of `broker.session.disconnect.grace.ms`. An operator who raises it wants to wait for a killed broker too.
@@ -70,9 +70,9 @@ impl Settings {
             },
             witness_silence_timeout: config.witness_timeout,
             unclean_election_wait: config.unclean_election_wait,
-            restart_lease_timeout: node.millis("restart.lease.timeout.ms"),
-            restart_isr_margin: usize::try_from(node.integer("restart.lease.isr.margin")).unwrap_or(0),
-            diskless_balance_delay: node.millis("diskless.balance.delay.ms"),
+            restart_lease_timeout: node.millis(keys::RESTART_LEASE_TIMEOUT_MS),
+            restart_isr_margin: node.size(keys::RESTART_LEASE_ISR_MARGIN),
+            diskless_balance_delay: node.millis(keys::DISKLESS_BALANCE_DELAY_MS),
             heartbeat_interval: config.heartbeat_interval,
             idle_interval: config.idle_interval,
             quorum_lease: config.election.max,

@@ -3,6 +3,7 @@
 use std::str::FromStr;
 use std::time::Duration;
 
+use config::{GroupKey, group_keys};
 use ids::BrokerId;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
@@ -38,26 +39,25 @@ impl Settings {
     pub(super) fn consumer_group_config(&self, image: &Image, group: &GroupId) -> GroupConfig {
         self.consumer
             .defaults
-            .with(&self.overrides(image, "consumer", group))
+            .with(&self.overrides(image, group), &CONSUMER_KEYS)
     }
 
     /// Returns the configuration of a share group.
     pub(super) fn share_group_config(&self, image: &Image, group: &GroupId) -> GroupConfig {
-        self.share.defaults.with(&self.overrides(image, "share", group))
+        self.share
+            .defaults
+            .with(&self.overrides(image, group), &SHARE_KEYS)
     }
 
     /// Returns the configuration of a streams group.
     pub(super) fn streams_group_config(&self, image: &Image, group: &GroupId) -> StreamsConfig {
-        self.streams
-            .defaults
-            .with(&self.overrides(image, "streams", group))
+        self.streams.defaults.with(&self.overrides(image, group))
     }
 
-    fn overrides<'a>(&self, image: &'a Image, protocol: &'a str, group: &GroupId) -> Overrides<'a> {
+    fn overrides<'a>(&self, image: &'a Image, group: &GroupId) -> Overrides<'a> {
         Overrides {
             image,
             broker: self.consumer.broker,
-            protocol,
             group: ConfigResource::Group(group.as_str().to_owned()),
         }
     }
@@ -144,14 +144,40 @@ pub struct GroupConfig {
     pub offloads_assignor: bool,
 }
 
+/// The keys of a [`GroupConfig`] for one type of group.
+struct GroupKeys {
+    session_timeout: GroupKey<i64>,
+    heartbeat_interval: GroupKey<i64>,
+    assignment_interval: GroupKey<i64>,
+    offloads_assignor: GroupKey<bool>,
+}
+
+const CONSUMER_KEYS: GroupKeys = GroupKeys {
+    session_timeout: group_keys::CONSUMER_SESSION_TIMEOUT_MS,
+    heartbeat_interval: group_keys::CONSUMER_HEARTBEAT_INTERVAL_MS,
+    assignment_interval: group_keys::CONSUMER_ASSIGNMENT_INTERVAL_MS,
+    offloads_assignor: group_keys::CONSUMER_ASSIGNOR_OFFLOAD_ENABLE,
+};
+const SHARE_KEYS: GroupKeys = GroupKeys {
+    session_timeout: group_keys::SHARE_SESSION_TIMEOUT_MS,
+    heartbeat_interval: group_keys::SHARE_HEARTBEAT_INTERVAL_MS,
+    assignment_interval: group_keys::SHARE_ASSIGNMENT_INTERVAL_MS,
+    offloads_assignor: group_keys::SHARE_ASSIGNOR_OFFLOAD_ENABLE,
+};
+const STREAMS_KEYS: GroupKeys = GroupKeys {
+    session_timeout: group_keys::STREAMS_SESSION_TIMEOUT_MS,
+    heartbeat_interval: group_keys::STREAMS_HEARTBEAT_INTERVAL_MS,
+    assignment_interval: group_keys::STREAMS_ASSIGNMENT_INTERVAL_MS,
+    offloads_assignor: group_keys::STREAMS_ASSIGNOR_OFFLOAD_ENABLE,
+};
+
 impl GroupConfig {
-    fn with(self, overrides: &Overrides<'_>) -> Self {
+    fn with(self, overrides: &Overrides<'_>, keys: &GroupKeys) -> Self {
         Self {
-            session_timeout: overrides.millis("session.timeout.ms", self.session_timeout),
-            heartbeat_interval: overrides.millis("heartbeat.interval.ms", self.heartbeat_interval),
-            assignment_interval: overrides.millis("assignment.interval.ms", self.assignment_interval),
-            offloads_assignor: (overrides.text("assignor.offload.enable"))
-                .map_or(self.offloads_assignor, |text| text.eq_ignore_ascii_case("true")),
+            session_timeout: overrides.millis(keys.session_timeout, self.session_timeout),
+            heartbeat_interval: overrides.millis(keys.heartbeat_interval, self.heartbeat_interval),
+            assignment_interval: overrides.millis(keys.assignment_interval, self.assignment_interval),
+            offloads_assignor: overrides.flag(keys.offloads_assignor, self.offloads_assignor),
         }
     }
 }
@@ -209,20 +235,23 @@ impl StreamsConfig {
                 .collect()
         };
         Self {
-            timing: self.timing.with(overrides),
-            initial_rebalance_delay: overrides
-                .millis("initial.rebalance.delay.ms", self.initial_rebalance_delay),
+            timing: self.timing.with(overrides, &STREAMS_KEYS),
+            initial_rebalance_delay: overrides.millis(
+                group_keys::STREAMS_INITIAL_REBALANCE_DELAY_MS,
+                self.initial_rebalance_delay,
+            ),
             standby_replicas: overrides
-                .number("num.standby.replicas")
-                .unwrap_or(self.standby_replicas),
-            warmup_replicas: overrides
-                .number("num.warmup.replicas")
-                .unwrap_or(self.warmup_replicas),
-            acceptable_recovery_lag: overrides
-                .number("acceptable.recovery.lag")
-                .unwrap_or(self.acceptable_recovery_lag),
-            task_offset_interval: overrides.millis("task.offset.interval.ms", self.task_offset_interval),
-            rack_aware_tags: (overrides.text("rack.aware.assignment.tags"))
+                .number(group_keys::STREAMS_NUM_STANDBY_REPLICAS, self.standby_replicas),
+            warmup_replicas: overrides.number(group_keys::STREAMS_NUM_WARMUP_REPLICAS, self.warmup_replicas),
+            acceptable_recovery_lag: overrides.number(
+                group_keys::STREAMS_ACCEPTABLE_RECOVERY_LAG,
+                self.acceptable_recovery_lag,
+            ),
+            task_offset_interval: overrides.millis(
+                group_keys::STREAMS_TASK_OFFSET_INTERVAL_MS,
+                self.task_offset_interval,
+            ),
+            rack_aware_tags: (overrides.text(group_keys::STREAMS_RACK_AWARE_ASSIGNMENT_TAGS.name))
                 .map_or_else(|| self.rack_aware_tags.clone(), split),
         }
     }
@@ -232,29 +261,31 @@ impl StreamsConfig {
 struct Overrides<'a> {
     image: &'a Image,
     broker: BrokerId,
-    protocol: &'a str,
     group: ConfigResource,
 }
 
 impl Overrides<'_> {
     fn text(&self, key: &str) -> Option<&str> {
-        let broker_key = format!("group.{}.{key}", self.protocol);
-        (self
-            .image
-            .config(&self.group, broker_key.trim_start_matches("group.")))
-        .or_else(|| {
-            self.image
-                .config(&ConfigResource::Broker(self.broker), &broker_key)
-        })
-        .or_else(|| self.image.config(&ConfigResource::ClusterDefault, &broker_key))
-        .map(str::trim)
+        let broker_key = format!("group.{key}");
+        let of_brokers = |resource| self.image.config(&resource, &broker_key);
+        let own = self.image.config(&self.group, key);
+        own.or_else(|| of_brokers(ConfigResource::Broker(self.broker)))
+            .or_else(|| of_brokers(ConfigResource::ClusterDefault))
+            .map(str::trim)
     }
 
-    fn number<T: FromStr>(&self, key: &str) -> Option<T> {
-        self.text(key)?.parse().ok()
+    fn flag(&self, key: GroupKey<bool>, default: bool) -> bool {
+        self.text(key.name)
+            .map_or(default, |text| text.eq_ignore_ascii_case("true"))
     }
 
-    fn millis(&self, key: &str, default: Duration) -> Duration {
-        self.number(key).map_or(default, Duration::from_millis)
+    fn number<T: FromStr>(&self, key: GroupKey<i64>, default: T) -> T {
+        let number = self.text(key.name).and_then(|text| text.parse().ok());
+        number.unwrap_or(default)
+    }
+
+    fn millis(&self, key: GroupKey<i64>, default: Duration) -> Duration {
+        let millis = self.text(key.name).and_then(|text| text.parse().ok());
+        millis.map_or(default, Duration::from_millis)
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker_core::fetch::IsolationLevel;
-use config::parse_iso_duration;
+use config::{GroupKey, group_keys, parse_iso_duration};
 use metadata::feature::SHARE_VERSION;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
@@ -69,31 +69,33 @@ impl ShareConfig {
     #[must_use]
     pub fn resolve(image: &Image, defaults: DeliverySettings, group: &GroupId) -> Self {
         let resource = ConfigResource::Group(group.as_str().to_owned());
-        let text = |key| image.config(&resource, key).map(str::trim);
-        let is = |key, value| text(key).is_some_and(|text| text.eq_ignore_ascii_case(value));
-        let number = |key| text(key).and_then(|text| text.parse::<u32>().ok());
-        let dead_letter_topic = text("errors.deadletterqueue.topic.name")
+        let text = |key: GroupKey<Option<String>>| image.config(&resource, key.name).map(str::trim);
+        let flag = |key: GroupKey<bool>| key.parse(image.config(&resource, key.name)?);
+        let number = |key: GroupKey<i64>| image.config(&resource, key.name)?.trim().parse::<u32>().ok();
+        let isolation = text(group_keys::SHARE_ISOLATION_LEVEL).unwrap_or_default();
+        let dead_letter_topic = text(group_keys::ERRORS_DEADLETTERQUEUE_TOPIC_NAME)
             .filter(|name| !name.is_empty() && image.feature_level(SHARE_VERSION) >= DEAD_LETTER_LEVEL);
         Self {
             delivery: DeliverySettings {
-                lock_duration: number("share.record.lock.duration.ms")
+                lock_duration: number(group_keys::SHARE_RECORD_LOCK_DURATION_MS)
                     .map_or(defaults.lock_duration, |ms| Duration::from_millis(ms.into())),
-                delivery_count_limit: number("share.delivery.count.limit")
+                delivery_count_limit: number(group_keys::SHARE_DELIVERY_COUNT_LIMIT)
                     .and_then(|limit| limit.try_into().ok())
                     .unwrap_or(defaults.delivery_count_limit),
-                in_flight_max: number("share.partition.max.record.locks")
+                in_flight_max: number(group_keys::SHARE_PARTITION_MAX_RECORD_LOCKS)
                     .map_or(defaults.in_flight_max, i64::from),
             },
-            offset_reset: text("share.auto.offset.reset").map_or(OffsetReset::Latest, parse_offset_reset),
-            isolation: if is("share.isolation.level", "read_committed") {
+            offset_reset: text(group_keys::SHARE_AUTO_OFFSET_RESET)
+                .map_or(OffsetReset::Latest, parse_offset_reset),
+            isolation: if isolation.eq_ignore_ascii_case("read_committed") {
                 IsolationLevel::ReadCommitted
             } else {
                 IsolationLevel::ReadUncommitted
             },
-            allows_renew: !is("share.renew.acknowledge.enable", "false"),
+            allows_renew: flag(group_keys::SHARE_RENEW_ACKNOWLEDGE_ENABLE).unwrap_or(true),
             dead_letters: dead_letter_topic.map(|topic| DeadLetterConfig {
                 topic: topic.to_owned(),
-                copies_records: is("errors.deadletterqueue.copy.record.enable", "true"),
+                copies_records: flag(group_keys::ERRORS_DEADLETTERQUEUE_COPY_RECORD_ENABLE).unwrap_or(false),
             }),
         }
     }

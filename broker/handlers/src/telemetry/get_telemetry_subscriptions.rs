@@ -2,6 +2,7 @@
 
 use broker_data_path::request::context::RequestContext;
 use broker_node::errors;
+use config::keys;
 use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::codec::Codec;
@@ -36,7 +37,7 @@ pub fn handle(
         subscription_id: subscription.id(instance),
         accepted_compression_types: CODECS.map(|codec| codec.id().cast_signed()).into(),
         push_interval_ms: i32::try_from(subscription.interval.as_millis()).unwrap_or(i32::MAX),
-        telemetry_max_bytes: i32::try_from(ctx.node.config.integer("telemetry.max.bytes"))
+        telemetry_max_bytes: i32::try_from(ctx.node.config.get(keys::TELEMETRY_MAX_BYTES))
             .unwrap_or(i32::MAX),
         delta_temporality: true,
         requested_metrics: subscription.metrics.into_iter().collect(),

@@ -3,6 +3,7 @@
 use broker_data_path::request::context::RequestContext;
 use broker_node::errors;
 use broker_node::telemetry::{TelemetryError, decode_samples};
+use config::keys;
 use ids::Uuid;
 use server::ErrorResponse;
 use wire::ErrorCode;
@@ -39,7 +40,7 @@ fn push(ctx: &RequestContext, request: &PushTelemetryRequest) -> Result<(), Tele
         codec => codec.ok_or(TelemetryError::UnsupportedCompression),
     };
     let codec = codec.inspect_err(|_| store.lock().allow_get(&client))?;
-    let bytes_max = usize::try_from(ctx.node.config.integer("telemetry.max.bytes")).unwrap_or(0);
+    let bytes_max = ctx.node.config.size(keys::TELEMETRY_MAX_BYTES);
     if request.metrics.len() > bytes_max {
         return Err(TelemetryError::TooLarge);
     }

@@ -2,6 +2,7 @@
 
 use broker_data_path::request::context::RequestContext;
 use broker_services::transactions::verify;
+use config::keys;
 use coordinators::coordinator::{self, AddToTransaction, CoordinatorType, GROUP_METADATA_TOPIC};
 use coordinators::transaction::{AddMode, AddPartitions, TransactionVersion};
 use metadata::security::{Operation, ResourceType};
@@ -45,7 +46,7 @@ async fn add(ctx: &RequestContext, request: &AddOffsetsToTxnRequest) -> Result<(
 /// coordinator only after this request.
 fn partition_of(ctx: &RequestContext, group: &str) -> i32 {
     let planned = || {
-        let count = i32::try_from(ctx.node.config.integer("offsets.topic.num.partitions")).ok()?;
+        let count = i32::try_from(ctx.node.config.get(keys::OFFSETS_TOPIC_NUM_PARTITIONS)).ok()?;
         coordinator::partition_for(group, count)
     };
     let partition = coordinator::coordinator_partition(&ctx.image, CoordinatorType::Groups, group);

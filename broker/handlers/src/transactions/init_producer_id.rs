@@ -5,6 +5,7 @@
 
 use broker_data_path::request::context::RequestContext;
 use broker_services::transactions::verify;
+use config::keys;
 use coordinators::coordinator::InitTransactions;
 use coordinators::transaction::{InitProducerId, ProducerIdAndEpoch, TxnTimeout};
 use metadata::security::Operation;
@@ -63,7 +64,7 @@ async fn transactional(
     let mut timeout = TxnTimeout::After(request.transaction_timeout_ms);
     if request.enable2_pc {
         transaction::authorize(ctx, Operation::TwoPhaseCommit, id)?;
-        if !ctx.node.config.boolean("transaction.two.phase.commit.enable") {
+        if !ctx.node.config.get(keys::TRANSACTION_TWO_PHASE_COMMIT_ENABLE) {
             return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
         }
         timeout = TxnTimeout::Never;

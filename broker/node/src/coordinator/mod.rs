@@ -27,7 +27,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::time::Duration;
 
-use config::NodeConfig;
+use config::{NodeConfig, keys};
 use coordinators::coordinator::{CoordinatorRequest, CoordinatorUnavailable, ListRequest, Settings};
 pub use event::CoordinatorHandle;
 use futures::future::join_all;
@@ -89,7 +89,7 @@ impl Coordinators {
             .collect();
         let coordinators = Coordinators {
             lanes: lanes.iter().map(CoordinatorLane::sender).collect(),
-            rebalance_protocols: config.list("group.coordinator.rebalance.protocols"),
+            rebalance_protocols: config.get(keys::GROUP_COORDINATOR_REBALANCE_PROTOCOLS),
         };
         (coordinators, lanes)
     }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use config::NodeConfig;
+use config::{NodeConfig, NodeKey, keys};
 use coordinators::coordinator::{CoordinatorType, Settings};
 use coordinators::group::{
     Assignor, ConsumerSettings, GroupConfig, ShareSettings, StreamsConfig, StreamsSettings,
@@ -27,16 +27,16 @@ pub struct WriteSettings {
 pub fn write_settings(config: &NodeConfig, kind: CoordinatorType) -> WriteSettings {
     let (codec_key, timeout_key) = match kind {
         CoordinatorType::Groups => (
-            Some("offsets.topic.compression.codec"),
-            "offsets.commit.timeout.ms",
+            Some(keys::OFFSETS_TOPIC_COMPRESSION_CODEC),
+            keys::OFFSETS_COMMIT_TIMEOUT_MS,
         ),
-        CoordinatorType::Transactions => (None, "offsets.commit.timeout.ms"),
+        CoordinatorType::Transactions => (None, keys::OFFSETS_COMMIT_TIMEOUT_MS),
         CoordinatorType::Share => (
-            Some("share.coordinator.state.topic.compression.codec"),
-            "share.coordinator.write.timeout.ms",
+            Some(keys::SHARE_COORDINATOR_STATE_TOPIC_COMPRESSION_CODEC),
+            keys::SHARE_COORDINATOR_WRITE_TIMEOUT_MS,
         ),
     };
-    let codec_id = codec_key.and_then(|key| u8::try_from(config.integer(key)).ok());
+    let codec_id = codec_key.and_then(|key| u8::try_from(config.get(key)).ok());
     WriteSettings {
         codec: codec_id.and_then(Codec::from_id).unwrap_or(Codec::None),
         timeout: config.millis(timeout_key),
@@ -45,39 +45,38 @@ pub fn write_settings(config: &NodeConfig, kind: CoordinatorType) -> WriteSettin
 
 /// Reads the shard settings from the node config.
 pub fn shard_settings(config: &NodeConfig) -> Settings {
-    let size = |key: &str| usize::try_from(config.integer(key)).unwrap_or(0);
     let groups = group::Settings {
-        initial_rebalance_delay: config.millis("group.initial.rebalance.delay.ms"),
-        session_timeout_ms_min: config_i32(config, "group.min.session.timeout.ms"),
-        session_timeout_ms_max: config_i32(config, "group.max.session.timeout.ms"),
-        members_max: size("group.max.size"),
-        offset_metadata_units_max: size("offset.metadata.max.bytes"),
+        initial_rebalance_delay: config.millis(keys::GROUP_INITIAL_REBALANCE_DELAY_MS),
+        session_timeout_ms_min: config_i32(config, keys::GROUP_MIN_SESSION_TIMEOUT_MS),
+        session_timeout_ms_max: config_i32(config, keys::GROUP_MAX_SESSION_TIMEOUT_MS),
+        members_max: config.size(keys::GROUP_MAX_SIZE),
+        offset_metadata_units_max: config.size(keys::OFFSET_METADATA_MAX_BYTES),
         offsets_retention: Duration::from_secs(
-            60 * config.integer("offsets.retention.minutes").unsigned_abs(),
+            60 * config.get(keys::OFFSETS_RETENTION_MINUTES).unsigned_abs(),
         ),
-        expiry_interval: config.millis("offsets.retention.check.interval.ms"),
+        expiry_interval: config.millis(keys::OFFSETS_RETENTION_CHECK_INTERVAL_MS),
         consumer: consumer_settings(config),
         share: ShareSettings {
             defaults: GroupConfig {
-                session_timeout: config.millis("group.share.session.timeout.ms"),
-                heartbeat_interval: config.millis("group.share.heartbeat.interval.ms"),
-                assignment_interval: config.millis("group.share.assignment.interval.ms"),
+                session_timeout: config.millis(keys::GROUP_SHARE_SESSION_TIMEOUT_MS),
+                heartbeat_interval: config.millis(keys::GROUP_SHARE_HEARTBEAT_INTERVAL_MS),
+                assignment_interval: config.millis(keys::GROUP_SHARE_ASSIGNMENT_INTERVAL_MS),
                 offloads_assignor: false,
             },
-            members_max: size("group.share.max.size"),
+            members_max: config.size(keys::GROUP_SHARE_MAX_SIZE),
         },
         streams: streams_settings(config),
     };
     let transactions = transaction::Settings {
-        timeout_ms_max: config_i32(config, "transaction.max.timeout.ms"),
-        abort_interval: config.millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
-        id_expiration_ms: config.integer("transactional.id.expiration.ms"),
-        expiry_interval: config.millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
-        defer_timeout: config.millis("add.partitions.to.txn.retry.backoff.max.ms"),
+        timeout_ms_max: config_i32(config, keys::TRANSACTION_MAX_TIMEOUT_MS),
+        abort_interval: config.millis(keys::TRANSACTION_ABORT_TIMED_OUT_TRANSACTION_CLEANUP_INTERVAL_MS),
+        id_expiration_ms: config.get(keys::TRANSACTIONAL_ID_EXPIRATION_MS),
+        expiry_interval: config.millis(keys::TRANSACTION_REMOVE_EXPIRED_TRANSACTION_CLEANUP_INTERVAL_MS),
+        defer_timeout: config.millis(keys::ADD_PARTITIONS_TO_TXN_RETRY_BACKOFF_MAX_MS),
     };
     let share = share::Settings {
-        updates_per_snapshot: size("share.coordinator.snapshot.update.records.per.snapshot"),
-        prune_interval: config.millis("share.coordinator.state.topic.prune.interval.ms"),
+        updates_per_snapshot: config.size(keys::SHARE_COORDINATOR_SNAPSHOT_UPDATE_RECORDS_PER_SNAPSHOT),
+        prune_interval: config.millis(keys::SHARE_COORDINATOR_STATE_TOPIC_PRUNE_INTERVAL_MS),
     };
     Settings {
         groups,
@@ -87,10 +86,10 @@ pub fn shard_settings(config: &NodeConfig) -> Settings {
 }
 
 fn consumer_settings(config: &NodeConfig) -> ConsumerSettings {
-    let names = config.list("group.consumer.assignors");
+    let names = config.get(keys::GROUP_CONSUMER_ASSIGNORS);
     let mut assignors = names.iter().filter_map(|name| find_assignor(name));
     let policy = config
-        .text("group.consumer.migration.policy")
+        .get(keys::GROUP_CONSUMER_MIGRATION_POLICY)
         .unwrap_or_default()
         .to_ascii_lowercase();
     let defaults = ConsumerSettings::DEFAULT;
@@ -101,40 +100,39 @@ fn consumer_settings(config: &NodeConfig) -> ConsumerSettings {
     ConsumerSettings {
         broker: BrokerId(config.node_id().0),
         defaults: GroupConfig {
-            session_timeout: config.millis("group.consumer.session.timeout.ms"),
-            heartbeat_interval: config.millis("group.consumer.heartbeat.interval.ms"),
-            assignment_interval: config.millis("group.consumer.assignment.interval.ms"),
-            offloads_assignor: config.boolean("group.consumer.assignor.offload.enable"),
+            session_timeout: config.millis(keys::GROUP_CONSUMER_SESSION_TIMEOUT_MS),
+            heartbeat_interval: config.millis(keys::GROUP_CONSUMER_HEARTBEAT_INTERVAL_MS),
+            assignment_interval: config.millis(keys::GROUP_CONSUMER_ASSIGNMENT_INTERVAL_MS),
+            offloads_assignor: config.get(keys::GROUP_CONSUMER_ASSIGNOR_OFFLOAD_ENABLE),
         },
-        members_max: usize::try_from(config.integer("group.consumer.max.size")).unwrap_or(0),
+        members_max: config.size(keys::GROUP_CONSUMER_MAX_SIZE),
         default_assignor,
         other_assignor,
         allows_upgrade: matches!(policy.as_str(), "upgrade" | "bidirectional"),
         allows_downgrade: matches!(policy.as_str(), "downgrade" | "bidirectional"),
-        regex_refresh_interval: config.millis("group.consumer.regex.refresh.interval.ms"),
-        commit_timeout: config.millis("offsets.commit.timeout.ms"),
+        regex_refresh_interval: config.millis(keys::GROUP_CONSUMER_REGEX_REFRESH_INTERVAL_MS),
+        commit_timeout: config.millis(keys::OFFSETS_COMMIT_TIMEOUT_MS),
         ..defaults
     }
 }
 
 fn streams_settings(config: &NodeConfig) -> StreamsSettings {
-    let size = |key: &str| usize::try_from(config.integer(key)).unwrap_or(0);
     StreamsSettings {
         defaults: StreamsConfig {
             timing: GroupConfig {
-                session_timeout: config.millis("group.streams.session.timeout.ms"),
-                heartbeat_interval: config.millis("group.streams.heartbeat.interval.ms"),
-                assignment_interval: config.millis("group.streams.assignment.interval.ms"),
+                session_timeout: config.millis(keys::GROUP_STREAMS_SESSION_TIMEOUT_MS),
+                heartbeat_interval: config.millis(keys::GROUP_STREAMS_HEARTBEAT_INTERVAL_MS),
+                assignment_interval: config.millis(keys::GROUP_STREAMS_ASSIGNMENT_INTERVAL_MS),
                 offloads_assignor: false,
             },
-            initial_rebalance_delay: config.millis("group.streams.initial.rebalance.delay.ms"),
-            standby_replicas: size("group.streams.num.standby.replicas"),
-            warmup_replicas: size("group.streams.num.warmup.replicas"),
-            acceptable_recovery_lag: config.integer("group.streams.acceptable.recovery.lag"),
-            task_offset_interval: config.millis("group.streams.task.offset.interval.ms"),
-            rack_aware_tags: config.list("group.streams.rack.aware.assignment.tags"),
+            initial_rebalance_delay: config.millis(keys::GROUP_STREAMS_INITIAL_REBALANCE_DELAY_MS),
+            standby_replicas: config.size(keys::GROUP_STREAMS_NUM_STANDBY_REPLICAS),
+            warmup_replicas: config.size(keys::GROUP_STREAMS_NUM_WARMUP_REPLICAS),
+            acceptable_recovery_lag: config.get(keys::GROUP_STREAMS_ACCEPTABLE_RECOVERY_LAG),
+            task_offset_interval: config.millis(keys::GROUP_STREAMS_TASK_OFFSET_INTERVAL_MS),
+            rack_aware_tags: config.get(keys::GROUP_STREAMS_RACK_AWARE_ASSIGNMENT_TAGS),
         },
-        members_max: size("group.streams.max.size"),
+        members_max: config.size(keys::GROUP_STREAMS_MAX_SIZE),
     }
 }
 
@@ -149,7 +147,7 @@ fn find_assignor(name: &str) -> Option<Assignor> {
 
 /// Logs the assignors that are Java plugins. They are no error, because earlier releases started with them.
 pub fn warn_of_unknown_assignors(config: &NodeConfig) {
-    for name in config.list("group.consumer.assignors") {
+    for name in config.get(keys::GROUP_CONSUMER_ASSIGNORS) {
         if find_assignor(&name).is_none() {
             warn!(
                 name,
@@ -159,19 +157,19 @@ pub fn warn_of_unknown_assignors(config: &NodeConfig) {
     }
     let only_assignors = [
         (
-            "group.share.assignors",
+            keys::GROUP_SHARE_ASSIGNORS,
             "simple",
             "org.apache.kafka.coordinator.group.assignor.SimpleAssignor",
         ),
         (
-            "group.streams.assignors",
+            keys::GROUP_STREAMS_ASSIGNORS,
             "sticky",
             "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor",
         ),
     ];
     for (key, supported, class) in only_assignors {
         for name in config
-            .list(key)
+            .get(key)
             .into_iter()
             .filter(|name| name != supported && name != class)
         {
@@ -186,39 +184,39 @@ pub fn warn_of_unknown_assignors(config: &NodeConfig) {
 /// Returns the number of bytes to read at a time while loading.
 pub fn load_buffer_size(config: &NodeConfig, kind: CoordinatorType) -> u32 {
     let key = match kind {
-        CoordinatorType::Groups => "offsets.load.buffer.size",
-        CoordinatorType::Transactions => "transaction.state.log.load.buffer.size",
-        CoordinatorType::Share => "share.coordinator.load.buffer.size",
+        CoordinatorType::Groups => keys::OFFSETS_LOAD_BUFFER_SIZE,
+        CoordinatorType::Transactions => keys::TRANSACTION_STATE_LOG_LOAD_BUFFER_SIZE,
+        CoordinatorType::Share => keys::SHARE_COORDINATOR_LOAD_BUFFER_SIZE,
     };
-    u32::try_from(config.integer(key)).unwrap_or(u32::MAX)
+    u32::try_from(config.get(key)).unwrap_or(u32::MAX)
 }
 
 /// Returns the creation parameters of a coordinator's internal topic.
 pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopic {
-    let integer_text = |key: &str| config.integer(key).to_string();
+    let integer_text = |key: NodeKey<i64>| config.get(key).to_string();
     let (partitions, replicas, configs) = match kind {
         CoordinatorType::Groups => (
-            "offsets.topic.num.partitions",
-            config_i32(config, "offsets.topic.replication.factor"),
+            keys::OFFSETS_TOPIC_NUM_PARTITIONS,
+            config_i32(config, keys::OFFSETS_TOPIC_REPLICATION_FACTOR),
             vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "producer".to_owned()),
-                ("segment.bytes", integer_text("offsets.topic.segment.bytes")),
+                ("segment.bytes", integer_text(keys::OFFSETS_TOPIC_SEGMENT_BYTES)),
             ],
         ),
         CoordinatorType::Transactions => (
-            "transaction.state.log.num.partitions",
-            config_i32(config, "transaction.state.log.replication.factor"),
+            keys::TRANSACTION_STATE_LOG_NUM_PARTITIONS,
+            config_i32(config, keys::TRANSACTION_STATE_LOG_REPLICATION_FACTOR),
             vec![
                 ("cleanup.policy", "compact".to_owned()),
                 ("compression.type", "uncompressed".to_owned()),
                 (
                     "min.insync.replicas",
-                    integer_text("transaction.state.log.min.isr"),
+                    integer_text(keys::TRANSACTION_STATE_LOG_MIN_ISR),
                 ),
                 (
                     "segment.bytes",
-                    integer_text("transaction.state.log.segment.bytes"),
+                    integer_text(keys::TRANSACTION_STATE_LOG_SEGMENT_BYTES),
                 ),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ],
@@ -234,11 +232,15 @@ pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopi
                 ("retention.ms", "-1".to_owned()),
                 (
                     "segment.bytes",
-                    integer_text("share.coordinator.state.topic.segment.bytes"),
+                    integer_text(keys::SHARE_COORDINATOR_STATE_TOPIC_SEGMENT_BYTES),
                 ),
                 ("unclean.leader.election.enable", "false".to_owned()),
             ];
-            ("share.coordinator.state.topic.num.partitions", replicas, configs)
+            (
+                keys::SHARE_COORDINATOR_STATE_TOPIC_NUM_PARTITIONS,
+                replicas,
+                configs,
+            )
         }
     };
     let entry = |(key, value): (&str, String)| v1::ConfigEntry {
@@ -257,19 +259,19 @@ pub fn internal_topic(config: &NodeConfig, kind: CoordinatorType) -> v1::NewTopi
 /// Returns the replication factor and the minimum ISR size of the share state topic. A cluster that is configured as too
 /// small for three replicas of the offsets topic needs no further keys for share groups.
 fn share_state_replication(config: &NodeConfig) -> (i32, i32) {
-    let configured_or_at_most = |key, limit: i32| match config.raw_value(key) {
+    let configured_or_at_most = |key: NodeKey<i64>, limit: i32| match config.raw_value(key.name) {
         Some(_) => config_i32(config, key),
         None => config_i32(config, key).min(limit),
     };
-    let offsets_replicas = config_i32(config, "offsets.topic.replication.factor");
+    let offsets_replicas = config_i32(config, keys::OFFSETS_TOPIC_REPLICATION_FACTOR);
     let replicas = configured_or_at_most(
-        "share.coordinator.state.topic.replication.factor",
+        keys::SHARE_COORDINATOR_STATE_TOPIC_REPLICATION_FACTOR,
         offsets_replicas,
     );
-    let min_isr = configured_or_at_most("share.coordinator.state.topic.min.isr", (replicas - 1).max(1));
+    let min_isr = configured_or_at_most(keys::SHARE_COORDINATOR_STATE_TOPIC_MIN_ISR, (replicas - 1).max(1));
     (replicas, min_isr)
 }
 
-fn config_i32(config: &NodeConfig, key: &str) -> i32 {
-    i32::try_from(config.integer(key)).unwrap_or(i32::MAX)
+fn config_i32(config: &NodeConfig, key: NodeKey<i64>) -> i32 {
+    i32::try_from(config.get(key)).unwrap_or(i32::MAX)
 }

@@ -10,6 +10,7 @@ use broker_core::replica::AppendedFetch;
 use broker_core::replica_fetcher::LogWriteOutcome;
 use broker_core::truncation_loss::{LogBeforeTruncation, TruncationLoss};
 use bytes::Bytes;
+use config::keys;
 use ids::{LeaderEpoch, Offset};
 use local_log::{AppendError, FollowerAppendInfo, LogFault, SyncAction};
 use tracing::{info, warn};
@@ -158,7 +159,7 @@ impl LocalPartition {
     /// because the replica cannot follow its leader without the truncation. Returns true if it tried.
     pub(super) fn keep_committed(&mut self, shared: &LaneContext, from: Offset) -> bool {
         let last_unclean_epoch = self.replica.assignment().possibly_unclean_epoch();
-        let max_bytes = u64::try_from(shared.config().integer("log.truncated.retention.bytes")).unwrap_or(0);
+        let max_bytes = u64::try_from(shared.config().get(keys::LOG_TRUNCATED_RETENTION_BYTES)).unwrap_or(0);
         if max_bytes == 0
             || !self
                 .before_truncation()

@@ -2,6 +2,7 @@
 
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogStart;
+use config::keys;
 use local_log::CleanupPolicy;
 use tokio::sync::oneshot;
 use tracing::info;
@@ -73,7 +74,7 @@ impl LocalPartition {
         if self.is_offline() {
             return;
         }
-        let retention = shared.config().millis("log.truncated.retention.ms");
+        let retention = shared.config().millis(keys::LOG_TRUNCATED_RETENTION_MS);
         if let Err(fault) = self.log.delete_expired_truncated(retention, shared.wall()) {
             return self.handle_fault(shared, "cannot delete old copies of truncated records", &fault);
         }

@@ -24,6 +24,7 @@ mod update;
 use std::time::Duration;
 
 use bytes::Bytes;
+use config::topic_keys;
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::ConfigResource;
@@ -111,7 +112,7 @@ impl LeaderTask {
             image
                 .configs
                 .get(&resource)
-                .is_some_and(|overrides| is_enabled(overrides, "remote.log.delete.on.disable"))
+                .is_some_and(|overrides| is_enabled(overrides, topic_keys::REMOTE_LOG_DELETE_ON_DISABLE.name))
         };
         image.remote.logs.contains_key(&partition)
             || image.is_tiered(partition.topic)

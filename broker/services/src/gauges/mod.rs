@@ -17,6 +17,7 @@ use broker_core::replica::ServingState;
 use broker_node::metrics::idle::IdleRatio;
 use broker_node::node::Node;
 use broker_partitions::partition_handle::PartitionHandle;
+use config::keys;
 use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
@@ -189,7 +190,7 @@ fn collect(node: &Node, collected: &mut Collected) {
     let mut replicas = ReplicaCounts::default();
     let handles = node.partitions.all();
     let late_before_ms =
-        node.clock.wall().0 - node.config.integer("transaction.max.timeout.ms") - LATE_AFTER_MS;
+        node.clock.wall().0 - node.config.get(keys::TRANSACTION_MAX_TIMEOUT_MS) - LATE_AFTER_MS;
     handles
         .iter()
         .for_each(|handle| replicas.count(handle, late_before_ms));

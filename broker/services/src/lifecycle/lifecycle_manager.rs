@@ -13,6 +13,7 @@ use broker_core::lifecycle::{
 use broker_core::log_reports;
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;
+use config::keys;
 use grpc::v1::session_client::SessionClient;
 use grpc::v1::{self, RefusalKind, broker_says::Says, controller_says};
 use ids::{BrokerEpoch, ControllerId, DirectoryId, IncarnationId, MetadataOffset};
@@ -362,7 +363,7 @@ impl LifecycleManager {
             rack: self.node.settings.rack.clone(),
             min_insync_replicas: Some(self.node.config.min_isr()),
             has_object_store: self.node.settings.object_store.is_some(),
-            is_ephemeral: self.node.config.boolean("log.dirs.ephemeral"),
+            is_ephemeral: self.node.config.get(keys::LOG_DIRS_EPHEMERAL),
             directories: self.node.dirs.ids().iter().map(ToString::to_string).collect(),
             previous_epoch: clean_shutdown.as_ref().map(|stop| stop.epoch.0),
             unserved: clean_shutdown

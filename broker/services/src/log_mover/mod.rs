@@ -14,10 +14,9 @@ use broker_partitions::dirs::DirIndex;
 use broker_partitions::event::Event;
 use broker_partitions::moves::{FinishMove, LogMove};
 use broker_partitions::partition_handle::PartitionHandle;
-use config::broker_value;
+use config::keys;
 use ids::PartitionId;
 use local_log::{CopyProgress, FutureLog, LogFault};
-use metadata::record::ConfigResource;
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
 
@@ -197,19 +196,8 @@ fn is_still_requested(node: &Node, handle: &Arc<PartitionHandle>, log_move: &Log
 /// Returns `replica.alter.log.dirs.io.max.bytes.per.second`, or the balancer's lower throttle for its own move.
 fn throttle_rate(node: &Node, id: PartitionId) -> u64 {
     let image = &node.published.load().image;
-    let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let broker_config = overrides(ConfigResource::Broker(node.id));
-    let cluster = overrides(ConfigResource::ClusterDefault);
-    let rate = broker_value(
-        "replica.alter.log.dirs.io.max.bytes.per.second",
-        &node.config,
-        &broker_config,
-        &cluster,
-    );
-    let rate = rate
-        .integer()
-        .and_then(|rate| rate.try_into().ok())
-        .unwrap_or(u64::MAX);
+    let rate = node.dynamic_config(image, keys::REPLICA_ALTER_LOG_DIRS_IO_MAX_BYTES_PER_SECOND);
+    let rate = u64::try_from(rate).unwrap_or(u64::MAX);
     match image.balancer_moves.get(&id) {
         Some(running) if running.is_local() && running.to == node.id => rate.min(running.throttle),
         _ => rate,

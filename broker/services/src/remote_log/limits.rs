@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker_core::quota::{QuotaBucket, QuotaRate, QuotaWindows};
-use config::{ConfigLayer, NodeConfig, Value, broker_value};
+use config::{ConfigLayer, NodeConfig, NodeKey, broker_value, keys};
 use ids::Moment;
 use parking_lot::Mutex;
 use remote_log::RequestKind;
@@ -35,8 +35,16 @@ impl Limits {
     pub(super) fn new(config: &NodeConfig, now: Moment) -> Self {
         let limits = Self {
             settings: Mutex::default(),
-            copy_quota: ByteQuota::new(config, "copy", now),
-            fetch_quota: ByteQuota::new(config, "fetch", now),
+            copy_quota: ByteQuota::new(
+                config.get(keys::REMOTE_LOG_MANAGER_COPY_QUOTA_WINDOW_NUM),
+                config.get(keys::REMOTE_LOG_MANAGER_COPY_QUOTA_WINDOW_SIZE_SECONDS),
+                now,
+            ),
+            fetch_quota: ByteQuota::new(
+                config.get(keys::REMOTE_LOG_MANAGER_FETCH_QUOTA_WINDOW_NUM),
+                config.get(keys::REMOTE_LOG_MANAGER_FETCH_QUOTA_WINDOW_SIZE_SECONDS),
+                now,
+            ),
         };
         limits.configure(config, &(), &(), now);
         limits
@@ -50,23 +58,23 @@ impl Limits {
         cluster: &dyn ConfigLayer,
         now: Moment,
     ) {
-        let value = |key| broker_value(key, config, broker, cluster);
-        let number = |key| value(key).integer().map_or(1, i64::unsigned_abs);
+        let is_enabled = |key: NodeKey<bool>| broker_value(key, config, broker, cluster);
+        let number = |key: NodeKey<i64>| broker_value(key, config, broker, cluster).unsigned_abs();
         *self.settings.lock() = DynamicSettings {
-            fetch_wait: Duration::from_millis(number("remote.fetch.max.wait.ms")),
-            list_offsets_timeout: Duration::from_millis(number("remote.list.offsets.request.timeout.ms")),
-            starts_at_remote_end: value("follower.fetch.last.tiered.offset.enable") == Value::Boolean(true),
+            fetch_wait: Duration::from_millis(number(keys::REMOTE_FETCH_MAX_WAIT_MS)),
+            list_offsets_timeout: Duration::from_millis(number(keys::REMOTE_LIST_OFFSETS_REQUEST_TIMEOUT_MS)),
+            starts_at_remote_end: is_enabled(keys::FOLLOWER_FETCH_LAST_TIERED_OFFSET_ENABLE),
             pool_sizes: [
-                "remote.log.reader.threads",
-                "remote.log.manager.copier.thread.pool.size",
-                "remote.log.manager.expiration.thread.pool.size",
+                keys::REMOTE_LOG_READER_THREADS,
+                keys::REMOTE_LOG_MANAGER_COPIER_THREAD_POOL_SIZE,
+                keys::REMOTE_LOG_MANAGER_EXPIRATION_THREAD_POOL_SIZE,
             ]
             .map(number),
         };
         self.copy_quota
-            .set_rate(number("remote.log.manager.copy.max.bytes.per.second"), now);
+            .set_rate(number(keys::REMOTE_LOG_MANAGER_COPY_MAX_BYTES_PER_SECOND), now);
         self.fetch_quota
-            .set_rate(number("remote.log.manager.fetch.max.bytes.per.second"), now);
+            .set_rate(number(keys::REMOTE_LOG_MANAGER_FETCH_MAX_BYTES_PER_SECOND), now);
     }
 
     /// Returns the values as of the latest metadata.
@@ -87,15 +95,10 @@ impl Limits {
 pub struct ByteQuota(Mutex<(QuotaBucket, QuotaRate)>);
 
 impl ByteQuota {
-    fn new(config: &NodeConfig, name: &str, now: Moment) -> Self {
-        let number = |key| {
-            config
-                .integer(&format!("remote.log.manager.{name}.quota.window.{key}"))
-                .unsigned_abs()
-        };
+    fn new(window_count: i64, window_seconds: i64, now: Moment) -> Self {
         let windows = QuotaWindows {
-            count: number("num") as u32,
-            size: Duration::from_secs(number("size.seconds")),
+            count: window_count as u32,
+            size: Duration::from_secs(window_seconds.unsigned_abs()),
         };
         Self(Mutex::new((
             QuotaBucket::new(windows, now),
@@ -134,7 +137,11 @@ mod tests {
             )
         });
         let config = NodeConfig::resolve(Some("process.roles=broker\nnode.id=1"), &[], &keys).unwrap();
-        let quota = ByteQuota::new(&config, name, Moment::START);
+        let limits = Limits::new(&config, Moment::START);
+        let quota = match name {
+            "copy" => limits.copy_quota,
+            _ => limits.fetch_quota,
+        };
         let later = Moment::from_start(Duration::from_secs(1000));
         quota.set_rate(1, later);
         quota.record(100, later);

@@ -1,7 +1,7 @@
 //! Opens the object store. Its requests run on threads of their own, so that a slow store or a large checksum delays no
 //! client connection.
 
-use config::{NodeConfig, ObjectStoreSettings};
+use config::{NodeConfig, ObjectStoreSettings, keys};
 use futures::future::{BoxFuture, FutureExt as _};
 use object_store_client::{Store, StoreError, StoreErrorKind};
 use remote_log::{Outcome, PackSettings, RemoteSettings, StoreRequest, WalSettings};
@@ -42,17 +42,17 @@ impl OpenStore {
     /// The settings cannot be used, or a thread cannot be spawned.
     pub fn open(store: &ObjectStoreSettings, config: &NodeConfig) -> Result<OpenStore, String> {
         let settings = RemoteSettings {
-            task_interval: config.millis("remote.log.manager.task.interval.ms"),
+            task_interval: config.millis(keys::REMOTE_LOG_MANAGER_TASK_INTERVAL_MS),
             delete_delay: store.delete_delay,
             sweep_interval: store.sweep_interval,
             record_cache_bytes: store.cache_bytes,
-            packs: PackSettings::new(config.millis("diskless.merge.interval.ms")),
+            packs: PackSettings::new(config.millis(keys::DISKLESS_MERGE_INTERVAL_MS)),
             ..RemoteSettings::default()
         };
         let wal_settings = WalSettings {
-            interval: config.millis("diskless.wal.interval.ms"),
-            flush_interval: config.millis("diskless.flush.interval.ms"),
-            cache_bytes: config.integer("diskless.cache.bytes").unsigned_abs(),
+            interval: config.millis(keys::DISKLESS_WAL_INTERVAL_MS),
+            flush_interval: config.millis(keys::DISKLESS_FLUSH_INTERVAL_MS),
+            cache_bytes: config.get(keys::DISKLESS_CACHE_BYTES).unsigned_abs(),
             ..WalSettings::default()
         };
         let opened = Store::open(&store.location)

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use broker_node::controller_client::forwarding;
 use broker_node::node::Node;
+use config::keys;
 use grpc::v1;
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::feature::RequiredLevel;
@@ -99,7 +100,7 @@ pub async fn create(node: &Node, find_reserved: FindReserved) -> Result<(), ApiE
             "the registry is read-only, because a mirror is about to copy {SCHEMAS_TOPIC}"
         )));
     }
-    let replicas = node.config.integer("offsets.topic.replication.factor");
+    let replicas = node.config.get(keys::OFFSETS_TOPIC_REPLICATION_FACTOR);
     let durability = [
         ("flush.messages", "1"),
         ("max.message.bytes", "33554432"),

@@ -11,7 +11,7 @@ use broker_node::coordinator::event::{
 use broker_node::metrics::damaged_records::DamagedRecords;
 use broker_node::node::Node;
 use broker_partitions::partition_handle::PartitionHandle;
-use config::SkipOffsets;
+use config::{SkipOffsets, keys};
 use coordinators::coordinator::{self, CoordinatorChange, CoordinatorContexts};
 use coordinators::group::ShareStateJob;
 use coordinators::transaction::MarkerRequest;
@@ -41,7 +41,10 @@ impl CoordinatorServices for NodeServices {
 
     fn skip_offsets(&self) -> SkipOffsets {
         // An older controller stores the value without checking it.
-        SkipOffsets::parse(&self.node.dynamic_value(&self.image(), SkipOffsets::KEY)).unwrap_or_default()
+        let text = self
+            .node
+            .dynamic_config(&self.image(), keys::COORDINATOR_LOAD_SKIP_OFFSETS);
+        SkipOffsets::parse(&text.unwrap_or_default()).unwrap_or_default()
     }
 
     fn damaged_records(&self) -> &DamagedRecords {

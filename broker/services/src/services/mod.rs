@@ -15,6 +15,7 @@ use broker_partitions::event::LaneHandle;
 use broker_partitions::fetcher_command::FetcherCommand;
 use broker_partitions::outbox::{OutboxReceivers, PendingDeletion};
 use broker_partitions::partition_handle::PartitionHandle;
+use config::keys;
 use task::TaskGuard;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
@@ -128,8 +129,8 @@ impl Services {
         let node = &self.node;
         let dirs = || Arc::clone(&node.dirs);
         let checkpoint_interval = node.settings.high_watermark_checkpoint_interval;
-        let retention_interval = node.config.millis("log.retention.check.interval.ms");
-        let expiry_interval = node.config.millis("producer.id.expiration.check.interval.ms");
+        let retention_interval = node.config.millis(keys::LOG_RETENTION_CHECK_INTERVAL_MS);
+        let expiry_interval = node.config.millis(keys::PRODUCER_ID_EXPIRATION_CHECK_INTERVAL_MS);
         vec![
             task::spawn_guarded(housekeeping::checkpoint_high_watermarks(
                 lanes.to_vec(),

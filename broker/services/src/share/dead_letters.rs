@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use broker_node::node::Node;
 use broker_node::peers::broker_client::BrokerAddress;
+use config::{keys, topic_keys};
 use coordinators::share::DeadLetters;
 use ids::PartitionIndex;
 use local_log::TopicPartition;
@@ -20,7 +21,7 @@ use super::registry::ShareRegistry;
 use crate::auto_create;
 
 /// The topic configuration that lets share groups write their dead letters to a topic.
-const ENABLE_KEY: &str = "errors.deadletterqueue.group.enable";
+const ENABLE_KEY: &str = topic_keys::ERRORS_DEADLETTERQUEUE_GROUP_ENABLE.name;
 const RETRY_BACKOFF: Duration = Duration::from_millis(200);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -178,17 +179,16 @@ async fn find_destination(
     name: &str,
     source: PartitionIndex,
 ) -> Result<(BrokerAddress, TopicPartition), Failure> {
-    let prefix = node.dynamic_value(image, "errors.deadletterqueue.topic.name.prefix");
+    let prefix = node
+        .dynamic_config(image, keys::ERRORS_DEADLETTERQUEUE_TOPIC_NAME_PREFIX)
+        .unwrap_or_default();
     if name.starts_with("__") || !name.starts_with(&prefix) {
         return Err(Failure::Misconfigured(format!(
             "the name {name:?} must start with {prefix:?} (errors.deadletterqueue.topic.name.prefix), and not with \"__\""
         )));
     }
     let Some(topic) = image.topic_by_name(name) else {
-        if !node
-            .dynamic_value(image, "errors.deadletterqueue.auto.create.topics.enable")
-            .eq_ignore_ascii_case("true")
-        {
+        if !node.dynamic_config(image, keys::ERRORS_DEADLETTERQUEUE_AUTO_CREATE_TOPICS_ENABLE) {
             return Err(Failure::Misconfigured(format!(
                 "the topic {name:?} does not exist; create it with {ENABLE_KEY}=true"
             )));

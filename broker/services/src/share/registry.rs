@@ -9,6 +9,7 @@ use broker_node::node::Node;
 use broker_node::peers::PeerQueues;
 use broker_node::peers::produce::ProduceBatch;
 use broker_partitions::partition_handle::PartitionHandle;
+use config::keys;
 use coordinators::group::GroupId;
 use coordinators::share::{
     DeliverySettings, SessionKey, SessionRefusal, ShareConfig, SharePartitionKey, ShareSessions,
@@ -54,22 +55,22 @@ impl ShareRegistry {
         fixed_config: Option<ShareConfig>,
     ) -> ShareRegistry {
         let config = &node.config;
-        let sessions_max = config.integer("group.share.max.share.sessions");
+        let sessions_max = config.size(keys::GROUP_SHARE_MAX_SHARE_SESSIONS);
         ShareRegistry {
             node: Arc::clone(node),
             remote,
             fixed_config,
             defaults: DeliverySettings {
-                lock_duration: config.millis("group.share.record.lock.duration.ms"),
+                lock_duration: config.millis(keys::GROUP_SHARE_RECORD_LOCK_DURATION_MS),
                 delivery_count_limit: config
-                    .integer("group.share.delivery.count.limit")
+                    .get(keys::GROUP_SHARE_DELIVERY_COUNT_LIMIT)
                     .try_into()
                     .unwrap_or(i16::MAX),
-                in_flight_max: config.integer("group.share.partition.max.record.locks"),
+                in_flight_max: config.get(keys::GROUP_SHARE_PARTITION_MAX_RECORD_LOCKS),
             },
-            fetch_bytes_max: config.integer("fetch.max.bytes").try_into().unwrap_or(u32::MAX),
-            state_timeout: 2 * config.millis("share.coordinator.write.timeout.ms"),
-            sessions: Mutex::new(ShareSessions::new(sessions_max.try_into().unwrap_or(usize::MAX))),
+            fetch_bytes_max: config.get(keys::FETCH_MAX_BYTES).try_into().unwrap_or(u32::MAX),
+            state_timeout: 2 * config.millis(keys::SHARE_COORDINATOR_WRITE_TIMEOUT_MS),
+            sessions: Mutex::new(ShareSessions::new(sessions_max)),
             state_queues: StateQueues::new(&node.connector),
             dead_letter_queues: PeerQueues::new(&node.connector),
             partitions: RwLock::default(),

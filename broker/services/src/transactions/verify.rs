@@ -15,7 +15,7 @@ use broker_node::peers::broker_client::BrokerAddress;
 use broker_node::peers::transactions::{PartitionErrors, Verification};
 use broker_partitions::event::Event;
 use broker_partitions::partition_handle::PartitionHandle;
-use config::{Value, broker_value};
+use config::keys;
 use coordinators::coordinator::{self, AddToTransaction, CoordinatorRequest, CoordinatorType};
 use coordinators::transaction::{
     AddMode, AddPartitions, ProducerIdAndEpoch, Refusal, TopicPartition, TransactionVersion, TransactionalId,
@@ -23,7 +23,6 @@ use coordinators::transaction::{
 use ids::ProducerId;
 use local_log::{ProducerEpoch, TxnProducer, VerificationGuard, VerificationStatus};
 use metadata::image::Image;
-use metadata::record::ConfigResource;
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
@@ -106,15 +105,7 @@ pub async fn verify_partitions(
 }
 
 fn is_verification_enabled(node: &Node, image: &Image) -> bool {
-    let overrides = |resource: ConfigResource| image.configs.get(&resource).map(|values| &**values);
-    let broker_config = overrides(ConfigResource::Broker(node.id));
-    let cluster = overrides(ConfigResource::ClusterDefault);
-    broker_value(
-        "transaction.partition.verification.enable",
-        &node.config,
-        &broker_config,
-        &cluster,
-    ) != Value::Boolean(false)
+    node.dynamic_config(image, keys::TRANSACTION_PARTITION_VERIFICATION_ENABLE)
 }
 
 fn start_verification(
@@ -170,7 +161,10 @@ async fn call_coordinator(
     else {
         return all(ErrorCode::COORDINATOR_NOT_AVAILABLE);
     };
-    let timeout = VERIFICATION_TIMEOUT + node.config.millis("add.partitions.to.txn.retry.backoff.max.ms");
+    let timeout = VERIFICATION_TIMEOUT
+        + node
+            .config
+            .millis(keys::ADD_PARTITIONS_TO_TXN_RETRY_BACKOFF_MAX_MS);
     let is_replaced = |image: &Image| {
         let current = coordinator::coordinator_partition(image, CoordinatorType::Transactions, id.as_str());
         current.is_none_or(|(_, state)| state.leader != partition_state.leader)

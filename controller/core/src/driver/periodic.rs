@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use config::keys;
 use metadata::balancer;
 use metadata::batch::Provenance;
 use metadata::feature::bootstrap_records;
@@ -128,7 +129,7 @@ impl Driver {
         if self
             .settings
             .node
-            .millis("delegation.token.expiry.check.interval.ms")
+            .millis(keys::DELEGATION_TOKEN_EXPIRY_CHECK_INTERVAL_MS)
             <= now.at.since(self.tokens_checked_at)
         {
             self.tokens_checked_at = now.at;

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use config::policy_checker::{EffectiveConfigs, PolicyChecker};
-use config::{NodeConfig, Scope, catalogue};
+use config::{NodeConfig, Scope, catalogue, group_keys};
 use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::record::ConfigResource;
@@ -15,7 +15,7 @@ use metadata::record::ConfigResource;
 use crate::decision::DecisionContext;
 use crate::refusal::Refusal;
 
-const DEAD_LETTER_TOPIC: &str = "errors.deadletterqueue.topic.name";
+const DEAD_LETTER_TOPIC: &str = group_keys::ERRORS_DEADLETTERQUEUE_TOPIC_NAME.name;
 
 type Overrides = BTreeMap<String, String>;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use config::NodeConfig;
+use config::{NodeConfig, keys, topic_keys};
 use ids::PartitionId;
 use metadata::diskless::{DISKLESS_ENABLE, LEADER_RACK};
 use metadata::feature::RequiredLevel;
@@ -14,12 +14,12 @@ use metadata::tiering::{is_enabled, pointer_records};
 use crate::features::gate;
 use crate::refusal::Refusal;
 
-const DELETE_ON_DISABLE: &str = "remote.log.delete.on.disable";
+const DELETE_ON_DISABLE: &str = topic_keys::REMOTE_LOG_DELETE_ON_DISABLE.name;
 
 /// Stores the default as an override of a new topic, so that the topic keeps its kind when the default changes.
 pub fn apply_diskless_default(image: &Image, node: &NodeConfig, overrides: &mut BTreeMap<String, String>) {
     let has_no_disks = !image.brokers.is_empty() && image.brokers.values().all(|broker| broker.is_ephemeral);
-    if (node.boolean("log.diskless.enable") || has_no_disks) && !is_enabled(overrides, REMOTE_STORAGE_ENABLE)
+    if (node.get(keys::LOG_DISKLESS_ENABLE) || has_no_disks) && !is_enabled(overrides, REMOTE_STORAGE_ENABLE)
     {
         overrides
             .entry(DISKLESS_ENABLE.to_owned())

@@ -2,16 +2,17 @@
 
 use std::sync::Arc;
 
+use config::{NodeKey, keys};
 use metadata::principal::Principal;
 use metadata::record::Record;
-use metadata::security::{DelegationToken, Operation, ResourceType, TOKEN_SECRET_KEY};
+use metadata::security::{DelegationToken, Operation, ResourceType};
 
 use crate::command::{AlterDelegationToken, NewToken, Reply, TokenAction};
 use crate::decision::{Decision, DecisionContext};
 use crate::refusal::Refusal;
 
-const EXPIRY_TIME: &str = "delegation.token.expiry.time.ms";
-const MAX_LIFETIME: &str = "delegation.token.max.lifetime.ms";
+const EXPIRY_TIME: NodeKey<i64> = keys::DELEGATION_TOKEN_EXPIRY_TIME_MS;
+const MAX_LIFETIME: NodeKey<i64> = keys::DELEGATION_TOKEN_MAX_LIFETIME_MS;
 
 /// Every user may create tokens without an ACL, so these two limits bound the metadata that one user can cause.
 const TOKENS_PER_REQUESTER_MAX: usize = 20_000;
@@ -22,7 +23,8 @@ const PRINCIPAL_BYTES_MAX: usize = 4096;
 /// # Errors
 /// Tokens are disabled, the requester is not authorized, or the token is unknown or has expired.
 pub fn alter(context: &DecisionContext<'_>, command: &AlterDelegationToken) -> Result<Decision, Refusal> {
-    if context.settings.node.text(TOKEN_SECRET_KEY).is_none() {
+    let node = &context.settings.node;
+    if node.get(keys::DELEGATION_TOKEN_SECRET_KEY).is_none() {
         return Err(Refusal::TokenAuthDisabled);
     }
     let requester = &context.requester.ok_or(Refusal::TokenOwnerMismatch)?.principal;
@@ -108,7 +110,7 @@ fn create(
         issue_ms: command.now_ms,
         expiry_ms: command
             .now_ms
-            .saturating_add(context.settings.node.integer(EXPIRY_TIME)),
+            .saturating_add(context.settings.node.get(EXPIRY_TIME)),
         max_ms: command
             .now_ms
             .saturating_add(limited(context, MAX_LIFETIME, new.max_lifetime_ms)),
@@ -117,8 +119,8 @@ fn create(
     Ok(set_expiry(&new.id, &token, token.expiry_ms))
 }
 
-fn limited(context: &DecisionContext<'_>, key: &str, requested_ms: i64) -> i64 {
-    let limit = context.settings.node.integer(key);
+fn limited(context: &DecisionContext<'_>, key: NodeKey<i64>, requested_ms: i64) -> i64 {
+    let limit = context.settings.node.get(key);
     if requested_ms > 0 {
         requested_ms.min(limit)
     } else {

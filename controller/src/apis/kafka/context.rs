@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::{AuditLog, Client};
-use config::{ControllerSettings, NodeConfig};
+use config::{ControllerSettings, NodeConfig, keys};
 use grpc::v1::{RefusalKind, StatusReply};
 use ids::{BrokerId, MetadataOffset};
 use metadata::image::Image;
@@ -35,11 +35,11 @@ pub struct KafkaSettings {
 impl KafkaSettings {
     /// Takes the settings from the controller's configuration.
     pub fn new(settings: &ControllerSettings, config: Arc<NodeConfig>) -> KafkaSettings {
-        let idle_ms = u64::try_from(config.integer("connections.max.idle.ms"));
+        let idle_ms = u64::try_from(config.get(keys::CONNECTIONS_MAX_IDLE_MS));
         KafkaSettings {
             authorizer: settings.authorizer.clone(),
             quorum_listener: config
-                .list("controller.listener.names")
+                .get(keys::CONTROLLER_LISTENER_NAMES)
                 .first()
                 .map(|name| name.to_uppercase())
                 .unwrap_or_default(),

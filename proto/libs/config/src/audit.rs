@@ -4,10 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::error::ConfigError;
+use crate::keys::{self, AUDIT_LOG_FILE, AUDIT_LOG_TOPIC_ENABLE};
 use crate::node::NodeConfig;
-
-const FILE: &str = "audit.log.file";
-const TOPIC_ENABLE: &str = "audit.log.topic.enable";
 
 /// The place to which audit events go.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,23 +28,20 @@ impl AuditSettings {
     pub fn new(destination: AuditDestination, config: &NodeConfig) -> Self {
         Self {
             destination,
-            access_interval: config.millis("audit.log.access.interval.ms"),
-            queue_bytes: usize::try_from(config.integer("audit.log.queue.bytes")).unwrap_or(usize::MAX),
+            access_interval: config.millis(keys::AUDIT_LOG_ACCESS_INTERVAL_MS),
+            queue_bytes: config.size(keys::AUDIT_LOG_QUEUE_BYTES),
         }
     }
 
     /// Returns `None` if the audit log is off.
     pub(crate) fn parse(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<Self> {
-        let to_topic = config.boolean(TOPIC_ENABLE);
-        let Some(path) = config.text(FILE) else {
+        let to_topic = config.get(AUDIT_LOG_TOPIC_ENABLE);
+        let Some(path) = config.get(AUDIT_LOG_FILE) else {
             return to_topic.then(|| Self::new(AuditDestination::Topic, config));
         };
         if to_topic {
-            errors.push(ConfigError::conflict(
-                FILE,
-                &path,
-                format!("a node has one audit log; remove this key or {TOPIC_ENABLE}"),
-            ));
+            let allowed = format!("a node has one audit log; remove this key or {AUDIT_LOG_TOPIC_ENABLE}");
+            errors.push(AUDIT_LOG_FILE.conflict(&path, allowed));
         }
         Some(Self::new(AuditDestination::File(path.into()), config))
     }

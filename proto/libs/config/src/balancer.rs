@@ -8,27 +8,27 @@ use metadata::record::ConfigResource;
 
 use crate::describe::broker_value;
 use crate::node::NodeConfig;
+use crate::typed_key::{NodeKey, keys};
 
 /// Returns the cluster-wide overrides, with this node's configuration for the other keys.
 #[must_use]
 pub fn balancer_settings(image: &Image, node: &NodeConfig) -> BalancerSettings {
     let cluster = image.configs.get(&ConfigResource::ClusterDefault);
-    let value = |key| broker_value(key, node, &(), &cluster);
-    let number = |key| value(key).integer().unwrap_or(0).unsigned_abs();
-    let name = value("balancer.mode").text().unwrap_or_default();
+    let number = |key: NodeKey<i64>| broker_value(key, node, &(), &cluster).unsigned_abs();
+    let name = broker_value(keys::BALANCER_MODE, node, &(), &cluster).unwrap_or_default();
     let mode = BalancerMode::ALL
         .into_iter()
         .find(|mode| mode.name().eq_ignore_ascii_case(&name));
     BalancerSettings {
         mode: mode.unwrap_or(BalancerMode::Advise),
-        interval: Duration::from_millis(number("balancer.interval.ms")),
-        repair_delay: Duration::from_millis(number("balancer.repair.delay.ms")),
-        missing_percent_max: number("balancer.max.missing.brokers.percent"),
-        disk_limit_percent: number("balancer.disk.limit.percent"),
-        imbalance_percent: number("balancer.imbalance.percent"),
-        imbalance_bytes_min: number("balancer.imbalance.min.bytes"),
-        imbalance_traffic_min: number("balancer.imbalance.min.bytes.per.second"),
-        moves_max: number("balancer.max.concurrent.moves"),
-        throttle: number("balancer.throttle.bytes.per.second"),
+        interval: Duration::from_millis(number(keys::BALANCER_INTERVAL_MS)),
+        repair_delay: Duration::from_millis(number(keys::BALANCER_REPAIR_DELAY_MS)),
+        missing_percent_max: number(keys::BALANCER_MAX_MISSING_BROKERS_PERCENT),
+        disk_limit_percent: number(keys::BALANCER_DISK_LIMIT_PERCENT),
+        imbalance_percent: number(keys::BALANCER_IMBALANCE_PERCENT),
+        imbalance_bytes_min: number(keys::BALANCER_IMBALANCE_MIN_BYTES),
+        imbalance_traffic_min: number(keys::BALANCER_IMBALANCE_MIN_BYTES_PER_SECOND),
+        moves_max: number(keys::BALANCER_MAX_CONCURRENT_MOVES),
+        throttle: number(keys::BALANCER_THROTTLE_BYTES_PER_SECOND),
     }
 }

@@ -8,8 +8,7 @@ use metadata::principal::Principal;
 use metadata::security::Authorizer;
 
 use crate::audit::AuditSettings;
-use crate::catalogue::{Scope, catalogue};
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::error::ConfigError;
 use crate::listeners::{
     BrokerListener, ListenerAddress, broker_listeners, controller_sasl_settings, controller_tls_settings,
     inter_broker_sasl_settings,
@@ -22,6 +21,7 @@ use crate::registry_listener::registry_listener;
 use crate::sasl::SaslClientSettings;
 use crate::skip_offsets::SkipOffsets;
 use crate::tls::TlsSettings;
+use crate::typed_key::{NodeKey, keys, topic_keys};
 use crate::unused_security::check_client_auth_listeners;
 use crate::voters::{ControllerAddress, controllers};
 
@@ -155,7 +155,7 @@ impl ReplicaSelector {
     pub const RACK_AWARE: &str = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
 
     fn from_config(config: &NodeConfig) -> Self {
-        match config.text("replica.selector.class") {
+        match config.get(keys::REPLICA_SELECTOR_CLASS) {
             None => Self::Leader,
             Some(class) if class == Self::RACK_AWARE => Self::RackAware,
             Some(class) => Self::Unknown(class),
@@ -178,7 +178,7 @@ impl BrokerSettings {
         let settings = Self {
             node_id: BrokerId(config.node_id().0),
             cluster_id: cluster_id(config, &mut errors),
-            rack: config.text("broker.rack"),
+            rack: config.get(keys::BROKER_RACK),
             schema_registry: registry_listener(config, &listeners, &mut errors),
             listeners,
             inter_broker_listener,
@@ -191,31 +191,34 @@ impl BrokerSettings {
             authorizer: authorizer(config, &mut errors),
             audit: AuditSettings::parse(config, &mut errors),
             log_dirs: cordonable_log_dirs(config, &mut errors),
-            heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
-            session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),
-            is_witness: config.boolean("broker.session.witnesses.enable"),
+            heartbeat_interval: positive_millis(config, keys::BROKER_HEARTBEAT_INTERVAL_MS, &mut errors),
+            session_timeout: positive_millis(config, keys::BROKER_SESSION_TIMEOUT_MS, &mut errors),
+            is_witness: config.get(keys::BROKER_SESSION_WITNESSES_ENABLE),
             registration_timeout: positive_millis(
                 config,
-                "initial.broker.registration.timeout.ms",
+                keys::INITIAL_BROKER_REGISTRATION_TIMEOUT_MS,
                 &mut errors,
             ),
             limits: ConnectionLimits::from_config(config, &mut errors),
             topics: TopicDefaults::from_config(config, &mut errors),
-            replica_lag_max: positive_millis(config, "replica.lag.time.max.ms", &mut errors),
+            replica_lag_max: positive_millis(config, keys::REPLICA_LAG_TIME_MAX_MS, &mut errors),
             replica_fetch: ReplicaFetchSettings::from_config(config, &mut errors),
             replica_selector: ReplicaSelector::from_config(config),
             high_watermark_checkpoint_interval: positive_millis(
                 config,
-                "replica.high.watermark.checkpoint.interval.ms",
+                keys::REPLICA_HIGH_WATERMARK_CHECKPOINT_INTERVAL_MS,
                 &mut errors,
             ),
-            producer_expiration: config.millis("producer.id.expiration.ms"),
+            producer_expiration: config.millis(keys::PRODUCER_ID_EXPIRATION_MS),
             metrics: metrics_listener(config, &mut errors),
             object_store: enabled_store(config, &mut errors),
         };
         for (interval, timeout) in [
-            ("broker.heartbeat.interval.ms", "broker.session.timeout.ms"),
-            ("replica.fetch.wait.max.ms", "replica.lag.time.max.ms"),
+            (
+                keys::BROKER_HEARTBEAT_INTERVAL_MS,
+                keys::BROKER_SESSION_TIMEOUT_MS,
+            ),
+            (keys::REPLICA_FETCH_WAIT_MAX_MS, keys::REPLICA_LAG_TIME_MAX_MS),
         ] {
             check_less_than(config, interval, timeout, &mut errors);
         }
@@ -223,11 +226,7 @@ impl BrokerSettings {
         if settings.replica_fetch.socket_timeout < settings.replica_fetch.wait_max {
             let provided = settings.replica_fetch.socket_timeout.as_millis().to_string();
             let allowed = "must be at least replica.fetch.wait.max.ms";
-            errors.push(ConfigError::conflict(
-                "replica.socket.timeout.ms",
-                &provided,
-                allowed,
-            ));
+            errors.push(keys::REPLICA_SOCKET_TIMEOUT_MS.conflict(&provided, allowed));
         }
         if errors.is_empty() {
             Ok(settings)
@@ -239,16 +238,14 @@ impl BrokerSettings {
 
 /// An internal topic gets these sizes as its `segment.bytes`. With an invalid one it could never be created.
 fn check_internal_segment_sizes(config: &NodeConfig, errors: &mut Vec<ConfigError>) {
-    let segment_bytes = catalogue()
-        .find(Scope::Topic, "segment.bytes")
-        .expect("segment.bytes is a topic key");
+    let segment_bytes = topic_keys::SEGMENT_BYTES.definition();
     for key in [
-        "offsets.topic.segment.bytes",
-        "transaction.state.log.segment.bytes",
+        keys::OFFSETS_TOPIC_SEGMENT_BYTES,
+        keys::TRANSACTION_STATE_LOG_SEGMENT_BYTES,
     ] {
-        let error = segment_bytes.parse(&config.integer(key).to_string()).err();
+        let error = segment_bytes.parse(&config.get(key).to_string()).err();
         errors.extend(error.map(|error| ConfigError {
-            key: key.to_owned(),
+            key: key.to_string(),
             ..error
         }));
     }
@@ -257,44 +254,38 @@ fn check_internal_segment_sizes(config: &NodeConfig, errors: &mut Vec<ConfigErro
 impl ConnectionLimits {
     fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
         errors.extend(validate_per_ip_limits(config).err());
-        errors.extend(SkipOffsets::parse(&config.text(SkipOffsets::KEY).unwrap_or_default()).err());
-        let idle = config.integer("connections.max.idle.ms");
+        let skipped = config.get(keys::COORDINATOR_LOAD_SKIP_OFFSETS);
+        errors.extend(SkipOffsets::parse(&skipped.unwrap_or_default()).err());
+        let idle = config.get(keys::CONNECTIONS_MAX_IDLE_MS);
         Self {
-            request_bytes_max: non_negative(config, "socket.request.max.bytes"),
-            queued_bytes_max: config
-                .raw_value("queued.max.request.bytes")
-                .map(|_| config.integer("queued.max.request.bytes")),
+            request_bytes_max: config.non_negative(keys::SOCKET_REQUEST_MAX_BYTES),
+            queued_bytes_max: config.get(keys::QUEUED_MAX_REQUEST_BYTES),
             idle_timeout: u64::try_from(idle).ok().map(Duration::from_millis),
-            described_partitions_max: non_negative(config, "max.request.partition.size.limit"),
-            fetch_bytes_max: non_negative(config, "fetch.max.bytes"),
-            fetch_sessions_max: non_negative(config, "max.incremental.fetch.session.cache.slots"),
-            quota_windows: non_negative(config, "quota.window.num"),
-            quota_window: Duration::from_secs(non_negative(config, "quota.window.size.seconds").into()),
+            described_partitions_max: config.non_negative(keys::MAX_REQUEST_PARTITION_SIZE_LIMIT),
+            fetch_bytes_max: config.non_negative(keys::FETCH_MAX_BYTES),
+            fetch_sessions_max: config.non_negative(keys::MAX_INCREMENTAL_FETCH_SESSION_CACHE_SLOTS),
+            quota_windows: config.non_negative(keys::QUOTA_WINDOW_NUM),
+            quota_window: Duration::from_secs(config.non_negative(keys::QUOTA_WINDOW_SIZE_SECONDS).into()),
         }
     }
 }
 
 impl TopicDefaults {
     pub(crate) fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
-        let replication_factor = positive(config, "default.replication.factor", errors);
+        let replication_factor = positive(config, keys::DEFAULT_REPLICATION_FACTOR, errors);
         let fits = u16::try_from(replication_factor)
             .ok()
             .filter(|factor| *factor <= i16::MAX as u16);
         if fits.is_none() {
             let provided = replication_factor.to_string();
             let allowed = "must be an integer from 1 to 32767";
-            errors.push(ConfigError::new(
-                "default.replication.factor",
-                Some(&provided),
-                ConfigErrorKind::OutOfRange,
-                allowed,
-            ));
+            errors.push(keys::DEFAULT_REPLICATION_FACTOR.out_of_range(&provided, allowed));
         }
         Self {
-            partitions: non_negative(config, "num.partitions"),
+            partitions: config.non_negative(keys::NUM_PARTITIONS),
             replication_factor: fits.unwrap_or(1),
-            auto_create: config.boolean("auto.create.topics.enable"),
-            delete_enabled: config.boolean("delete.topic.enable"),
+            auto_create: config.get(keys::AUTO_CREATE_TOPICS_ENABLE),
+            delete_enabled: config.get(keys::DELETE_TOPIC_ENABLE),
         }
     }
 }
@@ -302,88 +293,68 @@ impl TopicDefaults {
 impl ReplicaFetchSettings {
     fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
         Self {
-            backoff: config.millis("replica.fetch.backoff.ms"),
-            partition_bytes_max: non_negative(config, "replica.fetch.max.bytes"),
-            response_bytes_max: non_negative(config, "replica.fetch.response.max.bytes"),
-            bytes_min: positive(config, "replica.fetch.min.bytes", errors),
-            wait_max: positive_millis(config, "replica.fetch.wait.max.ms", errors),
-            socket_timeout: positive_millis(config, "replica.socket.timeout.ms", errors),
-            connections_per_leader: non_negative(config, "num.replica.fetchers"),
+            backoff: config.millis(keys::REPLICA_FETCH_BACKOFF_MS),
+            partition_bytes_max: config.non_negative(keys::REPLICA_FETCH_MAX_BYTES),
+            response_bytes_max: config.non_negative(keys::REPLICA_FETCH_RESPONSE_MAX_BYTES),
+            bytes_min: positive(config, keys::REPLICA_FETCH_MIN_BYTES, errors),
+            wait_max: positive_millis(config, keys::REPLICA_FETCH_WAIT_MAX_MS, errors),
+            socket_timeout: positive_millis(config, keys::REPLICA_SOCKET_TIMEOUT_MS, errors),
+            connections_per_leader: config.non_negative(keys::NUM_REPLICA_FETCHERS),
         }
     }
 }
 
-/// Reads a 32-bit key that the catalogue restricts to non-negative values.
-pub(crate) fn non_negative(config: &NodeConfig, key: &str) -> u32 {
-    u32::try_from(config.integer(key))
-        .unwrap_or_else(|_| panic!("the catalogue rejects negative values of {key}"))
-}
-
 /// Reads a 32-bit key that must be at least 1, although the catalogue allows less.
-fn positive(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> u32 {
-    let number = config.integer(key);
+fn positive(config: &NodeConfig, key: NodeKey<i64>, errors: &mut Vec<ConfigError>) -> u32 {
+    let number = config.get(key);
     if number < 1 {
         let text = number.to_string();
-        errors.push(ConfigError::new(
-            key,
-            Some(&text),
-            ConfigErrorKind::OutOfRange,
-            "must be an integer of 1 or more",
-        ));
+        errors.push(key.out_of_range(&text, "must be an integer of 1 or more"));
     }
     u32::try_from(number).unwrap_or(1)
 }
 
 /// Reads a duration that must be positive, although the catalogue allows less.
-pub(crate) fn positive_millis(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Duration {
-    let number = config.integer(key);
-    if number < 1 {
-        let text = number.to_string();
-        errors.push(ConfigError::new(
-            key,
-            Some(&text),
-            ConfigErrorKind::OutOfRange,
-            "must be an integer of 1 or more",
-        ));
-    }
+pub(crate) fn positive_millis(
+    config: &NodeConfig,
+    key: NodeKey<i64>,
+    errors: &mut Vec<ConfigError>,
+) -> Duration {
+    positive(config, key, errors);
     config.millis(key)
 }
 
 /// Reports a conflict unless `min_key` is less than `max_key`.
 pub(crate) fn check_less_than(
     config: &NodeConfig,
-    min_key: &str,
-    max_key: &str,
+    min_key: NodeKey<i64>,
+    max_key: NodeKey<i64>,
     errors: &mut Vec<ConfigError>,
 ) {
-    let small = config.integer(min_key);
-    let large = config.integer(max_key);
+    let small = config.get(min_key);
+    let large = config.get(max_key);
     if large <= small {
         let allowed = format!("must be less than {max_key}, which is {large}");
-        errors.push(ConfigError::conflict(min_key, &small.to_string(), allowed));
+        errors.push(min_key.conflict(&small.to_string(), allowed));
     }
 }
 
 /// Rejects a configuration for the other role. Further errors would be meaningless in that case.
 pub(crate) fn check_role(config: &NodeConfig, role: Role) -> Result<(), Vec<ConfigError>> {
-    let (role_name, program) = match role {
-        Role::Broker => ("broker", "millrace-broker"),
-        Role::Controller => ("controller", "millrace-controller"),
-    };
+    let name = role.name();
     if config.role() == role {
         return Ok(());
     }
-    let provided = config.raw_value("process.roles").unwrap_or_default();
-    Err(vec![ConfigError::conflict(
-        "process.roles",
+    let provided = config.raw_value(keys::PROCESS_ROLES.name).unwrap_or_default();
+    Err(vec![keys::PROCESS_ROLES.conflict(
         provided,
-        format!("must be {role_name}, because this program is {program}"),
+        format!("must be {name}, because this program is millrace-{name}"),
     )])
 }
 
 /// `controller.listener.names` is optional on a broker.
 fn controller_listener(config: &NodeConfig) -> String {
-    let names = config.list("controller.listener.names");
+    let names = config.get(keys::CONTROLLER_LISTENER_NAMES);
     names
         .into_iter()
         .next()
@@ -392,7 +363,7 @@ fn controller_listener(config: &NodeConfig) -> String {
 
 /// Parses `super.users`. The separator is a semicolon, because certificate subjects contain commas.
 pub(crate) fn super_users(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Principal> {
-    let text = config.text("super.users").unwrap_or_default();
+    let text = config.get(keys::SUPER_USERS).unwrap_or_default();
     let mut found = Vec::new();
     for entry in text.split(';').map(str::trim).filter(|entry| !entry.is_empty()) {
         match entry.parse() {
@@ -400,12 +371,7 @@ pub(crate) fn super_users(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
             Err(()) => {
                 let allowed = "must be User:name entries separated by semicolons, such as \
                  User:CN=broker-1;User:CN=broker-2";
-                errors.push(ConfigError::new(
-                    "super.users",
-                    Some(entry),
-                    ConfigErrorKind::WrongType,
-                    allowed,
-                ));
+                errors.push(keys::SUPER_USERS.wrong_type(entry, allowed));
             }
         }
     }
@@ -415,21 +381,15 @@ pub(crate) fn super_users(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
 /// Parses `authorizer.class.name`. Only Kafka's `StandardAuthorizer` is accepted; Millrace's authorizer makes the same
 /// decisions.
 pub(crate) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<Authorizer> {
-    const KEY: &str = "authorizer.class.name";
-    let name = config.text(KEY)?;
+    let name = config.get(keys::AUTHORIZER_CLASS_NAME)?;
     if name != STANDARD_AUTHORIZER {
         let allowed = format!("must be {STANDARD_AUTHORIZER}, or empty to disable ACLs");
-        errors.push(ConfigError::new(
-            KEY,
-            Some(&name),
-            ConfigErrorKind::OutOfRange,
-            allowed,
-        ));
+        errors.push(keys::AUTHORIZER_CLASS_NAME.out_of_range(&name, allowed));
     }
     Some(Authorizer {
         // Errors in `super.users` are already reported elsewhere.
         super_users: super_users(config, &mut Vec::new()),
-        allow_if_no_acl_found: config.boolean("allow.everyone.if.no.acl.found"),
+        allow_if_no_acl_found: config.get(keys::ALLOW_EVERYONE_IF_NO_ACL_FOUND),
     })
 }
 
@@ -437,32 +397,27 @@ pub(crate) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authoriz
 
 /// Parses `cluster.id`, which must be valid both for Kafka and for the nodes' file systems.
 pub(crate) fn cluster_id(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<String> {
-    let id = config.text("cluster.id")?;
+    let id = config.get(keys::CLUSTER_ID)?;
     let is_valid = id
         .bytes()
         .all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte));
     if !is_valid || id.len() > 249 {
         let allowed = "must be at most 249 characters from letters, digits, '_', '-' and '.'";
-        errors.push(ConfigError::new(
-            "cluster.id",
-            Some(&id),
-            ConfigErrorKind::OutOfRange,
-            allowed,
-        ));
+        errors.push(keys::CLUSTER_ID.out_of_range(&id, allowed));
     }
     Some(id)
 }
 
 /// Returns the log directories. The shell checks for nested directories, because that needs the file system.
 pub(crate) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
-    let key = if config.raw_value("log.dirs").is_some() {
-        "log.dirs"
+    let key = if config.raw_value(keys::LOG_DIRS.name).is_some() {
+        keys::LOG_DIRS
     } else {
-        "log.dir"
+        keys::LOG_DIR
     };
-    let dirs: Vec<PathBuf> = config.list(key).into_iter().map(PathBuf::from).collect();
+    let dirs: Vec<PathBuf> = config.get(key).into_iter().map(PathBuf::from).collect();
     if dirs.is_empty() {
-        errors.push(ConfigError::missing(key, "set at least one directory"));
+        errors.push(key.missing("set at least one directory"));
     }
     dirs
 }
@@ -470,9 +425,7 @@ pub(crate) fn log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Ve
 /// Returns the log directories, and validates `cordoned.log.dirs` against them.
 fn cordonable_log_dirs(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<PathBuf> {
     let dirs = log_dirs(config, errors);
-    let cordoned = config
-        .raw_value(metadata::reassignment_keys::CORDONED_LOG_DIRS)
-        .unwrap_or_default();
+    let cordoned = config.raw_value(keys::CORDONED_LOG_DIRS.name).unwrap_or_default();
     errors.extend(super::cordon::cordoned_indexes(cordoned, &dirs).err());
     dirs
 }

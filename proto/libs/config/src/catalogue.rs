@@ -160,7 +160,7 @@ impl Key {
 /// All keys, indexed by scope and name.
 #[derive(Debug)]
 #[doc(alias = "ConfigDef")]
-pub struct Catalogue([BTreeMap<&'static str, Key>; 4]);
+pub struct Catalogue(pub(crate) [BTreeMap<&'static str, Key>; 4]);
 
 impl Catalogue {
     /// Returns the key with this scope and name.

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use crate::decimal::Decimal;
 use crate::describe::{ConfigLayer, broker_value};
 use crate::node::NodeConfig;
-use crate::value::Value;
+use crate::typed_key::{NodeKey, keys};
 
 /// More threads would only contend for the disk.
 const THREADS_MAX: u64 = 64;
@@ -33,28 +34,25 @@ pub struct CleanerSettings {
 impl CleanerSettings {
     /// Returns the effective settings from the static configuration and the per-broker and cluster-wide overrides.
     pub fn effective(node: &NodeConfig, node_dynamic: &dyn ConfigLayer, cluster: &dyn ConfigLayer) -> Self {
-        let scaled = |name: &str, scale: i32| match broker_value(name, node, node_dynamic, cluster) {
-            Value::Double(number) => number.scaled(scale),
-            other => other
-                .integer()
-                .and_then(|number| number.try_into().ok())
-                .unwrap_or(0),
-        };
-        let integer_value = |name: &str| scaled(name, 0);
-        let threads = if node.boolean("log.cleaner.enable") {
-            integer_value("log.cleaner.threads").min(THREADS_MAX)
+        let decimal = |key: NodeKey<Decimal>| broker_value(key, node, node_dynamic, cluster);
+        let integer_value =
+            |key: NodeKey<i64>| u64::try_from(broker_value(key, node, node_dynamic, cluster)).unwrap_or(0);
+        let threads = if node.get(keys::LOG_CLEANER_ENABLE) {
+            integer_value(keys::LOG_CLEANER_THREADS).min(THREADS_MAX)
         } else {
             0
         };
-        let buffer_bytes = integer_value("log.cleaner.io.buffer.size") / threads.max(1) / 2;
-        let rate = integer_value("log.cleaner.io.max.bytes.per.second");
+        let buffer_bytes = integer_value(keys::LOG_CLEANER_IO_BUFFER_SIZE) / threads.max(1) / 2;
+        let rate = decimal(keys::LOG_CLEANER_IO_MAX_BYTES_PER_SECOND).scaled(0);
         Self {
             threads: threads as usize,
-            backoff: Duration::from_millis(integer_value("log.cleaner.backoff.ms")),
-            dedupe_buffer_bytes: integer_value("log.cleaner.dedupe.buffer.size") / threads.max(1),
-            load_percent: scaled("log.cleaner.io.buffer.load.factor", 2).min(100) as u8,
+            backoff: Duration::from_millis(integer_value(keys::LOG_CLEANER_BACKOFF_MS)),
+            dedupe_buffer_bytes: integer_value(keys::LOG_CLEANER_DEDUPE_BUFFER_SIZE) / threads.max(1),
+            load_percent: decimal(keys::LOG_CLEANER_IO_BUFFER_LOAD_FACTOR)
+                .scaled(2)
+                .min(100) as u8,
             buffer_bytes: buffer_bytes.clamp(BUFFER_BYTES.0, BUFFER_BYTES.1) as u32,
-            bytes_per_second: (0 < rate && rate < u64::MAX).then_some(rate),
+            bytes_per_second: (rate > 0 && rate < u64::MAX).then_some(rate),
         }
     }
 }

@@ -15,6 +15,7 @@ use crate::broker::{
 };
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::initial_credentials::{InitialCredential, initial_credentials};
+use crate::keys::{self, CONTROLLER_QUORUM_BOOTSTRAP_SERVERS, CONTROLLER_QUORUM_VOTERS};
 use crate::listeners::{
     ControllerListener, controller_advertised_endpoint, controller_listeners, controller_sasl_settings,
     controller_tls_settings,
@@ -23,7 +24,8 @@ use crate::metrics_listener::{MetricsListener, metrics_listener};
 use crate::node::{NodeConfig, Role};
 use crate::sasl::SaslClientSettings;
 use crate::tls::TlsSettings;
-use crate::voters::{BOOTSTRAP_SERVERS, ControllerAddress, VOTERS, Voter, parse_bootstrap_servers, voters};
+use crate::typed_key::NodeKey;
+use crate::voters::{ControllerAddress, Voter, parse_bootstrap_servers, voters};
 
 /// The settings of a controller. Topic settings come from [`super::TopicSettings`].
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -121,12 +123,12 @@ impl ControllerSettings {
         check_role(config, Role::Controller)?;
         let mut errors = Vec::new();
         let dirs = log_dirs(config, &mut errors);
-        let metadata_dir = config.text("metadata.log.dir").map(PathBuf::from);
+        let metadata_dir = config.get(keys::METADATA_LOG_DIR).map(PathBuf::from);
         let listeners = controller_listeners(config, &mut errors);
         let voters = validated_voters(config, &mut errors);
         let advertised = match voters.iter().find(|voter| voter.id.0 == config.node_id().0) {
             Some(this_node) => Some((Some(this_node.host.clone()), this_node.port)),
-            None if config.list(BOOTSTRAP_SERVERS).is_empty() => None,
+            None if config.get(CONTROLLER_QUORUM_BOOTSTRAP_SERVERS).is_empty() => None,
             None => controller_advertised_endpoint(config, &listeners, &mut errors)
                 .map(|this_node| (this_node.host, this_node.port)),
         };
@@ -136,36 +138,33 @@ impl ControllerSettings {
             controller_sasl: controller_sasl_settings(config, &listeners, &mut errors),
             listeners,
             controller_tls: controller_tls_settings(config, &mut errors),
-            trusts_network: config.boolean("controller.listener.trusted.network"),
+            trusts_network: config.get(keys::CONTROLLER_LISTENER_TRUSTED_NETWORK),
             authorizer: authorizer(config, &mut errors),
             audit: AuditSettings::parse(config, &mut errors),
             initial_credentials: initial_credentials(config, &mut errors),
             super_users: super_users(config, &mut errors),
             voters,
             bootstrap_servers: parse_bootstrap_servers(config, &mut errors),
-            auto_join: config.boolean("controller.quorum.auto.join.enable"),
+            auto_join: config.get(keys::CONTROLLER_QUORUM_AUTO_JOIN_ENABLE),
             advertised: advertised.unwrap_or_default(),
             metadata_dir: metadata_dir.or_else(|| dirs.first().cloned()).unwrap_or_default(),
             election: ElectionTimeout::from_config(config, &mut errors),
-            heartbeat_interval: positive_millis(config, "broker.heartbeat.interval.ms", &mut errors),
-            session_timeout: positive_millis(config, "broker.session.timeout.ms", &mut errors),
-            disconnect_grace: config.millis("broker.session.disconnect.grace.ms"),
-            witness_timeout: (config.boolean("broker.session.witnesses.enable"))
-                .then(|| config.millis("broker.session.silence.ms")),
-            unclean_election_wait: config.millis("unclean.leader.election.wait.ms"),
-            idle_interval: nonzero(config.millis("metadata.max.idle.interval.ms")),
-            rebalance_interval: config.boolean("auto.leader.rebalance.enable").then(|| {
-                let seconds = config.integer("leader.imbalance.check.interval.seconds");
-                Duration::from_secs(u64::try_from(seconds).expect(
-                    "the number of seconds must be positive, because the catalogue allows only positive \
-                     values",
-                ))
+            heartbeat_interval: positive_millis(config, keys::BROKER_HEARTBEAT_INTERVAL_MS, &mut errors),
+            session_timeout: positive_millis(config, keys::BROKER_SESSION_TIMEOUT_MS, &mut errors),
+            disconnect_grace: config.millis(keys::BROKER_SESSION_DISCONNECT_GRACE_MS),
+            witness_timeout: (config.get(keys::BROKER_SESSION_WITNESSES_ENABLE))
+                .then(|| config.millis(keys::BROKER_SESSION_SILENCE_MS)),
+            unclean_election_wait: config.millis(keys::UNCLEAN_LEADER_ELECTION_WAIT_MS),
+            idle_interval: nonzero(config.millis(keys::METADATA_MAX_IDLE_INTERVAL_MS)),
+            rebalance_interval: config.get(keys::AUTO_LEADER_REBALANCE_ENABLE).then(|| {
+                let seconds = config.get(keys::LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS);
+                Duration::from_secs(seconds.unsigned_abs())
             }),
             mutation_window: mutation_window(config),
             snapshots: SnapshotSettings::from_config(config),
             history: HistorySettings {
-                bytes_max: config.integer("metadata.max.retention.bytes").try_into().ok(),
-                age_max_ms: config.integer("metadata.max.retention.ms").try_into().ok(),
+                bytes_max: config.get(keys::METADATA_MAX_RETENTION_BYTES).try_into().ok(),
+                age_max_ms: config.get(keys::METADATA_MAX_RETENTION_MS).try_into().ok(),
             },
             initial_levels: initial_levels(config, &mut errors),
             topics: TopicDefaults::from_config(config, &mut errors),
@@ -173,8 +172,8 @@ impl ControllerSettings {
         };
         check_less_than(
             config,
-            "broker.heartbeat.interval.ms",
-            "broker.session.timeout.ms",
+            keys::BROKER_HEARTBEAT_INTERVAL_MS,
+            keys::BROKER_SESSION_TIMEOUT_MS,
             &mut errors,
         );
         if errors.is_empty() {
@@ -187,11 +186,10 @@ impl ControllerSettings {
 
 impl SnapshotSettings {
     fn from_config(config: &NodeConfig) -> Self {
-        let bytes = config.integer("metadata.log.max.record.bytes.between.snapshots");
+        let bytes = config.get(keys::METADATA_LOG_MAX_RECORD_BYTES_BETWEEN_SNAPSHOTS);
         Self {
-            bytes_between: u64::try_from(bytes)
-                .expect("the byte count must not be negative, because the catalogue rejects negative values"),
-            age_max: nonzero(config.millis("metadata.log.max.snapshot.interval.ms")),
+            bytes_between: bytes.unsigned_abs(),
+            age_max: nonzero(config.millis(keys::METADATA_LOG_MAX_SNAPSHOT_INTERVAL_MS)),
         }
     }
 }
@@ -200,11 +198,11 @@ impl ElectionTimeout {
     // Kafka's defaults of one and two seconds would make every failover slower than a second, so Millrace has its own.
     // If only one bound is set, the other is adjusted.
     fn from_config(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Self {
-        const MIN_KEY: &str = "controller.quorum.election.timeout.ms";
-        const MAX_KEY: &str = "controller.quorum.fetch.timeout.ms";
+        const MIN_KEY: NodeKey<i64> = keys::CONTROLLER_QUORUM_ELECTION_TIMEOUT_MS;
+        const MAX_KEY: NodeKey<i64> = keys::CONTROLLER_QUORUM_FETCH_TIMEOUT_MS;
         // The leader sends 1.5 heartbeats per timeout. Below this limit, a busy machine would cause needless elections.
         const LOWER_LIMIT: Duration = Duration::from_millis(100);
-        let provided = |key| config.raw_value(key).map(|_| config.millis(key));
+        let provided = |key: NodeKey<i64>| config.raw_value(key.name).map(|_| config.millis(key));
         let default_min = config.millis(MIN_KEY);
         let default_max = config.millis(MAX_KEY);
         let (shortest, longest) = match (provided(MIN_KEY), provided(MAX_KEY)) {
@@ -218,23 +216,17 @@ impl ElectionTimeout {
         } else {
             MAX_KEY
         };
-        let display_value = config.raw_value(key).unwrap_or_default();
+        let display_value = config.raw_value(key.name).unwrap_or_default();
         if shortest < LOWER_LIMIT {
-            let lower_limit = if key == MIN_KEY {
+            let lower_limit = if key.name == MIN_KEY.name {
                 LOWER_LIMIT
             } else {
                 LOWER_LIMIT * 2
             };
             let allowed = format!("must be an integer of {} or more", lower_limit.as_millis());
-            errors.push(ConfigError::new(
-                key,
-                Some(display_value),
-                ConfigErrorKind::OutOfRange,
-                allowed,
-            ));
+            errors.push(key.out_of_range(display_value, allowed));
         } else if longest <= shortest {
-            errors.push(ConfigError::conflict(
-                key,
+            errors.push(key.conflict(
                 display_value,
                 format!("must be less than {MAX_KEY}, which is {}", longest.as_millis()),
             ));
@@ -249,28 +241,29 @@ impl ElectionTimeout {
 fn validated_voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> {
     let before = errors.len();
     let voters = voters(config, errors);
-    if before < errors.len() || !config.list(BOOTSTRAP_SERVERS).is_empty() {
+    if before < errors.len() || !config.get(CONTROLLER_QUORUM_BOOTSTRAP_SERVERS).is_empty() {
         return voters;
     }
     if voters.is_empty() {
         let allowed = "list all controllers, including this one, as id@host:port separated by commas, or set \
          controller.quorum.bootstrap.servers";
-        errors.push(ConfigError::missing(VOTERS, allowed));
+        errors.push(CONTROLLER_QUORUM_VOTERS.missing(allowed));
     } else if !voters.iter().any(|voter| voter.id.0 == config.node_id().0) {
-        let provided = config.raw_value(VOTERS).unwrap_or_default();
+        let provided = config
+            .raw_value(CONTROLLER_QUORUM_VOTERS.name)
+            .unwrap_or_default();
         let allowed = format!(
             "must include this controller, whose node.id is {}",
             config.node_id()
         );
-        errors.push(ConfigError::conflict(VOTERS, provided, allowed));
+        errors.push(CONTROLLER_QUORUM_VOTERS.conflict(provided, allowed));
     }
     voters
 }
 
 fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(String, i16)> {
-    const KEY: &str = "initial.feature.levels";
     let mut levels: Vec<(String, i16)> = Vec::new();
-    for item in config.list(KEY) {
+    for item in config.get(keys::INITIAL_FEATURE_LEVELS) {
         let read = match item.split_once('=').map(|(name, level)| (name.trim(), level)) {
             None => Err(
                 "must be a list of FEATURE=LEVEL, such as metadata.version=4.1,millrace.version=0".to_owned(),
@@ -283,8 +276,8 @@ fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(St
         match read {
             Ok(level) => levels.push(level),
             Err(allowed) => errors.push(ConfigError::new(
-                KEY,
-                config.raw_value(KEY),
+                keys::INITIAL_FEATURE_LEVELS.name,
+                config.raw_value(keys::INITIAL_FEATURE_LEVELS.name),
                 ConfigErrorKind::OutOfRange,
                 allowed,
             )),
@@ -294,13 +287,9 @@ fn initial_levels(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<(St
 }
 
 fn mutation_window(config: &NodeConfig) -> Duration {
-    let read = |key| {
-        u64::try_from(config.integer(key)).expect(
-            "the number of seconds must be positive, because the catalogue allows only positive values",
-        )
-    };
-    let windows = read("controller.quota.window.num");
-    Duration::from_secs(windows.saturating_mul(read("controller.quota.window.size.seconds")))
+    let read = |key| u64::from(config.non_negative(key));
+    let windows = read(keys::CONTROLLER_QUOTA_WINDOW_NUM);
+    Duration::from_secs(windows.saturating_mul(read(keys::CONTROLLER_QUOTA_WINDOW_SIZE_SECONDS)))
 }
 
 fn nonzero(time: Duration) -> Option<Duration> {

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::catalogue::{Key, Scope, UpdateMode, catalogue};
-use crate::listener_keys::LISTENER_PREFIX;
 use crate::node::NodeConfig;
-use crate::value::{Value, ValueType};
+use crate::typed_key::{NodeKey, TopicKey};
+use crate::value::{FromValue, Value, ValueType};
 
 /// One layer of configuration overrides, stored as key and value strings as in the image.
 pub trait ConfigLayer {
@@ -80,6 +80,13 @@ pub struct ConfigLayers<'a> {
     pub cluster: &'a dyn ConfigLayer,
     /// The static configuration of that node.
     pub node: &'a NodeConfig,
+}
+
+impl ConfigLayers<'_> {
+    /// Returns the effective value of a topic key.
+    pub(crate) fn get<T: FromValue>(&self, key: TopicKey<T>) -> T {
+        T::from_value(topic_value(key.definition(), self))
+    }
 }
 
 /// The source of a configuration value (R4.23).
@@ -248,7 +255,8 @@ pub fn topic_value(key: &Key, layers: &ConfigLayers<'_>) -> Value {
         let Some(broker_key) = catalogue().find(Scope::Node, name) else {
             continue;
         };
-        match override_value(broker_key, layers).or_else(|| layers.node.provided_value(name).cloned()) {
+        let dynamic = override_value(broker_key, name, [layers.node_dynamic, layers.cluster]);
+        match dynamic.or_else(|| layers.node.provided_value(name).cloned()) {
             // Any negative broker retention means unlimited, which is -1 for a topic.
             Some(Value::Integer(number)) if key.name == "retention.ms" && number < 0 => {
                 return Value::Integer(-1);
@@ -263,59 +271,46 @@ pub fn topic_value(key: &Key, layers: &ConfigLayers<'_>) -> Value {
 
 fn describe_broker_key(key: &Key, layers: &ConfigLayers<'_>) -> ConfigDescription {
     let synonyms = broker_synonyms(key, layers);
-    let value = override_value(key, layers).unwrap_or_else(|| static_value(key, layers.node));
+    let value = override_value(key, key.name, [layers.node_dynamic, layers.cluster])
+        .unwrap_or_else(|| static_value(key, layers.node));
     describe_key(key, value, None, synonyms)
 }
 
 /// Returns the effective value of a broker key: the per-broker override, else the cluster-wide one, else the static
-/// configuration, else the default (R4.22). Panics if the key is not in the catalogue.
-pub fn broker_value(
-    name: &str,
+/// configuration, else the default (R4.22).
+pub fn broker_value<T: FromValue>(
+    key: NodeKey<T>,
     node: &NodeConfig,
     node_dynamic: &dyn ConfigLayer,
     cluster: &dyn ConfigLayer,
-) -> Value {
-    let key = catalogue().find(Scope::Node, name);
-    let key = key.unwrap_or_else(|| panic!("the key is not in the catalogue: {name}"));
-    let layers = ConfigLayers {
-        topic: &(),
-        node_dynamic,
-        cluster,
-        node,
-    };
-    override_value(key, &layers).unwrap_or_else(|| static_value(key, node))
+) -> T {
+    let key = key.definition();
+    let value = override_value(key, key.name, [node_dynamic, cluster]);
+    T::from_value(value.unwrap_or_else(|| static_value(key, node)))
 }
 
 /// Returns the effective value of a key for one listener: a listener-specific value from any layer, else the broker's
 /// value.
 pub fn listener_value(
-    name: &str,
+    key: NodeKey<i64>,
     listener: &str,
     node: &NodeConfig,
     node_dynamic: &dyn ConfigLayer,
     cluster: &dyn ConfigLayer,
-) -> Value {
-    let key = catalogue().find(Scope::Node, name);
-    let listener_key = format!("{LISTENER_PREFIX}{}.{name}", listener.to_ascii_lowercase());
-    let read = |text: &str| key.and_then(|key| key.parse(text).ok());
-    let provided = [node_dynamic, cluster]
-        .iter()
-        .find_map(|layer| layer.raw_value(&listener_key).and_then(read));
-    provided
-        .or_else(|| node.listener_override(listener, name).cloned())
-        .unwrap_or_else(|| broker_value(name, node, node_dynamic, cluster))
+) -> i64 {
+    let name = NodeConfig::scoped_prefix(listener, None) + key.name;
+    override_value(key.definition(), &name, [node_dynamic, cluster])
+        .or_else(|| node.listener_override(listener, key.name).cloned())
+        .map_or_else(|| broker_value(key, node, node_dynamic, cluster), i64::from_value)
 }
 
-fn override_value(key: &Key, layers: &ConfigLayers<'_>) -> Option<Value> {
-    let read = |text: &str| key.parse(text).ok();
-    layers
-        .node_dynamic
-        .raw_value(key.name)
-        .and_then(read)
-        .or_else(|| layers.cluster.raw_value(key.name).and_then(read))
+/// Returns the first valid value of `key` that a layer has under `name`.
+fn override_value(key: &Key, name: &str, layers: [&dyn ConfigLayer; 2]) -> Option<Value> {
+    let read = |layer: &dyn ConfigLayer| key.parse(layer.raw_value(name)?).ok();
+    layers.into_iter().find_map(read)
 }
 
-fn static_value(key: &Key, node: &NodeConfig) -> Value {
+pub(crate) fn static_value(key: &Key, node: &NodeConfig) -> Value {
     match key.name {
         // The value may come from `broker.id`.
         "node.id" => Value::Integer(node.node_id().0.into()),

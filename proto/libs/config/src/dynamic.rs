@@ -9,8 +9,9 @@ use crate::key_errors::{is_safe_value, unsupported_error};
 use crate::listener_keys::{
     LISTENER_LIMITS, is_listener_scoped, split_listener_prefix, split_mechanism_prefix,
 };
-use crate::per_ip_limits::{self, parse_per_ip_limits};
+use crate::per_ip_limits::parse_per_ip_limits;
 use crate::skip_offsets::SkipOffsets;
+use crate::typed_key::keys;
 
 /// Keys that are dynamic in Kafka but that Millrace reads only at startup.
 const STATIC_ONLY: [&str; 3] = ["config.providers", "listeners", "listener.security.protocol.map"];
@@ -101,7 +102,7 @@ fn validate_value(key: &Key, text: &str) -> Result<(), ConfigError> {
     }
     match key.name {
         SkipOffsets::KEY => SkipOffsets::parse(text).map(|_| ()),
-        per_ip_limits::KEY => parse_per_ip_limits(text).map(|_| ()),
+        key if key == keys::MAX_CONNECTIONS_PER_IP_OVERRIDES.name => parse_per_ip_limits(text).map(|_| ()),
         _ => Ok(()),
     }
 }

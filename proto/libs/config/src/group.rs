@@ -1,9 +1,12 @@
 //! Validation and description of group and client metrics configuration (R4.1, R4.23).
 
 use crate::catalogue::{Key, Scope, catalogue};
-use crate::describe::{ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, Synonym, broker_synonyms};
+use crate::describe::{
+    ConfigDescription, ConfigLayer, ConfigLayers, ConfigSource, Synonym, broker_synonyms, static_value,
+};
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::node::NodeConfig;
+use crate::typed_key::{GroupKey, group_keys};
 use crate::value::Value;
 
 /// The client attributes on which a subscription can match.
@@ -49,7 +52,7 @@ pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<
             let (protocol, rest) = name.split_once('.')?;
             let rest = rest.strip_prefix("num.").unwrap_or(rest);
             let bound = catalogue().find(Scope::Node, &format!("group.{protocol}.{which}.{rest}"))?;
-            Some((bound.name, node.integer(bound.name)))
+            Some((bound.name, static_value(bound, node).integer()?))
         };
         let too_low = bound("min")
             .filter(|(_, min)| number < *min)
@@ -65,22 +68,27 @@ pub fn validate_group(overrides: &dyn ConfigLayer, node: &NodeConfig) -> Result<
             ));
         }
     }
-    for protocol in ["consumer", "share", "streams"] {
-        let [heartbeat, session] =
-            ["heartbeat.interval.ms", "session.timeout.ms"].map(|rest| format!("{protocol}.{rest}"));
-        let millis = |name: &str| {
-            overrides
-                .raw_value(name)
-                .and_then(|text| text.trim().parse().ok())
-                .unwrap_or_else(|| node.integer(&format!("group.{name}")))
+    for (heartbeat, session) in [
+        (
+            group_keys::CONSUMER_HEARTBEAT_INTERVAL_MS,
+            group_keys::CONSUMER_SESSION_TIMEOUT_MS,
+        ),
+        (
+            group_keys::SHARE_HEARTBEAT_INTERVAL_MS,
+            group_keys::SHARE_SESSION_TIMEOUT_MS,
+        ),
+        (
+            group_keys::STREAMS_HEARTBEAT_INTERVAL_MS,
+            group_keys::STREAMS_SESSION_TIMEOUT_MS,
+        ),
+    ] {
+        let millis = |key: GroupKey<i64>| {
+            let own = overrides.raw_value(key.name).and_then(|text| key.parse(text));
+            own.unwrap_or_else(|| key.value_or_default(node.provided_value(&format!("group.{key}")).cloned()))
         };
-        if millis(&session) <= millis(&heartbeat) {
-            let allowed = format!("must be less than {session}, which is {}", millis(&session));
-            return Err(ConfigError::conflict(
-                &heartbeat,
-                &millis(&heartbeat).to_string(),
-                allowed,
-            ));
+        if millis(session) <= millis(heartbeat) {
+            let allowed = format!("must be less than {session}, which is {}", millis(session));
+            return Err(heartbeat.conflict(&millis(heartbeat).to_string(), allowed));
         }
     }
     Ok(())

@@ -12,6 +12,7 @@ use crate::catalogue::{Key, KeyState, NodeRoles, Scope, catalogue};
 use crate::describe::{ConfigLayer, ConfigSource, Synonym, describe_broker};
 use crate::node::{NodeConfig, Role};
 use crate::object_store::unused_store_warning;
+use crate::typed_key::keys;
 use crate::unused_security::security_warnings;
 
 /// Returns everything that a node warns about when it reads its configuration.
@@ -133,7 +134,7 @@ fn acls_without_authorizer(node: &NodeConfig, image: &Image) -> Option<String> {
         Role::Broker => "this broker allows every request",
         Role::Controller => "this controller applies them only for brokers that have an authorizer",
     };
-    let is_missing = node.text("authorizer.class.name").is_none() && !image.security.acls.is_empty();
+    let is_missing = node.get(keys::AUTHORIZER_CLASS_NAME).is_none() && !image.security.acls.is_empty();
     is_missing.then(|| {
         format!("the cluster has ACLs, but authorizer.class.name is not set on this node: {effect}; set the key on every node")
     })

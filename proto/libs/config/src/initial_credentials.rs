@@ -13,9 +13,9 @@ use metadata::security::ScramMechanism;
 use metadata::security::scram::{ITERATIONS_MAX, ITERATIONS_MIN};
 
 use crate::error::{ConfigError, ConfigErrorKind};
+use crate::keys::INITIAL_SCRAM_CREDENTIALS;
 use crate::node::NodeConfig;
 
-const KEY: &str = "initial.scram.credentials";
 /// All credentials must fit into one batch of the metadata log.
 const TEXT_BYTES_MAX: usize = 100_000;
 const EXAMPLE: &str = "SCRAM-SHA-512=[name=alice,password=secret], with semicolons between entries";
@@ -57,9 +57,14 @@ pub(crate) fn initial_credentials(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
 ) -> Vec<InitialCredential> {
-    let text = config.text(KEY).unwrap_or_default();
+    let text = config.get(INITIAL_SCRAM_CREDENTIALS).unwrap_or_default();
     parse_credentials(&text).unwrap_or_else(|reason| {
-        errors.push(ConfigError::new(KEY, None, ConfigErrorKind::WrongType, reason));
+        errors.push(ConfigError::new(
+            INITIAL_SCRAM_CREDENTIALS.name,
+            None,
+            ConfigErrorKind::WrongType,
+            reason,
+        ));
         Vec::new()
     })
 }

@@ -3,9 +3,10 @@
 
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::jaas::parse_sections;
+use crate::keys::{SASL_ENABLED_MECHANISMS, SASL_JAAS_CONFIG};
 use crate::listener_keys::LISTENER_PREFIX;
 use crate::properties::Properties;
-use crate::sasl::{ENABLED_MECHANISMS, JAAS, SaslMechanism};
+use crate::sasl::SaslMechanism;
 use crate::sasl_scope::login_module;
 
 /// The key that names the file. Kafka reads it as a Java system property.
@@ -48,8 +49,10 @@ pub(crate) fn missing_jaas_keys(properties: &Properties) -> Vec<(String, SaslMec
             continue;
         }
         let prefix = format!("{LISTENER_PREFIX}{}.", listener.to_ascii_lowercase());
-        let own_key = format!("{prefix}{ENABLED_MECHANISMS}");
-        let enabled = properties.get(&own_key).map_or(ENABLED_MECHANISMS, |_| &own_key);
+        let own_key = format!("{prefix}{SASL_ENABLED_MECHANISMS}");
+        let enabled = properties
+            .get(&own_key)
+            .map_or(SASL_ENABLED_MECHANISMS.name, |_| &own_key);
         let mut controller_listeners = properties.list("controller.listener.names");
         let is_controller_listener = controller_listeners.any(|name| name.eq_ignore_ascii_case(&listener));
         let mut names: Vec<&str> = properties.list(enabled).collect();
@@ -76,7 +79,7 @@ pub(crate) fn missing_jaas_keys(properties: &Properties) -> Vec<(String, SaslMec
 
 pub(crate) fn jaas_key(listener_prefix: &str, mechanism: SaslMechanism) -> String {
     format!(
-        "{listener_prefix}{}.{JAAS}",
+        "{listener_prefix}{}.{SASL_JAAS_CONFIG}",
         mechanism.name().to_ascii_lowercase()
     )
 }

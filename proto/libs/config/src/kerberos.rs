@@ -7,12 +7,13 @@ use metadata::secret::Secret;
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::jaas::JaasConfig;
 use crate::kerberos_rules::KerberosRules;
-use crate::sasl::{JAAS, KerberosKeys, KerberosSettings};
+use crate::keys::{
+    SASL_JAAS_CONFIG as JAAS, SASL_KERBEROS_PRINCIPAL_TO_LOCAL_RULES as RULES,
+    SASL_KERBEROS_SERVICE_NAME as SERVICE_NAME,
+};
+use crate::sasl::{KerberosKeys, KerberosSettings};
 use crate::sasl_scope::{SaslScope, push_once};
-use crate::value::Value;
 
-pub(crate) const SERVICE_NAME: &str = "sasl.kerberos.service.name";
-const RULES: &str = "sasl.kerberos.principal.to.local.rules";
 const KEYTAB_OPTIONS: &str = "useKeyTab=true keyTab=\"FILE\" principal=\"kafka/HOST@REALM\"";
 /// The start of a `keyTab` option that has the keytab itself instead of a path.
 const EMBEDDED: &str = "base64:";
@@ -49,7 +50,7 @@ pub(crate) fn parse_initiator(
         .ok()?;
     if settings.service_name.is_empty() {
         let allowed = "set it to the first part of the brokers' Kerberos principal, usually kafka";
-        push_once(errors, ConfigError::missing(SERVICE_NAME, allowed));
+        push_once(errors, SERVICE_NAME.missing(allowed));
     }
     Some(settings)
 }
@@ -67,20 +68,18 @@ fn parse(scope: &SaslScope<'_>, jaas: Option<&JaasConfig>) -> Result<KerberosSet
         KerberosKeys::TicketCache(option("ticketCache"))
     } else {
         let allowed = "add useKeyTab=true with keyTab and principal, or useTicketCache=true";
-        return Err(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
+        return Err(scope.error(JAAS.name, ConfigErrorKind::Missing, allowed));
     };
     let service_name = match (option("serviceName"), scope.text(SERVICE_NAME)) {
         (Some(of_jaas), Some(of_key)) if of_jaas != of_key => {
             let allowed = format!("{JAAS} has another serviceName; remove one of them");
-            return Err(scope.error(SERVICE_NAME, ConfigErrorKind::Conflict, allowed));
+            return Err(scope.error(SERVICE_NAME.name, ConfigErrorKind::Conflict, allowed));
         }
         (of_jaas, of_key) => of_jaas.or(of_key).unwrap_or_default(),
     };
-    let rules = match (scope.lookup)(RULES) {
-        Some((_, Value::List(rules))) => rules,
-        _ => vec!["DEFAULT".to_owned()],
-    };
-    KerberosRules::parse(&rules).map_err(|reason| scope.error(RULES, ConfigErrorKind::Syntax, reason))?;
+    let rules = scope.get(RULES);
+    KerberosRules::parse(&rules)
+        .map_err(|reason| scope.error(RULES.name, ConfigErrorKind::Syntax, reason))?;
     Ok(KerberosSettings {
         principal: option("principal"),
         keys,

@@ -2,8 +2,8 @@
 
 use crate::catalogue::{Key, Scope, catalogue};
 use crate::error::{ConfigError, ConfigErrorKind};
+use crate::keys::SASL_JAAS_CONFIG;
 use crate::listener_keys::LISTENER_PREFIX;
-use crate::sasl::JAAS;
 use crate::value::{Value, ValueType};
 
 /// Builds the error for a key that does not exist. Its value may be a secret, and is shown only if the key resembles
@@ -31,7 +31,9 @@ pub(crate) fn misplaced_key_error(name: &str, key: Option<&Key>) -> ConfigError 
         ),
         None => (
             ConfigErrorKind::UnknownKey,
-            format!("per-listener SASL keys have the form {LISTENER_PREFIX}NAME.MECHANISM.{JAAS}"),
+            format!(
+                "per-listener SASL keys have the form {LISTENER_PREFIX}NAME.MECHANISM.{SASL_JAAS_CONFIG}"
+            ),
         ),
     };
     ConfigError::new(name, None, problem, allowed)

@@ -6,6 +6,8 @@
 //! Three tables next to this file define the keys: `kafka.tsv` (Kafka 4.4's keys), `millrace.tsv` (Millrace's own keys)
 //! and `states.tsv` (the support state and description of each key). To support a key, add its line to `states.tsv` in
 //! the commit that starts to read it.
+//!
+//! Code reads a key through its constant in [`keys`], [`topic_keys`] or [`group_keys`].
 #![deny(clippy::unwrap_used)]
 
 mod audit;
@@ -53,8 +55,8 @@ mod skip_offsets;
 mod tiering;
 mod tls;
 mod topic;
-mod topic_reader;
 mod topic_settings;
+mod typed_key;
 mod typo_hints;
 mod unused_security;
 mod validator;
@@ -115,9 +117,10 @@ pub use tiering::{CopyLag, TieringSettings, validate_tiering_defaults};
 pub use tls::{ClientAuth, Store, StoreType, TlsSettings, TlsVersion};
 pub use topic::{TopicConfigRefusal, validate_topic};
 pub use topic_settings::{CleanupPolicy, Compression, TimestampType, TopicSettings, decides_deletion};
+pub use typed_key::{GroupKey, NodeKey, TopicKey, TypedKey, group_keys, keys, topic_keys};
 pub use typo_hints::is_env_var_set;
 pub use validator::{CaseSensitivity, Validator};
-pub use value::{Value, ValueType};
+pub use value::{FromValue, Value, ValueType};
 pub use voters::{ControllerAddress, Voter};
 
 #[cfg(test)]

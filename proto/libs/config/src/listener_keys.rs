@@ -1,7 +1,8 @@
 //! Keys that apply to one listener, or to one SASL mechanism of a listener: `listener.name.NAME[.MECHANISM].KEY`.
 
 use crate::catalogue::{Key, KeyState, Scope, catalogue};
-use crate::sasl::{ENABLED_MECHANISMS, MAX_REAUTH_MS, SaslMechanism};
+use crate::keys::{CONNECTIONS_MAX_REAUTH_MS, SASL_ENABLED_MECHANISMS};
+use crate::sasl::SaslMechanism;
 
 /// The connection limits that a listener can have of its own. They can change while the broker runs.
 pub(crate) const LISTENER_LIMITS: [&str; 2] = ["max.connections", "max.connection.creation.rate"];
@@ -24,8 +25,8 @@ pub(crate) fn split_mechanism_prefix(inner: &str) -> (Option<SaslMechanism>, &st
 
 /// Returns true if a key can be set per listener or, given a mechanism, per SASL mechanism.
 pub(crate) fn is_listener_scoped(key: &Key, mechanism: Option<SaslMechanism>) -> bool {
-    const LISTENER_WIDE_KEYS: [&str; 2] = [ENABLED_MECHANISMS, "sasl.server.max.receive.size"];
-    let is_sasl_key = key.name == MAX_REAUTH_MS
+    const LISTENER_WIDE_KEYS: [&str; 2] = [SASL_ENABLED_MECHANISMS.name, "sasl.server.max.receive.size"];
+    let is_sasl_key = key.name == CONNECTIONS_MAX_REAUTH_MS.name
         || key.name.starts_with("sasl.") && !key.name.starts_with("sasl.mechanism.");
     key.state == KeyState::Supported
         && match mechanism {

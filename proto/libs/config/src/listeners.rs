@@ -5,13 +5,19 @@ use std::collections::BTreeMap;
 
 use metadata::record::SecurityProtocol;
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::error::ConfigError;
 use crate::host_port::split_valid_host_port;
+use crate::keys::{
+    ADVERTISED_LISTENERS, CONTROLLER_LISTENER_NAMES, INTER_BROKER_LISTENER_NAME,
+    LISTENER_SECURITY_PROTOCOL_MAP, LISTENERS, SASL_MECHANISM_CONTROLLER_PROTOCOL,
+    SASL_MECHANISM_INTER_BROKER_PROTOCOL, SECURITY_INTER_BROKER_PROTOCOL, SSL_CLIENT_AUTH,
+};
 use crate::node::NodeConfig;
 use crate::sasl::{SaslClientSettings, SaslServerSettings};
 use crate::sasl_parser::{check_mechanism_enabled, parse_node_sasl, parse_server_sasl};
 use crate::sasl_scope::push_once;
 use crate::tls::{ClientAuth, TlsConfigReader, TlsSettings};
+use crate::typed_key::NodeKey;
 use crate::voters::is_unspecified;
 
 /// The bind address of a listener.
@@ -56,15 +62,6 @@ pub struct ControllerListener {
     pub sasl: Option<SaslServerSettings>,
 }
 
-const LISTENERS: &str = "listeners";
-const ADVERTISED: &str = "advertised.listeners";
-const PROTOCOLS: &str = "listener.security.protocol.map";
-const CONTROLLER_NAMES: &str = "controller.listener.names";
-const INTER_BROKER: &str = "inter.broker.listener.name";
-const INTER_BROKER_PROTOCOL: &str = "security.inter.broker.protocol";
-const INTER_BROKER_MECHANISM: &str = "sasl.mechanism.inter.broker.protocol";
-const CONTROLLER_MECHANISM: &str = "sasl.mechanism.controller.protocol";
-const CLIENT_AUTH: &str = "ssl.client.auth";
 const EXPECTED_FORMAT: &str = "must be NAME://host:port entries separated by commas, with ports up to 65535";
 
 /// Returns the listeners of a broker and the name of its inter-broker listener.
@@ -81,7 +78,7 @@ pub(crate) fn broker_listeners(
         .filter(|endpoint| controller_listener_names.contains(&endpoint.name))
     {
         let allowed = "a controller listener must not appear in listeners, because this node is a broker";
-        errors.push(ConfigError::conflict(CONTROLLER_NAMES, &endpoint.name, allowed));
+        errors.push(CONTROLLER_LISTENER_NAMES.conflict(&endpoint.name, allowed));
     }
     let mut listeners = advertise(config, bound, errors);
     let inter_broker = inter_broker_name(config, errors);
@@ -99,7 +96,7 @@ pub(crate) fn broker_listeners(
         |listener: &BrokerListener| listener.advertised.is_some() && listener.bind.name == inter_broker;
     if !listeners.is_empty() && !listeners.iter().any(is_advertised) {
         let allowed = "must be the name of an advertised listener";
-        errors.push(ConfigError::conflict(INTER_BROKER, &inter_broker, allowed));
+        errors.push(INTER_BROKER_LISTENER_NAME.conflict(&inter_broker, allowed));
     }
     (listeners, inter_broker)
 }
@@ -112,14 +109,11 @@ pub(crate) fn controller_listeners(
     let names = controller_names(config);
     if names.is_empty() {
         let allowed = "set it to the names of the controller's listeners";
-        errors.push(ConfigError::missing(CONTROLLER_NAMES, allowed));
+        errors.push(CONTROLLER_LISTENER_NAMES.missing(allowed));
         return Vec::new();
     }
-    if config.raw_value(LISTENERS).is_none() {
-        errors.push(ConfigError::missing(
-            LISTENERS,
-            format!("set it to {}://host:port", names[0]),
-        ));
+    if config.raw_value(LISTENERS.name).is_none() {
+        errors.push(LISTENERS.missing(format!("set it to {}://host:port", names[0])));
         return Vec::new();
     }
     let bound = endpoints(config, LISTENERS, errors);
@@ -127,7 +121,7 @@ pub(crate) fn controller_listeners(
     let protocols = protocols_in_use(config, &bound, errors);
     for endpoint in bound.iter().filter(|endpoint| !names.contains(&endpoint.name)) {
         let allowed = "must be named in controller.listener.names, because this node is a controller";
-        errors.push(ConfigError::conflict(LISTENERS, &endpoint.name, allowed));
+        errors.push(LISTENERS.conflict(&endpoint.name, allowed));
     }
     let listener = |bind: ListenerAddress| {
         let mut tls = server_tls(config, &bind.name, &protocols, errors);
@@ -154,11 +148,16 @@ pub(crate) fn inter_broker_sasl_settings(
         .iter()
         .find(|listener| listener.bind.name == inter_broker)?;
     listener.sasl.as_ref()?;
-    let sasl_client = parse_node_sasl(config, inter_broker, INTER_BROKER_MECHANISM, errors);
+    let sasl_client = parse_node_sasl(
+        config,
+        inter_broker,
+        SASL_MECHANISM_INTER_BROKER_PROTOCOL.name,
+        errors,
+    );
     check_mechanism_enabled(
         sasl_client.as_ref(),
         listener.sasl.as_ref(),
-        INTER_BROKER_MECHANISM,
+        SASL_MECHANISM_INTER_BROKER_PROTOCOL.name,
         errors,
     );
     sasl_client
@@ -174,12 +173,17 @@ pub(crate) fn controller_sasl_settings(
     if !uses_sasl(protocol) {
         return None;
     }
-    let sasl_client = parse_node_sasl(config, &name, CONTROLLER_MECHANISM, errors);
+    let sasl_client = parse_node_sasl(config, &name, SASL_MECHANISM_CONTROLLER_PROTOCOL.name, errors);
     let controller_listeners = controller_listeners
         .iter()
         .find(|listener| listener.bind.name == name);
     let sasl = controller_listeners.and_then(|listener| listener.sasl.as_ref());
-    check_mechanism_enabled(sasl_client.as_ref(), sasl, CONTROLLER_MECHANISM, errors);
+    check_mechanism_enabled(
+        sasl_client.as_ref(),
+        sasl,
+        SASL_MECHANISM_CONTROLLER_PROTOCOL.name,
+        errors,
+    );
     sasl_client
 }
 
@@ -224,7 +228,7 @@ pub(crate) fn used_protocols(config: &NodeConfig) -> BTreeMap<String, SecurityPr
 /// Returns the entries of `listener.security.protocol.map`, or none if the key is unset.
 pub(crate) fn declared_protocols(config: &NodeConfig) -> BTreeMap<String, SecurityProtocol> {
     let declared = config
-        .raw_value(PROTOCOLS)
+        .raw_value(LISTENER_SECURITY_PROTOCOL_MAP.name)
         .map(|_| protocols(config, &mut Vec::new()));
     declared.unwrap_or_default()
 }
@@ -264,8 +268,8 @@ fn server_tls(
         SecurityProtocol::SaslSsl => {
             let mut tls = tls_with_key_store(config, name, errors);
             // As in Kafka, a SASL listener requests client certificates only if its own prefixed key says so.
-            let requested = config.scoped_value(name, None, CLIENT_AUTH);
-            if requested.is_none_or(|(key, _)| key == CLIENT_AUTH) {
+            let requested = config.scoped_value(name, None, SSL_CLIENT_AUTH.name);
+            if requested.is_none_or(|(key, _)| key == SSL_CLIENT_AUTH.name) {
                 tls.client_auth = ClientAuth::None;
             }
             Some(tls)
@@ -297,7 +301,7 @@ fn parse_tls(config: &NodeConfig, name: &str) -> (TlsSettings, Vec<ConfigError>)
 
 fn controller_names(config: &NodeConfig) -> Vec<String> {
     config
-        .list(CONTROLLER_NAMES)
+        .get(CONTROLLER_LISTENER_NAMES)
         .iter()
         .map(|name| name.to_ascii_uppercase())
         .collect()
@@ -311,34 +315,32 @@ pub(crate) fn controller_advertised_endpoint(
 ) -> Option<ListenerAddress> {
     let name = controller_names(config).into_iter().next()?;
     let bound = listeners.iter().map(|listener| listener.bind.clone());
-    let mut all = endpoints(config, ADVERTISED, errors).into_iter().chain(bound);
+    let mut all = endpoints(config, ADVERTISED_LISTENERS, errors)
+        .into_iter()
+        .chain(bound);
     let found = all.find(|endpoint| endpoint.name == name);
     let found = found.filter(|found| found.port != 0 && !found.host.as_deref().is_some_and(is_unspecified));
     if found.is_none() && !listeners.is_empty() {
         let allowed =
             format!("set {name}://host:port to the address at which the other nodes reach this controller");
-        errors.push(ConfigError::missing(ADVERTISED, allowed));
+        errors.push(ADVERTISED_LISTENERS.missing(allowed));
     }
     found
 }
 
 /// Parses a list of endpoints, and reports malformed entries and duplicate names.
-fn endpoints(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> Vec<ListenerAddress> {
+fn endpoints(
+    config: &NodeConfig,
+    key: NodeKey<Vec<String>>,
+    errors: &mut Vec<ConfigError>,
+) -> Vec<ListenerAddress> {
     let mut found: Vec<ListenerAddress> = Vec::new();
-    for entry in config.list(key) {
+    for entry in config.get(key) {
         match parse_endpoint(&entry) {
-            None => errors.push(ConfigError::new(
-                key,
-                Some(&entry),
-                ConfigErrorKind::WrongType,
-                EXPECTED_FORMAT,
-            )),
+            None => errors.push(key.wrong_type(&entry, EXPECTED_FORMAT)),
             Some(endpoint) if found.iter().any(|known| known.name == endpoint.name) => {
-                errors.push(ConfigError::conflict(
-                    key,
-                    &entry,
-                    "each listener name may appear only once",
-                ));
+                let allowed = "each listener name may appear only once";
+                errors.push(key.conflict(&entry, allowed));
             }
             Some(endpoint) => found.push(endpoint),
         }
@@ -377,11 +379,7 @@ fn check_ports(bound: &[ListenerAddress], errors: &mut Vec<ConfigError>) {
                 later.host.as_deref().unwrap_or_default(),
                 later.port
             );
-            errors.push(ConfigError::conflict(
-                LISTENERS,
-                &display_value,
-                "each listener needs its own port",
-            ));
+            errors.push(LISTENERS.conflict(&display_value, "each listener needs its own port"));
         }
     }
 }
@@ -405,10 +403,10 @@ fn protocols_in_use(
     for endpoint in bound {
         if !protocols.contains_key(&endpoint.name) {
             let allowed = format!(
-                "{PROTOCOLS} must define a protocol for listener {}",
+                "{LISTENER_SECURITY_PROTOCOL_MAP} must define a protocol for listener {}",
                 endpoint.name
             );
-            errors.push(ConfigError::conflict(LISTENERS, &endpoint.name, allowed));
+            errors.push(LISTENERS.conflict(&endpoint.name, allowed));
         }
     }
     protocols
@@ -417,7 +415,7 @@ fn protocols_in_use(
 /// Parses the map from listener name to protocol. As in Kafka, controller listeners default to plaintext if the map is
 /// not set.
 fn protocols(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> BTreeMap<String, SecurityProtocol> {
-    let text = config.text(PROTOCOLS).unwrap_or_default();
+    let text = config.get(LISTENER_SECURITY_PROTOCOL_MAP).unwrap_or_default();
     let mut found = BTreeMap::new();
     for entry in text.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
         let pair = entry
@@ -432,16 +430,11 @@ fn protocols(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> BTreeMap<Str
                 let allowed = format!(
                     "must be NAME:PROTOCOL entries separated by commas, where PROTOCOL is one of {names}"
                 );
-                errors.push(ConfigError::new(
-                    PROTOCOLS,
-                    Some(entry),
-                    ConfigErrorKind::OutOfRange,
-                    allowed,
-                ));
+                errors.push(LISTENER_SECURITY_PROTOCOL_MAP.out_of_range(entry, allowed));
             }
         }
     }
-    if config.raw_value(PROTOCOLS).is_none() {
+    if config.raw_value(LISTENER_SECURITY_PROTOCOL_MAP.name).is_none() {
         for name in controller_names(config) {
             found.entry(name).or_insert(SecurityProtocol::Plaintext);
         }
@@ -455,9 +448,9 @@ fn advertise(
     bound: Vec<ListenerAddress>,
     errors: &mut Vec<ConfigError>,
 ) -> Vec<BrokerListener> {
-    let provided = config.raw_value(ADVERTISED).is_some();
+    let provided = config.raw_value(ADVERTISED_LISTENERS.name).is_some();
     let advertised_list = if provided {
-        endpoints(config, ADVERTISED, errors)
+        endpoints(config, ADVERTISED_LISTENERS, errors)
     } else {
         bound.clone()
     };
@@ -469,18 +462,12 @@ fn advertise(
                 endpoint.host.as_deref().unwrap_or_default(),
                 endpoint.port
             );
-            errors.push(ConfigError::conflict(
-                ADVERTISED,
-                &display_value,
-                "each listener must advertise an address that clients can reach",
-            ));
+            let allowed = "each listener must advertise an address that clients can reach";
+            errors.push(ADVERTISED_LISTENERS.conflict(&display_value, allowed));
         }
         if !bound.iter().any(|listener| listener.name == endpoint.name) {
-            errors.push(ConfigError::conflict(
-                ADVERTISED,
-                &endpoint.name,
-                "every advertised listener must also appear in listeners",
-            ));
+            let allowed = "every advertised listener must also appear in listeners";
+            errors.push(ADVERTISED_LISTENERS.conflict(&endpoint.name, allowed));
         }
     }
     let advertised = |name: &str| {
@@ -504,12 +491,12 @@ fn advertise(
 }
 
 fn inter_broker_name(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> String {
-    let named = config.text(INTER_BROKER);
-    if let (Some(name), Some(_)) = (&named, config.raw_value(INTER_BROKER_PROTOCOL)) {
-        let allowed = format!("set either this key or {INTER_BROKER_PROTOCOL}, not both");
-        errors.push(ConfigError::conflict(INTER_BROKER, name, allowed));
+    let named = config.get(INTER_BROKER_LISTENER_NAME);
+    if let (Some(name), Some(_)) = (&named, config.raw_value(SECURITY_INTER_BROKER_PROTOCOL.name)) {
+        let allowed = format!("set either this key or {SECURITY_INTER_BROKER_PROTOCOL}, not both");
+        errors.push(INTER_BROKER_LISTENER_NAME.conflict(name, allowed));
     }
     // As in Kafka, the protocol name then serves as the listener name.
-    let named = named.or_else(|| config.text(INTER_BROKER_PROTOCOL));
+    let named = named.or_else(|| config.get(SECURITY_INTER_BROKER_PROTOCOL));
     named.map_or_else(|| "PLAINTEXT".to_owned(), |name| name.to_ascii_uppercase())
 }

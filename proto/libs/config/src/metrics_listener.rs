@@ -1,7 +1,8 @@
 //! The parser for `metrics.listener`.
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::error::ConfigError;
 use crate::host_port::split_valid_host_port;
+use crate::keys::METRICS_LISTENER;
 use crate::node::NodeConfig;
 
 /// The address of the HTTP endpoint for metrics and probes.
@@ -13,23 +14,16 @@ pub struct MetricsListener {
     pub port: u16,
 }
 
-const KEY: &str = "metrics.listener";
-
 /// Parses `metrics.listener`. It has no default, because anyone who can reach the endpoint can read the metrics.
 pub(crate) fn metrics_listener(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
 ) -> Option<MetricsListener> {
-    let provided = config.text(KEY)?;
+    let provided = config.get(METRICS_LISTENER)?;
     let parsed = parse_listener(&provided);
     if parsed.is_none() {
         let allowed = "must be host:port, such as 127.0.0.1:9404, with a port up to 65535";
-        errors.push(ConfigError::new(
-            KEY,
-            Some(&provided),
-            ConfigErrorKind::WrongType,
-            allowed,
-        ));
+        errors.push(METRICS_LISTENER.wrong_type(&provided, allowed));
     }
     parsed
 }
@@ -59,7 +53,7 @@ mod tests {
             }
         };
         let sets: Vec<_> = listener
-            .map(|value| (KEY.to_owned(), value.to_owned()))
+            .map(|value| (METRICS_LISTENER.to_string(), value.to_owned()))
             .into_iter()
             .collect();
         NodeConfig::resolve(Some(file), &[], &sets).unwrap()

@@ -9,13 +9,15 @@ use crate::error::{ConfigError, ConfigErrorKind, ConfigWarning};
 use crate::key_errors::{
     is_safe_value, misplaced_key_error, unknown_key_error, unsupported_error, unsupported_hint,
 };
+use crate::keys::{self, SASL_JAAS_CONFIG};
 use crate::listener_keys::{
     LISTENER_PREFIX, is_listener_scoped, split_listener_prefix, split_mechanism_prefix,
 };
 use crate::properties::{Properties, Property, ValueOrigin};
-use crate::sasl::{JAAS, SaslMechanism};
+use crate::sasl::SaslMechanism;
+use crate::typed_key::NodeKey;
 use crate::typo_hints;
-use crate::value::Value;
+use crate::value::{FromValue, Value};
 
 /// The role of a node. Brokers and controllers are separate programs, so a node has exactly one role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -138,7 +140,9 @@ impl NodeConfig {
             }
             KeyState::Ignored => self.warnings.push(ConfigWarning::ignored(name)),
             // As in Kafka, nodes read this key only with a listener and mechanism prefix.
-            KeyState::Supported if key.name == JAAS => self.warnings.push(ConfigWarning::ignored(name)),
+            KeyState::Supported if key.name == SASL_JAAS_CONFIG.name => {
+                self.warnings.push(ConfigWarning::ignored(name))
+            }
             KeyState::Rejected | KeyState::Supported => {
                 // Only a warning: Java reads the value the same way, and a directory of that name may hold data.
                 let hint = typo_hints::quote_or_comment_hint(&text);
@@ -165,7 +169,7 @@ impl NodeConfig {
                     key: name.to_owned(),
                     ..error
                 })?;
-                if key.name == JAAS && mechanism.is_none() {
+                if key.name == SASL_JAAS_CONFIG.name && mechanism.is_none() {
                     self.warnings.push(ConfigWarning::ignored(name));
                 }
                 let listener = listener.to_ascii_lowercase();
@@ -210,52 +214,37 @@ impl NodeConfig {
     /// Determines the role and the ID from `process.roles`, `node.id` and its older name `broker.id`.
     fn resolve_identity(&mut self, errors: &mut Vec<ConfigError>) {
         let has_error = |errors: &[ConfigError], key: &str| errors.iter().any(|error| error.key == key);
-        match self
-            .list("process.roles")
-            .iter()
-            .map(String::as_str)
-            .collect::<Vec<_>>()[..]
-        {
+        let roles = self.get(keys::PROCESS_ROLES);
+        match roles.iter().map(String::as_str).collect::<Vec<_>>()[..] {
             ["broker"] => self.role = Role::Broker,
             ["controller"] => self.role = Role::Controller,
-            [] if has_error(errors, "process.roles") => {
-                let about = errors.iter_mut().filter(|error| error.key == "process.roles");
+            [] if has_error(errors, keys::PROCESS_ROLES.name) => {
+                let about = errors
+                    .iter_mut()
+                    .filter(|error| error.key == keys::PROCESS_ROLES.name);
                 for error in about {
                     let hint = error.value.as_deref().and_then(typo_hints::quote_or_comment_hint);
                     error.allowed = typo_hints::append_hint("must be broker or controller", hint);
                 }
             }
-            [] => errors.push(ConfigError::missing(
-                "process.roles",
-                "set it to broker or controller",
-            )),
+            [] => errors.push(keys::PROCESS_ROLES.missing("set it to broker or controller")),
             _ => {
-                let provided = self.raw_value("process.roles").unwrap_or_default();
+                let provided = self.raw_value(keys::PROCESS_ROLES.name).unwrap_or_default();
                 let one = "set only one role: broker and controller are separate programs and run as separate processes";
-                errors.push(ConfigError::conflict("process.roles", provided, one));
+                errors.push(keys::PROCESS_ROLES.conflict(provided, one));
             }
         }
-        let id = self.value("node.id").integer();
-        let broker_id = self
-            .value("broker.id")
-            .integer()
-            .filter(|broker_id| *broker_id >= 0);
+        let id = self.get(keys::NODE_ID);
+        let broker_id = Some(self.get(keys::BROKER_ID)).filter(|broker_id| *broker_id >= 0);
         match (id, broker_id) {
             (Some(id), Some(broker_id)) if id != broker_id => {
-                let text = self.raw_value("broker.id").unwrap_or_default();
-                errors.push(ConfigError::conflict(
-                    "broker.id",
-                    text,
-                    "must equal node.id, or be unset",
-                ));
+                let text = self.raw_value(keys::BROKER_ID.name).unwrap_or_default();
+                errors.push(keys::BROKER_ID.conflict(text, "must equal node.id, or be unset"));
             }
             (Some(id), _) | (None, Some(id)) => self.set_node_id(id),
-            (None, None) if has_error(errors, "node.id") => {}
+            (None, None) if has_error(errors, keys::NODE_ID.name) => {}
             (None, None) => {
-                errors.push(ConfigError::missing(
-                    "node.id",
-                    "set it to an integer of 0 or more",
-                ));
+                errors.push(keys::NODE_ID.missing("set it to an integer of 0 or more"));
             }
         }
     }
@@ -263,13 +252,13 @@ impl NodeConfig {
     /// As in Kafka, `node.id` and `broker.id` set each other, so that DescribeConfigs shows both.
     fn set_node_id(&mut self, id: i64) {
         self.node_id = NodeId(i32::try_from(id).expect("the key's value must be a 32-bit integer"));
-        let known = ["node.id", "broker.id"]
+        let known = [keys::NODE_ID.name, keys::BROKER_ID.name]
             .iter()
             .find_map(|key| self.provided.get(key))
             .cloned();
         if let Some(provided) = known {
-            self.provided.insert("node.id", provided.clone());
-            self.provided.insert("broker.id", provided);
+            self.provided.insert(keys::NODE_ID.name, provided.clone());
+            self.provided.insert(keys::BROKER_ID.name, provided);
         }
     }
 
@@ -377,51 +366,45 @@ impl NodeConfig {
         }
     }
 
-    /// Returns the value of a key, or its default. Panics if the key is not in the catalogue.
-    pub fn value(&self, key: &str) -> Value {
-        let definition = catalogue().find(Scope::Node, key);
-        let definition = definition.unwrap_or_else(|| panic!("the key is not in the catalogue: {key}"));
-        self.provided_value(key)
-            .cloned()
-            .unwrap_or_else(|| definition.default_value())
+    /// Returns the value of a key, or its default.
+    pub fn get<T: FromValue>(&self, key: NodeKey<T>) -> T {
+        key.value_or_default(self.provided_value(key.name).cloned())
     }
 
-    /// Returns the value of an integer key. Panics if the key has another type or no value.
-    pub fn integer(&self, key: &str) -> i64 {
-        self.value(key)
-            .integer()
-            .unwrap_or_else(|| panic!("the key has no integer value: {key}"))
+    /// Returns the value of a key as a size or a count. A negative value gives zero.
+    pub fn size(&self, key: NodeKey<i64>) -> usize {
+        usize::try_from(self.get(key)).unwrap_or(0)
     }
 
     /// Returns `min.insync.replicas`.
     pub fn min_isr(&self) -> u32 {
-        u32::try_from(self.integer("min.insync.replicas"))
-            .expect("the config catalogue limits min.insync.replicas to a positive 32-bit integer")
+        self.non_negative(keys::MIN_INSYNC_REPLICAS)
     }
 
-    /// Returns the value of a boolean key. Panics if the key has another type.
-    pub fn boolean(&self, key: &str) -> bool {
-        match self.value(key) {
-            Value::Boolean(flag) => flag,
-            other => panic!("the key is not a boolean: {key} is {other:?}"),
-        }
-    }
-
-    /// Returns the value of a key as a string, unless it is unset or empty.
-    pub fn text(&self, key: &str) -> Option<String> {
-        self.value(key).text().filter(|text| !text.is_empty())
-    }
-
-    /// Returns the entries of a list key, or none if it is unset.
-    pub fn list(&self, key: &str) -> Vec<String> {
-        match self.value(key) {
-            Value::List(items) => items,
-            _ => Vec::new(),
-        }
+    pub(crate) fn non_negative(&self, key: NodeKey<i64>) -> u32 {
+        u32::try_from(self.get(key)).expect("the catalogue limits the key to a non-negative 32-bit integer")
     }
 
     /// Returns the value of a key in milliseconds as a duration. A negative value gives zero.
-    pub fn millis(&self, key: &str) -> Duration {
-        Duration::from_millis(u64::try_from(self.integer(key)).unwrap_or(0))
+    pub fn millis(&self, key: NodeKey<i64>) -> Duration {
+        Duration::from_millis(u64::try_from(self.get(key)).unwrap_or(0))
+    }
+}
+
+impl NodeConfig {
+    /// Returns the value of a key by name. Panics if the key is not in the catalogue.
+    pub fn value(&self, key: &str) -> Value {
+        let default = || catalogue().0[Scope::Node as usize][key].default_value();
+        self.provided_value(key).cloned().unwrap_or_else(default)
+    }
+
+    /// Returns the value of an integer key by name.
+    pub fn integer(&self, key: &str) -> i64 {
+        i64::from_value(self.value(key))
+    }
+
+    /// Returns the value of a boolean key by name.
+    pub fn boolean(&self, key: &str) -> bool {
+        bool::from_value(self.value(key))
     }
 }

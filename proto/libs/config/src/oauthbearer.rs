@@ -7,20 +7,19 @@ use metadata::secret::Secret;
 use crate::catalogue::{Scope, catalogue};
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::jaas::JaasConfig;
-use crate::sasl::{JAAS, JwtSettings, REQUIRED_SCOPES, TokenEndpoint};
+use crate::keys::{
+    self, SASL_JAAS_CONFIG as JAAS, SASL_OAUTHBEARER_ALLOW_UNVERIFIED_AUDIENCE as ANY_AUDIENCE,
+    SASL_OAUTHBEARER_ALLOW_UNVERIFIED_ISSUER as ANY_ISSUER,
+    SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_ID as CLIENT,
+    SASL_OAUTHBEARER_CLIENT_CREDENTIALS_CLIENT_SECRET as CLIENT_SECRET,
+    SASL_OAUTHBEARER_EXPECTED_AUDIENCE as AUDIENCE, SASL_OAUTHBEARER_EXPECTED_ISSUER as ISSUER,
+    SASL_OAUTHBEARER_JWKS_ENDPOINT_URL as JWKS_URL, SASL_OAUTHBEARER_REQUIRED_SCOPES as REQUIRED_SCOPES,
+    SASL_OAUTHBEARER_SCOPE as SCOPE, SASL_OAUTHBEARER_TOKEN_ENDPOINT_URL as TOKEN_URL,
+};
+use crate::sasl::{JwtSettings, TokenEndpoint};
 use crate::sasl_scope::{SaslScope, push_once};
 use crate::tls::{TlsConfigReader, TlsSettings};
-use crate::value::Value;
-
-const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
-const AUDIENCE: &str = "sasl.oauthbearer.expected.audience";
-const ANY_AUDIENCE: &str = "sasl.oauthbearer.allow.unverified.audience";
-const ISSUER: &str = "sasl.oauthbearer.expected.issuer";
-const ANY_ISSUER: &str = "sasl.oauthbearer.allow.unverified.issuer";
-const SCOPE: &str = "sasl.oauthbearer.scope";
-const CLIENT: &str = "sasl.oauthbearer.client.credentials.client.id";
-const CLIENT_SECRET: &str = "sasl.oauthbearer.client.credentials.client.secret";
+use crate::typed_key::{NodeKey, TextKey};
 
 /// Parses a listener's token validation settings. As in Kafka 4.4, the audience and the issuer must be set or
 /// explicitly waived.
@@ -30,21 +29,23 @@ pub(crate) fn parse_jwt_settings(
     errors: &mut Vec<ConfigError>,
 ) -> Option<JwtSettings> {
     let jwks_url = parse_url(scope, JWKS_URL, "the URL of the token issuer's JWKS", errors);
-    let audiences = match value(scope, AUDIENCE) {
-        Value::List(names) => names,
-        _ => Vec::new(),
-    };
+    let audiences = scope.get(AUDIENCE);
     let issuer = scope.text(ISSUER);
     for (is_given, key, any, what) in [
         (
             !audiences.is_empty(),
-            AUDIENCE,
+            AUDIENCE.name,
             ANY_AUDIENCE,
             "the expected token audience",
         ),
-        (issuer.is_some(), ISSUER, ANY_ISSUER, "the expected token issuer"),
+        (
+            issuer.is_some(),
+            ISSUER.name,
+            ANY_ISSUER,
+            "the expected token issuer",
+        ),
     ] {
-        if !is_given && value(scope, any) != Value::Boolean(true) {
+        if !is_given && !scope.get(any) {
             let allowed = format!("set it to {what}, or set {any}=true");
             push_once(errors, scope.error(key, ConfigErrorKind::Missing, allowed));
         }
@@ -55,16 +56,25 @@ pub(crate) fn parse_jwt_settings(
         jwks_url,
         audiences,
         issuer,
-        scope_claim: claim_name(scope, "sasl.oauthbearer.scope.claim.name", errors),
+        scope_claim: claim_name(scope, keys::SASL_OAUTHBEARER_SCOPE_CLAIM_NAME, errors),
         scopes: split_scopes(scope.text(REQUIRED_SCOPES)),
-        subject_claim: claim_name(scope, "sasl.oauthbearer.sub.claim.name", errors),
-        clock_skew: Duration::from_secs(number(scope, "sasl.oauthbearer.clock.skew.seconds", 0, errors)),
-        refresh: millis(scope, "sasl.oauthbearer.jwks.endpoint.refresh.ms", errors),
+        subject_claim: claim_name(scope, keys::SASL_OAUTHBEARER_SUB_CLAIM_NAME, errors),
+        clock_skew: Duration::from_secs(number(
+            scope,
+            keys::SASL_OAUTHBEARER_CLOCK_SKEW_SECONDS,
+            0,
+            errors,
+        )),
+        refresh: millis(scope, keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_REFRESH_MS, errors),
         retry_backoff: (
-            millis(scope, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", errors),
             millis(
                 scope,
-                "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms",
+                keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_RETRY_BACKOFF_MS,
+                errors,
+            ),
+            millis(
+                scope,
+                keys::SASL_OAUTHBEARER_JWKS_ENDPOINT_RETRY_BACKOFF_MAX_MS,
                 errors,
             ),
         ),
@@ -83,24 +93,24 @@ pub(crate) fn parse_token_endpoint(
         let allowed = format!(
             "unsigned tokens are not accepted; set {TOKEN_URL} to an endpoint that issues signed tokens"
         );
-        errors.push(scope.error(JAAS, ConfigErrorKind::Unsupported, allowed));
+        errors.push(scope.error(JAAS.name, ConfigErrorKind::Unsupported, allowed));
         return None;
     }
     let url = parse_url(scope, TOKEN_URL, "the URL of the token endpoint", errors)?;
-    let either = |key: &str, option: &str| {
+    let either = |key: TextKey, option: &str| {
         let in_jaas = || jaas.and_then(|jaas| jaas.option(option)).map(str::to_owned);
         scope.text(key).or_else(in_jaas)
     };
     let client = either(CLIENT, "clientId").zip(either(CLIENT_SECRET, "clientSecret"));
     if client.is_none() && !url.starts_with("file:") {
         let allowed = format!("set this key and {CLIENT_SECRET}; both are needed to request a token");
-        errors.push(scope.error(CLIENT, ConfigErrorKind::Missing, allowed));
+        errors.push(scope.error(CLIENT.name, ConfigErrorKind::Missing, allowed));
     }
     Some(TokenEndpoint {
         tls: tls(scope, &url, jaas, errors),
         url,
         client_credentials: client.map(|(id, secret)| (id, Secret::new(secret))),
-        encodes_credentials: value(scope, "sasl.oauthbearer.header.urlencode") == Value::Boolean(true),
+        encodes_credentials: scope.get(keys::SASL_OAUTHBEARER_HEADER_URLENCODE),
         scope: either(SCOPE, "scope"),
         extensions: jaas.map_or_else(Vec::new, |jaas| parse_extensions(scope, jaas, errors)),
     })
@@ -127,32 +137,23 @@ fn parse_extensions(
         {
             let allowed =
                 "a SASL extension needs a name of letters other than auth, and a value in printable ASCII";
-            errors.push(scope.error(JAAS, ConfigErrorKind::Unsupported, allowed.to_owned()));
+            errors.push(scope.error(JAAS.name, ConfigErrorKind::Unsupported, allowed.to_owned()));
         }
         extensions.push((name.to_owned(), value.to_owned()));
     }
     extensions
 }
 
-fn value(scope: &SaslScope<'_>, key: &str) -> Value {
-    let default = || {
-        let key = catalogue().find(Scope::Node, key);
-        key.expect("the key must be in the catalogue").default_value()
-    };
-    (scope.lookup)(key).map_or_else(default, |(_, value)| value)
-}
-
-fn parse_url(scope: &SaslScope<'_>, key: &str, what: &str, errors: &mut Vec<ConfigError>) -> Option<String> {
+fn parse_url(
+    scope: &SaslScope<'_>,
+    key: TextKey,
+    what: &str,
+    errors: &mut Vec<ConfigError>,
+) -> Option<String> {
     const EXPECTED_FORMAT: &str = "starting with file:///, https:// or http://";
     let Some(url) = scope.text(key) else {
-        push_once(
-            errors,
-            scope.error(
-                key,
-                ConfigErrorKind::Missing,
-                format!("set it to {what}, {EXPECTED_FORMAT}"),
-            ),
-        );
+        let allowed = format!("set it to {what}, {EXPECTED_FORMAT}");
+        push_once(errors, scope.error(key.name, ConfigErrorKind::Missing, allowed));
         return None;
     };
     let is_known = url.starts_with("file:/")
@@ -161,25 +162,20 @@ fn parse_url(scope: &SaslScope<'_>, key: &str, what: &str, errors: &mut Vec<Conf
             rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'))
         });
     if !is_known {
-        push_once(
-            errors,
-            scope.error(
-                key,
-                ConfigErrorKind::WrongType,
-                format!("must be {what}, {EXPECTED_FORMAT}"),
-            ),
-        );
+        let allowed = format!("must be {what}, {EXPECTED_FORMAT}");
+        push_once(errors, scope.error(key.name, ConfigErrorKind::WrongType, allowed));
     }
     is_known.then_some(url)
 }
 
 /// Reads a claim name, which must not be empty.
-fn claim_name(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> String {
-    let name = value(scope, key).text().unwrap_or_default();
+fn claim_name(scope: &SaslScope<'_>, key: TextKey, errors: &mut Vec<ConfigError>) -> String {
+    let name = scope.get(key).unwrap_or_default();
     if name.is_empty() {
+        let allowed = "must be the name of a claim";
         push_once(
             errors,
-            scope.error(key, ConfigErrorKind::OutOfRange, "must be the name of a claim"),
+            scope.error(key.name, ConfigErrorKind::OutOfRange, allowed),
         );
     }
     name
@@ -194,17 +190,20 @@ fn split_scopes(text: Option<String>) -> Vec<String> {
         .collect()
 }
 
-fn number(scope: &SaslScope<'_>, key: &str, min: u64, errors: &mut Vec<ConfigError>) -> u64 {
-    let number = value(scope, key).integer().unwrap_or_default();
+fn number(scope: &SaslScope<'_>, key: NodeKey<i64>, min: u64, errors: &mut Vec<ConfigError>) -> u64 {
+    let number = scope.get(key);
     let valid = u64::try_from(number).ok().filter(|number| *number >= min);
     valid.unwrap_or_else(|| {
         let allowed = format!("must be an integer of {min} or more");
-        push_once(errors, scope.error(key, ConfigErrorKind::OutOfRange, allowed));
+        push_once(
+            errors,
+            scope.error(key.name, ConfigErrorKind::OutOfRange, allowed),
+        );
         min
     })
 }
 
-fn millis(scope: &SaslScope<'_>, key: &str, errors: &mut Vec<ConfigError>) -> Duration {
+fn millis(scope: &SaslScope<'_>, key: NodeKey<i64>, errors: &mut Vec<ConfigError>) -> Duration {
     Duration::from_millis(number(scope, key, 1, errors))
 }
 
@@ -231,7 +230,7 @@ fn tls(
     let settings = reader.settings(&mut found);
     for error in found {
         let allowed = format!("option {}: {}", error.key, error.allowed);
-        push_once(errors, scope.error(JAAS, error.kind, allowed));
+        push_once(errors, scope.error(JAAS.name, error.kind, allowed));
     }
     Some(settings)
 }

@@ -5,10 +5,9 @@
 use core::net::IpAddr;
 use std::collections::BTreeMap;
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::error::ConfigError;
+use crate::keys::MAX_CONNECTIONS_PER_IP_OVERRIDES;
 use crate::node::NodeConfig;
-
-pub(crate) const KEY: &str = "max.connections.per.ip.overrides";
 
 /// Parses a list such as `10.0.0.7:100,::1:5` into the connection limit of each address.
 ///
@@ -28,10 +27,10 @@ pub fn parse_per_ip_limits(text: &str) -> Result<BTreeMap<IpAddr, u32>, ConfigEr
         .ok_or_else(|| {
             let allowed = "must be ADDRESS:COUNT entries with counts up to 2147483647, such as \
              10.0.0.7:100,10.0.0.8:50; host names are not resolved";
-            ConfigError::new(KEY, Some(text), ConfigErrorKind::OutOfRange, allowed)
+            MAX_CONNECTIONS_PER_IP_OVERRIDES.out_of_range(text, allowed)
         })
 }
 
 pub(crate) fn validate_per_ip_limits(config: &NodeConfig) -> Result<(), ConfigError> {
-    parse_per_ip_limits(&config.text(KEY).unwrap_or_default()).map(|_| ())
+    parse_per_ip_limits(&config.get(MAX_CONNECTIONS_PER_IP_OVERRIDES).unwrap_or_default()).map(|_| ())
 }

@@ -1,10 +1,9 @@
 //! The parser for `schema.registry.listener`.
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::error::ConfigError;
+use crate::keys::SCHEMA_REGISTRY_LISTENER;
 use crate::listeners::{BrokerListener, ListenerAddress, parse_endpoint};
 use crate::node::NodeConfig;
-
-const KEY: &str = "schema.registry.listener";
 
 /// Parses the address of the schema registry. It is named after a client listener and has that listener's security, so the
 /// registry is never easier to reach than the topics are.
@@ -13,7 +12,7 @@ pub(crate) fn registry_listener(
     listeners: &[BrokerListener],
     errors: &mut Vec<ConfigError>,
 ) -> Option<ListenerAddress> {
-    let provided = config.text(KEY)?;
+    let provided = config.get(SCHEMA_REGISTRY_LISTENER)?;
     let names: Vec<&str> = listeners
         .iter()
         .map(|listener| listener.bind.name.as_str())
@@ -24,12 +23,7 @@ pub(crate) fn registry_listener(
             "must be NAME://host:port, where NAME is the listener whose security applies: {}",
             names.join(" or ")
         );
-        errors.push(ConfigError::new(
-            KEY,
-            Some(&provided),
-            ConfigErrorKind::WrongType,
-            allowed,
-        ));
+        errors.push(SCHEMA_REGISTRY_LISTENER.wrong_type(&provided, allowed));
     }
     parsed
 }

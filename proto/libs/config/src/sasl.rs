@@ -8,15 +8,6 @@ use metadata::security::ScramMechanism;
 
 use crate::tls::TlsSettings;
 
-/// The key that lists a listener's mechanisms.
-pub(crate) const ENABLED_MECHANISMS: &str = "sasl.enabled.mechanisms";
-/// The key with the credentials and options of one mechanism.
-pub(crate) const JAAS: &str = "sasl.jaas.config";
-/// The key with the scopes that a client's token must have.
-pub(crate) const REQUIRED_SCOPES: &str = "sasl.oauthbearer.required.scopes";
-/// The key that limits the lifetime of a SASL session.
-pub(crate) const MAX_REAUTH_MS: &str = "connections.max.reauth.ms";
-
 /// A SASL mechanism.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SaslMechanism {

@@ -6,22 +6,20 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use metadata::secret::Secret;
-use metadata::security::TOKEN_SECRET_KEY;
 
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::jaas::JaasConfig;
 use crate::kerberos;
+use crate::keys::{
+    self, CONNECTION_FAILED_AUTHENTICATION_DELAY_MS, CONNECTIONS_MAX_REAUTH_MS, SASL_ENABLED_MECHANISMS,
+    SASL_JAAS_CONFIG, SASL_SERVER_MAX_RECEIVE_SIZE,
+};
 use crate::node::NodeConfig;
 use crate::oauthbearer::{parse_jwt_settings, parse_token_endpoint};
-use crate::sasl::{
-    ENABLED_MECHANISMS, JAAS, MAX_REAUTH_MS, SaslClientSettings, SaslCredentials, SaslMechanism,
-    SaslServerSettings,
-};
+use crate::sasl::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings};
 use crate::sasl_scope::{SaslScope, login_module, push_once};
+use crate::typed_key::TextKey;
 use crate::value::Value;
-
-const MAX_RECEIVE_SIZE: &str = "sasl.server.max.receive.size";
-const FAILURE_DELAY: &str = "connection.failed.authentication.delay.ms";
 
 /// Parses the SASL settings of a listener.
 pub(crate) fn parse_server_sasl(
@@ -36,7 +34,7 @@ pub(crate) fn parse_server_sasl(
         plain_users: BTreeMap::new(),
         oauth: None,
         kerberos: None,
-        token_secret: config.text(TOKEN_SECRET_KEY).map(Secret::new),
+        token_secret: config.get(keys::DELEGATION_TOKEN_SECRET_KEY).map(Secret::new),
         session_lifetimes: BTreeMap::new(),
         receive_bytes_max: max_receive_size(config, listener, errors),
         failure_delay: failure_delay(config, errors),
@@ -61,7 +59,7 @@ pub(crate) fn parse_server_sasl(
             SaslMechanism::Plain | SaslMechanism::Scram(_) | SaslMechanism::Gssapi => {}
             SaslMechanism::OauthBearer => settings.oauth = parse_jwt_settings(&scope, jaas.as_ref(), errors),
         }
-        let session_ms = provided(MAX_REAUTH_MS).and_then(|(_, value)| u64::try_from(value.integer()?).ok());
+        let session_ms = u64::try_from(scope.get(CONNECTIONS_MAX_REAUTH_MS)).ok();
         if let Some(millis) = session_ms.filter(|millis| *millis > 0) {
             settings
                 .session_lifetimes
@@ -74,9 +72,9 @@ pub(crate) fn parse_server_sasl(
 /// Returns Kafka's default mechanism if Kerberos is configured. Otherwise the operator has forgotten to choose one.
 fn default_mechanism(lookup: &dyn Fn(&str) -> Option<(String, Value)>) -> Option<&'static str> {
     let text = |key| lookup(key).and_then(|(_, value)| value.text());
-    let is_configured = match text(JAAS) {
+    let is_configured = match text(SASL_JAAS_CONFIG.name) {
         Some(jaas) => jaas.contains(login_module(SaslMechanism::Gssapi)),
-        None => text(kerberos::SERVICE_NAME).is_some(),
+        None => text(keys::SASL_KERBEROS_SERVICE_NAME.name).is_some(),
     };
     is_configured.then_some(SaslMechanism::Gssapi.name())
 }
@@ -91,33 +89,33 @@ fn enabled_mechanisms(
     listener: &str,
     errors: &mut Vec<ConfigError>,
 ) -> Vec<SaslMechanism> {
-    let Some((name, Value::List(names))) = config.scoped_value(listener, None, ENABLED_MECHANISMS) else {
+    let Some((name, Value::List(names))) = config.scoped_value(listener, None, SASL_ENABLED_MECHANISMS.name)
+    else {
         if default_of_listener(config, listener).is_some() {
             return vec![SaslMechanism::Gssapi];
         }
         let allowed = format!("listener {listener} uses SASL; {}", supported_mechanisms_hint());
-        push_once(errors, ConfigError::missing(ENABLED_MECHANISMS, allowed));
+        push_once(errors, SASL_ENABLED_MECHANISMS.missing(allowed));
         return Vec::new();
     };
     let mut found = Vec::new();
     for provided in &names {
-        match SaslMechanism::from_name(provided) {
-            Some(mechanism) => found.push(mechanism),
-            None => push_once(
-                errors,
-                ConfigError::new(
-                    &name,
-                    Some(provided),
-                    ConfigErrorKind::Unsupported,
-                    supported_mechanisms_hint(),
-                ),
-            ),
-        }
+        found.extend(parse_mechanism(&name, provided, errors));
     }
     if names.is_empty() {
         push_once(errors, ConfigError::missing(&name, supported_mechanisms_hint()));
     }
     found
+}
+
+fn parse_mechanism(key: &str, name: &str, errors: &mut Vec<ConfigError>) -> Option<SaslMechanism> {
+    let mechanism = SaslMechanism::from_name(name.trim());
+    if mechanism.is_none() {
+        let allowed = supported_mechanisms_hint();
+        let error = ConfigError::new(key, Some(name), ConfigErrorKind::Unsupported, allowed);
+        push_once(errors, error);
+    }
+    mechanism
 }
 
 fn supported_mechanisms_hint() -> String {
@@ -126,10 +124,11 @@ fn supported_mechanisms_hint() -> String {
 }
 
 fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<ConfigError>) -> u32 {
-    let provided = config.scoped_value(listener, None, MAX_RECEIVE_SIZE);
-    let (name, value) =
-        provided.unwrap_or_else(|| (MAX_RECEIVE_SIZE.to_owned(), config.value(MAX_RECEIVE_SIZE)));
-    let number = value.integer().unwrap_or_default();
+    let (name, value) = config
+        .scoped_value(listener, None, SASL_SERVER_MAX_RECEIVE_SIZE.name)
+        .unzip();
+    let name = name.unwrap_or_else(|| SASL_SERVER_MAX_RECEIVE_SIZE.to_string());
+    let number = SASL_SERVER_MAX_RECEIVE_SIZE.value_or_default(value);
     match u32::try_from(number) {
         Ok(bytes) if bytes > 0 => bytes,
         _ => {
@@ -147,16 +146,16 @@ fn max_receive_size(config: &NodeConfig, listener: &str, errors: &mut Vec<Config
 /// As in Kafka, the delay must be shorter than the idle timeout, so that the failure is sent before the connection
 /// closes.
 fn failure_delay(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Duration {
-    let delay = config.integer(FAILURE_DELAY);
-    let idle = config.integer("connections.max.idle.ms");
-    if 0 <= idle && idle <= delay {
+    let delay = config.get(CONNECTION_FAILED_AUTHENTICATION_DELAY_MS);
+    let idle = config.get(keys::CONNECTIONS_MAX_IDLE_MS);
+    if idle >= 0 && idle <= delay {
         let allowed = format!("must be less than connections.max.idle.ms, which is {idle}");
         push_once(
             errors,
-            ConfigError::conflict(FAILURE_DELAY, &delay.to_string(), allowed),
+            CONNECTION_FAILED_AUTHENTICATION_DELAY_MS.conflict(&delay.to_string(), allowed),
         );
     }
-    config.millis(FAILURE_DELAY)
+    config.millis(CONNECTION_FAILED_AUTHENTICATION_DELAY_MS)
 }
 
 /// Parses the `user_NAME="password"` options of the listener's `sasl.jaas.config`.
@@ -177,11 +176,11 @@ fn plain_users(
     let users: BTreeMap<String, Secret> = jaas.options.iter().filter_map(user).collect();
     if users.is_empty() {
         let allowed = format!("no user could authenticate: add {USER_OPTION} for each user");
-        errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
+        errors.push(scope.error(SASL_JAAS_CONFIG.name, ConfigErrorKind::Missing, allowed));
     }
     if users.values().any(|password| password.reveal().is_empty()) {
         errors.push(scope.error(
-            JAAS,
+            SASL_JAAS_CONFIG.name,
             ConfigErrorKind::OutOfRange,
             "a user's password must not be empty",
         ));
@@ -208,15 +207,7 @@ pub(crate) fn parse_node_sasl(
         errors.push(ConfigError::missing(key, allowed));
         return None;
     };
-    let Some(mechanism) = SaslMechanism::from_name(name.trim()) else {
-        errors.push(ConfigError::new(
-            key,
-            Some(name),
-            ConfigErrorKind::Unsupported,
-            supported_mechanisms_hint(),
-        ));
-        return None;
-    };
+    let mechanism = parse_mechanism(key, name, errors)?;
     let provided = |key: &str| config.scoped_value(listener, Some(mechanism), key);
     let scope = SaslScope {
         lookup: &provided,
@@ -242,7 +233,7 @@ pub(crate) fn check_mechanism_enabled(
     };
     if !server.mechanisms.is_empty() && !server.mechanisms.contains(&sasl_client.mechanism) {
         let allowed = format!(
-            "must be one of {}{ENABLED_MECHANISMS}, otherwise no node could authenticate",
+            "must be one of {}{SASL_ENABLED_MECHANISMS}, otherwise no node could authenticate",
             server.prefix
         );
         errors.push(ConfigError::conflict(key, sasl_client.mechanism.name(), allowed));
@@ -260,15 +251,7 @@ pub(crate) fn parse_client_sasl(
         errors.push(ConfigError::missing(KEY, supported_mechanisms_hint()));
         return None;
     };
-    let Some(mechanism) = SaslMechanism::from_name(name.trim()) else {
-        errors.push(ConfigError::new(
-            KEY,
-            Some(name),
-            ConfigErrorKind::Unsupported,
-            supported_mechanisms_hint(),
-        ));
-        return None;
-    };
+    let mechanism = parse_mechanism(KEY, name, errors)?;
     let scope = SaslScope {
         lookup: provided,
         prefix: String::new(),
@@ -304,7 +287,7 @@ fn parse_sasl_credentials(
                 let allowed = format!(
                     "add {CREDENTIAL_OPTIONS}, the credentials with which this process authenticates"
                 );
-                errors.push(scope.error(JAAS, ConfigErrorKind::Missing, allowed));
+                errors.push(scope.error(SASL_JAAS_CONFIG.name, ConfigErrorKind::Missing, allowed));
                 return None;
             };
             if jaas
@@ -330,9 +313,9 @@ fn parse_sasl_credentials(
 }
 
 /// Keys that name a Java class, each with the Kafka classes whose behaviour is built in.
-const CLASSES: [(&str, &[&str]); 6] = [
+const CLASSES: [(TextKey, &[&str]); 6] = [
     (
-        "sasl.server.callback.handler.class",
+        keys::SASL_SERVER_CALLBACK_HANDLER_CLASS,
         &[
             "oauthbearer.OAuthBearerValidatorCallbackHandler",
             "plain.internals.PlainServerCallbackHandler",
@@ -341,14 +324,14 @@ const CLASSES: [(&str, &[&str]); 6] = [
         ],
     ),
     (
-        "sasl.login.callback.handler.class",
+        keys::SASL_LOGIN_CALLBACK_HANDLER_CLASS,
         &[
             "oauthbearer.OAuthBearerLoginCallbackHandler",
             "authenticator.AbstractLogin$DefaultLoginCallbackHandler",
         ],
     ),
     (
-        "sasl.login.class",
+        keys::SASL_LOGIN_CLASS,
         &[
             "authenticator.DefaultLogin",
             "kerberos.KerberosLogin",
@@ -356,7 +339,7 @@ const CLASSES: [(&str, &[&str]); 6] = [
         ],
     ),
     (
-        "sasl.client.callback.handler.class",
+        keys::SASL_CLIENT_CALLBACK_HANDLER_CLASS,
         &[
             "authenticator.SaslClientCallbackHandler",
             "kerberos.KerberosClientCallbackHandler",
@@ -364,7 +347,7 @@ const CLASSES: [(&str, &[&str]); 6] = [
         ],
     ),
     (
-        "sasl.oauthbearer.jwt.retriever.class",
+        keys::SASL_OAUTHBEARER_JWT_RETRIEVER_CLASS,
         &[
             "oauthbearer.DefaultJwtRetriever",
             "oauthbearer.ClientCredentialsJwtRetriever",
@@ -372,7 +355,7 @@ const CLASSES: [(&str, &[&str]); 6] = [
         ],
     ),
     (
-        "sasl.oauthbearer.jwt.validator.class",
+        keys::SASL_OAUTHBEARER_JWT_VALIDATOR_CLASS,
         &[
             "oauthbearer.DefaultJwtValidator",
             "oauthbearer.BrokerJwtValidator",
@@ -392,13 +375,13 @@ pub(crate) fn is_custom_class(key: &str, class: &str) -> bool {
     };
     CLASSES
         .iter()
-        .any(|(known, names)| *known == key && !is_builtin(names))
+        .any(|(known, names)| known.name == key && !is_builtin(names))
 }
 
 fn check_builtin_classes(scope: &SaslScope<'_>, errors: &mut Vec<ConfigError>) {
     for (key, names) in CLASSES {
         let Some(class) = scope.text(key) else { continue };
-        if !is_custom_class(key, &class) {
+        if !is_custom_class(key.name, &class) {
             continue;
         }
         let allowed = if class.contains("Unsecured") {
@@ -411,6 +394,9 @@ fn check_builtin_classes(scope: &SaslScope<'_>, errors: &mut Vec<ConfigError>) {
                 names[0]
             )
         };
-        push_once(errors, scope.error(key, ConfigErrorKind::Unsupported, allowed));
+        push_once(
+            errors,
+            scope.error(key.name, ConfigErrorKind::Unsupported, allowed),
+        );
     }
 }

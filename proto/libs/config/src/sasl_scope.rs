@@ -2,8 +2,10 @@
 
 use crate::error::{ConfigError, ConfigErrorKind};
 use crate::jaas::JaasConfig;
-use crate::sasl::{JAAS, SaslMechanism};
-use crate::value::Value;
+use crate::keys::SASL_JAAS_CONFIG;
+use crate::sasl::SaslMechanism;
+use crate::typed_key::{NodeKey, TextKey};
+use crate::value::{FromValue, Value};
 
 /// The configuration of one SASL mechanism in one scope.
 pub(crate) struct SaslScope<'a> {
@@ -16,9 +18,13 @@ pub(crate) struct SaslScope<'a> {
 
 impl SaslScope<'_> {
     /// Returns the value of a key as a string, unless it is unset or empty.
-    pub fn text(&self, key: &str) -> Option<String> {
-        let (_, value) = (self.lookup)(key)?;
-        value.text().filter(|text| !text.is_empty())
+    pub fn text(&self, key: TextKey) -> Option<String> {
+        FromValue::from_value((self.lookup)(key.name)?.1)
+    }
+
+    /// Returns the value of a key, or its default.
+    pub fn get<T: FromValue>(&self, key: NodeKey<T>) -> T {
+        key.value_or_default((self.lookup)(key.name).map(|(_, value)| value))
     }
 
     /// Builds an error that names the key as it was set.
@@ -29,7 +35,7 @@ impl SaslScope<'_> {
 
     /// Parses `sasl.jaas.config`, which applies only if it has this scope's exact prefix.
     pub fn jaas(&self, errors: &mut Vec<ConfigError>) -> Option<JaasConfig> {
-        let (name, value) = (self.lookup)(JAAS)?;
+        let (name, value) = (self.lookup)(SASL_JAAS_CONFIG.name)?;
         let is_scoped = name.starts_with(&self.prefix);
         let text = value.text().filter(|text| is_scoped && !text.is_empty())?;
         let reject = |problem, allowed| ConfigError::new(&name, None, problem, allowed);
@@ -48,7 +54,10 @@ impl SaslScope<'_> {
     /// Builds the error for a missing `sasl.jaas.config`, with an example value.
     pub fn jaas_missing(&self, options: &str) -> ConfigError {
         let line = format!("{} required {options};", login_module(self.mechanism));
-        ConfigError::missing(&format!("{}{JAAS}", self.prefix), format!("for example: {line}"))
+        ConfigError::missing(
+            &format!("{}{SASL_JAAS_CONFIG}", self.prefix),
+            format!("for example: {line}"),
+        )
     }
 }
 

@@ -5,6 +5,7 @@ use std::ops::RangeInclusive;
 use ids::Offset;
 
 use crate::error::{ConfigError, ConfigErrorKind};
+use crate::typed_key::keys;
 
 /// The offsets at which coordinators load a partition although its records are damaged.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -12,7 +13,7 @@ pub struct SkipOffsets(Vec<(String, RangeInclusive<Offset>)>);
 
 impl SkipOffsets {
     /// The configuration key.
-    pub const KEY: &str = "coordinator.load.skip.offsets";
+    pub const KEY: &str = keys::COORDINATOR_LOAD_SKIP_OFFSETS.name;
 
     /// Parses a list such as `__consumer_offsets-7:120,__transaction_state-3:40-45`.
     ///

@@ -5,13 +5,10 @@ use std::time::Duration;
 use crate::describe::ConfigLayers;
 use crate::error::ConfigError;
 use crate::node::NodeConfig;
-use crate::topic_reader::TopicConfigReader;
+use crate::topic_keys::{self, DISKLESS_ENABLE, REMOTE_LOG_COPY_DISABLE, REMOTE_STORAGE_ENABLE};
 
-const ENABLE: &str = "remote.storage.enable";
-const DISKLESS: &str = "diskless.enable";
 /// A diskless partition keeps flushed segments on disk for at most this long, which limits their number.
 const DISKLESS_LOCAL_RETENTION: Duration = Duration::from_secs(15 * 60);
-const COPY_DISABLE: &str = "remote.log.copy.disable";
 
 /// The value of `local.retention.*` that stands for `retention.*`.
 const SAME_AS_TOTAL: i64 = -2;
@@ -61,8 +58,8 @@ impl CopyLag {
 }
 
 impl TieringSettings {
-    pub(crate) fn effective(reader: &TopicConfigReader<'_>) -> Option<Self> {
-        if reader.boolean(DISKLESS) {
+    pub(crate) fn effective(layers: &ConfigLayers<'_>) -> Option<Self> {
+        if layers.get(DISKLESS_ENABLE) {
             return Some(Self {
                 local_retention: Some(DISKLESS_LOCAL_RETENTION),
                 local_retention_bytes: None,
@@ -70,13 +67,13 @@ impl TieringSettings {
                 copy_lag: CopyLag::default(),
             });
         }
-        reader.boolean(ENABLE).then(|| {
-            let [size, time] = Limits::read(reader);
+        layers.get(REMOTE_STORAGE_ENABLE).then(|| {
+            let [size, time] = Limits::read(layers);
             let unless_max = |limit: &u64| *limit != i64::MAX.unsigned_abs();
             Self {
                 local_retention: time.local_limit().filter(unless_max).map(Duration::from_millis),
                 local_retention_bytes: size.local_limit().filter(unless_max),
-                is_copy_disabled: reader.boolean(COPY_DISABLE),
+                is_copy_disabled: layers.get(REMOTE_LOG_COPY_DISABLE),
                 copy_lag: CopyLag {
                     age_ms: time.lag_limit(),
                     bytes: size.lag_limit(),
@@ -95,8 +92,8 @@ pub fn validate_tiering_defaults(
     before: &ConfigLayers<'_>,
     after: &ConfigLayers<'_>,
 ) -> Result<(), ConfigError> {
-    let before = Limits::read(&TopicConfigReader { layers: before });
-    let after = Limits::read(&TopicConfigReader { layers: after });
+    let before = Limits::read(before);
+    let after = Limits::read(after);
     for limits in after.iter().filter(|limits| !before.contains(limits)) {
         limits.check_local_retention("log.")?;
         limits.check_copy_lag("log.")?;
@@ -106,23 +103,22 @@ pub fn validate_tiering_defaults(
 
 /// Checks the keys of a tiered topic against each other. As in Kafka, other topics may have any combination.
 pub(crate) fn check_tiered_topic(layers: &ConfigLayers<'_>) -> Result<(), ConfigError> {
-    let reader = TopicConfigReader { layers };
-    if !reader.boolean(ENABLE) {
+    if !layers.get(REMOTE_STORAGE_ENABLE) {
         return Ok(());
     }
-    if reader.boolean(DISKLESS) {
+    if layers.get(DISKLESS_ENABLE) {
         let next_step = "a diskless topic is already in the object store; remove this key";
-        return Err(ConfigError::conflict(ENABLE, "true", next_step));
+        return Err(REMOTE_STORAGE_ENABLE.conflict("true", next_step));
     }
-    if reader.cleanup().compact {
+    if layers.cleanup().compact {
         let next_step =
             "a compacted topic cannot be tiered; set cleanup.policy=delete, or leave tiered storage off";
-        return Err(ConfigError::conflict(ENABLE, "true", next_step));
+        return Err(REMOTE_STORAGE_ENABLE.conflict("true", next_step));
     }
-    for limits in Limits::read(&reader) {
+    for limits in Limits::read(layers) {
         limits.check_local_retention("")?;
         limits.check_copy_lag("")?;
-        if reader.boolean(COPY_DISABLE) {
+        if layers.get(REMOTE_LOG_COPY_DISABLE) {
             limits.check_without_copying()?;
         }
     }
@@ -137,7 +133,7 @@ pub(crate) fn check_local_retention_defaults(node: &NodeConfig) -> Result<(), Co
         cluster: &(),
         node,
     };
-    let limits = Limits::read(&TopicConfigReader { layers });
+    let limits = Limits::read(layers);
     limits
         .iter()
         .try_for_each(|limits| limits.check_local_retention("log."))
@@ -154,13 +150,20 @@ struct Limits {
 }
 
 impl Limits {
-    fn read(reader: &TopicConfigReader<'_>) -> [Self; 2] {
-        ["bytes", "ms"].map(|unit| Self {
-            unit,
-            total: reader.integer(&format!("retention.{unit}")),
-            local: reader.integer(&format!("local.retention.{unit}")),
-            lag: reader.integer(&format!("remote.copy.lag.{unit}")),
-        })
+    fn read(layers: &ConfigLayers<'_>) -> [Self; 2] {
+        let size = Self {
+            unit: "bytes",
+            total: layers.get(topic_keys::RETENTION_BYTES),
+            local: layers.get(topic_keys::LOCAL_RETENTION_BYTES),
+            lag: layers.get(topic_keys::REMOTE_COPY_LAG_BYTES),
+        };
+        let time = Self {
+            unit: "ms",
+            total: layers.get(topic_keys::RETENTION_MS),
+            local: layers.get(topic_keys::LOCAL_RETENTION_MS),
+            lag: layers.get(topic_keys::REMOTE_COPY_LAG_MS),
+        };
+        [size, time]
     }
 
     fn local_limit(&self) -> Option<u64> {
@@ -218,7 +221,7 @@ impl Limits {
             &format!("local.retention.{unit}"),
             &local.to_string(),
             format!(
-                "must be -2 or equal to retention.{unit}, which is {total}, while {COPY_DISABLE} is true"
+                "must be -2 or equal to retention.{unit}, which is {total}, while {REMOTE_LOG_COPY_DISABLE} is true"
             ),
         ))
     }

@@ -2,13 +2,22 @@
 //!
 //! It checks only the text. Missing or invalid files are detected when the stores are opened.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 
 use metadata::secret::Secret;
 
-use crate::catalogue::{Scope, catalogue};
 use crate::error::{ConfigError, ConfigErrorKind};
-use crate::value::Value;
+use crate::keys::{
+    self, SSL_ENABLED_PROTOCOLS as VERSIONS,
+    SSL_ENDPOINT_IDENTIFICATION_ALGORITHM as ENDPOINT_IDENTIFICATION,
+    SSL_KEYSTORE_CERTIFICATE_CHAIN as CHAIN_TEXT, SSL_KEYSTORE_KEY as KEY_TEXT,
+    SSL_KEYSTORE_LOCATION as KEY_LOCATION, SSL_KEYSTORE_TYPE as KEY_TYPE,
+    SSL_TRUSTSTORE_CERTIFICATES as TRUST_TEXT, SSL_TRUSTSTORE_LOCATION as TRUST_LOCATION,
+    SSL_TRUSTSTORE_TYPE as TRUST_TYPE,
+};
+use crate::typed_key::{NodeKey, TextKey};
+use crate::value::{FromValue, Value};
 
 /// The format of a key store or trust store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,16 +90,6 @@ pub struct TlsSettings {
     pub allow_san_changes: bool,
 }
 
-const KEY_LOCATION: &str = "ssl.keystore.location";
-const KEY_TYPE: &str = "ssl.keystore.type";
-const KEY_TEXT: &str = "ssl.keystore.key";
-const CHAIN_TEXT: &str = "ssl.keystore.certificate.chain";
-const TRUST_LOCATION: &str = "ssl.truststore.location";
-const TRUST_TYPE: &str = "ssl.truststore.type";
-const TRUST_TEXT: &str = "ssl.truststore.certificates";
-const VERSIONS: &str = "ssl.enabled.protocols";
-const ENDPOINT_IDENTIFICATION: &str = "ssl.endpoint.identification.algorithm";
-
 /// A parser for the `ssl.*` keys of one side of a connection.
 pub(crate) struct TlsConfigReader<'a> {
     /// The key prefix for messages.
@@ -102,7 +101,7 @@ pub(crate) struct TlsConfigReader<'a> {
 impl TlsConfigReader<'_> {
     /// Returns the settings, and adds any invalid combination to `errors`.
     pub fn settings(&self, errors: &mut Vec<ConfigError>) -> TlsSettings {
-        let client_auth = match self.text("ssl.client.auth").as_deref() {
+        let client_auth = match self.get(keys::SSL_CLIENT_AUTH).as_deref() {
             Some("required") => ClientAuth::Required,
             Some("requested") => ClientAuth::Requested,
             _ => ClientAuth::None,
@@ -110,65 +109,52 @@ impl TlsConfigReader<'_> {
         TlsSettings {
             prefix: self.prefix.clone(),
             key_store: self.key_store(errors),
-            key_password: self.secret("ssl.key.password"),
+            key_password: self.secret(keys::SSL_KEY_PASSWORD),
             trust_store: self.trust_store(errors),
             client_auth,
             versions: self.versions(errors),
-            cipher_suites: match self.value("ssl.cipher.suites") {
-                Value::List(names) => names,
-                _ => Vec::new(),
-            },
+            cipher_suites: self.get(keys::SSL_CIPHER_SUITES),
             verify_hostname: self.verify_hostname(errors),
             principal_mapping_rules: self
-                .text("ssl.principal.mapping.rules")
+                .get(keys::SSL_PRINCIPAL_MAPPING_RULES)
                 .unwrap_or_else(|| "DEFAULT".to_owned()),
-            allow_dn_changes: self.value("ssl.allow.dn.changes") == Value::Boolean(true),
-            allow_san_changes: self.value("ssl.allow.san.changes") == Value::Boolean(true),
+            allow_dn_changes: self.get(keys::SSL_ALLOW_DN_CHANGES),
+            allow_san_changes: self.get(keys::SSL_ALLOW_SAN_CHANGES),
         }
     }
 
-    fn value(&self, key: &str) -> Value {
-        let default = || {
-            let key = catalogue().find(Scope::Node, key);
-            key.expect("the key must be in the catalogue").default_value()
-        };
-        (self.lookup)(key).unwrap_or_else(default)
+    fn get<T: FromValue>(&self, key: NodeKey<T>) -> T {
+        key.value_or_default((self.lookup)(key.name))
     }
 
-    fn text(&self, key: &str) -> Option<String> {
-        self.value(key).text().filter(|text| !text.is_empty())
+    fn secret(&self, key: TextKey) -> Option<Secret> {
+        self.get(key).map(Secret::new)
     }
 
-    fn secret(&self, key: &str) -> Option<Secret> {
-        self.text(key).map(Secret::new)
-    }
-
-    fn push_error(&self, errors: &mut Vec<ConfigError>, key: &str, value: Option<&str>, allowed: &str) {
+    fn push_error(
+        &self,
+        errors: &mut Vec<ConfigError>,
+        key: impl Display,
+        value: Option<&str>,
+        allowed: &str,
+    ) {
         let key = format!("{}{key}", self.prefix);
         errors.push(ConfigError::new(&key, value, ConfigErrorKind::Conflict, allowed));
     }
 
     fn key_store(&self, errors: &mut Vec<ConfigError>) -> Option<Store> {
-        let file = self.file(KEY_LOCATION, KEY_TYPE, "ssl.keystore.password", errors);
-        let inline = match (self.text(KEY_TEXT), self.text(CHAIN_TEXT)) {
+        let file = self.file(KEY_LOCATION, KEY_TYPE, keys::SSL_KEYSTORE_PASSWORD, errors);
+        let inline = match (self.get(KEY_TEXT), self.get(CHAIN_TEXT)) {
             (Some(key), Some(chain)) => Some(Store::Inline(Secret::new(format!("{key}\n{chain}")))),
             (None, None) => None,
             (Some(_), None) => {
-                self.push_error(
-                    errors,
-                    CHAIN_TEXT,
-                    None,
-                    "set it to the certificate that belongs to ssl.keystore.key",
-                );
+                let allowed = "set it to the certificate that belongs to ssl.keystore.key";
+                self.push_error(errors, CHAIN_TEXT, None, allowed);
                 None
             }
             (None, Some(_)) => {
-                self.push_error(
-                    errors,
-                    KEY_TEXT,
-                    None,
-                    "set it to the private key that belongs to ssl.keystore.certificate.chain",
-                );
+                let allowed = "set it to the private key that belongs to ssl.keystore.certificate.chain";
+                self.push_error(errors, KEY_TEXT, None, allowed);
                 None
             }
         };
@@ -176,7 +162,7 @@ impl TlsConfigReader<'_> {
     }
 
     fn trust_store(&self, errors: &mut Vec<ConfigError>) -> Option<Store> {
-        let file = self.file(TRUST_LOCATION, TRUST_TYPE, "ssl.truststore.password", errors);
+        let file = self.file(TRUST_LOCATION, TRUST_TYPE, keys::SSL_TRUSTSTORE_PASSWORD, errors);
         let inline = self.secret(TRUST_TEXT).map(Store::Inline);
         self.file_or_inline(file, inline, [TRUST_TYPE, TRUST_LOCATION], errors)
     }
@@ -186,17 +172,17 @@ impl TlsConfigReader<'_> {
         &self,
         file: Option<Store>,
         inline: Option<Store>,
-        [kind, location]: [&str; 2],
+        [kind, location]: [TextKey; 2],
         errors: &mut Vec<ConfigError>,
     ) -> Option<Store> {
         let Some(inline) = inline else { return file };
         if self.store_type(kind, errors) != StoreType::Pem {
-            let provided = self.text(kind);
+            let provided = self.get(kind);
             let allowed = "must be PEM, because the store is given inline in the configuration";
             self.push_error(errors, kind, provided.as_deref(), allowed);
         }
         if file.is_some() {
-            let provided = self.text(location);
+            let provided = self.get(location);
             let allowed = "set either this file location or an inline store, not both";
             self.push_error(errors, location, provided.as_deref(), allowed);
         }
@@ -205,12 +191,12 @@ impl TlsConfigReader<'_> {
 
     fn file(
         &self,
-        location: &str,
-        kind: &str,
-        password: &str,
+        location: TextKey,
+        kind: TextKey,
+        password: TextKey,
         errors: &mut Vec<ConfigError>,
     ) -> Option<Store> {
-        let path = PathBuf::from(self.text(location)?);
+        let path = PathBuf::from(self.get(location)?);
         Some(Store::File {
             path,
             store_type: self.store_type(kind, errors),
@@ -218,14 +204,14 @@ impl TlsConfigReader<'_> {
         })
     }
 
-    fn store_type(&self, key: &str, errors: &mut Vec<ConfigError>) -> StoreType {
-        let provided = self.text(key).unwrap_or_default();
+    fn store_type(&self, key: TextKey, errors: &mut Vec<ConfigError>) -> StoreType {
+        let provided = self.get(key).unwrap_or_default();
         match provided.to_ascii_uppercase().as_str() {
             "JKS" => StoreType::Jks,
             "PKCS12" => StoreType::Pkcs12,
             "PEM" => StoreType::Pem,
             _ => {
-                let is_reported = errors.iter().any(|error| error.key.ends_with(key));
+                let is_reported = errors.iter().any(|error| error.key.ends_with(key.name));
                 if !is_reported {
                     self.push_error(errors, key, Some(&provided), "must be PEM, PKCS12 or JKS");
                 }
@@ -236,9 +222,7 @@ impl TlsConfigReader<'_> {
 
     /// Versions before TLS 1.2 may be listed but are ignored, as in Java.
     fn versions(&self, errors: &mut Vec<ConfigError>) -> Vec<TlsVersion> {
-        let Value::List(provided) = self.value(VERSIONS) else {
-            return vec![TlsVersion::V1_2, TlsVersion::V1_3];
-        };
+        let provided = self.get(VERSIONS);
         let known = |name: &String| match name.as_str() {
             "TLSv1.2" => Some(TlsVersion::V1_2),
             "TLSv1.3" => Some(TlsVersion::V1_3),
@@ -254,16 +238,12 @@ impl TlsConfigReader<'_> {
     }
 
     fn verify_hostname(&self, errors: &mut Vec<ConfigError>) -> bool {
-        match self.text(ENDPOINT_IDENTIFICATION) {
+        match self.get(ENDPOINT_IDENTIFICATION) {
             None => false,
             Some(name) if name.eq_ignore_ascii_case("https") => true,
             Some(name) => {
-                self.push_error(
-                    errors,
-                    ENDPOINT_IDENTIFICATION,
-                    Some(&name),
-                    "must be https, or empty to disable host name verification",
-                );
+                let allowed = "must be https, or empty to disable host name verification";
+                self.push_error(errors, ENDPOINT_IDENTIFICATION, Some(&name), allowed);
                 true
             }
         }

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::catalogue::{Scope, catalogue};
-use crate::describe::{ConfigLayers, topic_value};
+use crate::describe::ConfigLayers;
 use crate::error::ConfigError;
 use crate::node::NodeConfig;
 use crate::tiering::check_tiered_topic;
+use crate::typed_key::topic_keys;
 
 /// The reason why a topic configuration is rejected. Each maps to INVALID_CONFIG, with the display text as the message.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,33 +81,16 @@ pub fn validate_topic(
         cluster: &(),
         node,
     };
-    check_at_most(&layers, "min.compaction.lag.ms", "max.compaction.lag.ms")?;
+    let min_value = layers.get(topic_keys::MIN_COMPACTION_LAG_MS);
+    let max_value = layers.get(topic_keys::MAX_COMPACTION_LAG_MS);
+    if min_value > max_value {
+        return Err(TopicConfigRefusal::Conflict {
+            min_key: topic_keys::MIN_COMPACTION_LAG_MS.name,
+            min_value,
+            max_key: topic_keys::MAX_COMPACTION_LAG_MS.name,
+            max_value,
+        });
+    }
     check_tiered_topic(&layers).map_err(TopicConfigRefusal::InvalidValue)?;
     Ok(overrides)
-}
-
-fn check_at_most(
-    layers: &ConfigLayers<'_>,
-    min_key: &'static str,
-    max_key: &'static str,
-) -> Result<(), TopicConfigRefusal> {
-    let value = |name| {
-        let key = catalogue()
-            .find(Scope::Topic, name)
-            .expect("the key must be in the catalogue");
-        topic_value(key, layers)
-            .integer()
-            .expect("the key's value must be an integer")
-    };
-    let min_value = value(min_key);
-    let max_value = value(max_key);
-    if min_value <= max_value {
-        return Ok(());
-    }
-    Err(TopicConfigRefusal::Conflict {
-        min_key,
-        min_value,
-        max_key,
-        max_value,
-    })
 }

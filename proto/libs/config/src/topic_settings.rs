@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use crate::describe::ConfigLayers;
 use crate::tiering::TieringSettings;
-use crate::topic_reader::TopicConfigReader;
-use crate::value::Value;
+use crate::typed_key::{TopicKey, topic_keys};
 
 /// The effective settings of a topic.
 #[derive(Debug, Clone, PartialEq)]
@@ -108,37 +107,39 @@ pub struct CleanupPolicy {
 impl TopicSettings {
     /// Returns the effective settings of a topic from its configuration layers.
     pub fn effective(layers: &ConfigLayers<'_>) -> Self {
-        let reader = TopicConfigReader { layers };
         Self {
-            min_isr: reader.non_negative("min.insync.replicas"),
-            unclean_election: reader.boolean("unclean.leader.election.enable"),
-            batch_bytes_max: reader.non_negative("max.message.bytes"),
-            decompressed_bytes_max: reader.non_negative("max.decompressed.message.bytes"),
-            compression: reader.compression(),
-            timestamp_type: match reader.text("message.timestamp.type").as_str() {
-                "LogAppendTime" => TimestampType::LogAppendTime,
+            min_isr: layers.non_negative(topic_keys::MIN_INSYNC_REPLICAS),
+            unclean_election: layers.get(topic_keys::UNCLEAN_LEADER_ELECTION_ENABLE),
+            batch_bytes_max: layers.non_negative(topic_keys::MAX_MESSAGE_BYTES),
+            decompressed_bytes_max: layers.non_negative(topic_keys::MAX_DECOMPRESSED_MESSAGE_BYTES),
+            compression: layers.compression(),
+            timestamp_type: match layers.get(topic_keys::MESSAGE_TIMESTAMP_TYPE).as_deref() {
+                Some("LogAppendTime") => TimestampType::LogAppendTime,
                 _ => TimestampType::CreateTime,
             },
-            timestamp_before_max: reader.millis("message.timestamp.before.max.ms"),
-            timestamp_after_max: reader.millis("message.timestamp.after.max.ms"),
-            segment_bytes: reader.segment_bytes(),
-            segment_age: reader.millis("segment.ms"),
-            segment_jitter: reader.millis("segment.jitter.ms"),
-            index_bytes_max: reader.non_negative("segment.index.bytes"),
-            index_interval_bytes: reader.non_negative("index.interval.bytes"),
-            preallocate: reader.boolean("preallocate"),
-            flush_records: reader.limit("flush.messages"),
-            flush_interval: reader.limit("flush.ms").map(Duration::from_millis),
-            cleanup: reader.cleanup(),
-            retention: reader.limit("retention.ms").map(Duration::from_millis),
-            retention_bytes: reader.limit("retention.bytes"),
-            file_delete_delay: reader.millis("file.delete.delay.ms"),
-            tombstone_retention: reader.millis("delete.retention.ms"),
-            compaction_lag_min: reader.millis("min.compaction.lag.ms"),
-            compaction_lag_max: reader.limit("max.compaction.lag.ms").map(Duration::from_millis),
-            dirty_ppm_min: reader.ppm("min.cleanable.dirty.ratio"),
-            tiering: TieringSettings::effective(&reader),
-            is_diskless: reader.boolean("diskless.enable"),
+            timestamp_before_max: layers.millis(topic_keys::MESSAGE_TIMESTAMP_BEFORE_MAX_MS),
+            timestamp_after_max: layers.millis(topic_keys::MESSAGE_TIMESTAMP_AFTER_MAX_MS),
+            segment_bytes: layers.segment_bytes(),
+            segment_age: layers.millis(topic_keys::SEGMENT_MS),
+            segment_jitter: layers.millis(topic_keys::SEGMENT_JITTER_MS),
+            index_bytes_max: layers.non_negative(topic_keys::SEGMENT_INDEX_BYTES),
+            index_interval_bytes: layers.non_negative(topic_keys::INDEX_INTERVAL_BYTES),
+            preallocate: layers.get(topic_keys::PREALLOCATE),
+            flush_records: layers.limit(topic_keys::FLUSH_MESSAGES),
+            flush_interval: layers.limit(topic_keys::FLUSH_MS).map(Duration::from_millis),
+            cleanup: layers.cleanup(),
+            retention: layers.limit(topic_keys::RETENTION_MS).map(Duration::from_millis),
+            retention_bytes: layers.limit(topic_keys::RETENTION_BYTES),
+            file_delete_delay: layers.millis(topic_keys::FILE_DELETE_DELAY_MS),
+            tombstone_retention: layers.millis(topic_keys::DELETE_RETENTION_MS),
+            compaction_lag_min: layers.millis(topic_keys::MIN_COMPACTION_LAG_MS),
+            compaction_lag_max: layers
+                .limit(topic_keys::MAX_COMPACTION_LAG_MS)
+                .map(Duration::from_millis),
+            dirty_ppm_min: u32::try_from(layers.get(topic_keys::MIN_CLEANABLE_DIRTY_RATIO).scaled(6))
+                .unwrap_or(u32::MAX),
+            tiering: TieringSettings::effective(layers),
+            is_diskless: layers.get(topic_keys::DISKLESS_ENABLE),
         }
     }
 
@@ -169,19 +170,33 @@ pub fn decides_deletion(key: &str) -> bool {
     suffixes.iter().any(|suffix| key.ends_with(suffix))
 }
 
-impl TopicConfigReader<'_> {
+impl ConfigLayers<'_> {
+    fn non_negative(&self, key: TopicKey<i64>) -> u32 {
+        u32::try_from(self.get(key)).expect("the catalogue limits the key to a non-negative 32-bit integer")
+    }
+
+    fn millis(&self, key: TopicKey<i64>) -> Duration {
+        Duration::from_millis(u64::try_from(self.get(key)).unwrap_or(0))
+    }
+
+    /// Reads a limit, where a negative value or `i64::MAX` means unlimited.
+    fn limit(&self, key: TopicKey<i64>) -> Option<u64> {
+        match self.get(key) {
+            i64::MAX => None,
+            number => u64::try_from(number).ok(),
+        }
+    }
+
     fn segment_bytes(&self) -> u32 {
-        let internal = self.value("internal.segment.bytes").integer();
+        let internal = self.get(topic_keys::INTERNAL_SEGMENT_BYTES);
         let provided = internal
             .and_then(|bytes| u32::try_from(bytes).ok())
             .filter(|bytes| *bytes > 0);
-        provided.unwrap_or_else(|| self.non_negative("segment.bytes"))
+        provided.unwrap_or_else(|| self.non_negative(topic_keys::SEGMENT_BYTES))
     }
 
     pub(crate) fn cleanup(&self) -> CleanupPolicy {
-        let Value::List(items) = self.value("cleanup.policy") else {
-            panic!("cleanup.policy is not a list")
-        };
+        let items = self.get(topic_keys::CLEANUP_POLICY);
         let has = |word: &str| items.iter().any(|item| item == word);
         CleanupPolicy {
             delete: has("delete"),
@@ -190,19 +205,20 @@ impl TopicConfigReader<'_> {
     }
 
     fn compression(&self) -> Compression {
-        let level =
-            |name| i32::try_from(self.integer(name)).expect("the key's value must be a 32-bit integer");
-        match self.text("compression.type").as_str() {
-            "uncompressed" => Compression::Uncompressed,
-            "gzip" => Compression::Gzip {
-                level: u32::try_from(level("compression.gzip.level")).ok(),
+        let level = |key: TopicKey<i64>| {
+            i32::try_from(self.get(key)).expect("the key's value must be a 32-bit integer")
+        };
+        match self.get(topic_keys::COMPRESSION_TYPE).as_deref() {
+            Some("uncompressed") => Compression::Uncompressed,
+            Some("gzip") => Compression::Gzip {
+                level: u32::try_from(level(topic_keys::COMPRESSION_GZIP_LEVEL)).ok(),
             },
-            "snappy" => Compression::Snappy,
-            "lz4" => Compression::Lz4 {
-                level: self.non_negative("compression.lz4.level"),
+            Some("snappy") => Compression::Snappy,
+            Some("lz4") => Compression::Lz4 {
+                level: self.non_negative(topic_keys::COMPRESSION_LZ4_LEVEL),
             },
-            "zstd" => Compression::Zstd {
-                level: level("compression.zstd.level"),
+            Some("zstd") => Compression::Zstd {
+                level: level(topic_keys::COMPRESSION_ZSTD_LEVEL),
             },
             _ => Compression::Producer,
         }

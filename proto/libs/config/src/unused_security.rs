@@ -3,13 +3,12 @@
 use metadata::record::SecurityProtocol;
 
 use crate::error::ConfigError;
+use crate::keys::{self, SASL_ENABLED_MECHANISMS, SASL_OAUTHBEARER_REQUIRED_SCOPES, SSL_CLIENT_AUTH};
 use crate::listener_keys::{find_node_key, split_listener_prefix};
 use crate::listeners::{declared_protocols, used_protocols, uses_sasl, uses_tls};
 use crate::node::{NodeConfig, Role};
-use crate::sasl::{ENABLED_MECHANISMS, REQUIRED_SCOPES, SaslMechanism};
+use crate::sasl::SaslMechanism;
 use crate::value::Value;
-
-const CLIENT_AUTH: &str = "ssl.client.auth";
 
 /// Reports each key that demands client certificates on a listener that does not exist. The listener that was meant
 /// would admit everyone.
@@ -21,7 +20,7 @@ pub(crate) fn check_client_auth_listeners(config: &NodeConfig, errors: &mut Vec<
         let exists = used.contains_key(&name) || declared.contains_key(&name);
         let demanded = value
             .text()
-            .filter(|text| key.ends_with(CLIENT_AUTH) && text != "none");
+            .filter(|text| key.ends_with(SSL_CLIENT_AUTH.name) && text != "none");
         if !exists && let Some(text) = demanded {
             errors.push(ConfigError::conflict(
                 &key,
@@ -70,17 +69,17 @@ fn node_key_problem(config: &NodeConfig, key: &str) -> Option<String> {
         "ssl.keystore.location" | "ssl.keystore.key" if is_broker && !any_listener(uses_tls) => {
             "no listener uses TLS (listener.security.protocol.map)"
         }
-        ENABLED_MECHANISMS if is_broker && !any_listener(uses_sasl) => {
+        _ if key == SASL_ENABLED_MECHANISMS.name && is_broker && !any_listener(uses_sasl) => {
             "no listener uses SASL (listener.security.protocol.map)"
         }
-        CLIENT_AUTH
-            if is_broker
-                && config.text(key)? != "none"
-                && !any_listener(|protocol| protocol == SecurityProtocol::Ssl) =>
+        _ if key == SSL_CLIENT_AUTH.name
+            && is_broker
+            && config.get(SSL_CLIENT_AUTH)? != "none"
+            && !any_listener(|protocol| protocol == SecurityProtocol::Ssl) =>
         {
             "it applies only to SSL listeners; for a SASL_SSL listener, set listener.name.NAME.ssl.client.auth"
         }
-        "allow.everyone.if.no.acl.found" if config.text("authorizer.class.name").is_none() => {
+        "allow.everyone.if.no.acl.found" if config.get(keys::AUTHORIZER_CLASS_NAME).is_none() => {
             "authorizer.class.name is not set, so every request is allowed"
         }
         _ => return None,
@@ -95,14 +94,14 @@ fn scope_warning(config: &NodeConfig) -> Option<String> {
         .filter(|(_, protocol)| uses_sasl(*protocol));
     let (key, _) = sasl_listeners.find_map(|(listener, _)| {
         let value = |key| config.scoped_value(&listener, Some(SaslMechanism::OauthBearer), key);
-        let accepts_tokens = matches!(value(ENABLED_MECHANISMS), Some((_, Value::List(names)))
+        let accepts_tokens = matches!(value(SASL_ENABLED_MECHANISMS.name), Some((_, Value::List(names)))
             if names.iter().any(|name| name == SaslMechanism::OauthBearer.name()));
-        let scope = value("sasl.oauthbearer.scope")?;
-        (accepts_tokens && value(REQUIRED_SCOPES).is_none()).then_some(scope)
+        let scope = value(keys::SASL_OAUTHBEARER_SCOPE.name)?;
+        (accepts_tokens && value(SASL_OAUTHBEARER_REQUIRED_SCOPES.name).is_none()).then_some(scope)
     })?;
     Some(format!(
         "{key} applies only to the tokens that this node requests, and client tokens need no scope; set \
-         {REQUIRED_SCOPES} to the scopes that they must have, or to an empty value"
+         {SASL_OAUTHBEARER_REQUIRED_SCOPES} to the scopes that they must have, or to an empty value"
     ))
 }
 

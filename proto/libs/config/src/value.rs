@@ -149,3 +149,52 @@ impl Value {
         }
     }
 }
+
+/// The Rust type of a key's values.
+pub trait FromValue: Clone {
+    /// Converts the value of a key that has this type in the catalogue.
+    fn from_value(value: Value) -> Self;
+}
+
+impl FromValue for bool {
+    fn from_value(value: Value) -> Self {
+        value == Value::Boolean(true)
+    }
+}
+
+impl FromValue for i64 {
+    fn from_value(value: Value) -> Self {
+        value.integer().expect("the key has an integer default")
+    }
+}
+
+impl FromValue for Option<i64> {
+    fn from_value(value: Value) -> Self {
+        value.integer()
+    }
+}
+
+impl FromValue for Decimal {
+    fn from_value(value: Value) -> Self {
+        match value {
+            Value::Double(number) => number,
+            _ => unreachable!("the key has a decimal default"),
+        }
+    }
+}
+
+/// An empty string counts as unset.
+impl FromValue for Option<String> {
+    fn from_value(value: Value) -> Self {
+        value.text().filter(|text| !text.is_empty())
+    }
+}
+
+impl FromValue for Vec<String> {
+    fn from_value(value: Value) -> Self {
+        match value {
+            Value::List(items) => items,
+            _ => Vec::new(),
+        }
+    }
+}

@@ -2,8 +2,11 @@
 
 use ids::ControllerId;
 
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::error::ConfigError;
 use crate::host_port::split_valid_host_port;
+use crate::keys::{
+    CONTROLLER_QUORUM_BOOTSTRAP_SERVERS as BOOTSTRAP_SERVERS, CONTROLLER_QUORUM_VOTERS as VOTERS,
+};
 use crate::node::NodeConfig;
 
 /// A voter of the controller quorum, with the address at which other nodes reach it.
@@ -25,44 +28,26 @@ pub struct ControllerAddress {
     pub port: u16,
 }
 
-pub(crate) const VOTERS: &str = "controller.quorum.voters";
-pub(crate) const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
-
 /// Parses the voters, sorted by ID, and reports malformed entries and duplicates.
 pub(crate) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<Voter> {
     let mut found: Vec<Voter> = Vec::new();
-    for entry in config.list(VOTERS) {
+    for entry in config.get(VOTERS) {
         let Some(voter) = parse_voter(&entry) else {
-            errors.push(ConfigError::new(
-                VOTERS,
-                Some(&entry),
-                ConfigErrorKind::WrongType,
-                "must be id@host:port entries separated by commas, with IDs up to 2147483647 and ports up to 65535",
-            ));
+            let allowed = "must be id@host:port entries separated by commas, with IDs up to 2147483647 and ports up to 65535";
+            errors.push(VOTERS.wrong_type(&entry, allowed));
             continue;
         };
         if is_unspecified(&voter.host) {
-            errors.push(ConfigError::conflict(
-                VOTERS,
-                &entry,
-                "must be an address that the other nodes can reach",
-            ));
+            let allowed = "must be an address that the other nodes can reach";
+            errors.push(VOTERS.conflict(&entry, allowed));
         }
         if found.iter().any(|known| known.id == voter.id) {
-            errors.push(ConfigError::conflict(
-                VOTERS,
-                &entry,
-                "each voter ID may appear only once",
-            ));
+            errors.push(VOTERS.conflict(&entry, "each voter ID may appear only once"));
         } else if found
             .iter()
             .any(|known| known.host == voter.host && known.port == voter.port)
         {
-            errors.push(ConfigError::conflict(
-                VOTERS,
-                &entry,
-                "each address may appear only once",
-            ));
+            errors.push(VOTERS.conflict(&entry, "each address may appear only once"));
         }
         found.push(voter);
     }
@@ -74,12 +59,9 @@ pub(crate) fn voters(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<
 pub(crate) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Vec<ControllerAddress> {
     let voters = voters(config, errors);
     if voters.iter().any(|voter| voter.id.0 == config.node_id().0) {
-        let provided = config.raw_value(VOTERS).unwrap_or_default();
-        errors.push(ConfigError::conflict(
-            VOTERS,
-            provided,
-            "must not include this node's ID, because this node is a broker",
-        ));
+        let provided = config.raw_value(VOTERS.name).unwrap_or_default();
+        let allowed = "must not include this node's ID, because this node is a broker";
+        errors.push(VOTERS.conflict(provided, allowed));
     }
     if !voters.is_empty() {
         let address = |voter: Voter| ControllerAddress {
@@ -93,12 +75,9 @@ pub(crate) fn controllers(config: &NodeConfig, errors: &mut Vec<ConfigError>) ->
     if found.is_empty()
         && !errors
             .iter()
-            .any(|error| error.key == VOTERS || error.key == BOOTSTRAP_SERVERS)
+            .any(|error| error.key == VOTERS.name || error.key == BOOTSTRAP_SERVERS.name)
     {
-        errors.push(ConfigError::missing(
-            VOTERS,
-            "list the controllers as id@host:port, separated by commas",
-        ));
+        errors.push(VOTERS.missing("list the controllers as id@host:port, separated by commas"));
     }
     found
 }
@@ -109,13 +88,11 @@ pub(crate) fn parse_bootstrap_servers(
     errors: &mut Vec<ConfigError>,
 ) -> Vec<ControllerAddress> {
     let mut found = Vec::new();
-    for entry in config.list(BOOTSTRAP_SERVERS) {
+    for entry in config.get(BOOTSTRAP_SERVERS) {
         match host_and_port(&entry) {
             Some((host, port)) => found.push(ControllerAddress { id: None, host, port }),
-            None => errors.push(ConfigError::new(
-                BOOTSTRAP_SERVERS,
-                Some(&entry),
-                ConfigErrorKind::WrongType,
+            None => errors.push(BOOTSTRAP_SERVERS.wrong_type(
+                &entry,
                 "must be host:port entries separated by commas, with ports up to 65535",
             )),
         }

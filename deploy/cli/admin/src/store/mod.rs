@@ -13,6 +13,7 @@ use cli_io::error::CliError;
 use cli_io::node::NodeArgs;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::{Style, eprint};
+use config::keys;
 
 use checks::Checker;
 use open::{open_store, with_node_keys};
@@ -72,6 +73,6 @@ async fn check(args: &NodeArgs, style: Style) -> Result<(), CliError> {
     report::print_results(&location, &results, style);
     report::outcome(
         &results,
-        config.boolean("log.dirs.ephemeral") || config.boolean("log.diskless.enable"),
+        config.get(keys::LOG_DIRS_EPHEMERAL) || config.get(keys::LOG_DISKLESS_ENABLE),
     )
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Args;
 use cli_io::error::CliError;
 use cli_io::node::load_config;
-use config::{NodeConfig, ObjectStoreSettings, StoreLocation};
+use config::{NodeConfig, ObjectStoreSettings, StoreLocation, keys};
 use object_store_client::Store;
 
 /// Adds the keys that every node needs to the text of a file that lacks them, so that the store's keys alone are enough.
@@ -52,7 +52,7 @@ impl StoreConfigArgs {
 /// # Errors
 /// Fails if the store's keys are invalid, or with `next_step` if they are missing.
 pub fn open_store(config: &NodeConfig, next_step: &str) -> Result<(Store, StoreLocation), CliError> {
-    if config.text("object.store.url").is_none() {
+    if config.get(keys::OBJECT_STORE_URL).is_none() {
         return Err(CliError::Usage(vec![format!(
             "no object store is configured; {next_step}"
         )]));

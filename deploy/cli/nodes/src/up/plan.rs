@@ -8,8 +8,8 @@ use cli_io::config_files::local_sources;
 use cli_io::terminal::shell_quote;
 use cli_io::terminal::table::pluralize;
 use config::{
-    BrokerSettings, ConfigError, ConfigWarning, ControllerSettings, NodeConfig, NodeId, Secret, env_var_name,
-    is_env_var_set,
+    BrokerSettings, ConfigError, ConfigWarning, ControllerSettings, NodeConfig, NodeId, NodeKey, Secret,
+    env_var_name, is_env_var_set, keys,
 };
 use ids::properties::render_property;
 
@@ -396,8 +396,8 @@ impl ClusterPlan {
             return Vec::new();
         };
         let available = i64::try_from(self.broker_count()).unwrap_or(i64::MAX);
-        let line = |key: &str, effect: &str, alternative: &dyn Fn() -> String| {
-            let requested = config.integer(key);
+        let line = |key: NodeKey<i64>, effect: &str, alternative: &dyn Fn() -> String| {
+            let requested = config.get(key);
             (available < requested).then(|| {
                 let with = pluralize(self.broker_count(), "broker");
                 format!(
@@ -406,7 +406,7 @@ impl ClusterPlan {
                 )
             })
         };
-        let min_isr_key = FIRST_START_KEYS[0];
+        let min_isr_key = keys::MIN_INSYNC_REPLICAS;
         let lower = || {
             let value = self.min_isr();
             let at = self.addresses(Role::Broker);
@@ -414,9 +414,10 @@ impl ClusterPlan {
             format!("`millrace config set brokers {min_isr_key}={value} --bootstrap {at}{with}`")
         };
         let every = "a write with acks=all needs every replica and waits while one is down";
-        let [factor, groups] = ["default.replication.factor", "offsets.topic.replication.factor"];
-        let transactions = "transaction.state.log.replication.factor";
-        let fewer = |key: &'static str| move || format!("--set {key}={available}");
+        let factor = keys::DEFAULT_REPLICATION_FACTOR;
+        let groups = keys::OFFSETS_TOPIC_REPLICATION_FACTOR;
+        let transactions = keys::TRANSACTION_STATE_LOG_REPLICATION_FACTOR;
+        let fewer = |key: NodeKey<i64>| move || format!("--set {key}={available}");
         [
             line(min_isr_key, every, &lower),
             line(
@@ -755,6 +756,6 @@ mod tests {
     fn set_overrides_a_plan_default() {
         let plan = plan(&args(1, 3, 9092, &[("default.replication.factor", "2")]));
         let config = NodeConfig::resolve(Some(&plan.properties(&plan.nodes[1])), &[], &[]).unwrap();
-        assert_eq!(config.integer("default.replication.factor"), 2);
+        assert_eq!(config.get(keys::DEFAULT_REPLICATION_FACTOR), 2);
     }
 }

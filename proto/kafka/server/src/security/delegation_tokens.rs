@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use audit::{AdminRequest, Resource};
-use config::Secret;
+use config::{Secret, keys};
 use grpc::v1::alter_delegation_token_request::Action;
 use grpc::v1::{AlterDelegationTokenReply, AlterDelegationTokenRequest, NewDelegationToken};
 use ids::Uuid;
 use metadata::feature::RequiredLevel;
 use metadata::principal::Principal;
-use metadata::security::{DelegationToken, Operation, ResourceType, TOKEN_SECRET_KEY};
+use metadata::security::{DelegationToken, Operation, ResourceType};
 use sasl::{token_fingerprint, token_hmac};
 use wire::ErrorCode;
 use wire::messages::create_delegation_token::{CreateDelegationTokenRequest, CreateDelegationTokenResponse};
@@ -151,7 +151,7 @@ fn secret_for_client(ctx: &impl AdminContext) -> Result<Secret, ErrorCode> {
     if *ctx.client().principal == Principal::anonymous() || ctx.is_token_authenticated() {
         return Err(ErrorCode::DELEGATION_TOKEN_REQUEST_NOT_ALLOWED);
     }
-    let secret = ctx.node().config.text(TOKEN_SECRET_KEY);
+    let secret = ctx.node().config.get(keys::DELEGATION_TOKEN_SECRET_KEY);
     secret
         .map(Secret::new)
         .ok_or(ErrorCode::DELEGATION_TOKEN_AUTH_DISABLED)

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use config::keys;
 use grpc::v1;
 use ids::{TopicId, Uuid};
 use metadata::security::{Operation, ResourceType};
@@ -28,7 +29,7 @@ struct RequestedTopic {
 /// Handles the request.
 pub async fn handle(ctx: impl AdminContext, request: DeleteTopicsRequest) -> DeleteTopicsResponse {
     let requested = requested_topics(&ctx, &request);
-    if !ctx.node().config.boolean("delete.topic.enable") {
+    if !ctx.node().config.get(keys::DELETE_TOPIC_ENABLE) {
         let code = if ctx.version().0 < DELETION_DISABLED_MIN_VERSION {
             ErrorCode::INVALID_REQUEST
         } else {

@@ -11,11 +11,14 @@ use super::status::SINGLE_REPLICA_KEYS;
 use crate::error::ConfigError;
 use crate::jaas::JaasConfig;
 use crate::jaas_file::{JAAS_FILE, jaas_key, missing_jaas_keys};
+use crate::keys::{
+    CONTROLLER_QUORUM_BOOTSTRAP_SERVERS as BOOTSTRAP_SERVERS, CONTROLLER_QUORUM_VOTERS as VOTERS,
+    SASL_ENABLED_MECHANISMS as ENABLED_MECHANISMS,
+};
 use crate::listener_keys::LISTENER_PREFIX;
 use crate::properties::{Properties, ValueOrigin};
-use crate::sasl::{ENABLED_MECHANISMS, SaslMechanism};
+use crate::sasl::SaslMechanism;
 use crate::sasl_scope::login_module;
-use crate::voters::{BOOTSTRAP_SERVERS, VOTERS};
 
 /// Other set-ups often have a stray `KAFKA_CFG_` variable, but none of these.
 const MARKER_PREFIXES: [&str; 15] = [
@@ -57,8 +60,8 @@ pub(super) fn insert_initial_controllers(kafka: &mut Properties, variables: &Var
             .to_owned()
     };
     let voters: Vec<String> = controllers.split(',').map(without_directory).collect();
-    kafka.insert(VOTERS, voters.join(","), ValueOrigin::Environment);
-    kafka.0.remove(BOOTSTRAP_SERVERS);
+    kafka.insert(VOTERS.name, voters.join(","), ValueOrigin::Environment);
+    kafka.0.remove(BOOTSTRAP_SERVERS.name);
 }
 
 /// # Errors
@@ -104,7 +107,7 @@ pub(super) fn insert_defaults(
     // A controller stores the users of listeners that only the brokers have.
     let maps_sasl = kafka.list(PROTOCOLS).any(|entry| entry.contains(":SASL_"));
     if maps_sasl || protocols.iter().any(|protocol| protocol.starts_with("SASL_")) {
-        kafka.insert_default(ENABLED_MECHANISMS, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512");
+        kafka.insert_default(ENABLED_MECHANISMS.name, "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512");
         let users = Users::read(variables)?;
         if kafka.get(JAAS_FILE).is_none() {
             users.insert_jaas_keys(kafka);
@@ -246,7 +249,9 @@ impl<'a> Users<'a> {
     /// A node's user is created only for the mechanism that it uses, so that its default password opens nothing else.
     fn insert_scram_credentials(&self, kafka: &mut Properties) {
         let mut passwords = BTreeMap::new();
-        let enabled = kafka.iter().filter(|(key, _)| key.ends_with(ENABLED_MECHANISMS));
+        let enabled = kafka
+            .iter()
+            .filter(|(key, _)| key.ends_with(ENABLED_MECHANISMS.name));
         for mechanism in enabled.flat_map(|(key, _)| kafka.list(key)) {
             passwords.extend(
                 self.clients

@@ -6,8 +6,8 @@ use super::listeners::{ADVERTISED, DEFAULT_LISTENERS, LISTENERS, PROTOCOLS};
 use super::quorum::{self, ROLES};
 use super::status::{ImportStatus, ImportedKey, SINGLE_REPLICA_KEYS};
 use crate::error::ConfigError;
+use crate::keys::CONTROLLER_QUORUM_VOTERS as VOTERS;
 use crate::properties::{Properties, ValueOrigin};
-use crate::voters::VOTERS;
 
 const CREDENTIALS: &str = "initial.scram.credentials";
 const ZOOKEEPER: &str = "zookeeper.connect";
@@ -62,7 +62,7 @@ impl Container<'_> {
         // Compose stops all containers at once, and kills them after ten seconds.
         kafka.insert_default("restart.lease.wait.ms", "1000");
         let is_only_broker = quorum::has_role(kafka, "controller") || kafka.get(ROLES).is_none();
-        if is_only_broker && quorum::is_local(kafka) && kafka.list(VOTERS).count() <= 1 {
+        if is_only_broker && quorum::is_local(kafka) && kafka.list(VOTERS.name).count() <= 1 {
             insert_single_node_defaults(kafka);
             // A new controller waits for two election timeouts for a quorum that it may belong to. This one has no peers.
             if kafka.get("controller.quorum.election.timeout.ms").is_none() {

@@ -3,8 +3,11 @@
 use super::listeners::{DEFAULT_LISTENERS, LISTENERS, PROTOCOLS, bound_address};
 use crate::error::ConfigError;
 use crate::host_port::{format_host_port, split_host_port};
+use crate::keys::{
+    CONTROLLER_QUORUM_BOOTSTRAP_SERVERS as BOOTSTRAP_SERVERS, CONTROLLER_QUORUM_VOTERS as VOTERS,
+};
 use crate::properties::{Properties, ValueOrigin};
-use crate::voters::{BOOTSTRAP_SERVERS, VOTERS, is_unspecified};
+use crate::voters::is_unspecified;
 
 pub(super) const ROLES: &str = "process.roles";
 pub(super) const CONTROLLER_NAMES: &str = "controller.listener.names";
@@ -57,10 +60,10 @@ pub(super) fn complete(kafka: &mut Properties, notes: &mut Vec<String>) -> Resul
 }
 
 fn complete_node_id(kafka: &mut Properties) -> Result<(), ConfigError> {
-    if kafka.get("node.id").or(kafka.get("broker.id")).is_some() || kafka.get(VOTERS).is_none() {
+    if kafka.get("node.id").or(kafka.get("broker.id")).is_some() || kafka.get(VOTERS.name).is_none() {
         return Ok(());
     }
-    let voters: Vec<&str> = kafka.list(VOTERS).collect();
+    let voters: Vec<&str> = kafka.list(VOTERS.name).collect();
     if let [voter] = voters[..]
         && let Some((id, _)) = voter.split_once('@')
         && has_role(kafka, "controller")
@@ -93,7 +96,7 @@ fn add_sole_voter(kafka: &mut Properties, id: &str, notes: &mut Vec<String>) {
         Some((_, port)) => format_host_port("localhost", port),
         None => return,
     };
-    kafka.insert(VOTERS, format!("{id}@{address}"), ValueOrigin::File);
+    kafka.insert(VOTERS.name, format!("{id}@{address}"), ValueOrigin::File);
     notes.push(format!(
         "no quorum was set, so this node has a single controller on {address}; for several nodes, list the same \
          controllers in {VOTERS} on each"
@@ -127,7 +130,10 @@ fn controller_listener(kafka: &Properties) -> &str {
 }
 
 fn has_quorum(kafka: &Properties) -> bool {
-    kafka.get(VOTERS).or(kafka.get(BOOTSTRAP_SERVERS)).is_some()
+    kafka
+        .get(VOTERS.name)
+        .or(kafka.get(BOOTSTRAP_SERVERS.name))
+        .is_some()
 }
 
 pub(super) fn has_role(kafka: &Properties, role: &str) -> bool {
@@ -143,8 +149,8 @@ pub(super) fn node_id(kafka: &Properties) -> &str {
 /// Returns true if every controller is on this host. So is the one that a ZooKeeper broker gets.
 pub(super) fn is_local(kafka: &Properties) -> bool {
     kafka
-        .list(VOTERS)
-        .chain(kafka.list(BOOTSTRAP_SERVERS))
+        .list(VOTERS.name)
+        .chain(kafka.list(BOOTSTRAP_SERVERS.name))
         .all(is_loopback)
 }
 

@@ -3,10 +3,10 @@
 use super::listeners::{ADVERTISED, LISTENERS, with_host};
 use super::quorum::{self, CONTROLLER_NAMES, has_role, is_loopback};
 use crate::catalogue::NodeRoles;
+use crate::keys::CONTROLLER_QUORUM_VOTERS as VOTERS;
 use crate::listener_keys::{find_node_key, split_listener_prefix};
 use crate::node::Role;
 use crate::properties::{Properties, ValueOrigin};
-use crate::voters::VOTERS;
 
 /// The difference between the two IDs of a node with both roles.
 const ID_OFFSET: i32 = 1000;
@@ -77,9 +77,9 @@ fn assign_container_ids(kafka: &mut Properties) -> Vec<(Role, String)> {
         Some((id, address)) => format!("{}@{address}", add_to_id(id, CONTAINER_ID_OFFSET)),
         None => voter.to_owned(),
     };
-    let voters: Vec<String> = kafka.list(VOTERS).map(renumber).collect();
+    let voters: Vec<String> = kafka.list(VOTERS.name).map(renumber).collect();
     if !voters.is_empty() {
-        set(kafka, VOTERS, voters.join(","));
+        set(kafka, VOTERS.name, voters.join(","));
     }
     let mut ids = vec![
         (Role::Controller, add_to_id(&id, CONTAINER_ID_OFFSET)),

@@ -5,9 +5,9 @@ use metadata::security::TOKEN_SECRET_KEY;
 use crate::broker::STANDARD_AUTHORIZER;
 use crate::catalogue::{Scope, catalogue};
 use crate::error::{ConfigError, ConfigErrorKind};
+use crate::keys::{OBJECT_STORE_URL as URL, REMOTE_LOG_STORAGE_SYSTEM_ENABLE as SYSTEM_ENABLE};
 use crate::listener_keys::find_node_key;
 use crate::node::{NodeConfig, NodeId, Role};
-use crate::object_store::{SYSTEM_ENABLE, URL};
 use crate::properties::{Properties, ValueOrigin};
 use crate::providers::{PROVIDER_PREFIX, ProviderKind, split_at_placeholder};
 use crate::sasl_parser::is_custom_class;
@@ -223,12 +223,12 @@ pub(super) fn rename_token_secret(properties: &mut Properties, notes: &mut Vec<S
 /// Kafka's store is configured in the keys of a plugin, which cannot be translated.
 pub(super) fn require_store_url(properties: &Properties, keys: &mut [ImportedKey]) {
     let is_enabled = properties
-        .get(SYSTEM_ENABLE)
+        .get(SYSTEM_ENABLE.name)
         .is_some_and(|text| text.trim().eq_ignore_ascii_case("true"));
-    let key = keys.iter_mut().find(|key| key.key == SYSTEM_ENABLE);
+    let key = keys.iter_mut().find(|key| key.key == SYSTEM_ENABLE.name);
     if let Some(key) = key
         && is_enabled
-        && properties.get(URL).is_none()
+        && properties.get(URL.name).is_none()
     {
         key.status = ImportStatus::Unsupported;
         key.note = format!(

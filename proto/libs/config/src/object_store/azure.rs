@@ -2,17 +2,18 @@
 
 use metadata::secret::Secret;
 
-use super::keys::{self, CREDENTIALS};
+use super::keys;
 use super::url::BucketPath;
 use crate::error::{ConfigError, ConfigErrorKind};
+use crate::keys::{
+    OBJECT_STORE_AZURE_ACCOUNT as ACCOUNT, OBJECT_STORE_AZURE_ACCOUNT_KEY as ACCOUNT_KEY,
+    OBJECT_STORE_AZURE_SAS_TOKEN as SAS_TOKEN, OBJECT_STORE_CREDENTIALS as CREDENTIALS,
+};
 use crate::node::NodeConfig;
-
-const ACCOUNT: &str = "object.store.azure.account";
-const ACCOUNT_KEY: &str = "object.store.azure.account.key";
-const SAS_TOKEN: &str = "object.store.azure.sas.token";
+use crate::typed_key::TextKey;
 
 /// The keys that apply to no other kind of store.
-pub(super) const KEYS: &[&str] = &[ACCOUNT, ACCOUNT_KEY, SAS_TOKEN];
+pub(super) const KEYS: &[TextKey] = &[ACCOUNT, ACCOUNT_KEY, SAS_TOKEN];
 
 /// A container of a storage account.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,18 +65,15 @@ pub(super) fn location(
 }
 
 fn account(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> String {
-    let Some(account) = config.text(ACCOUNT) else {
-        errors.push(ConfigError::missing(
-            ACCOUNT,
-            "set it to the name of the container's storage account",
-        ));
+    let Some(account) = config.get(ACCOUNT) else {
+        errors.push(ACCOUNT.missing("set it to the name of the container's storage account"));
         return String::new();
     };
     if !(3..=24).contains(&account.len()) || !account.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
         // A connection string has the account key in it, so the error omits the value.
         let allowed = "must be the name of a storage account alone: 3 to 24 letters and digits";
         errors.push(ConfigError::new(
-            ACCOUNT,
+            ACCOUNT.name,
             None,
             ConfigErrorKind::OutOfRange,
             allowed,
@@ -86,14 +84,14 @@ fn account(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> String {
 
 fn static_credentials(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> AzureCredentials {
     keys::require_header_text(config, &[ACCOUNT_KEY, SAS_TOKEN], errors);
-    if let Some(token) = config.text(SAS_TOKEN) {
+    if let Some(token) = config.get(SAS_TOKEN) {
         let next_step = format!("{SAS_TOKEN} is set too; remove one of them");
         keys::reject_keys(config, &[ACCOUNT_KEY], &next_step, errors);
         return AzureCredentials::SasToken(Secret::new(token));
     }
-    let key = config.text(ACCOUNT_KEY).unwrap_or_else(|| {
+    let key = config.get(ACCOUNT_KEY).unwrap_or_else(|| {
         let next_step = format!("set it or {SAS_TOKEN}, because {CREDENTIALS} is static");
-        errors.push(ConfigError::missing(ACCOUNT_KEY, next_step));
+        errors.push(ACCOUNT_KEY.missing(next_step));
         String::new()
     });
     AzureCredentials::AccountKey(Secret::new(key))

@@ -5,12 +5,12 @@ use metadata::secret::Secret;
 use super::keys;
 use super::url::BucketPath;
 use crate::error::ConfigError;
+use crate::keys::OBJECT_STORE_GCS_SERVICE_ACCOUNT_KEY as SERVICE_ACCOUNT_KEY;
 use crate::node::NodeConfig;
-
-const SERVICE_ACCOUNT_KEY: &str = "object.store.gcs.service.account.key";
+use crate::typed_key::TextKey;
 
 /// The keys that apply to no other kind of store.
-pub(super) const KEYS: &[&str] = &[SERVICE_ACCOUNT_KEY];
+pub(super) const KEYS: &[TextKey] = &[SERVICE_ACCOUNT_KEY];
 
 /// A bucket of Google Cloud Storage.
 #[derive(Debug, Clone, PartialEq, Eq)]

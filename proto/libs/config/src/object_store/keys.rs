@@ -1,44 +1,44 @@
 //! The keys of the object store, and the checks that all kinds of store share.
 
 use crate::error::{ConfigError, ConfigErrorKind};
+use crate::keys::OBJECT_STORE_CREDENTIALS as CREDENTIALS;
 use crate::node::NodeConfig;
-
-pub(crate) const URL: &str = "object.store.url";
-pub(super) const ENDPOINT: &str = "object.store.endpoint";
-pub(super) const CREDENTIALS: &str = "object.store.credentials";
+use crate::typed_key::TextKey;
 
 /// Parses a URL. An error shows it only if it cannot contain a secret.
 pub(super) fn parse_url<T>(
     config: &NodeConfig,
-    key: &str,
+    key: TextKey,
     parse: fn(&str) -> Result<T, &'static str>,
     errors: &mut Vec<ConfigError>,
 ) -> Option<T> {
-    let text = config.text(key)?;
+    let text = config.get(key)?;
     // Userinfo and queries may contain secrets.
     let shown = Some(text.as_str()).filter(|text| !text.contains(['@', '?']));
-    let report = |allowed| errors.push(ConfigError::new(key, shown, ConfigErrorKind::OutOfRange, allowed));
+    let report = |allowed| {
+        errors.push(ConfigError::new(
+            key.name,
+            shown,
+            ConfigErrorKind::OutOfRange,
+            allowed,
+        ))
+    };
     parse(&text).map_err(report).ok()
 }
 
 /// Returns the meaning of a key whose value is one of several names, or `None` if it is unset or invalid.
 pub(super) fn choice<T: Copy>(
     config: &NodeConfig,
-    key: &str,
+    key: TextKey,
     choices: &[(&str, T)],
     errors: &mut Vec<ConfigError>,
 ) -> Option<T> {
-    let text = config.text(key)?;
+    let text = config.get(key)?;
     let found = choices.iter().find(|(name, _)| name.eq_ignore_ascii_case(&text));
     if found.is_none() {
         let names: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
         let allowed = format!("must be one of {}", names.join(", "));
-        errors.push(ConfigError::new(
-            key,
-            Some(&text),
-            ConfigErrorKind::OutOfRange,
-            allowed,
-        ));
+        errors.push(key.out_of_range(&text, allowed));
     }
     found.map(|(_, meaning)| *meaning)
 }
@@ -46,12 +46,12 @@ pub(super) fn choice<T: Copy>(
 /// Returns the source of the credentials: `read_static`, or one of the `roles`, which need none of the `static_keys`.
 pub(super) fn credentials<T: Clone>(
     config: &NodeConfig,
-    static_keys: &[&str],
+    static_keys: &[TextKey],
     read_static: fn(&NodeConfig, &mut Vec<ConfigError>) -> T,
     roles: &[(&str, T)],
     errors: &mut Vec<ConfigError>,
 ) -> Option<T> {
-    let mode = config.text(CREDENTIALS).unwrap_or_default().to_ascii_lowercase();
+    let mode = config.get(CREDENTIALS).unwrap_or_default().to_ascii_lowercase();
     if mode == "static" {
         return Some(read_static(config, errors));
     }
@@ -68,7 +68,7 @@ pub(super) fn credentials<T: Clone>(
             names.join(" or ")
         );
         // The key's name invites a secret as its value, so the error omits the value.
-        errors.push(ConfigError::new(CREDENTIALS, None, kind, next_step));
+        errors.push(ConfigError::new(CREDENTIALS.name, None, kind, next_step));
         return None;
     };
     let next_step = format!("{CREDENTIALS} is {mode}; remove this key, or set {CREDENTIALS}=static");
@@ -77,21 +77,26 @@ pub(super) fn credentials<T: Clone>(
 }
 
 /// Returns the value of a key that static credentials need.
-pub(super) fn required(config: &NodeConfig, key: &str, errors: &mut Vec<ConfigError>) -> String {
-    config.text(key).unwrap_or_else(|| {
+pub(super) fn required(config: &NodeConfig, key: TextKey, errors: &mut Vec<ConfigError>) -> String {
+    config.get(key).unwrap_or_else(|| {
         let next_step = format!("set it, because {CREDENTIALS} is static");
-        errors.push(ConfigError::missing(key, next_step));
+        errors.push(key.missing(next_step));
         String::new()
     })
 }
 
 /// Rejects values that cannot be sent in an HTTP header.
-pub(super) fn require_header_text(config: &NodeConfig, keys: &[&str], errors: &mut Vec<ConfigError>) {
-    for key in keys {
-        let text = config.text(key).unwrap_or_default();
+pub(super) fn require_header_text(config: &NodeConfig, keys: &[TextKey], errors: &mut Vec<ConfigError>) {
+    for &key in keys {
+        let text = config.get(key).unwrap_or_default();
         if text.contains(|character: char| !character.is_ascii_graphic()) {
             let allowed = "must be ASCII text without spaces or line breaks";
-            errors.push(ConfigError::new(key, None, ConfigErrorKind::OutOfRange, allowed));
+            errors.push(ConfigError::new(
+                key.name,
+                None,
+                ConfigErrorKind::OutOfRange,
+                allowed,
+            ));
         }
     }
 }
@@ -99,10 +104,10 @@ pub(super) fn require_header_text(config: &NodeConfig, keys: &[&str], errors: &m
 /// Reports those of the keys that are set.
 pub(super) fn reject_keys(
     config: &NodeConfig,
-    keys: &[&str],
+    keys: &[TextKey],
     next_step: &str,
     errors: &mut Vec<ConfigError>,
 ) {
-    let provided = keys.iter().filter(|key| config.text(key).is_some());
-    errors.extend(provided.map(|key| ConfigError::new(key, None, ConfigErrorKind::Conflict, next_step)));
+    let provided = keys.iter().filter(|key| config.get(**key).is_some());
+    errors.extend(provided.map(|key| ConfigError::new(key.name, None, ConfigErrorKind::Conflict, next_step)));
 }

@@ -14,18 +14,21 @@ use std::time::Duration;
 
 pub use self::azure::{AzureCredentials, AzureLocation};
 pub use self::gcs::{GcsCredentials, GcsLocation};
-pub(super) use self::keys::URL;
-use self::keys::{CREDENTIALS, ENDPOINT, parse_url, reject_keys};
+use self::keys::{parse_url, reject_keys};
 pub use self::s3::{S3Addressing, S3Checksum, S3Credentials, S3Encryption, S3Location, S3Options};
 use self::url::{Provider, StoreUrl, parse_endpoint, parse_store_url};
 use super::error::ConfigError;
 use super::node::{NodeConfig, Role};
 use super::tiering::check_local_retention_defaults;
-
-pub(super) const SYSTEM_ENABLE: &str = "remote.log.storage.system.enable";
+use crate::keys::{
+    LOG_DIRS_EPHEMERAL, OBJECT_STORE_CACHE_BYTES, OBJECT_STORE_CREDENTIALS as CREDENTIALS,
+    OBJECT_STORE_DELETE_DELAY_MS, OBJECT_STORE_ENDPOINT as ENDPOINT, OBJECT_STORE_SWEEP_INTERVAL_MS,
+    OBJECT_STORE_URL as URL, REMOTE_LOG_STORAGE_SYSTEM_ENABLE as SYSTEM_ENABLE,
+};
+use crate::typed_key::TextKey;
 
 /// The keys that only one kind of store has.
-const PROVIDER_KEYS: [(Provider, &[&str]); 3] = [
+const PROVIDER_KEYS: [(Provider, &[TextKey]); 3] = [
     (Provider::S3, s3::KEYS),
     (Provider::Azure, azure::KEYS),
     (Provider::Gcs, gcs::KEYS),
@@ -81,9 +84,9 @@ impl ObjectStoreSettings {
         }
         Ok(Self {
             location: location.ok_or(errors)?,
-            cache_bytes: config.integer("object.store.cache.bytes").unsigned_abs(),
-            delete_delay: config.millis("object.store.delete.delay.ms"),
-            sweep_interval: config.millis("object.store.sweep.interval.ms"),
+            cache_bytes: config.get(OBJECT_STORE_CACHE_BYTES).unsigned_abs(),
+            delete_delay: config.millis(OBJECT_STORE_DELETE_DELAY_MS),
+            sweep_interval: config.millis(OBJECT_STORE_SWEEP_INTERVAL_MS),
         })
     }
 }
@@ -93,16 +96,16 @@ pub(super) fn enabled_store(
     config: &NodeConfig,
     errors: &mut Vec<ConfigError>,
 ) -> Option<ObjectStoreSettings> {
-    if config.boolean(SYSTEM_ENABLE) {
+    if config.get(SYSTEM_ENABLE) {
         errors.extend(check_local_retention_defaults(config).err());
         return ObjectStoreSettings::from_config(config)
             .map_err(|found| errors.extend(found))
             .ok();
     }
-    if config.boolean("log.dirs.ephemeral") {
+    if config.get(LOG_DIRS_EPHEMERAL) {
         let next_step =
             format!("such a broker hosts only diskless topics; set {SYSTEM_ENABLE}=true and {URL}");
-        errors.push(ConfigError::conflict("log.dirs.ephemeral", "true", next_step));
+        errors.push(LOG_DIRS_EPHEMERAL.conflict("true", next_step));
     }
     // DescribeConfigs also shows unused URLs, so they must not contain credentials either.
     parse_url(config, URL, parse_store_url, errors);
@@ -111,16 +114,15 @@ pub(super) fn enabled_store(
 }
 
 pub(super) fn unused_store_warning(config: &NodeConfig) -> Option<String> {
-    let is_unused =
-        config.role() == Role::Broker && config.text(URL).is_some() && !config.boolean(SYSTEM_ENABLE);
+    let is_unused = config.role() == Role::Broker && config.get(URL).is_some() && !config.get(SYSTEM_ENABLE);
     is_unused.then(|| format!("{URL} has no effect: set {SYSTEM_ENABLE}=true to use the store"))
 }
 
 fn location(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> Option<StoreLocation> {
-    if config.text(URL).is_none() {
+    if config.get(URL).is_none() {
         let next_step = "tiered storage uses no plugin and needs a store: set this key to s3://BUCKET/PREFIX, \
                          az://CONTAINER/PREFIX, gs://BUCKET/PREFIX or file:///ABSOLUTE/PATH";
-        errors.push(ConfigError::missing(URL, next_step));
+        errors.push(URL.missing(next_step));
     }
     let (provider, path) = match parse_url(config, URL, parse_store_url, errors)? {
         StoreUrl::Directory(path) => {

@@ -2,23 +2,23 @@
 
 use metadata::secret::Secret;
 
-use super::keys::{self, ENDPOINT};
+use super::keys;
 use super::url::{BucketPath, has_host_name, is_plain_name};
-use crate::error::{ConfigError, ConfigErrorKind};
+use crate::error::ConfigError;
+use crate::keys::{
+    OBJECT_STORE_ACCESS_KEY_ID as ACCESS_KEY_ID, OBJECT_STORE_ENDPOINT as ENDPOINT,
+    OBJECT_STORE_REGION as REGION, OBJECT_STORE_S3_ADDRESSING as ADDRESSING,
+    OBJECT_STORE_S3_CHECKSUM as CHECKSUM, OBJECT_STORE_S3_ENCRYPTION as ENCRYPTION,
+    OBJECT_STORE_S3_KMS_KEY_ID as KMS_KEY_ID, OBJECT_STORE_SECRET_ACCESS_KEY as SECRET_ACCESS_KEY,
+    OBJECT_STORE_SESSION_TOKEN as SESSION_TOKEN,
+};
 use crate::node::NodeConfig;
+use crate::typed_key::TextKey;
 
-const REGION: &str = "object.store.region";
-const ACCESS_KEY_ID: &str = "object.store.access.key.id";
-const SECRET_ACCESS_KEY: &str = "object.store.secret.access.key";
-const SESSION_TOKEN: &str = "object.store.session.token";
-const ADDRESSING: &str = "object.store.s3.addressing";
-const CHECKSUM: &str = "object.store.s3.checksum";
-const ENCRYPTION: &str = "object.store.s3.encryption";
-const KMS_KEY_ID: &str = "object.store.s3.kms.key.id";
-const STATIC_KEYS: [&str; 3] = [ACCESS_KEY_ID, SECRET_ACCESS_KEY, SESSION_TOKEN];
+const STATIC_KEYS: [TextKey; 3] = [ACCESS_KEY_ID, SECRET_ACCESS_KEY, SESSION_TOKEN];
 
 /// The keys that apply to no other kind of store.
-pub(super) const KEYS: &[&str] = &[
+pub(super) const KEYS: &[TextKey] = &[
     REGION,
     ACCESS_KEY_ID,
     SECRET_ACCESS_KEY,
@@ -129,23 +129,18 @@ pub(super) fn location(
 }
 
 fn region(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> String {
-    let Some(region) = config.text(REGION) else {
-        if config.text(ENDPOINT).is_none() {
+    let Some(region) = config.get(REGION) else {
+        if config.get(ENDPOINT).is_none() {
             let next_step = format!(
                 "set it to the bucket's region, such as eu-west-1, or set {ENDPOINT} for a server other than Amazon S3"
             );
-            errors.push(ConfigError::missing(REGION, next_step));
+            errors.push(REGION.missing(next_step));
         }
         return ENDPOINT_REGION.to_owned();
     };
     if !is_plain_name(&region) {
         let allowed = "must be the name of a region, such as eu-west-1";
-        errors.push(ConfigError::new(
-            REGION,
-            Some(&region),
-            ConfigErrorKind::OutOfRange,
-            allowed,
-        ));
+        errors.push(REGION.out_of_range(&region, allowed));
     }
     region
 }
@@ -170,7 +165,7 @@ fn options(config: &NodeConfig, endpoint: Option<&str>, errors: &mut Vec<ConfigE
         addressing: keys::choice(config, ADDRESSING, &addressings, errors),
         checksum: keys::choice(config, CHECKSUM, &checksums, errors),
         encryption: keys::choice(config, ENCRYPTION, &encryptions, errors),
-        kms_key_id: config.text(KMS_KEY_ID),
+        kms_key_id: config.get(KMS_KEY_ID),
     };
     keys::require_header_text(config, &[KMS_KEY_ID], errors);
     if matches!(options.encryption, None | Some(S3Encryption::S3Managed)) {
@@ -180,7 +175,7 @@ fn options(config: &NodeConfig, endpoint: Option<&str>, errors: &mut Vec<ConfigE
     if options.addressing == Some(S3Addressing::VirtualHosted) && !endpoint.is_none_or(has_host_name) {
         let next_step =
             format!("the bucket becomes part of the host name, so {ENDPOINT} must not be an IP address");
-        errors.push(ConfigError::conflict(ADDRESSING, "virtual-hosted", next_step));
+        errors.push(ADDRESSING.conflict("virtual-hosted", next_step));
     }
     options
 }
@@ -190,6 +185,6 @@ fn static_credentials(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> S3C
     S3Credentials::Static {
         access_key_id: keys::required(config, ACCESS_KEY_ID, errors),
         secret_access_key: Secret::new(keys::required(config, SECRET_ACCESS_KEY, errors)),
-        session_token: config.text(SESSION_TOKEN).map(Secret::new),
+        session_token: config.get(SESSION_TOKEN).map(Secret::new),
     }
 }

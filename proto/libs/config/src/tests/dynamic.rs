@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ids::BrokerId;
 use metadata::record::ConfigResource;
 
+use crate::typed_key::keys;
 use crate::{ConfigErrorKind, NodeConfig, listener_value, parse_per_ip_limits, validate_override};
 
 const ONE: ConfigResource = ConfigResource::Broker(BrokerId(1));
@@ -124,8 +125,14 @@ fn listener_value_beats_the_broker_value_in_any_layer() {
         ("IN", &nothing, &all, 50),
         ("IN", &overrides, &all, 60),
     ] {
-        let value = listener_value(RATE, listener, &node, overrides, cluster);
-        assert_eq!(value.integer(), Some(rate), "{listener}");
+        let value = listener_value(
+            keys::MAX_CONNECTION_CREATION_RATE,
+            listener,
+            &node,
+            overrides,
+            cluster,
+        );
+        assert_eq!(value, rate, "{listener}");
     }
 }
 

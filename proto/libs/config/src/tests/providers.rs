@@ -1,6 +1,7 @@
 //! Tests for config providers.
 
 use super::{load_broker, pairs};
+use crate::typed_key::keys;
 use crate::{ClientSettings, ConfigSources, SaslCredentials};
 
 const PROVIDERS: &str = "config.providers=file, dir,env\n\
@@ -19,7 +20,7 @@ const OUTSIDE: [(&str, &str); 5] = [
 /// Returns the resolved value of `ssl.key.password`.
 fn password(value: &str, more: &str) -> Result<String, String> {
     let node = load_broker(&format!("{PROVIDERS}ssl.key.password={value}\n{more}"), &OUTSIDE)?;
-    Ok(node.text("ssl.key.password").unwrap())
+    Ok(node.get(keys::SSL_KEY_PASSWORD).unwrap())
 }
 
 #[test]
@@ -122,7 +123,7 @@ fn variables_can_declare_a_provider() {
         ("ZONE", "north"),
     ];
     let node = load_broker("broker.rack=${env:ZONE}", &outside).unwrap();
-    assert_eq!(node.text("broker.rack").unwrap(), "north");
+    assert_eq!(node.get(keys::BROKER_RACK).unwrap(), "north");
 }
 
 #[test]

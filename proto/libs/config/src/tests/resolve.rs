@@ -3,9 +3,10 @@
 use proptest::prelude::*;
 
 use super::{broker, controller, pairs};
+use crate::typed_key::keys;
 use crate::{
-    BrokerSettings, ConfigErrorKind, ConfigWarning, KeyState, NodeConfig, NodeId, Role, Scope, Value,
-    ValueOrigin, ValueType, catalogue,
+    BrokerSettings, ConfigErrorKind, ConfigWarning, KeyState, NodeConfig, NodeId, Role, Scope, ValueOrigin,
+    ValueType, catalogue,
 };
 
 #[test]
@@ -20,11 +21,11 @@ fn the_command_line_wins_over_the_environment_and_both_over_the_file() {
 
     let node = NodeConfig::resolve(Some(file), &env, &sets).unwrap();
 
-    assert_eq!(node.integer("num.partitions"), 4);
+    assert_eq!(node.get(keys::NUM_PARTITIONS), 4);
     assert_eq!(node.origin("num.partitions"), Some(ValueOrigin::CommandLine));
-    assert_eq!(node.text("broker.rack").as_deref(), Some("env"));
+    assert_eq!(node.get(keys::BROKER_RACK).as_deref(), Some("env"));
     assert_eq!(node.origin("broker.rack"), Some(ValueOrigin::Environment));
-    assert_eq!(node.integer("fetch.max.bytes"), 2000);
+    assert_eq!(node.get(keys::FETCH_MAX_BYTES), 2000);
     assert_eq!(node.origin("fetch.max.bytes"), Some(ValueOrigin::File));
     assert_eq!((node.role(), node.node_id()), (Role::Broker, NodeId(1)));
 }
@@ -32,7 +33,7 @@ fn the_command_line_wins_over_the_environment_and_both_over_the_file() {
 #[test]
 fn last_value_of_a_duplicate_key_wins() {
     let node = broker(&[("num.partitions", "3"), ("num.partitions", "5")]).unwrap();
-    assert_eq!(node.integer("num.partitions"), 5);
+    assert_eq!(node.get(keys::NUM_PARTITIONS), 5);
 }
 
 #[test]
@@ -301,9 +302,9 @@ fn numbers_booleans_and_lists_parse_as_in_kafka() {
         ("log.cleanup.policy", "delete , compact,delete"),
     ])
     .unwrap();
-    assert_eq!(node.integer("num.partitions"), 7);
-    assert!(!node.boolean("auto.create.topics.enable"));
-    assert_eq!(node.list("log.cleanup.policy"), ["delete", "compact"]);
+    assert_eq!(node.get(keys::NUM_PARTITIONS), 7);
+    assert!(!node.get(keys::AUTO_CREATE_TOPICS_ENABLE));
+    assert_eq!(node.get(keys::LOG_CLEANUP_POLICY), ["delete", "compact"]);
 }
 
 #[test]
@@ -326,8 +327,8 @@ fn typical_kafka_file_configures_a_broker() {
 #[test]
 fn a_bare_node_has_every_default() {
     let node = NodeConfig::with_defaults(Role::Controller, NodeId(3));
-    assert_eq!(node.integer("broker.session.timeout.ms"), 9000);
-    assert_eq!(node.value("log.retention.ms"), Value::Null);
+    assert_eq!(node.get(keys::BROKER_SESSION_TIMEOUT_MS), 9000);
+    assert_eq!(node.get(keys::LOG_RETENTION_MS), None);
     assert_eq!(node.provided().count(), 0);
 }
 

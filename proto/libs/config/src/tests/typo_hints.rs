@@ -1,6 +1,7 @@
 //! Tests for the hints about common formatting mistakes.
 
 use super::{broker, pairs};
+use crate::typed_key::keys;
 use crate::{ClientSettings, ConfigErrorKind, NodeConfig, Scope, catalogue};
 
 #[test]
@@ -47,7 +48,7 @@ fn errors_hint_at_common_formatting_mistakes() {
 #[test]
 fn quotes_around_a_value_are_kept_with_a_warning() {
     let node = broker(&[("broker.rack", "\"a\"")]).unwrap();
-    assert_eq!(node.text("broker.rack").unwrap(), "\"a\"");
+    assert_eq!(node.get(keys::BROKER_RACK).unwrap(), "\"a\"");
     assert_eq!(
         node.warnings()[0].to_string(),
         "broker.rack: quotes count as part of the value"
@@ -66,8 +67,8 @@ fn empty_variable_is_unset_except_for_endpoint_identification() {
         &[],
     )
     .unwrap();
-    assert_eq!(node.text("broker.rack").unwrap(), "a");
-    assert_eq!(node.text("ssl.endpoint.identification.algorithm"), None);
+    assert_eq!(node.get(keys::BROKER_RACK).unwrap(), "a");
+    assert_eq!(node.get(keys::SSL_ENDPOINT_IDENTIFICATION_ALGORITHM), None);
 }
 
 /// If the key were ignored, the client would connect in plaintext.
