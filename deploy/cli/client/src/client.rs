@@ -43,7 +43,7 @@ enum ConnectError {
     /// The address does not respond, or is not a broker.
     Unreachable(String),
     /// SASL authentication failed.
-    AuthFailed(String),
+    AuthFailed(AuthError),
 }
 
 impl From<String> for ConnectError {
@@ -94,8 +94,12 @@ impl Client {
                         reasons.push(format!("{address}: {reason}"));
                     }
                     // The other brokers would reject the credentials too.
-                    Ok(Some(Err((address, ConnectError::AuthFailed(reason))))) => {
-                        return Err(ClientError::AuthFailed { address, reason });
+                    Ok(Some(Err((address, ConnectError::AuthFailed(error))))) => {
+                        return Err(ClientError::AuthFailed {
+                            address,
+                            reason: error.to_string(),
+                            has_wrong_credentials: matches!(error, AuthError::Rejected(_)),
+                        });
                     }
                     Ok(None) => return Err(ClientError::Unreachable(reasons)),
                     Err(_) => {}
@@ -159,7 +163,7 @@ impl Client {
             {
                 None
             }
-            Err(ConnectionError::Auth(error)) => return Err(ConnectError::AuthFailed(error.to_string())),
+            Err(ConnectionError::Auth(error)) => return Err(ConnectError::AuthFailed(error)),
             Err(error) => return Err(self.describe_error(&error).into()),
         };
         let due = |lifetime: Duration| {
@@ -299,8 +303,11 @@ impl Client {
 
     /// Prepares for a request, and then chooses its version: after a reconnect, the broker may be of another release.
     async fn prepare(&mut self, api: ApiKey, max_version: i16) -> Result<ApiVersion, ClientError> {
-        let ready = self.ensure_ready().await;
-        if let Err(ConnectError::Unreachable(reason) | ConnectError::AuthFailed(reason)) = ready {
+        if let Err(error) = self.ensure_ready().await {
+            let reason = match error {
+                ConnectError::Unreachable(reason) => reason,
+                ConnectError::AuthFailed(error) => error.to_string(),
+            };
             let address = self.address.clone();
             return Err(ClientError::NoResponse { address, api, reason });
         }

@@ -13,10 +13,6 @@ use wire::messages::{CallSchemaRegistryRequest, CallSchemaRegistryResponse};
 use super::client::Client;
 use super::private_apis;
 
-/// The message for a broker without a registry.
-pub const NO_REGISTRY: &str =
-    "the broker has no schema registry; set schema.registry.listener on every broker";
-
 /// A schema, as requests and responses have it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schema {
@@ -304,7 +300,7 @@ impl ResolvedSchema {
 
 fn parse_response<T: DeserializeOwned>(response: &CallSchemaRegistryResponse) -> Result<T, CliError> {
     match response.status {
-        0 => Err(CliError::Failed(NO_REGISTRY.to_owned())),
+        0 => Err(CliError::NoSchemaRegistry),
         200 => parse_body(&response.body),
         _ => Err(CliError::Failed(parse_body::<ErrorBody>(&response.body)?.message)),
     }

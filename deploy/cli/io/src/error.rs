@@ -17,6 +17,8 @@ pub enum ClientError {
         address: Address,
         /// The reason and the next step.
         reason: String,
+        /// True if the broker checked the credentials and rejected them.
+        has_wrong_credentials: bool,
     },
     /// The connection failed or timed out.
     #[error("{address} did not respond to {api}: {reason}{}{}", write_hint(*.api), wait_hint(*.api))]
@@ -103,6 +105,9 @@ pub enum CliError {
     /// The cluster could not be reached. Exit code 1.
     #[error(transparent)]
     Client(#[from] ClientError),
+    /// The broker has no schema registry. Exit code 1.
+    #[error("the broker has no schema registry; set schema.registry.listener on every broker")]
+    NoSchemaRegistry,
     /// The result is negative, and has already been printed. Exit code 3.
     #[error("no")]
     Negative,
@@ -116,7 +121,7 @@ impl CliError {
     /// Returns the process exit code.
     pub const fn exit_code(&self) -> u8 {
         match self {
-            Self::Failed(_) | Self::Client(_) => 1,
+            Self::Failed(_) | Self::Client(_) | Self::NoSchemaRegistry => 1,
             Self::Usage(_) => 2,
             Self::Negative => 3,
             Self::StdoutClosed => 141,

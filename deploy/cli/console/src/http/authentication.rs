@@ -128,11 +128,10 @@ pub async fn sign_out(console: Arc<Console>, request: Request) -> Response {
 /// The CLI's message would advise changing a properties file.
 fn for_sign_in_form(error: CliError) -> CliError {
     match error {
-        CliError::Client(ClientError::AuthFailed { reason, .. })
-            if reason.contains("rejected the credentials") =>
-        {
-            CliError::Failed("The user name or the password is wrong.".to_owned())
-        }
+        CliError::Client(ClientError::AuthFailed {
+            has_wrong_credentials: true,
+            ..
+        }) => CliError::Failed("The user name or the password is wrong.".to_owned()),
         other => other,
     }
 }

@@ -11,7 +11,7 @@ use cli_client::errors::check_error;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
-use cli_client::schemas::{NO_REGISTRY, Registry};
+use cli_client::schemas::Registry;
 use cli_client::unavailable::no_leader_message;
 use cli_io::error::CliError;
 use cli_records::consume::aborted::AbortedTransactions;
@@ -439,7 +439,7 @@ impl Scan {
             .await
         {
             let reason = error.to_string();
-            if reason != NO_REGISTRY {
+            if !matches!(error, CliError::NoSchemaRegistry) {
                 self.schema_problem = Some(format!("Records with schema {id} are not decoded: {reason}"));
             }
             self.schemas.give_up(id, reason);

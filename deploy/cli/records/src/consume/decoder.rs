@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::schemas::{NO_REGISTRY, Registry};
+use cli_client::schemas::Registry;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use schema_formats::framing::{Framed, RecordPart, SchemaId};
@@ -39,7 +39,7 @@ impl Decoder {
             .is_enabled()
             .await?
         {
-            return Err(CliError::Failed(NO_REGISTRY.to_owned()));
+            return Err(CliError::NoSchemaRegistry);
         }
         Ok(Self {
             conn_config,
