@@ -3,9 +3,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, Result, anyhow};
+use ::tests::wait;
+use anyhow::{Context, Result, anyhow, ensure};
+use memchr::memmem;
 use rustix::io::Errno;
 use rustix::net::sockopt::{Timeout, set_socket_recv_buffer_size_force, set_socket_timeout};
 use rustix::net::{AddressFamily, RecvFlags, SocketType, eth, recv, socket};
@@ -18,8 +20,7 @@ const RECV_BUFFER_BYTES: usize = 256 << 20;
 const PACKET_BYTES_MAX: usize = 128 << 10;
 /// Idle time after which the reader checks whether the capture has ended.
 const RECV_TIMEOUT: Duration = Duration::from_millis(50);
-/// Time to keep draining buffered packets if the traffic never stops.
-const DRAIN_DURATION: Duration = Duration::from_secs(1);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The result of a capture.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -41,7 +42,7 @@ impl CaptureResult {
     fn scan(&mut self, packet: &[u8]) {
         self.bytes += packet.len();
         for (text, count) in &mut self.texts {
-            *count += usize::from(contains(packet, text.as_bytes()));
+            *count += usize::from(memmem::find(packet, text.as_bytes()).is_some());
         }
     }
 
@@ -50,10 +51,6 @@ impl CaptureResult {
         let found = self.texts.iter().filter(|(_, count)| *count > 0);
         found.map(|(text, _)| text.as_str()).collect()
     }
-}
-
-fn contains(packet: &[u8], text: &[u8]) -> bool {
-    packet.windows(text.len()).any(|part| part == text)
 }
 
 /// A capture that goes on until it is finished.
@@ -76,19 +73,21 @@ impl Capture {
         let thread = std::thread::Builder::new().name("capture".to_owned());
         let thread = thread.spawn(move || {
             let mut packet = vec![0; PACKET_BYTES_MAX];
-            let mut until = None;
-            while until.is_none_or(|until| Instant::now() < until) {
-                match recv(&packets, packet.as_mut_slice(), RecvFlags::empty()) {
+            loop {
+                // The capture ends only with an empty buffer, because an unread packet could have one of the texts.
+                let is_draining = ended.load(Ordering::Relaxed);
+                let flags = if is_draining {
+                    RecvFlags::DONTWAIT
+                } else {
+                    RecvFlags::empty()
+                };
+                match recv(&packets, packet.as_mut_slice(), flags) {
                     Ok((length, _)) => seen.scan(&packet[..length]),
-                    Err(Errno::AGAIN) if until.is_some() => break,
+                    Err(Errno::AGAIN) if is_draining => return Ok(seen),
                     Err(Errno::AGAIN | Errno::INTR) => {}
                     Err(error) => return Err(error).context("the capture"),
                 }
-                if until.is_none() && ended.load(Ordering::Relaxed) {
-                    until = Some(Instant::now() + DRAIN_DURATION);
-                }
             }
-            Ok(seen)
         })?;
         Ok(Capture {
             stop,
@@ -100,6 +99,10 @@ impl Capture {
     pub fn finish(mut self) -> Result<CaptureResult> {
         self.stop.store(true, Ordering::Relaxed);
         let thread = self.thread.take().context("a capture finishes once")?;
+        wait::until("the capture has read every packet", DRAIN_TIMEOUT, || {
+            ensure!(thread.is_finished(), "it is behind the traffic");
+            Ok(())
+        })?;
         thread.join().map_err(|_| anyhow!("the capture panicked"))?
     }
 }
