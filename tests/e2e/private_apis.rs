@@ -59,7 +59,6 @@ fn private_apis_are_hidden_from_stock_clients_and_are_counted_audited_and_author
 
     assert_eq!(counted(cluster), Vec::from_iter(private_apis()));
     for api in [
-        "SyncMirror",
         "AlterMirror",
         "AlterPolicy",
         "CallSchemaRegistry",
@@ -67,6 +66,7 @@ fn private_apis_are_hidden_from_stock_clients_and_are_counted_audited_and_author
     ] {
         expect_event(cluster, &format!("--kind admin --operation {api}"));
     }
+    expect_event(cluster, "--kind access --operation SyncMirror --resource m");
     assert!(
         search(cluster, &in_audit_log(cluster, "--operation DescribeQuorum"))
             .unwrap()
@@ -159,6 +159,7 @@ fn registry_calls_need_their_permissions(cluster: &Cluster) {
     };
     assert_eq!(bob.call(0, &call).unwrap().error_code, DENIED);
     assert_eq!(call_tagged(&mut bob, &call).unwrap().status, 403);
+    expect_event(cluster, "--kind denial --principal bob --resource /subjects/n10");
 
     let write = messages::ForwardSchemaWriteRequest {
         method: call.method,

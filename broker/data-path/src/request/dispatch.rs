@@ -127,5 +127,6 @@ pub fn has_large_response(api: ApiKey) -> bool {
             | ApiKey::DeleteAcls
             | ApiKey::DescribeClientQuotas
             | ApiKey::DescribeUserScramCredentials
+            | ApiKey::DescribePolicies
     )
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use audit::{AdminRequest, Resource};
 use broker_node::node::Node;
 use broker_node::peers::PeerQueues;
+use bytes::Bytes;
 use metadata::schema_registry::{SCHEMAS_TOPIC, is_protected};
 use observe::{Counter, LatencyHistogram};
 use schema_registry::api::{self, Request};
@@ -51,30 +52,32 @@ pub struct SchemaRegistry {
 /// Converts the outcome of a request.
 pub fn to_response(result: Result<String, ApiError>) -> CallSchemaRegistryResponse {
     match result {
-        Ok(body) => CallSchemaRegistryResponse {
-            error_code: ErrorCode::NONE,
-            status: 200,
-            code: 0,
-            body: body.into(),
-        },
-        Err(error) => CallSchemaRegistryResponse {
-            error_code: error_code(&error),
-            status: error.status().cast_signed(),
-            code: error.kind as i32,
-            body: error.body().into(),
-        },
+        Ok(body) => from_http(200, 0, body.into()),
+        Err(error) => from_http(
+            error.status().cast_signed(),
+            error.kind as i32,
+            error.body().into(),
+        ),
     }
 }
 
-/// Returns the nearest Kafka error, for the request metrics and the audit log.
-fn error_code(error: &ApiError) -> ErrorCode {
-    match error.kind {
-        ErrorKind::Forbidden => ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-        ErrorKind::Timeout | ErrorKind::Forwarding => ErrorCode::REQUEST_TIMED_OUT,
-        ErrorKind::NoLeader => ErrorCode::LEADER_NOT_AVAILABLE,
-        ErrorKind::Store => ErrorCode::UNKNOWN_SERVER_ERROR,
-        _ if error.status() == 404 => ErrorCode::RESOURCE_NOT_FOUND,
+/// Adds the nearest Kafka error, for the request metrics and the audit log.
+fn from_http(status: i16, code: i32, body: Bytes) -> CallSchemaRegistryResponse {
+    let is = |kind: ErrorKind| code == kind as i32;
+    let error_code = match status {
+        200 => ErrorCode::NONE,
+        403 => ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
+        404 => ErrorCode::RESOURCE_NOT_FOUND,
+        _ if is(ErrorKind::Timeout) || is(ErrorKind::Forwarding) => ErrorCode::REQUEST_TIMED_OUT,
+        _ if is(ErrorKind::NoLeader) => ErrorCode::LEADER_NOT_AVAILABLE,
+        _ if is(ErrorKind::Store) => ErrorCode::UNKNOWN_SERVER_ERROR,
         _ => ErrorCode::INVALID_REQUEST,
+    };
+    CallSchemaRegistryResponse {
+        error_code,
+        status,
+        code,
+        body,
     }
 }
 
@@ -254,12 +257,8 @@ impl SchemaRegistry {
                 "broker {leader}, the leader of {SCHEMAS_TOPIC}, did not respond, so the change may or may not take effect; run `millrace status`"
             ))
         })?;
-        Ok(CallSchemaRegistryResponse {
-            error_code: response.error_code,
-            status: response.status,
-            code: response.code,
-            body: response.body,
-        })
+        // A leader of an earlier release sends no Kafka error.
+        Ok(from_http(response.status, response.code, response.body))
     }
 
     /// Makes a change as the leader.

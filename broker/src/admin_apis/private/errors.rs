@@ -4,20 +4,20 @@ use audit::{Event, Kind, Resource};
 use broker_data_path::request::context::RequestContext;
 use metadata::security::{CLUSTER_NAME, ResourceType};
 use server::{Authorize as _, ErrorResponse};
-use wire::{ApiKey, ErrorCode, messages};
+use wire::{ErrorCode, messages};
 
 use crate::admin_apis::local::Local;
 
 /// Adds a denied call to the audit log, where the authorizer's event names only the missing permission.
-pub fn audit_denied(ctx: &RequestContext, api: ApiKey) {
+pub fn audit_denied(ctx: &RequestContext, operation: &str, resource: Resource) {
     let (log, client) = ctx.audit();
-    let cluster = Resource::new(ResourceType::Cluster.name(), &CLUSTER_NAME);
-    log.record(|| Event::new(Kind::Denial, client, api.name(), vec![cluster]));
+    log.record(|| Event::new(Kind::Denial, client, operation, vec![resource]));
 }
 
-/// Audits a denied call, and returns its response.
+/// Audits a denied call that concerns the whole cluster, and returns its response.
 pub fn deny<R: ErrorResponse<RequestContext, Local>>(ctx: &RequestContext, request: &R) -> R::Response {
-    audit_denied(ctx, R::KEY);
+    let cluster = Resource::new(ResourceType::Cluster.name(), &CLUSTER_NAME);
+    audit_denied(ctx, R::KEY.name(), cluster);
     fail(ctx, request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
 }
 

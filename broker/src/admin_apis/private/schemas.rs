@@ -31,7 +31,7 @@ pub async fn call(ctx: RequestContext, request: CallSchemaRegistryRequest) -> Ca
     let request = Request { method, target, body };
     let response = registry.serve(&operation, &client, &request).await;
     if response.error_code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED {
-        errors::audit_denied(&ctx, ApiKey::CallSchemaRegistry);
+        errors::audit_denied(&ctx, &operation, Resource::new("PATH", &request.target));
     }
     response
 }
@@ -61,8 +61,10 @@ async fn try_write(
     ctx: &RequestContext,
     call: ForwardSchemaWriteRequest,
 ) -> Result<CallSchemaRegistryResponse, ApiError> {
+    let operation = ApiKey::ForwardSchemaWrite.name();
+    let path = Resource::new("PATH", &call.target);
     if !ctx.authorize_inter_broker() {
-        errors::audit_denied(ctx, ApiKey::ForwardSchemaWrite);
+        errors::audit_denied(ctx, operation, path);
         return Err(ErrorKind::Forbidden.because(format!(
             "forwarding a request needs the permission {} on the cluster",
             Operation::ClusterAction.name()
@@ -75,9 +77,8 @@ async fn try_write(
         return Err(ErrorKind::BadRequest.because("the forwarded client is invalid"));
     };
     let change = format!("{} for {}", call.method, call.principal);
-    let resources = vec![Resource::new("PATH", &call.target).with_change(&change)];
     let (log, sender) = ctx.audit();
-    let audited = AdminRequest::new(log, sender, ApiKey::ForwardSchemaWrite.name(), resources);
+    let audited = AdminRequest::new(log, sender, operation, vec![path.with_change(&change)]);
     let request = Request {
         method: call.method,
         target: call.target,

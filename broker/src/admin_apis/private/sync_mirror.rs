@@ -1,30 +1,31 @@
 //! SyncMirror: compares a mirror with its source now, and reports the mirrors.
 
-use audit::{AdminRequest, Resource};
+use audit::Resource;
 use broker_data_path::request::context::RequestContext;
 use broker_services::mirror::report::{Detail, describe_all};
 use broker_services::mirror::sync::{self, Trigger};
 use grpc::{Message as _, v1};
 use metadata::security::Operation;
 use server::{AdminContext as _, Authorize as _};
-use wire::ApiKey;
 use wire::messages::{SyncMirrorRequest, SyncMirrorResponse};
+use wire::{ApiKey, ErrorCode};
 
 use super::errors;
 
 /// Handles the request. A mirror that is not running is only reported.
 pub async fn handle(ctx: RequestContext, request: SyncMirrorRequest) -> SyncMirrorResponse {
+    let operation = ApiKey::SyncMirror.name();
     // A round sends requests to the source, which a client that may only describe the cluster must not cause.
     if !ctx.authorize_cluster(Operation::Alter) || !ctx.authorize_cluster(Operation::Describe) {
-        return errors::deny(&ctx, &request);
+        errors::audit_denied(&ctx, operation, Resource::new("MIRROR", &request.mirror));
+        return errors::fail(&ctx, &request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     let running = ctx.services.mirrors.lock().get(&request.mirror).cloned();
     if let Some(mirror) = &running {
         let (log, client) = ctx.audit();
-        let resources = vec![Resource::new("MIRROR", &request.mirror)];
-        let audited = AdminRequest::new(log, client, ApiKey::SyncMirror.name(), resources);
+        // A promotion asks several times per second, so an event for each call would flood the log.
+        log.record_access(client, operation, "MIRROR", &request.mirror);
         sync::run_once(&ctx.node, mirror, Trigger::Request).await;
-        audited.finish_with(None);
     }
     let mut mirrors = describe_all(&ctx.node, &ctx.services.mirrors, &ctx.latest_image(), Detail::All);
     for mirror in &mut mirrors {
