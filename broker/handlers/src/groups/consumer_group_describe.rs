@@ -7,13 +7,14 @@ use coordinators::group::{ConsumerGroupDescription, ConsumerMemberDescription, P
 use ids::PartitionId;
 use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
-use server::{Authorize as _, ErrorResponse, authorized_operations};
+use server::{ErrorResponse, authorized_operations};
 use wire::ErrorCode;
 use wire::messages::consumer_group_describe::{
     Assignment, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribedGroup, Member,
     TopicPartitions,
 };
 
+use super::api_error::ApiError;
 use super::group;
 use super::rebalance_protocol::CONSUMER;
 use crate::local::Local;
@@ -28,7 +29,9 @@ pub async fn handle(
 ) -> ConsumerGroupDescribeResponse {
     let mut groups = Vec::with_capacity(request.group_ids.len());
     for group in &request.group_ids {
-        let mut described = handle_one(&ctx, group).await;
+        let mut described = describe(&ctx, group)
+            .await
+            .unwrap_or_else(|error| error_result(group, error));
         if request.include_authorized_operations && !described.error_code.is_error() {
             described.authorized_operations =
                 authorized_operations::for_resource(&ctx, ResourceType::Group, group);
@@ -44,48 +47,22 @@ pub async fn handle(
     }
 }
 
-async fn handle_one(ctx: &RequestContext, group: &str) -> DescribedGroup {
+async fn describe(ctx: &RequestContext, group: &str) -> Result<DescribedGroup, ApiError> {
     // Admin clients try this API first and fall back to DescribeGroups, so a rejection is not logged.
-    if let Some(reason) = CONSUMER.disabled_reason(ctx) {
-        return error_result(group, ErrorCode::UNSUPPORTED_VERSION, Some(reason));
-    }
-    if !group::authorize(ctx, Operation::Describe, group) {
-        return error_result(group, ErrorCode::GROUP_AUTHORIZATION_FAILED, None);
-    }
+    CONSUMER.check_group(ctx, Operation::Describe, group)?;
     if group.is_empty() {
-        return error_result(group, ErrorCode::INVALID_GROUP_ID, None);
+        return Err(ErrorCode::INVALID_GROUP_ID.into());
     }
-    match group::call_coordinator(ctx, group, DescribeConsumerGroup(group.into())).await {
-        Ok(Some(found)) => authorize_topics(ctx, to_response(&ctx.image, group, found)),
-        Ok(None) => {
-            // Kafka's tools print this message for an unknown group of any type, and scripts look for it.
-            let message = format!("Group {group} not found.");
-            error_result(group, ErrorCode::GROUP_ID_NOT_FOUND, Some(message))
-        }
-        Err(code) => error_result(group, code, None),
-    }
-}
-
-/// Replaces the description with an error if it names an assigned topic that the client may not describe.
-fn authorize_topics(ctx: &RequestContext, described: DescribedGroup) -> DescribedGroup {
+    let found = group::call_coordinator(ctx, group, DescribeConsumerGroup(group.into())).await?;
+    let found = found.ok_or_else(|| ApiError::group_not_found(group))?;
+    let described = to_response(&ctx.image, group, found);
     let assignments = described
         .members
         .iter()
         .flat_map(|member| [&member.assignment, &member.target_assignment]);
     let topics = assignments.flat_map(|assignment| &assignment.topic_partitions);
-    let names = group::dedup(topics.map(|topic| &topic.topic_name));
-    if names
-        .into_iter()
-        .all(|name| ctx.authorize(Operation::Describe, ResourceType::Topic, name))
-    {
-        return described;
-    }
-    let message = "the group has topics that the client is not authorized to describe".to_owned();
-    error_result(
-        &described.group_id,
-        ErrorCode::TOPIC_AUTHORIZATION_FAILED,
-        Some(message),
-    )
+    group::check_described_topics(ctx, group::dedup(topics.map(|topic| &topic.topic_name)))?;
+    Ok(described)
 }
 
 /// Resets the Millrace extensions to their defaults, which are not sent.
@@ -167,10 +144,10 @@ fn to_topics<'a>(
     topics.collect()
 }
 
-fn error_result(group: &str, error_code: ErrorCode, error_message: Option<String>) -> DescribedGroup {
+fn error_result(group: &str, error: ApiError) -> DescribedGroup {
     DescribedGroup {
-        error_code,
-        error_message,
+        error_code: error.code,
+        error_message: error.message,
         group_id: group.to_owned(),
         ..Default::default()
     }
@@ -182,7 +159,7 @@ impl ErrorResponse<RequestContext, Local> for ConsumerGroupDescribeRequest {
             groups: self
                 .group_ids
                 .iter()
-                .map(|group| error_result(group, code, None))
+                .map(|group| error_result(group, code.into()))
                 .collect(),
             ..Default::default()
         })

@@ -3,7 +3,6 @@
 //! This module must not know the members of a group.
 
 use broker_data_path::request::context::RequestContext;
-use broker_node::errors;
 use coordinator_records::{group_by_topic_id, partition_ids};
 use coordinators::group::{ConsumerHeartbeat, Generation, HeartbeatResult};
 use metadata::security::{Operation, ResourceType};
@@ -14,6 +13,7 @@ use wire::messages::consumer_group_heartbeat::{
     Assignment, ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
 
+use super::api_error::ApiError;
 use super::rebalance_protocol::CONSUMER;
 use super::{group, topic_regex};
 use crate::local::Local;
@@ -26,29 +26,28 @@ pub async fn handle(
     ctx: RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerGroupHeartbeatResponse {
-    if let Some(reason) = CONSUMER.reject_member(&ctx, &request.group_id) {
-        return error_response(ErrorCode::UNSUPPORTED_VERSION, Some(reason));
-    }
-    if !group::authorize(&ctx, Operation::Read, &request.group_id) {
-        return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED, None);
-    }
+    heartbeat(ctx, request)
+        .await
+        .map_or_else(error_response, success_response)
+}
+
+async fn heartbeat(
+    ctx: RequestContext,
+    request: ConsumerGroupHeartbeatRequest,
+) -> Result<HeartbeatResult, ApiError> {
+    CONSUMER.check_member(&ctx, &request.group_id)?;
     let mut topics = request.subscribed_topic_names.iter().flatten();
     if !topics.all(|topic| ctx.authorize(Operation::Describe, ResourceType::Topic, topic)) {
-        return error_response(ErrorCode::TOPIC_AUTHORIZATION_FAILED, None);
+        return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED.into());
     }
     let group = request.group_id.clone();
     let heartbeat = to_heartbeat(&ctx, request);
-    match group::call_coordinator(&ctx, &group, heartbeat).await {
-        Ok(Ok(mut result)) => {
-            let regexes = std::mem::take(&mut result.regexes_to_resolve);
-            if !regexes.is_empty() {
-                task::spawn_isolated(topic_regex::resolve(ctx, group, regexes));
-            }
-            success_response(result)
-        }
-        Ok(Err(reason)) => error_response(errors::code_for_group(reason), Some(reason.to_string())),
-        Err(code) => error_response(code, None),
+    let mut result = group::call_coordinator(&ctx, &group, heartbeat).await??;
+    let regexes = std::mem::take(&mut result.regexes_to_resolve);
+    if !regexes.is_empty() {
+        task::spawn_isolated(topic_regex::resolve(ctx, group, regexes));
     }
+    Ok(result)
 }
 
 fn to_heartbeat(ctx: &RequestContext, request: ConsumerGroupHeartbeatRequest) -> ConsumerHeartbeat {
@@ -109,16 +108,16 @@ fn success_response(result: HeartbeatResult) -> ConsumerGroupHeartbeatResponse {
     }
 }
 
-fn error_response(error_code: ErrorCode, error_message: Option<String>) -> ConsumerGroupHeartbeatResponse {
+fn error_response(error: ApiError) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse {
-        error_code,
-        error_message,
+        error_code: error.code,
+        error_message: error.message,
         ..Default::default()
     }
 }
 
 impl ErrorResponse<RequestContext, Local> for ConsumerGroupHeartbeatRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ConsumerGroupHeartbeatResponse> {
-        Some(error_response(code, None))
+        Some(error_response(code.into()))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! This module must not differ by API. API-specific logic belongs in the handler.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use broker_data_path::request::context::RequestContext;
@@ -16,9 +16,33 @@ use metadata::security::{Operation, ResourceType};
 use server::Authorize as _;
 use wire::ErrorCode;
 
+use super::api_error::ApiError;
+
 /// Returns true if the client may perform `operation` on the group.
 pub fn authorize(ctx: &RequestContext, operation: Operation, group: &str) -> bool {
     ctx.authorize(operation, ResourceType::Group, group)
+}
+
+/// Checks that the client may perform `operation` on the group.
+pub fn check_access(ctx: &RequestContext, operation: Operation, group: &str) -> Result<(), ApiError> {
+    if !authorize(ctx, operation, group) {
+        return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED.into());
+    }
+    Ok(())
+}
+
+/// Checks that the client may describe every topic that the description of a group names.
+pub fn check_described_topics(
+    ctx: &RequestContext,
+    names: impl IntoIterator<Item = impl AsRef<str>>,
+) -> Result<(), ApiError> {
+    for name in names {
+        if !ctx.authorize(Operation::Describe, ResourceType::Topic, name.as_ref()) {
+            let message = "the group has topics that the client is not authorized to describe";
+            return Err(ApiError::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, message));
+        }
+    }
+    Ok(())
 }
 
 /// Sends a request to the group's coordinator on this broker.
@@ -82,8 +106,6 @@ pub fn resolve_topic<'a>(ctx: &'a RequestContext, name: &str, id: Uuid, has_ids:
 
 /// Removes repeated keys, so that each gets one result (G-54).
 pub fn dedup<'a>(keys: impl IntoIterator<Item = &'a String>) -> Vec<&'a String> {
-    let mut seen = BTreeMap::new();
-    keys.into_iter()
-        .filter(|key| seen.insert(*key, ()).is_none())
-        .collect()
+    let mut seen = BTreeSet::new();
+    keys.into_iter().filter(|key| seen.insert(*key)).collect()
 }

@@ -1,5 +1,6 @@
 //! Group APIs: coordinators, members and offsets.
 
+pub mod api_error;
 pub mod consumer_group_describe;
 pub mod consumer_group_heartbeat;
 pub mod delete_groups;

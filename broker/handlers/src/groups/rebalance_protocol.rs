@@ -2,7 +2,12 @@
 
 use broker_data_path::request::context::RequestContext;
 use metadata::feature::{GROUP_VERSION, STREAMS_VERSION};
+use metadata::security::Operation;
 use tracing::warn;
+use wire::ErrorCode;
+
+use super::api_error::ApiError;
+use super::group::check_access;
 
 /// A rebalance protocol that a broker's configuration or a feature level can disable.
 pub struct RebalanceProtocol {
@@ -23,7 +28,7 @@ pub const STREAMS: RebalanceProtocol = RebalanceProtocol {
 
 impl RebalanceProtocol {
     /// Returns why this broker does not serve the protocol, with the next step.
-    pub fn disabled_reason(&self, ctx: &RequestContext) -> Option<String> {
+    fn disabled_reason(&self, ctx: &RequestContext) -> Option<String> {
         let Self { name, feature } = self;
         if !ctx
             .node
@@ -46,9 +51,24 @@ impl RebalanceProtocol {
         }
     }
 
-    /// Like [`Self::disabled_reason`], but also logs the rejection. Clients retry, so the line is rate-limited.
-    pub fn reject_member(&self, ctx: &RequestContext, group: &str) -> Option<String> {
-        let reason = self.disabled_reason(ctx)?;
+    /// Checks that the protocol is enabled, and that the client may perform an operation on the group.
+    pub fn check_group(
+        &self,
+        ctx: &RequestContext,
+        operation: Operation,
+        group: &str,
+    ) -> Result<(), ApiError> {
+        match self.disabled_reason(ctx) {
+            Some(reason) => Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, reason)),
+            None => check_access(ctx, operation, group),
+        }
+    }
+
+    /// Like [`Self::check_group`], but logs that the protocol is disabled. Members retry, so the line is rate-limited.
+    pub fn check_member(&self, ctx: &RequestContext, group: &str) -> Result<(), ApiError> {
+        let Some(reason) = self.disabled_reason(ctx) else {
+            return check_access(ctx, Operation::Read, group);
+        };
         if let Some(requests) = ctx
             .node
             .metrics
@@ -66,6 +86,6 @@ impl RebalanceProtocol {
                 self.name
             );
         }
-        Some(reason)
+        Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, reason))
     }
 }

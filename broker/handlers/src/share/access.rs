@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use broker_core::leader_hint;
 use broker_data_path::request::context::RequestContext;
-use broker_node::errors;
 use coordinators::coordinator::DescribeShareGroup;
 use coordinators::group::{self, ShareGroupDescription};
 use ids::{BrokerId, PartitionId, TopicId};
@@ -13,38 +12,10 @@ use metadata::security::Operation;
 use tracing::warn;
 use wire::ErrorCode;
 
-use crate::groups::group::{authorize, call_coordinator};
+use crate::groups::api_error::ApiError;
+use crate::groups::group::{call_coordinator, check_access};
 
 const DISABLED: &str = "share groups need share.version 1; run `millrace features upgrade`";
-
-/// An error code with its message.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ApiError {
-    pub code: ErrorCode,
-    pub message: Option<String>,
-}
-
-impl ApiError {
-    /// Creates an error with a message.
-    pub fn new(code: ErrorCode, message: impl ToString) -> Self {
-        Self {
-            code,
-            message: Some(message.to_string()),
-        }
-    }
-}
-
-impl From<ErrorCode> for ApiError {
-    fn from(code: ErrorCode) -> Self {
-        Self { code, message: None }
-    }
-}
-
-impl From<group::Refusal> for ApiError {
-    fn from(refusal: group::Refusal) -> Self {
-        Self::new(errors::code_for_group(refusal), refusal)
-    }
-}
 
 /// Checks that share groups are enabled, and that the client may perform an operation on the group.
 pub fn check_group(ctx: &RequestContext, operation: Operation, group: &str) -> Result<(), ApiError> {
@@ -58,11 +29,7 @@ pub fn check_group(ctx: &RequestContext, operation: Operation, group: &str) -> R
         }
         return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, DISABLED));
     }
-    if authorize(ctx, operation, group) {
-        Ok(())
-    } else {
-        Err(ErrorCode::GROUP_AUTHORIZATION_FAILED.into())
-    }
+    check_access(ctx, operation, group)
 }
 
 /// Like [`check_group`], for an administrator's request.

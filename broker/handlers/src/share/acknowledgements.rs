@@ -13,7 +13,8 @@ use task::timeout;
 use tokio::sync::oneshot;
 use wire::ErrorCode;
 
-use super::access::{self, ApiError};
+use super::access;
+use crate::groups::api_error::ApiError;
 
 /// The acknowledgement types, in the order of their codes.
 const TYPES: [AcknowledgeType; 5] = [

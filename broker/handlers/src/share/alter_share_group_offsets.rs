@@ -15,7 +15,8 @@ use wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsResponseTopic as ResponseTopic,
 };
 
-use super::access::{self, ApiError};
+use super::access;
+use crate::groups::api_error::ApiError;
 use crate::groups::group;
 use crate::local::Local;
 

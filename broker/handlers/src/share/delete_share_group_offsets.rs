@@ -11,7 +11,8 @@ use wire::messages::delete_share_group_offsets::{
     DeleteShareGroupOffsetsResponseTopic as ResponseTopic,
 };
 
-use super::access::{self, ApiError};
+use super::access;
+use crate::groups::api_error::ApiError;
 use crate::groups::group;
 use crate::local::Local;
 

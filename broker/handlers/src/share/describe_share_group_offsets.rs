@@ -25,8 +25,9 @@ use wire::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsResponseTopic as ResponseTopic,
 };
 
-use super::access::{self, ApiError};
+use super::access;
 use super::in_flight;
+use crate::groups::api_error::ApiError;
 use crate::local::Local;
 
 /// First version with the lag.

@@ -9,7 +9,8 @@ use coordinators::share::{SessionEpoch, SessionKey, SessionRefusal};
 use metadata::security::Operation;
 use wire::ErrorCode;
 
-use super::access::{self, ApiError};
+use super::access;
+use crate::groups::api_error::ApiError;
 
 /// The length of a UUID with hyphens.
 const MEMBER_ID_LENGTH_MAX: usize = 36;

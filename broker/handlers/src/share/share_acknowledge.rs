@@ -10,9 +10,10 @@ use wire::messages::share_acknowledge::{
     ShareAcknowledgeTopicResponse,
 };
 
-use super::access::{ApiError, LeaderHints};
+use super::access::LeaderHints;
 use super::acknowledgements::{self, Parsed};
 use super::session;
+use crate::groups::api_error::ApiError;
 use crate::local::Local;
 
 /// Handles the request.

@@ -21,9 +21,10 @@ use wire::messages::share_fetch::{
 };
 use wire::{ErrorCode, Records, RequestHeader};
 
-use super::access::{self, ApiError, LeaderHints};
+use super::access::{self, LeaderHints};
 use super::acknowledgements::{self, Parsed};
 use super::session;
+use crate::groups::api_error::ApiError;
 use crate::local::Local;
 
 /// Starts handling the request.

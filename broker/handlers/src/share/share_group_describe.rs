@@ -5,14 +5,15 @@ use coordinator_records::group_by_topic_id;
 use coordinators::group::ShareMemberDescription;
 use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
-use server::{Authorize as _, ErrorResponse, authorized_operations};
+use server::{ErrorResponse, authorized_operations};
 use wire::ErrorCode;
 use wire::messages::share_group_describe::{
     Assignment, DescribedGroup, Member, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
     TopicPartitions,
 };
 
-use super::access::{self, ApiError};
+use super::access;
+use crate::groups::api_error::ApiError;
 use crate::groups::group;
 use crate::local::Local;
 
@@ -37,9 +38,8 @@ pub async fn handle(ctx: RequestContext, request: ShareGroupDescribeRequest) -> 
 
 async fn describe(ctx: &RequestContext, group: &str) -> Result<DescribedGroup, ApiError> {
     access::check_admin(ctx, Operation::Describe, group)?;
-    // Kafka's tools print this message, and scripts look for it.
-    let not_found = || ApiError::new(ErrorCode::GROUP_ID_NOT_FOUND, format!("Group {group} not found."));
-    let found = access::describe(ctx, group).await?.ok_or_else(not_found)?;
+    let found = access::describe(ctx, group).await?;
+    let found = found.ok_or_else(|| ApiError::group_not_found(group))?;
     let members: Vec<_> = found
         .members
         .into_iter()
@@ -48,11 +48,7 @@ async fn describe(ctx: &RequestContext, group: &str) -> Result<DescribedGroup, A
     let topics = members
         .iter()
         .flat_map(|member| &member.assignment.topic_partitions);
-    let mut names = group::dedup(topics.map(|topic| &topic.topic_name)).into_iter();
-    if !names.all(|name| ctx.authorize(Operation::Describe, ResourceType::Topic, name)) {
-        let message = "the group has topics that the client is not authorized to describe";
-        return Err(ApiError::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, message));
-    }
+    group::check_described_topics(ctx, group::dedup(topics.map(|topic| &topic.topic_name)))?;
     Ok(DescribedGroup {
         group_id: group.to_owned(),
         group_state: found.state.to_owned(),

@@ -10,7 +10,8 @@ use wire::messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
 };
 
-use super::access::{self, ApiError};
+use super::access;
+use crate::groups::api_error::ApiError;
 use crate::groups::group;
 use crate::local::Local;
 

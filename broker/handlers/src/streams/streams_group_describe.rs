@@ -8,7 +8,7 @@ use coordinators::group::{
 };
 use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
-use server::{Authorize as _, ErrorResponse, authorized_operations};
+use server::{ErrorResponse, authorized_operations};
 use wire::ErrorCode;
 use wire::messages::streams_group_describe::{
     Assignment, DescribedGroup, Endpoint, KeyValue, Member, StreamsGroupDescribeRequest,
@@ -16,6 +16,7 @@ use wire::messages::streams_group_describe::{
 };
 
 use super::{convert, internal_topics, topology_description};
+use crate::groups::api_error::ApiError;
 use crate::groups::group;
 use crate::groups::rebalance_protocol::STREAMS;
 use crate::local::Local;
@@ -33,7 +34,7 @@ pub async fn handle(
         let described = find(&ctx, group)
             .await
             .and_then(|found| to_response(&ctx, &request, group, found));
-        groups.push(described.unwrap_or_else(|(code, message)| error_result(group, code, message)));
+        groups.push(described.unwrap_or_else(|error| error_result(group, error)));
     }
     StreamsGroupDescribeResponse {
         groups,
@@ -41,27 +42,13 @@ pub async fn handle(
     }
 }
 
-async fn find(
-    ctx: &RequestContext,
-    group: &str,
-) -> Result<StreamsGroupDescription, (ErrorCode, Option<String>)> {
-    if let Some(reason) = STREAMS.disabled_reason(ctx) {
-        return Err((ErrorCode::UNSUPPORTED_VERSION, Some(reason)));
-    }
-    if !group::authorize(ctx, Operation::Describe, group) {
-        return Err((ErrorCode::GROUP_AUTHORIZATION_FAILED, None));
-    }
+async fn find(ctx: &RequestContext, group: &str) -> Result<StreamsGroupDescription, ApiError> {
+    STREAMS.check_group(ctx, Operation::Describe, group)?;
     if group.is_empty() {
-        return Err((ErrorCode::INVALID_GROUP_ID, None));
+        return Err(ErrorCode::INVALID_GROUP_ID.into());
     }
-    match group::call_coordinator(ctx, group, DescribeStreamsGroup(group.into())).await {
-        // Kafka's tools print this message, and scripts look for it.
-        Ok(found) => found.ok_or((
-            ErrorCode::GROUP_ID_NOT_FOUND,
-            Some(format!("Group {group} not found.")),
-        )),
-        Err(code) => Err((code, None)),
-    }
+    let found = group::call_coordinator(ctx, group, DescribeStreamsGroup(group.into())).await?;
+    found.ok_or_else(|| ApiError::group_not_found(group))
 }
 
 fn to_response(
@@ -69,7 +56,7 @@ fn to_response(
     request: &StreamsGroupDescribeRequest,
     group: &str,
     mut found: StreamsGroupDescription,
-) -> Result<DescribedGroup, (ErrorCode, Option<String>)> {
+) -> Result<DescribedGroup, ApiError> {
     let kept = found.topology_description.take();
     let description = if request.include_topology_description {
         kept.and_then(topology_description::to_described)
@@ -77,14 +64,8 @@ fn to_response(
         None
     };
     let topics = found.topology.topics().map(TopicName::as_str);
-    let is_authorized = |name| ctx.authorize(Operation::Describe, ResourceType::Topic, name);
-    if !topics
-        .chain(description.iter().flat_map(topology_description::topics))
-        .all(is_authorized)
-    {
-        let message = "the group has topics that the client is not authorized to describe";
-        return Err((ErrorCode::TOPIC_AUTHORIZATION_FAILED, Some(message.to_owned())));
-    }
+    let described_topics = description.iter().flat_map(topology_description::topics);
+    group::check_described_topics(ctx, topics.chain(described_topics))?;
     let mut described = DescribedGroup {
         group_id: group.to_owned(),
         group_state: found.state.to_owned(),
@@ -243,10 +224,10 @@ fn to_pair((key, value): (&String, &String)) -> KeyValue {
     }
 }
 
-fn error_result(group: &str, error_code: ErrorCode, error_message: Option<String>) -> DescribedGroup {
+fn error_result(group: &str, error: ApiError) -> DescribedGroup {
     DescribedGroup {
-        error_code,
-        error_message,
+        error_code: error.code,
+        error_message: error.message,
         group_id: group.to_owned(),
         ..Default::default()
     }
@@ -258,7 +239,7 @@ impl ErrorResponse<RequestContext, Local> for StreamsGroupDescribeRequest {
             groups: self
                 .group_ids
                 .iter()
-                .map(|group| error_result(group, code, None))
+                .map(|group| error_result(group, code.into()))
                 .collect(),
             ..Default::default()
         })

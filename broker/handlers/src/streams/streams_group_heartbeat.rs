@@ -5,7 +5,6 @@
 use std::time::Duration;
 
 use broker_data_path::request::context::RequestContext;
-use broker_node::errors;
 use coordinators::group::{
     EndpointPartitions, Generation, StreamsHeartbeat, StreamsHeartbeatResult, TaskRole, TopicName, Topology,
     UserEndpoint,
@@ -19,11 +18,10 @@ use wire::messages::streams_group_heartbeat::{
 };
 
 use super::{convert, internal_topics};
+use crate::groups::api_error::ApiError;
 use crate::groups::group;
 use crate::groups::rebalance_protocol::STREAMS;
 use crate::local::Local;
-
-type Rejection = (ErrorCode, Option<String>);
 
 /// Handles the request.
 pub async fn handle(
@@ -35,47 +33,35 @@ pub async fn handle(
             (result.statuses.iter()).for_each(|status| internal_topics::create_missing(&ctx, status));
             success_response(&ctx, &result)
         }
-        Err((code, message)) => error_response(code, message),
+        Err(error) => error_response(error),
     }
 }
 
 async fn heartbeat(
     ctx: &RequestContext,
     request: StreamsGroupHeartbeatRequest,
-) -> Result<Box<StreamsHeartbeatResult>, Rejection> {
+) -> Result<Box<StreamsHeartbeatResult>, ApiError> {
     let group = request.group_id.clone();
-    if let Some(reason) = STREAMS.reject_member(ctx, &group) {
-        return Err((ErrorCode::UNSUPPORTED_VERSION, Some(reason)));
-    }
-    if !group::authorize(ctx, Operation::Read, &group) {
-        return Err((ErrorCode::GROUP_AUTHORIZATION_FAILED, None));
-    }
-    let heartbeat = to_heartbeat(ctx, request)
-        .map_err(|problem| (ErrorCode::INVALID_REQUEST, Some(problem.to_owned())))?;
+    STREAMS.check_member(ctx, &group)?;
+    let heartbeat =
+        to_heartbeat(ctx, request).map_err(|problem| ApiError::new(ErrorCode::INVALID_REQUEST, problem))?;
     (heartbeat.topology.iter()).try_for_each(|topology| check_topics(ctx, topology))?;
-    match group::call_coordinator(ctx, &group, heartbeat).await {
-        Ok(result) => result.map_err(|reason| (errors::code_for_group(reason), Some(reason.to_string()))),
-        Err(code) => Err((code, None)),
-    }
+    Ok(group::call_coordinator(ctx, &group, heartbeat).await??)
 }
 
-fn check_topics(ctx: &RequestContext, topology: &Topology) -> Result<(), Rejection> {
+fn check_topics(ctx: &RequestContext, topology: &Topology) -> Result<(), ApiError> {
     let names = || topology.topics().map(TopicName::as_str);
     if let Some(name) = names().find(|name| topic_names::is_internal(name) || !topic_names::is_valid(name)) {
         let message = format!(
             "the topology is invalid: {name:.249} is an internal topic of the cluster, or not a valid topic name"
         );
-        return Err((ErrorCode::STREAMS_INVALID_TOPOLOGY, Some(message)));
+        return Err(ApiError::new(ErrorCode::STREAMS_INVALID_TOPOLOGY, message));
     }
-    match names().find(|name| !ctx.authorize(Operation::Describe, ResourceType::Topic, name)) {
-        Some(name) => Err((
-            ErrorCode::TOPIC_AUTHORIZATION_FAILED,
-            Some(format!(
-                "the client is not authorized to describe the topic {name}"
-            )),
-        )),
-        None => Ok(()),
+    if let Some(name) = names().find(|name| !ctx.authorize(Operation::Describe, ResourceType::Topic, name)) {
+        let message = format!("the client is not authorized to describe the topic {name}");
+        return Err(ApiError::new(ErrorCode::TOPIC_AUTHORIZATION_FAILED, message));
     }
+    Ok(())
 }
 
 fn to_heartbeat(
@@ -172,16 +158,16 @@ fn from_endpoint(served: &EndpointPartitions) -> EndpointToPartitions {
     }
 }
 
-fn error_response(error_code: ErrorCode, error_message: Option<String>) -> StreamsGroupHeartbeatResponse {
+fn error_response(error: ApiError) -> StreamsGroupHeartbeatResponse {
     StreamsGroupHeartbeatResponse {
-        error_code,
-        error_message,
+        error_code: error.code,
+        error_message: error.message,
         ..Default::default()
     }
 }
 
 impl ErrorResponse<RequestContext, Local> for StreamsGroupHeartbeatRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<StreamsGroupHeartbeatResponse> {
-        Some(error_response(code, None))
+        Some(error_response(code.into()))
     }
 }

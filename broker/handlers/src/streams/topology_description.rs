@@ -2,7 +2,6 @@
 //! decodes it again.
 
 use broker_data_path::request::context::RequestContext;
-use broker_node::errors;
 use bytes::Bytes;
 use coordinators::group::TopologyDescriptionUpdate;
 use metadata::security::Operation;
@@ -14,6 +13,7 @@ use wire::messages::streams_group_topology_description_update::{
 };
 use wire::{ApiVersion, ErrorCode, Message as _, Reader, Writer};
 
+use crate::groups::api_error::ApiError;
 use crate::groups::group;
 use crate::groups::rebalance_protocol::STREAMS;
 use crate::local::Local;
@@ -22,21 +22,21 @@ const KEPT_VERSION: ApiVersion = ApiVersion(0);
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: UpdateRequest) -> UpdateResponse {
-    if let Some(reason) = STREAMS.disabled_reason(&ctx) {
-        return response(ErrorCode::UNSUPPORTED_VERSION, Some(reason));
+    match store(&ctx, request).await {
+        Ok(()) => response(ErrorCode::NONE.into()),
+        Err(error) => response(error),
     }
-    if !group::authorize(&ctx, Operation::Read, &request.group_id) {
-        return response(ErrorCode::GROUP_AUTHORIZATION_FAILED, None);
-    }
+}
+
+async fn store(ctx: &RequestContext, request: UpdateRequest) -> Result<(), ApiError> {
+    STREAMS.check_group(ctx, Operation::Read, &request.group_id)?;
     let mut writer = Writer::new();
     request.encode(KEPT_VERSION, &mut writer);
     let has_ids = !request.group_id.trim().is_empty() && !request.member_id.trim().is_empty();
     let encoded = if has_ids { writer.finish().ok() } else { None };
     let Some(encoded) = encoded else {
-        return response(
-            ErrorCode::INVALID_REQUEST,
-            Some("the group ID or the member ID is empty".to_owned()),
-        );
+        let message = "the group ID or the member ID is empty";
+        return Err(ApiError::new(ErrorCode::INVALID_REQUEST, message));
     };
     let update = TopologyDescriptionUpdate {
         group: request.group_id.as_str().into(),
@@ -44,11 +44,7 @@ pub async fn handle(ctx: RequestContext, request: UpdateRequest) -> UpdateRespon
         topology_epoch: request.topology_epoch,
         description: encoded.into_bytes(),
     };
-    match group::call_coordinator(&ctx, &request.group_id, update).await {
-        Ok(Ok(())) => response(ErrorCode::NONE, None),
-        Ok(Err(reason)) => response(errors::code_for_group(reason), Some(reason.to_string())),
-        Err(code) => response(code, None),
-    }
+    Ok(group::call_coordinator(ctx, &request.group_id, update).await??)
 }
 
 /// Converts a description that the coordinator has kept.
@@ -105,16 +101,16 @@ fn to_node(node: TopologyDescriptionNode) -> described::TopologyDescriptionNode 
     }
 }
 
-fn response(error_code: ErrorCode, error_message: Option<String>) -> UpdateResponse {
+fn response(error: ApiError) -> UpdateResponse {
     UpdateResponse {
-        error_code,
-        error_message,
+        error_code: error.code,
+        error_message: error.message,
         ..Default::default()
     }
 }
 
 impl ErrorResponse<RequestContext, Local> for UpdateRequest {
     fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<UpdateResponse> {
-        Some(response(code, None))
+        Some(response(code.into()))
     }
 }
