@@ -15,7 +15,7 @@ use wire::{ApiVersion, ErrorCode, Request};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::describe::metadata_request;
-use super::errors::check_error;
+use super::errors::{check_error, only_entry};
 use super::retry::{RETRY_BACKOFF, Retry};
 
 /// The time to wait for one broker before also sending the request to another.
@@ -128,9 +128,7 @@ impl Cluster {
     }
 
     fn leaders_in(&self, name: &str, response: &MetadataResponse) -> Result<TopicLeaders, CliError> {
-        let topic = response.topics.first();
-        let topic = topic
-            .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;
+        let topic = only_entry(&response.topics, name)?;
         if topic.error_code != ErrorCode::LEADER_NOT_AVAILABLE {
             check_error(topic.error_code, None, name)?;
         }

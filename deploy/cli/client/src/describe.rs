@@ -216,14 +216,9 @@ pub async fn describe_controllers(client: &mut Client) -> Result<ClusterView, Cl
 /// # Errors
 /// The broker does not respond.
 pub async fn request_automatic_creation(client: &mut Client, topic: &str) -> Result<(), CliError> {
-    let topic = MetadataRequestTopic {
-        name: Some(topic.to_owned()),
-        ..Default::default()
-    };
     let request = MetadataRequest {
-        topics: Some(vec![topic]),
         allow_auto_topic_creation: true,
-        ..Default::default()
+        ..metadata_request(&[topic])
     };
     client.call(9, &request).await?;
     Ok(())
@@ -283,6 +278,23 @@ pub fn metadata_request(names: &[&str]) -> MetadataRequest {
     MetadataRequest {
         topics: Some(names.iter().map(topic).collect()),
         allow_auto_topic_creation: false,
+        ..Default::default()
+    }
+}
+
+/// Builds a DescribeConfigs request for resources of one type. `keys` of `None` means all keys.
+pub fn configs_request(
+    resource_type: i8,
+    names: impl IntoIterator<Item = String>,
+    keys: Option<&[String]>,
+) -> DescribeConfigsRequest {
+    let resource = |resource_name| DescribeConfigsResource {
+        resource_type,
+        resource_name,
+        configuration_keys: keys.map(<[String]>::to_vec),
+    };
+    DescribeConfigsRequest {
+        resources: names.into_iter().map(resource).collect(),
         ..Default::default()
     }
 }
@@ -398,15 +410,7 @@ pub async fn each_topic_config(
     const TOPIC: i8 = 2;
     const DYNAMIC_TOPIC_CONFIG: i8 = 1;
     let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect::<Vec<String>>());
-    let resource = |name: &String| DescribeConfigsResource {
-        resource_type: TOPIC,
-        resource_name: name.clone(),
-        configuration_keys: keys.clone(),
-    };
-    let request = DescribeConfigsRequest {
-        resources: names.iter().map(resource).collect(),
-        ..Default::default()
-    };
+    let request = configs_request(TOPIC, names.iter().cloned(), keys.as_deref());
     let (_, response) = client.call(4, &request).await?;
     let found = response.results.iter().map(|result| {
         let what = format!("configuration of {}", result.resource_name);
@@ -436,15 +440,7 @@ pub async fn controller_addresses(
     const KEYS: [&str; 2] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
     // A broker describes only itself, and its ID cannot be derived from the address that was dialled, so try every ID.
     for broker in brokers {
-        let resource = DescribeConfigsResource {
-            resource_type: BROKER,
-            resource_name: broker.id.to_string(),
-            configuration_keys: Some(KEYS.map(str::to_owned).into()),
-        };
-        let request = DescribeConfigsRequest {
-            resources: vec![resource],
-            ..Default::default()
-        };
+        let request = configs_request(BROKER, [broker.id.to_string()], Some(&KEYS.map(str::to_owned)));
         let response = match client.call(4, &request).await {
             Ok((_, response)) => response,
             Err(ClientError::UnsupportedApi { .. }) => return Ok(None),

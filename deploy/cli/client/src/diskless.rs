@@ -6,10 +6,9 @@ use std::collections::BTreeSet;
 
 use cli_io::error::CliError;
 use metadata::diskless::DISKLESS_ENABLE;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs::DescribeConfigsResource;
 
 use super::client::Client;
+use super::describe::configs_request;
 
 const TOPIC_RESOURCE: i8 = 2;
 const BROKER_RESOURCE: i8 = 4;
@@ -47,15 +46,7 @@ async fn with_enabled_key(
     if names.is_empty() {
         return Ok(found);
     }
-    let resource = |resource_name| DescribeConfigsResource {
-        resource_type,
-        resource_name,
-        configuration_keys: Some(vec![key.to_owned()]),
-    };
-    let request = DescribeConfigsRequest {
-        resources: names.into_iter().map(resource).collect(),
-        ..Default::default()
-    };
+    let request = configs_request(resource_type, names, Some(&[key.to_owned()]));
     for result in client.call(4, &request).await?.1.results {
         let config = result.configs.into_iter().find(|config| config.name == key);
         if config

@@ -41,6 +41,15 @@ pub fn check_write_error(code: ErrorCode, message: Option<&str>, what: &str) -> 
     }
 }
 
+/// Returns the entry of a response to a request about one item.
+///
+/// # Errors
+/// The response is empty.
+pub fn only_entry<T>(entries: impl IntoIterator<Item = T>, what: &str) -> Result<T, CliError> {
+    let entry = entries.into_iter().next();
+    entry.ok_or_else(|| CliError::Failed(format!("{what}: the broker returned an empty response")))
+}
+
 /// Combines the errors of a command that continues after a failed item.
 ///
 /// # Errors

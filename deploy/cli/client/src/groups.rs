@@ -18,7 +18,7 @@ use wire::{ApiVersion, ErrorCode};
 use super::Cluster;
 use super::client::Client;
 use super::coordinator::{self, CoordinatorKey};
-use super::errors::check_error;
+use super::errors::{check_error, only_entry};
 use super::fan_out::BrokerFanOut;
 use super::streams_groups;
 
@@ -322,9 +322,4 @@ async fn describe_streams(
     };
     let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 1, &request, code).await?;
     Ok((only_entry(reply.response.groups, group)?, reply.coordinator))
-}
-
-fn only_entry<T>(entries: Vec<T>, group: &str) -> Result<T, CliError> {
-    let entry = entries.into_iter().next();
-    entry.ok_or_else(|| CliError::Failed(format!("{group}: the broker returned an empty response")))
 }

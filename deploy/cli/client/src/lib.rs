@@ -3,7 +3,8 @@
 //! Each layer imports only from those before it:
 //!
 //! 1. `connection_config`, `client` (one connection), `errors` and `retry`.
-//! 2. `describe`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out` (several brokers at once).
+//! 2. `describe`, `topic_requests`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out`
+//!    (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
 //!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`,
 //!    `mirrors`, `permissions` and `transactions`.
@@ -56,6 +57,7 @@ pub mod sizes;
 pub mod slow_producers;
 pub mod streams_groups;
 pub mod temp_topic;
+pub mod topic_requests;
 pub mod transactions;
 pub mod unavailable;
 pub mod users;

@@ -6,20 +6,16 @@ use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use host::{Clock as _, OsClock};
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
-use wire::messages::delete_topics::DeleteTopicState;
-use wire::messages::{CreateTopicsRequest, DeleteTopicsRequest};
 
-use super::Cluster;
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::errors::check_error;
 use super::offsets::{self, OffsetSpec};
 use super::retry::{RETRY_BACKOFF, Retry};
+use super::{Cluster, topic_requests};
 
-/// Timeout for creating or deleting the topic.
-const TOPIC_TIMEOUT: Duration = Duration::from_secs(30);
-/// Timeout for its replicas to become ready. Brokers apply metadata in order, so even a small topic can wait minutes
-/// behind one with thousands of partitions.
+/// Timeout for the topic's replicas to become ready. Brokers apply metadata in order, so even a small topic can
+/// wait minutes behind one with thousands of partitions.
 const REPLICATION_TIMEOUT: Duration = Duration::from_mins(5);
 
 /// Creates a topic named after `command` and returns its name.
@@ -109,11 +105,7 @@ async fn request_creation(
     topic: CreatableTopic,
     validate_only: bool,
 ) -> Result<(), CliError> {
-    let request = CreateTopicsRequest {
-        topics: vec![topic],
-        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
-        validate_only,
-    };
+    let request = topic_requests::create(topic, validate_only);
     let (_, response) = Client::connect(conn_config).await?.call(7, &request).await?;
     for result in &response.topics {
         check_error(result.error_code, result.error_message.as_deref(), &result.name)?;
@@ -159,14 +151,7 @@ async fn is_fully_replicated(cluster: &mut Cluster, name: &str, partitions: i32)
 /// # Errors
 /// Fails if the cluster rejects the request.
 pub async fn delete(conn_config: &ConnectionConfig, name: &str) -> Result<(), CliError> {
-    let request = DeleteTopicsRequest {
-        topics: vec![DeleteTopicState {
-            name: Some(name.to_owned()),
-            ..Default::default()
-        }],
-        topic_names: vec![name.to_owned()],
-        timeout_ms: i32::try_from(TOPIC_TIMEOUT.as_millis()).unwrap_or(i32::MAX),
-    };
+    let request = topic_requests::delete(vec![name.to_owned()]);
     let (_, response) = Client::connect(conn_config).await?.call(6, &request).await?;
     for result in &response.responses {
         check_error(result.error_code, result.error_message.as_deref(), name)?;

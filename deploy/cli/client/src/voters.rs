@@ -16,7 +16,7 @@ use super::client::Client;
 use super::controller_set::ControllerQuery;
 use super::controllers;
 use super::describe::CHANGE_TIMEOUT_MS;
-use super::errors::check_error;
+use super::errors::{check_error, only_entry};
 use super::retry::Retry;
 
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
@@ -56,13 +56,8 @@ pub async fn describe_quorum(client: &mut Client) -> Result<(ResponsePartitionDa
         response.error_message.as_deref(),
         ERROR_CONTEXT,
     )?;
-    let log = response
-        .topics
-        .into_iter()
-        .flat_map(|topic| topic.partitions)
-        .next();
-    let log = log
-        .ok_or_else(|| CliError::Failed(format!("{ERROR_CONTEXT}: the broker returned an empty response")))?;
+    let partitions = response.topics.into_iter().flat_map(|topic| topic.partitions);
+    let log = only_entry(partitions, ERROR_CONTEXT)?;
     check_error(log.error_code, log.error_message.as_deref(), ERROR_CONTEXT)?;
     Ok((log, response.nodes))
 }

@@ -3,27 +3,22 @@
 use std::collections::BTreeMap;
 
 use cli_client::client::Client;
-use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
+use cli_client::describe;
 use cli_client::errors::{check_write_error, collect_errors};
-use cli_client::{acls, permissions, policies, quotas, users};
+use cli_client::{acls, permissions, policies, quotas, topic_requests, users};
 use cli_io::error::CliError;
 use config::Secret;
 use host::OsEntropy;
 use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::security::AclFilter;
 use metadata::security::Operation;
-use wire::messages::create_partitions::CreatePartitionsTopic;
+use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
-use wire::messages::delete_topics::DeleteTopicState;
-use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
-use wire::messages::{
-    CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest, IncrementalAlterConfigsRequest,
-};
 
 use super::model::{ClusterSpec, TopicSpec, UserSpec};
 use super::plan::Change;
 use crate::acl::args::exact_filter;
-use crate::config::target::{ConfigTarget, wire_resource};
+use crate::reassignment::configs::{KeyChange, for_topic};
 
 /// The number of topics or ACLs in one request, far below the limits of brokers.
 const ITEMS_PER_REQUEST: usize = 500;
@@ -208,11 +203,7 @@ async fn create_topic(
         assignments: Vec::new(),
         configs: configs.collect(),
     };
-    let request = CreateTopicsRequest {
-        topics: vec![topic],
-        timeout_ms: CHANGE_TIMEOUT_MS,
-        validate_only,
-    };
+    let request = topic_requests::create(topic, validate_only);
     let (_, response) = client.call(7, &request).await?;
     collect_errors(
         response
@@ -228,16 +219,7 @@ async fn add_partitions(
     count: i32,
     validate_only: bool,
 ) -> Result<(), CliError> {
-    let topic = CreatePartitionsTopic {
-        name: name.to_owned(),
-        count,
-        assignments: None,
-    };
-    let request = CreatePartitionsRequest {
-        topics: vec![topic],
-        timeout_ms: CHANGE_TIMEOUT_MS,
-        validate_only,
-    };
+    let request = topic_requests::add_partitions(name, count, validate_only);
     let (_, response) = client.call(3, &request).await?;
     collect_errors(
         response
@@ -253,21 +235,14 @@ async fn alter_configs(
     configs: &BTreeMap<String, (Option<String>, Option<String>)>,
     validate_only: bool,
 ) -> Result<(), CliError> {
-    const SET: i8 = 0;
-    const DELETE: i8 = 1;
-    let configs = configs.iter().map(|(key, (_, value))| AlterableConfig {
-        name: key.clone(),
-        config_operation: if value.is_some() { SET } else { DELETE },
-        value: value.clone(),
+    let changes = configs.iter().map(|(key, (_, value))| {
+        (
+            key.clone(),
+            value.clone().map_or(KeyChange::Delete, KeyChange::Set),
+        )
     });
-    let (resource_type, resource_name) = wire_resource(&ConfigTarget::Topic(name.to_owned()));
-    let resource = AlterConfigsResource {
-        resource_type,
-        resource_name,
-        configs: configs.collect(),
-    };
     let request = IncrementalAlterConfigsRequest {
-        resources: vec![resource],
+        resources: vec![for_topic(name, changes.collect())],
         validate_only,
         ..Default::default()
     };
@@ -281,14 +256,7 @@ async fn alter_configs(
 }
 
 async fn delete_topic(client: &mut Client, name: &str) -> Result<(), CliError> {
-    let request = DeleteTopicsRequest {
-        topics: vec![DeleteTopicState {
-            name: Some(name.to_owned()),
-            ..Default::default()
-        }],
-        topic_names: vec![name.to_owned()],
-        timeout_ms: CHANGE_TIMEOUT_MS,
-    };
+    let request = topic_requests::delete(vec![name.to_owned()]);
     let (_, response) = client.call(6, &request).await?;
     collect_errors(
         response

@@ -1,7 +1,7 @@
 //! `millrace config set`: applies all changes of one command atomically.
 
 use cli_client::client::Client;
-use cli_client::errors::check_write_error;
+use cli_client::errors::{check_write_error, only_entry};
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
@@ -13,7 +13,7 @@ use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableC
 use super::change::ConfigChangeArgs;
 use super::dry_run::ConfigImpact;
 use super::suggest::with_suggestion;
-use super::target::{ConfigTarget, client_for, single_result, wire_resource};
+use super::target::{ConfigTarget, client_for, wire_resource};
 use super::warnings::{self, WarningKind};
 
 /// The mode of `config set`.
@@ -137,7 +137,7 @@ async fn send(
         ..Default::default()
     };
     let (_, response) = client.call(1, &request).await?;
-    let result = single_result(target, &response.responses)?;
+    let result = only_entry(&response.responses, &target.to_string())?;
     let reason = result.error_message.as_deref();
     let rejected = check_write_error(result.error_code, reason, &target.to_string());
     with_suggestion(rejected, target, change.keys())

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use cli_client::Cluster;
 use cli_client::client::Client;
-use cli_client::errors::check_error;
+use cli_client::describe::configs_request;
+use cli_client::errors::{check_error, only_entry};
 use cli_io::error::CliError;
 use ids::BrokerId;
 use metadata::record::ConfigResource;
-use wire::messages::describe_configs::{
-    DescribeConfigsRequest, DescribeConfigsResource, DescribeConfigsResult,
-};
+use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResult};
 
 /// A configuration resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,23 +85,10 @@ pub fn wire_resource(target: &ConfigTarget) -> (i8, String) {
     }
 }
 
-/// Returns the only result of a response about one resource.
-pub fn single_result<'a, R>(target: &ConfigTarget, results: &'a [R]) -> Result<&'a R, CliError> {
-    let first = results.first();
-    first.ok_or_else(|| CliError::Failed(format!("{target}: the broker returned an empty response")))
-}
-
 /// Builds a request for the configuration of `target`. `keys` of `None` means all keys.
 pub fn describe_request(target: &ConfigTarget, keys: Option<Vec<String>>) -> DescribeConfigsRequest {
     let (resource_type, resource_name) = wire_resource(target);
-    DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type,
-            resource_name,
-            configuration_keys: keys,
-        }],
-        ..Default::default()
-    }
+    configs_request(resource_type, [resource_name], keys.as_deref())
 }
 
 /// Returns the result for `target`, or the error that the broker reported for it.
@@ -110,7 +96,7 @@ pub fn checked_result<'a>(
     target: &ConfigTarget,
     results: &'a [DescribeConfigsResult],
 ) -> Result<&'a DescribeConfigsResult, CliError> {
-    let result = single_result(target, results)?;
+    let result = only_entry(results, &target.to_string())?;
     let reason = result.error_message.as_deref();
     check_error(result.error_code, reason, &target.to_string())?;
     Ok(result)

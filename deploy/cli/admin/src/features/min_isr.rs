@@ -1,11 +1,10 @@
 //! Reports what enabling the ELR did to `min.insync.replicas`. It needs only a broker, like the upgrade itself.
 
 use cli_client::client::Client;
+use cli_client::describe::configs_request;
 use cli_client::errors::check_error;
 use cli_io::error::CliError;
 use metadata::feature::MIN_ISR_CONFIG;
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs::DescribeConfigsResource;
 
 /// Kafka's resource type for brokers. With an empty name, it selects the cluster-wide values.
 const BROKER: i8 = 4;
@@ -15,14 +14,7 @@ const BROKER: i8 = 4;
 /// # Errors
 /// The broker does not respond, or the caller may not read the configuration.
 pub async fn cluster_wide(client: &mut Client) -> Result<Option<u32>, CliError> {
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: BROKER,
-            resource_name: String::new(),
-            configuration_keys: Some(vec![MIN_ISR_CONFIG.to_owned()]),
-        }],
-        ..Default::default()
-    };
+    let request = configs_request(BROKER, [String::new()], Some(&[MIN_ISR_CONFIG.to_owned()]));
     let (_, response) = client.call(4, &request).await?;
     for result in &response.results {
         check_error(result.error_code, result.error_message.as_deref(), "brokers")?;

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use cli_client::Cluster;
+use cli_client::describe::configs_request;
 use cli_io::error::CliError;
 use mirror::configs::{ConfigLevel, SourceConfig};
 use wire::ErrorCode;
-use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 
 const TOPIC_RESOURCE: i8 = 2;
 const GROUP_RESOURCE: i8 = 32;
@@ -31,15 +31,7 @@ pub(super) async fn describe_groups(cluster: &mut Cluster, names: &[String]) -> 
 async fn describe(cluster: &mut Cluster, resource_type: i8, names: &[String]) -> Result<Described, CliError> {
     let mut described = Described::new();
     for chunk in names.chunks(RESOURCES_PER_REQUEST) {
-        let resources = chunk.iter().map(|name| DescribeConfigsResource {
-            resource_type,
-            resource_name: name.clone(),
-            configuration_keys: None,
-        });
-        let request = DescribeConfigsRequest {
-            resources: resources.collect(),
-            ..Default::default()
-        };
+        let request = configs_request(resource_type, chunk.iter().cloned(), None);
         for result in cluster.any().call(4, &request).await?.1.results {
             if result.error_code.is_error() {
                 described.insert(result.resource_name, Err(result.error_code));

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use cli_client::client::Client;
+use cli_client::describe::configs_request;
 use cli_client::errors::{check_error, check_write_error};
 use cli_io::error::CliError;
 use config::ConfigSource;
 use wire::ErrorCode;
-use wire::messages::describe_configs::DescribeConfigsResource;
+use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
-use wire::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
 /// Kafka's resource type for broker configuration. An empty name means cluster-wide.
 const BROKER_RESOURCE: i8 = 4;
@@ -69,15 +69,7 @@ pub async fn broker_overrides(client: &mut Client, id: i32) -> Result<Overrides,
 /// Fails if the broker does not respond or rejects a change.
 pub async fn alter(client: &mut Client, mut resources: Vec<AlterConfigsResource>) -> Result<(), CliError> {
     resources.retain(|resource| !resource.configs.is_empty());
-    send(
-        client,
-        IncrementalAlterConfigsRequest {
-            resources,
-            validate_only: false,
-            ..Default::default()
-        },
-    )
-    .await
+    send(client, &resources, false).await
 }
 
 /// Checks that configuration changes would be accepted.
@@ -85,15 +77,7 @@ pub async fn alter(client: &mut Client, mut resources: Vec<AlterConfigsResource>
 /// # Errors
 /// Fails if the broker does not respond or would reject a change.
 pub async fn validate(client: &mut Client, resources: Vec<AlterConfigsResource>) -> Result<(), CliError> {
-    send(
-        client,
-        IncrementalAlterConfigsRequest {
-            resources,
-            validate_only: true,
-            ..Default::default()
-        },
-    )
-    .await
+    send(client, &resources, true).await
 }
 
 fn resource(resource_type: i8, name: &str, changes: KeyChanges) -> AlterConfigsResource {
@@ -122,14 +106,7 @@ async fn overrides(
     resource_name: String,
     source: ConfigSource,
 ) -> Result<Overrides, CliError> {
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: BROKER_RESOURCE,
-            resource_name,
-            configuration_keys: None,
-        }],
-        ..Default::default()
-    };
+    let request = configs_request(BROKER_RESOURCE, [resource_name], None);
     let mut found = Overrides::new();
     for result in client.call(4, &request).await?.1.results {
         // A caller without this permission cannot change anything, but may still list reassignments and see a plan.
@@ -149,11 +126,15 @@ async fn overrides(
     Ok(found)
 }
 
-async fn send(client: &mut Client, all: IncrementalAlterConfigsRequest) -> Result<(), CliError> {
-    for chunk in all.resources.chunks(RESOURCES_PER_REQUEST) {
+async fn send(
+    client: &mut Client,
+    resources: &[AlterConfigsResource],
+    validate_only: bool,
+) -> Result<(), CliError> {
+    for chunk in resources.chunks(RESOURCES_PER_REQUEST) {
         let request = IncrementalAlterConfigsRequest {
             resources: chunk.to_vec(),
-            validate_only: all.validate_only,
+            validate_only,
             ..Default::default()
         };
         for item in client.call(1, &request).await?.1.responses {

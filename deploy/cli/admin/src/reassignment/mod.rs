@@ -6,7 +6,7 @@
 //! round. [`throttles`] and `cordons` change the configuration, and use `markers` to undo only their own changes.
 
 pub mod cluster_state;
-mod configs;
+pub(crate) mod configs;
 mod cordons;
 pub mod drain;
 mod drain_plan;

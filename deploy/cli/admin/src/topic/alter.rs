@@ -1,17 +1,15 @@
 //! `millrace topic alter`.
 
 use clap::{ArgGroup, Args};
-use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
-use cli_client::errors::check_write_error;
+use cli_client::describe;
+use cli_client::errors::{check_write_error, only_entry};
 use cli_client::options::BootstrapArgs;
+use cli_client::{Cluster, topic_requests};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint};
 use metadata::feature::MIN_ISR_CONFIG;
-use wire::messages::CreatePartitionsRequest;
-use wire::messages::create_partitions::CreatePartitionsTopic;
 
 use crate::reassignment::cluster_state::ClusterState;
 use crate::reassignment::executor::ThrottleArgs;
@@ -110,21 +108,9 @@ pub async fn alter(
     }
     let mut cluster = Cluster::connect(conn_config).await?;
     let before = cluster.topic(name).await?.leaders.len();
-    let topics = vec![CreatePartitionsTopic {
-        name: name.clone(),
-        count,
-        assignments: None,
-    }];
-    let request = CreatePartitionsRequest {
-        topics,
-        timeout_ms: CHANGE_TIMEOUT_MS,
-        validate_only,
-    };
+    let request = topic_requests::add_partitions(name, count, validate_only);
     let (_, response) = cluster.any().call(3, &request).await?;
-    let result = response
-        .results
-        .first()
-        .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;
+    let result = only_entry(&response.results, name)?;
     check_write_error(result.error_code, result.error_message.as_deref(), name)?;
     warn(
         "warning: adding partitions can change which partition a key maps to; existing records are not moved",

@@ -2,16 +2,15 @@
 
 use clap::Args;
 use cli_client::client::Client;
-use cli_client::describe::CHANGE_TIMEOUT_MS;
-use cli_client::errors::check_write_error;
+use cli_client::errors::{check_write_error, only_entry};
 use cli_client::options::{BootstrapArgs, parse_config_entry};
+use cli_client::topic_requests;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, eprint, print, print_json};
 use metadata::diskless::DISKLESS_ENABLE;
 use serde::Serialize;
 use wire::ErrorCode;
-use wire::messages::CreateTopicsRequest;
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 
 use crate::config::suggest::with_suggestion;
@@ -94,16 +93,9 @@ pub async fn create(
         assignments: Vec::new(),
         configs: configs.iter().map(config).collect(),
     };
-    let request = CreateTopicsRequest {
-        topics: vec![topic],
-        timeout_ms: CHANGE_TIMEOUT_MS,
-        validate_only: args.dry_run,
-    };
+    let request = topic_requests::create(topic, args.dry_run);
     let (version, response) = client.call(7, &request).await?;
-    let result = response
-        .topics
-        .first()
-        .ok_or_else(|| CliError::Failed(format!("{name}: the broker returned an empty response")))?;
+    let result = only_entry(&response.topics, name)?;
     let exists = result.error_code == ErrorCode::TOPIC_ALREADY_EXISTS && args.if_not_exists;
     if !exists {
         let rejected = check_write_error(result.error_code, result.error_message.as_deref(), name);

@@ -3,17 +3,15 @@
 use clap::Args;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::describe::{self, CHANGE_TIMEOUT_MS, TopicView};
+use cli_client::describe::{self, TopicView};
 use cli_client::errors::check_write_error;
 use cli_client::options::BootstrapArgs;
-use cli_client::{Cluster, permissions, sizes};
+use cli_client::{Cluster, permissions, sizes, topic_requests};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_ids, pluralize};
 use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC, protection_message};
 use serde_json::{Value, json};
 use wire::ErrorCode;
-use wire::messages::DeleteTopicsRequest;
-use wire::messages::delete_topics::DeleteTopicState;
 
 use super::extents::Extents;
 use crate::report::ChangeReport;
@@ -62,17 +60,7 @@ pub(super) async fn attempt(
     for line in deletion_notice(conn_config, &names).await {
         warn(&format!("warning: {line}"));
     }
-    let state = |name: &String| DeleteTopicState {
-        name: Some(name.clone()),
-        ..Default::default()
-    };
-    let request = DeleteTopicsRequest {
-        topics: names.iter().map(state).collect(),
-        topic_names: names,
-        timeout_ms: CHANGE_TIMEOUT_MS,
-    };
-    // Versions up to 5 use `topic_names` and later ones use `topics`. The encoder omits the unused field.
-    let (_, mut response) = client.call(6, &request).await?;
+    let (_, mut response) = client.call(6, &topic_requests::delete(names)).await?;
     response
         .responses
         .sort_by(|result, other| result.name.cmp(&other.name));

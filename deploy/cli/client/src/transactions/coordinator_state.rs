@@ -12,7 +12,7 @@ use super::open::TopicPartition;
 use crate::Cluster;
 use crate::client::Client;
 use crate::coordinator::{self, CoordinatorKey, TXN_STATE_TOPIC};
-use crate::errors::check_error;
+use crate::errors::{check_error, only_entry};
 use crate::retry::Retry;
 
 /// Limits the transactional ids per request, to keep responses small.
@@ -145,13 +145,7 @@ pub async fn describe(cluster: &mut Cluster, id: &str) -> Result<(TxnDescription
         state.map_or(ErrorCode::NONE, |state| state.error_code)
     };
     let reply = coordinator::call(cluster, CoordinatorKey::Transaction(id), 0, &request, code).await?;
-    let state = reply.response.transaction_states.into_iter().next();
-    let state = state.ok_or_else(|| {
-        CliError::Failed(format!(
-            "{}: the broker returned an empty response",
-            escape_control(id)
-        ))
-    })?;
+    let state = only_entry(reply.response.transaction_states, &escape_control(id))?;
     Ok((parse_description(state)?, reply.coordinator.to_string()))
 }
 
