@@ -19,9 +19,6 @@ const CLIENT_ID: &str = "millrace-bench";
 /// The benchmark fails if a broker is unresponsive for this long.
 const IO_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Connect timeout for each address of a broker.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// Opens connections for threads outside the async runtime.
 #[derive(Debug, Clone)]
 pub struct Connector {
@@ -79,16 +76,11 @@ impl Connector {
     /// expires.
     async fn handshake(&self, address: &Address) -> io::Result<Stream> {
         let timeout = IO_TIMEOUT;
-        let stream = net::dial(&address.host, address.port, CONNECT_TIMEOUT).await?;
-        let stream = match &self.conn_config.tls {
-            Some(tls) => {
-                let handshake = task::timeout(timeout, Stream::connect_tls(stream, &address.host, tls)).await;
-                let secured = handshake.map_err(|_| io::ErrorKind::TimedOut)?;
-                let describe = |error| io::Error::other(tls::describe_error(&error));
-                secured.map_err(describe)?.0
-            }
-            None => Stream::Plain(stream),
-        };
+        let stream = self
+            .conn_config
+            .dial(address, timeout)
+            .await
+            .map_err(io::Error::other)?;
         let mut connection = Connection::new(StreamTransport { stream, timeout }, CLIENT_ID);
         if let Some(sasl) = &self.conn_config.sasl {
             let authenticated = connection.authenticate(sasl, &address.host).await;

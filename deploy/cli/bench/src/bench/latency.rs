@@ -12,18 +12,13 @@ pub struct LatencyHistogram(Histogram<u64>);
 
 impl Default for LatencyHistogram {
     fn default() -> Self {
-        Self::new()
-    }
-}
-
-impl LatencyHistogram {
-    /// Creates an empty histogram.
-    pub fn new() -> Self {
         Self(
             Histogram::new_with_bounds(1_000, LATENCY_MAX_NS, 3).expect("the histogram bounds must be valid"),
         )
     }
+}
 
+impl LatencyHistogram {
     /// Records a latency in ns, capped at the maximum.
     pub fn record(&mut self, ns: u64) {
         self.0.saturating_record(ns);
@@ -63,7 +58,7 @@ mod tests {
 
     #[test]
     fn quantiles_cover_merged_histograms() {
-        let (mut item, mut other) = (LatencyHistogram::new(), LatencyHistogram::new());
+        let (mut item, mut other) = (LatencyHistogram::default(), LatencyHistogram::default());
         assert_eq!(item.quantiles(), None);
         (1..=900).for_each(|ms| item.record(ms * 1_000_000));
         (901..=1000).for_each(|ms| other.record(ms * 1_000_000));

@@ -46,7 +46,7 @@ pub fn tail(
     from: BTreeMap<i32, i64>,
 ) -> ReadStats {
     let mut stats = ReadStats::default();
-    let done = Reader::new(run_state, target, leader, from).and_then(|mut reader| {
+    Reader::run(run_state, target, leader, from, |mut reader| {
         loop {
             // Check before the fetch, so that an empty fetch proves that nothing is left.
             let all_written = run_state.all_written();
@@ -55,9 +55,6 @@ pub fn tail(
             }
         }
     });
-    if let Err(error) = done {
-        run_state.fail(format!("reading from {}: {error}", leader.address));
-    }
     stats
 }
 
@@ -71,15 +68,12 @@ pub fn read_to_end(
     limit: u64,
 ) -> u64 {
     let mut records = 0;
-    let done = Reader::new(run_state, target, leader, from).and_then(|mut reader| {
+    Reader::run(run_state, target, leader, from, |mut reader| {
         while reader.is_before(ends) && run_state.clock.now() < limit {
             records += reader.fetch(None)?;
         }
         Ok(())
     });
-    if let Err(error) = done {
-        run_state.fail(format!("reading from {}: {error}", leader.address));
-    }
     records
 }
 
@@ -92,7 +86,7 @@ pub fn backlog(
     dirs: &[PathBuf],
 ) -> ReadStats {
     let mut stats = ReadStats::default();
-    let done = Reader::new(run_state, target, leader, BTreeMap::new()).and_then(|mut reader| {
+    Reader::run(run_state, target, leader, BTreeMap::new(), |mut reader| {
         while !run_state.should_stop() {
             if !reader.is_before(ends) {
                 evict_segments(dirs)?;
@@ -105,9 +99,6 @@ pub fn backlog(
         }
         Ok(())
     });
-    if let Err(error) = done {
-        run_state.fail(format!("reading from {}: {error}", leader.address));
-    }
     stats
 }
 
@@ -128,21 +119,26 @@ pub fn evict_segments(dirs: &[PathBuf]) -> io::Result<()> {
 }
 
 impl<'a> Reader<'a> {
-    fn new(
+    /// Connects to the leader and calls `read`. An error of either fails the run.
+    fn run(
         run_state: &'a RunState,
         target: &'a LoadTarget,
         leader: &LeaderPartitions,
         positions: BTreeMap<i32, i64>,
-    ) -> io::Result<Self> {
-        let (requests, responses) = target.connector.connect(&leader.address)?;
-        Ok(Self {
+        read: impl FnOnce(Self) -> io::Result<()>,
+    ) {
+        let connected = target.connector.connect(&leader.address);
+        let reader = connected.map(|(requests, responses)| Self {
             run_state,
             target,
             requests,
             responses,
             positions,
             correlation_id: 0,
-        })
+        });
+        if let Err(error) = reader.and_then(read) {
+            run_state.fail(format!("reading from {}: {error}", leader.address));
+        }
     }
 
     /// Stops reading the partitions that have reached `ends`. Returns true if any is left.

@@ -98,11 +98,11 @@ impl Failovers {
                 .and_then(|before| before.leader)
                 .filter(|leader| Some(*leader) != change.after.leader);
             if let Some(moves) = lost.map(|broker| self.early_moves.1.entry(broker).or_default()) {
-                *(if change.after.leader.is_some() {
-                    &mut moves.elected
+                if change.after.leader.is_some() {
+                    moves.elected += 1;
                 } else {
-                    &mut moves.leaderless
-                }) += 1;
+                    moves.leaderless += 1;
+                }
             }
         }
         for (id, after) in &step.delta.brokers {
@@ -127,11 +127,8 @@ impl Failovers {
             Some(after) if before.fenced && !after.fenced => "the broker is unfenced",
             Some(_) => return,
         };
-        let open = self
-            .all
-            .iter()
-            .position(|failover| failover.broker == Some(id) && !failover.is_complete);
-        if open.is_none() && before.is_active() {
+        let is_open = |failover: &Failover| failover.broker == Some(id) && !failover.is_complete;
+        if !self.all.iter().any(is_open) && before.is_active() {
             let is_graceful = after.is_some_and(|broker| broker.in_controlled_shutdown && !broker.fenced);
             self.push(Failover {
                 title: format!("Broker {id} {}", if is_graceful { "shut down" } else { "failed" }),
@@ -140,11 +137,7 @@ impl Failovers {
                 ..Failover::default()
             });
         }
-        if let Some(failover) = self
-            .all
-            .iter_mut()
-            .rfind(|failover| failover.broker == Some(id) && !failover.is_complete)
-        {
+        if let Some(failover) = self.all.iter_mut().rfind(|failover| is_open(failover)) {
             failover.add(Phase::recorded(origin, text), origin);
             failover.is_complete = after.is_none();
         }

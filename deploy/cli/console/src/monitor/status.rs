@@ -53,15 +53,8 @@ pub async fn collect_sizes(monitor: &Monitor) {
         let mut cluster = Cluster::connect(&monitor.brokers()).await.ok()?;
         cluster.metadata(&[]).await.ok()?;
         let topics: Vec<_> = monitor.state.lock().topics().cloned().collect();
-        Some(
-            sizes::query(
-                &mut cluster,
-                &Vec::from_iter(topics.iter().map(AsRef::as_ref)),
-                None,
-                None,
-            )
-            .await,
-        )
+        let topics: Vec<_> = topics.iter().map(AsRef::as_ref).collect();
+        Some(sizes::query(&mut cluster, &topics, None, None).await)
     };
     loop {
         sleep(PAUSE_MIN).await;

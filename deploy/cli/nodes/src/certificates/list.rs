@@ -9,7 +9,6 @@ use host::{Clock as _, OsClock, WallMs};
 use serde::Serialize;
 
 use super::args::ListCertificatesArgs;
-use super::ca::CertificateAuthority;
 use super::certificate::{CertificateInfo, format_date, format_timestamp};
 use super::pki_dir::PkiDir;
 use super::subject::CA_DIR;
@@ -87,14 +86,13 @@ fn rows(pki: &PkiDir, now: WallMs) -> Vec<Row> {
         days_left: (certificate.not_after.0 - now.0).div_euclid(DAY_MS),
         at: certificate.not_after,
     };
-    let ca_row = |name: &str, ca: &CertificateAuthority| row(name, &ca.certificate);
-    let mut rows = vec![ca_row(CA_DIR, &pki.ca)];
-    rows.extend(pki.next_ca.as_ref().map(|next| ca_row("authority (next)", next)));
-    rows.extend(
-        pki.issued
-            .iter()
-            .map(|issued| row(issued.subject.name(), &issued.certificate)),
-    );
+    let mut rows = vec![row(CA_DIR, &pki.ca.certificate)];
+    if let Some(next) = &pki.next_ca {
+        rows.push(row("authority (next)", &next.certificate));
+    }
+    for issued in &pki.issued {
+        rows.push(row(issued.subject.name(), &issued.certificate));
+    }
     rows.sort_by_key(|row| row.at);
     rows
 }

@@ -317,8 +317,7 @@ fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliE
     let value = |key: &str| {
         pairs
             .iter()
-            .rev()
-            .find(|pair| pair.0 == key)
+            .rfind(|pair| pair.0 == key)
             .map(|pair| pair.1.clone())
     };
     let id = value("cluster.id").filter(|id| !id.is_empty());
@@ -411,9 +410,7 @@ fn new_cluster_id(entropy: &dyn Entropy) -> String {
         let mut bytes = [0; 16];
         entropy.fill(&mut bytes);
         // Version 4, variant 1 of RFC 9562: a random id.
-        bytes[6] = (bytes[6] & 0x0f) | 0x40;
-        bytes[8] = (bytes[8] & 0x3f) | 0x80;
-        let id = ids::Uuid::from_bytes(bytes).to_string();
+        let id = ids::Uuid::from_random_bits(u128::from_be_bytes(bytes)).to_string();
         if !id.starts_with('-') {
             return id;
         }

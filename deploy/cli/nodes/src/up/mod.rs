@@ -180,11 +180,9 @@ async fn announce(
                 };
                 lines.extend([String::new(), format!("The schema registry is at {urls}{login}")]);
             }
-            lines.extend(
-                console_url
-                    .into_iter()
-                    .flat_map(|url| [String::new(), format!("The console is at {url}")]),
-            );
+            if let Some(url) = console_url {
+                lines.extend([String::new(), format!("The console is at {url}")]);
+            }
             lines.extend([
                 String::new(),
                 "Press Ctrl-C to shut down the cluster gracefully.".to_owned(),
@@ -207,16 +205,11 @@ async fn topics(conn_config: &ConnectionConfig) -> Vec<String> {
 }
 
 fn serving_json(plan: &ClusterPlan, nodes: &Supervisor, console_url: Option<String>) -> serde_json::Value {
-    let pids: serde_json::Map<String, serde_json::Value> = nodes
-        .pids()
-        .into_iter()
-        .map(|(name, pid)| (name, pid.into()))
-        .collect();
     let mut summary = serde_json::json!({
         "cluster_id": plan.cluster_id,
         "bootstrap": plan.addresses(Role::Broker),
         "controllers": plan.addresses(Role::Controller),
-        "pids": pids,
+        "pids": nodes.pids(),
     });
     if let Some(path) = plan.client_properties() {
         summary["command_config"] = path.display().to_string().into();
@@ -235,9 +228,7 @@ fn serving_json(plan: &ClusterPlan, nodes: &Supervisor, console_url: Option<Stri
 
 fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<String> {
     let bootstrap = plan.addresses(Role::Broker);
-    let first = bootstrap.split(',').next().unwrap_or_default();
-    // Even the default address is named, because a profile may select another cluster.
-    let at = format!(" --bootstrap {first}{}", plan.certificate_args());
+    let at = connection_args(plan);
     let replication_factor = plan.replication_factor();
     let first_try = if topics.iter().any(|topic| topic == TOPIC) {
         format!("topic describe {TOPIC}")
@@ -275,12 +266,7 @@ fn serving_lines(plan: &ClusterPlan, program: &str, topics: &[String]) -> Vec<St
 
 /// Returns commands for trying an ACL on the password user. That user can access any resource without an ACL.
 fn acl_example_lines(plan: &ClusterPlan, program: &str) -> Vec<String> {
-    let first = plan.addresses(Role::Broker);
-    let at = format!(
-        " --bootstrap {}{}",
-        first.split(',').next().unwrap_or_default(),
-        plan.certificate_args()
-    );
+    let at = connection_args(plan);
     let name = password::USER_NAME;
     let with = plan.password_args();
     vec![
@@ -312,6 +298,14 @@ fn auth_failure_lines(plan: &ClusterPlan, error: &CliError) -> Vec<String> {
              '{mechanism}=[password=…]'"
         ),
     ]
+}
+
+/// The options with which the example commands reach the first broker.
+fn connection_args(plan: &ClusterPlan) -> String {
+    let bootstrap = plan.addresses(Role::Broker);
+    let first = bootstrap.split(',').next().unwrap_or_default();
+    // Even the default address is named, because a profile may select another cluster.
+    format!(" --bootstrap {first}{}", plan.certificate_args())
 }
 
 #[cfg(test)]

@@ -193,7 +193,7 @@ impl Supervisor {
     }
 
     /// Returns the name and process id of each node.
-    pub fn pids(&self) -> Vec<(String, u32)> {
+    pub fn pids(&self) -> BTreeMap<String, u32> {
         self.running
             .iter()
             .map(|(name, node)| (name.clone(), node.pid))

@@ -49,12 +49,11 @@ pub async fn wait_all_serving(plan: &ClusterPlan, conn_config: &ConnectionConfig
 }
 
 async fn check_serving(broker: &Node, conn_config: &ConnectionConfig) -> Result<(), String> {
-    let text = |err: &dyn std::fmt::Display| err.to_string();
     let own = conn_config.with_brokers(vec![broker.address.clone()]);
-    let mut client = Client::connect(&own).await.map_err(|error| text(&error))?;
+    let mut client = Client::connect(&own).await.map_err(|error| error.to_string())?;
     let cluster = describe::describe_cluster(&mut client)
         .await
-        .map_err(|err| text(&err))?;
+        .map_err(|error| error.to_string())?;
     match cluster.brokers.iter().find(|known| known.id == broker.id) {
         None => Err("the broker is not registered yet".to_owned()),
         Some(known) if known.fenced => Err("the broker is fenced".to_owned()),

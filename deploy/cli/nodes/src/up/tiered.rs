@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cli_io::terminal::shell_quote;
+use cli_io::terminal::shell_path;
 use config::{StoreLocation, env_var_name, is_env_var_set};
 
 /// The store's folder in the cluster directory.
@@ -27,7 +27,7 @@ pub fn diskless_lines(store: &Path) -> Vec<String> {
     vec![
         String::new(),
         "All topics are diskless. Their records are in the object store:".to_owned(),
-        format!("  find {} -type f", shell_quote(&store.display().to_string())),
+        format!("  find {} -type f", shell_path(store)),
     ]
 }
 
@@ -64,7 +64,7 @@ pub fn example_lines(store: &Path, program: &str, connection_args: &str) -> Vec<
         ),
         format!(
             "  seq 1000 | {program} produce {topic}; sleep 10; find {} -type f",
-            shell_quote(&store.display().to_string())
+            shell_path(store)
         ),
         format!("  {program} consume {topic} --from-beginning --exit-at-end | wc -l"),
     ]

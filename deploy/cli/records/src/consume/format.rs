@@ -33,12 +33,12 @@ impl FromStr for RecordFormat {
 
     /// `%t` topic, `%p` partition, `%o` offset, `%T` time, `%k` key, `%v` or `%s` value, `%h` headers, `%%`; `\n`, `\t`, `\\`, `\0`.
     fn from_str(text: &str) -> Result<Self, String> {
-        let mut tokens = Vec::new();
-        let mut literal = Vec::new();
+        let unknown = |what: &str, next: Option<char>| format!("unknown {what}{}", String::from_iter(next));
+        let mut tokens: Vec<Token> = Vec::new();
         let mut chars = text.chars();
         while let Some(ch) = chars.next() {
-            let token = match (ch, ch == '%' || ch == '\\') {
-                ('%', _) => match chars.next() {
+            let token = match ch {
+                '%' => match chars.next() {
                     Some('t') => Token::Topic,
                     Some('p') => Token::Partition,
                     Some('o') => Token::Offset,
@@ -47,39 +47,21 @@ impl FromStr for RecordFormat {
                     Some('v' | 's') => Token::Value,
                     Some('h') => Token::Headers,
                     Some('%') => Token::Text(vec![b'%']),
-                    other => {
-                        return Err(format!(
-                            "unknown format specifier %{}",
-                            other.map_or(String::new(), String::from)
-                        ));
-                    }
+                    other => return Err(unknown("format specifier %", other)),
                 },
-                ('\\', _) => match chars.next() {
+                '\\' => match chars.next() {
                     Some('n') => Token::Text(vec![b'\n']),
                     Some('t') => Token::Text(vec![b'\t']),
                     Some('0') => Token::Text(vec![0]),
                     Some('\\') => Token::Text(vec![b'\\']),
-                    other => {
-                        return Err(format!(
-                            "unknown escape sequence \\{}",
-                            other.map_or(String::new(), String::from)
-                        ));
-                    }
+                    other => return Err(unknown("escape sequence \\", other)),
                 },
-                (ch, _) => Token::Text(ch.to_string().into_bytes()),
+                _ => Token::Text(ch.to_string().into_bytes()),
             };
-            match token {
-                Token::Text(text) => literal.extend(text),
-                part => {
-                    if !literal.is_empty() {
-                        tokens.push(Token::Text(std::mem::take(&mut literal)));
-                    }
-                    tokens.push(part);
-                }
+            match (tokens.last_mut(), token) {
+                (Some(Token::Text(literal)), Token::Text(text)) => literal.extend(text),
+                (_, token) => tokens.push(token),
             }
-        }
-        if !literal.is_empty() {
-            tokens.push(Token::Text(literal));
         }
         Ok(Self(tokens))
     }

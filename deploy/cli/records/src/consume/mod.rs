@@ -30,7 +30,7 @@ use cli_io::terminal::{self, Style, eprint};
 use futures::TryStreamExt as _;
 use futures::stream::FuturesUnordered;
 use tokio::sync::Mutex;
-use tokio::time::{Interval, MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use args::ConsumeArgs;
 use decoder::Decoder;
@@ -226,7 +226,8 @@ async fn heartbeat_loop(
 ) -> Result<GenerationEnd, CliError> {
     // The first heartbeat acknowledges the new assignment, so it is due at once.
     let mut heartbeat = pin!(sleep(Duration::ZERO));
-    let mut commit = ticker(COMMIT_INTERVAL);
+    let mut commit = interval(COMMIT_INTERVAL);
+    commit.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         let outcome = tokio::select! {
             _ = commit.tick() => member.commit(consumed.clone().into_inner()).await?,
@@ -296,10 +297,4 @@ async fn print_topic(
         }
     }
     Ok(TopicEnd::PrinterDone)
-}
-
-fn ticker(period: Duration) -> Interval {
-    let mut ticks = interval(period);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    ticks
 }

@@ -74,12 +74,9 @@ pub fn range_assign(
             .filter(|(_, topics)| topics.contains(topic))
             .map(|(member, _)| member)
             .collect();
-        let Ok(member_count) = i32::try_from(subscribers.len()) else {
+        let Ok(member_count @ 1..) = i32::try_from(subscribers.len()) else {
             continue;
         };
-        if member_count == 0 {
-            continue;
-        }
         let per_member = count / member_count;
         let extra = count % member_count;
         let mut next = 0;

@@ -55,15 +55,8 @@ impl Encoders {
                 .unwrap_or_else(|| format!("{}-{}", args.topic, part.name()))
         };
         if args.encode_key {
-            encoders.key = Some(
-                Encoder::fetch(
-                    &mut registry,
-                    RecordPart::Key,
-                    &subject(RecordPart::Key, &args.key_subject),
-                    None,
-                )
-                .await?,
-            );
+            let subject = subject(RecordPart::Key, &args.key_subject);
+            encoders.key = Some(Encoder::fetch(&mut registry, RecordPart::Key, &subject, None).await?);
         }
         if args.encode {
             let subject = subject(RecordPart::Value, &args.subject);

@@ -14,7 +14,7 @@ use wire::messages::{
 };
 
 use super::link::{
-    CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, LEAVING, REBALANCE_TIMEOUT_MS, TopicAssignment,
+    CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, REBALANCE_TIMEOUT_MS, TopicAssignment,
 };
 use crate::consume::protocol;
 
@@ -219,14 +219,6 @@ impl ClassicMember {
                 reason: Some("done".to_owned()),
             }],
         };
-        while let Ok(response) = link.call(5, &request).await {
-            match response.map(|(_, response)| response.error_code) {
-                Some(code) if coordinator::is_unavailable(code) => {
-                    link.on_coordinator_error(LEAVING, code).await
-                }
-                Some(_) => return,
-                None => {}
-            }
-        }
+        link.leave(5, &request, |response| response.error_code).await;
     }
 }

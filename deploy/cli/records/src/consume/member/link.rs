@@ -10,6 +10,7 @@ use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_client::{Cluster, TopicLeaders, coordinator};
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
+use host::{Entropy as _, OsEntropy};
 use ids::Uuid;
 use wire::{ApiKey, ApiVersion, ErrorCode, Request};
 
@@ -26,7 +27,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 pub const JOINING: &str = "joining";
 pub const HEARTBEATING: &str = "sending a heartbeat to";
 pub const COMMITTING: &str = "committing offsets for";
-pub const LEAVING: &str = "leaving";
+const LEAVING: &str = "leaving";
 
 /// The result of a heartbeat.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -241,4 +242,28 @@ impl CoordinatorLink {
         self.last_error = Some((code, reason.clone()));
         self.rediscover(activity, &reason).await;
     }
+
+    /// Sends a request to leave the group until a coordinator answers it, or until it fails for good.
+    pub async fn leave<R: Request>(
+        &mut self,
+        max_version: i16,
+        request: &R,
+        error_code: fn(R::Response) -> ErrorCode,
+    ) {
+        while let Ok(response) = self.call(max_version, request).await {
+            match response.map(|(_, response)| error_code(response)) {
+                Some(code) if coordinator::is_unavailable(code) => {
+                    self.on_coordinator_error(LEAVING, code).await
+                }
+                Some(_) => return,
+                None => {}
+            }
+        }
+    }
+}
+
+/// Draws the ID of a new member of a consumer group or a share group.
+pub fn new_member_id() -> String {
+    let random_bits = u128::from(OsEntropy.next_u64()) << 64 | u128::from(OsEntropy.next_u64());
+    Uuid::from_random_bits(random_bits).to_string()
 }

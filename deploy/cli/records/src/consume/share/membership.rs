@@ -8,12 +8,11 @@ use std::time::Duration;
 use cli_client::errors::check_error;
 use cli_client::{Cluster, TopicLeaders, coordinator};
 use cli_io::error::CliError;
-use host::{Entropy as _, OsEntropy};
 use ids::Uuid;
 use wire::ErrorCode;
 use wire::messages::ShareGroupHeartbeatRequest;
 
-use crate::consume::member::link::{CoordinatorLink, HEARTBEATING};
+use crate::consume::member::link::{CoordinatorLink, HEARTBEATING, new_member_id};
 use crate::consume::timeout::ReadTimeout;
 
 const JOIN_EPOCH: i32 = 0;
@@ -34,12 +33,11 @@ impl Membership {
         topics: &[TopicLeaders],
         read_timeout: Rc<ReadTimeout>,
     ) -> Self {
-        let random_bits = u128::from(OsEntropy.next_u64()) << 64 | u128::from(OsEntropy.next_u64());
         let mut link = CoordinatorLink::new(cluster, group, topics, read_timeout);
         link.start_joining("the coordinator has not assigned a partition yet");
         Self {
             link,
-            id: Uuid::from_random_bits(random_bits).to_string(),
+            id: new_member_id(),
             epoch: JOIN_EPOCH,
         }
     }

@@ -14,7 +14,6 @@ use cli_client::errors::check_error;
 use cli_client::groups::partition_set;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_io::error::{CliError, ClientError};
-use host::{Entropy as _, OsEntropy};
 use ids::Uuid;
 use wire::ErrorCode;
 use wire::messages::consumer_group_describe::DescribedGroup;
@@ -24,7 +23,8 @@ use wire::messages::{
 };
 
 use super::link::{
-    CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, LEAVING, REBALANCE_TIMEOUT_MS, TopicAssignment,
+    CoordinatorLink, HEARTBEATING, HeartbeatOutcome, JOINING, REBALANCE_TIMEOUT_MS, TopicAssignment,
+    new_member_id,
 };
 
 const JOIN_EPOCH: i32 = 0;
@@ -80,9 +80,8 @@ pub struct ConsumerMember {
 impl ConsumerMember {
     /// Creates a member that has not joined yet.
     pub fn new(start_with: StartWith) -> Self {
-        let random_bits = u128::from(OsEntropy.next_u64()) << 64 | u128::from(OsEntropy.next_u64());
         Self {
-            id: Uuid::from_random_bits(random_bits).to_string(),
+            id: new_member_id(),
             epoch: JOIN_EPOCH,
             heartbeat_delay: Duration::ZERO,
             start_with,
@@ -161,15 +160,7 @@ impl ConsumerMember {
         };
         // A cancelled join that arrived later would add the member again.
         link.await_pending_response().await;
-        while let Ok(response) = link.call(1, &request).await {
-            match response.map(|(_, response)| response.error_code) {
-                Some(code) if coordinator::is_unavailable(code) => {
-                    link.on_coordinator_error(LEAVING, code).await
-                }
-                Some(_) => return,
-                None => {}
-            }
-        }
+        link.leave(1, &request, |response| response.error_code).await;
     }
 
     async fn exchange(
@@ -240,12 +231,7 @@ impl ConsumerMember {
         if let Some(assignment) = &response.assignment {
             let topics = assignment.topic_partitions.iter();
             self.assigned = topics
-                .flat_map(|topic| {
-                    topic
-                        .partitions
-                        .iter()
-                        .map(|partition| (topic.topic_id, *partition))
-                })
+                .flat_map(|topic| std::iter::repeat(topic.topic_id).zip(topic.partitions.iter().copied()))
                 .collect();
         }
     }
