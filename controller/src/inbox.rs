@@ -144,6 +144,11 @@ impl CommandQueue {
         }
     }
 
+    /// Submits a command that belongs to no session, and waits for its result.
+    pub async fn execute(&self, command: Command, origin: CommandOrigin) -> CommandResult {
+        self.submit(command, origin, None, self.now()).await.wait().await
+    }
+
     /// Notifies the driver that a session stream ended.
     pub async fn stream_closed(&self, stream: StreamId, end: StreamEnd) {
         // A stopped driver has no sessions.

@@ -3,7 +3,6 @@
 //! `meta.properties` has Kafka's format: version, node.id, directory.id and, once known, cluster.id. A directory of
 //! another node or cluster is rejected and left unchanged. The caller decides how to handle a damaged file.
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,31 +17,22 @@ const META_PROPERTIES: &str = "meta.properties";
 const META_BYTES_MAX: u64 = 64 * 1024;
 
 /// The reason why a directory cannot be used. It displays as one line.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum MetadataDirError {
     /// The directory belongs to another node or cluster, or has contents that Millrace never writes.
+    #[error("{}: {reason}", .dir.join(META_PROPERTIES).display())]
     Foreign {
         dir: PathBuf,
         /// The value found and the value expected.
         reason: String,
     },
     /// Another process holds the lock.
+    #[error("{0}: another process uses this directory")]
     InUse(PathBuf),
     /// The disk failed.
+    #[error("{dir}: {fault}")]
     Io { dir: PathBuf, fault: io::Error },
 }
-
-impl fmt::Display for MetadataDirError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Foreign { dir, reason } => write!(f, "{}: {reason}", dir.join(META_PROPERTIES).display()),
-            Self::InUse(dir) => write!(f, "{}: another process uses this directory", dir.display()),
-            Self::Io { dir, fault } => write!(f, "{}: {fault}", dir.display()),
-        }
-    }
-}
-
-impl std::error::Error for MetadataDirError {}
 
 /// A metadata directory that this process has locked.
 #[derive(Debug)]

@@ -115,8 +115,13 @@ impl Decision {
     /// Creates a decision without records.
     #[must_use]
     pub fn new(reply: Reply) -> Self {
+        Self::with_records(Vec::new(), reply)
+    }
+
+    /// Creates an atomic decision.
+    pub(crate) fn with_records(records: Vec<Record>, reply: Reply) -> Self {
         Self {
-            records: Vec::new(),
+            records,
             reply,
             atomicity: Atomicity::Atomic,
             partitions_changed: 0,

@@ -111,10 +111,8 @@ pub fn acknowledge(image: &Image, command: &AcknowledgeLosses) -> Decision {
         .losses
         .iter()
         .filter(|(scope, loss)| loss.decided_at < command.seen_end && is_named(**scope));
-    Decision {
-        records: loss_records(seen.map(|(scope, _)| (*scope, None))),
-        ..Decision::new(Reply::Done)
-            .splittable()
-            .with_reason("an operator acknowledged losses")
-    }
+    let records = loss_records(seen.map(|(scope, _)| (*scope, None)));
+    Decision::with_records(records, Reply::Done)
+        .splittable()
+        .with_reason("an operator acknowledged losses")
 }

@@ -9,7 +9,6 @@ use controller_core::command::{
 };
 use controller_core::refusal::Refusal;
 use grpc::v1;
-use grpc::v1::RefusalKind;
 use ids::{BrokerEpoch, BrokerId};
 use metadata::load_report::LoadReport;
 use metadata::record::LeaderRecovery;
@@ -20,7 +19,7 @@ use super::caller::{broker_origin, client_origin};
 use super::context::ServiceContext;
 use super::convert::{config_alteration, directories, more_partitions, new_topic, proposal, topic_ref};
 use super::denials;
-use super::refusal::{malformed, new_refusal};
+use super::refusal::invalid_request;
 use crate::caller_identity::CallerIdentity;
 use crate::inbox::{CommandOrigin, CommandResult};
 use crate::metadata_dir::random_u128;
@@ -53,10 +52,8 @@ impl AdminService {
     }
 
     pub(super) async fn execute(&self, command: Command, origin: CommandOrigin) -> CommandResult {
-        let inbox = &self.0.inbox;
-        let arrived = inbox.now();
         let requester = origin.requester.clone();
-        let result = inbox.submit(command, origin, None, arrived).await.wait().await;
+        let result = self.0.inbox.execute(command, origin).await;
         if let Some(requester) = requester {
             denials::record_denials(&self.0, &requester, &result.result);
         }
@@ -171,7 +168,7 @@ impl v1::admin_server::Admin for AdminService {
             Ok(topics) => topics,
             Err(problem) => {
                 return Ok(Response::new(v1::DeleteTopicsReply {
-                    refusal: Some(malformed(RefusalKind::InvalidRequest, &problem)),
+                    refusal: Some(invalid_request(problem)),
                     ..Default::default()
                 }));
             }
@@ -206,18 +203,15 @@ impl v1::admin_server::Admin for AdminService {
     ) -> Result<Response<v1::AlterPartitionReply>, Status> {
         let caller = CallerIdentity::from_request(&request);
         let request = request.into_inner();
-        if let Err(reason) = caller.verify_broker(request.broker) {
-            return Ok(Response::new(v1::AlterPartitionReply {
-                refusal: Some(new_refusal(RefusalKind::InvalidRequest, reason)),
-                ..Default::default()
-            }));
-        }
-        let partitions: Result<Vec<_>, _> = request.partitions.into_iter().map(proposal).collect();
+        let decode = |message| proposal(message).map_err(|problem| problem.to_string());
+        let partitions: Result<Vec<_>, String> = caller
+            .verify_broker(request.broker)
+            .and_then(|()| request.partitions.into_iter().map(decode).collect());
         let partitions = match partitions {
             Ok(partitions) => partitions,
             Err(problem) => {
                 return Ok(Response::new(v1::AlterPartitionReply {
-                    refusal: Some(malformed(RefusalKind::InvalidRequest, &problem)),
+                    refusal: Some(invalid_request(problem)),
                     ..Default::default()
                 }));
             }
@@ -250,7 +244,7 @@ impl v1::admin_server::Admin for AdminService {
         let request = request.into_inner();
         if let Err(reason) = caller.verify_broker(request.broker) {
             return Ok(Response::new(v1::AllocateProducerIdsReply {
-                refusal: Some(new_refusal(RefusalKind::InvalidRequest, reason)),
+                refusal: Some(invalid_request(reason)),
                 ..Default::default()
             }));
         }
@@ -289,7 +283,7 @@ impl v1::admin_server::Admin for AdminService {
                 changes,
             },
             Err(reason) => {
-                reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, reason));
+                reply.refusal = Some(invalid_request(reason));
                 return Ok(Response::new(reply));
             }
         };
@@ -312,8 +306,8 @@ impl v1::admin_server::Admin for AdminService {
             caller.verify_broker(request.broker),
             LoadReport::try_from(&request),
         ) {
-            (Err(reason), _) => reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, reason)),
-            (_, Err(problem)) => reply.refusal = Some(malformed(RefusalKind::InvalidRequest, &problem)),
+            (Err(reason), _) => reply.refusal = Some(invalid_request(reason)),
+            (_, Err(problem)) => reply.refusal = Some(invalid_request(problem)),
             (Ok(()), Ok(report)) => {
                 let command = Command::ReportLoad(Arc::new(report));
                 match self
@@ -338,17 +332,16 @@ impl v1::admin_server::Admin for AdminService {
         let request = request.into_inner();
         let mut reply = v1::AssignDirectoriesReply::default();
         match (caller.verify_broker(request.broker), directories(&request)) {
-            (Err(reason), _) => reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, reason)),
-            (_, Err(problem)) => reply.refusal = Some(malformed(RefusalKind::InvalidRequest, &problem)),
+            (Err(reason), _) => reply.refusal = Some(invalid_request(reason)),
+            (_, Err(problem)) => reply.refusal = Some(invalid_request(problem)),
             (Ok(()), Ok(command)) => {
                 let command = Command::AssignDirectories(command);
                 let origin = self.origin_with_lineage(request.broker, request.lineage.as_ref());
                 let result = self.execute(command, origin).await;
                 reply.visible_at = result.visible_at.0;
-                reply.refusal = result
-                    .result
-                    .err()
-                    .and_then(|refusal| self.encode_refusal(&refusal));
+                if let Err(refusal) = result.result {
+                    reply.refusal = self.encode_refusal(&refusal);
+                }
             }
         }
         Ok(Response::new(reply))
@@ -394,7 +387,7 @@ impl v1::admin_server::Admin for AdminService {
             Ok(resources) => resources,
             Err(problem) => {
                 return Ok(Response::new(v1::AlterConfigsReply {
-                    refusal: Some(malformed(RefusalKind::InvalidRequest, &problem)),
+                    refusal: Some(invalid_request(problem)),
                     ..Default::default()
                 }));
             }

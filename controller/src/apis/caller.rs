@@ -15,13 +15,7 @@ use crate::inbox::CommandOrigin;
 /// broker acts on its own behalf; only nodes can connect here.
 pub fn client_origin(caller: Option<v1::Caller>) -> CommandOrigin {
     let Some(caller) = caller else {
-        return CommandOrigin {
-            provenance: Provenance {
-                actor: "a broker".to_owned(),
-                ..Provenance::default()
-            },
-            ..CommandOrigin::default()
-        };
+        return actor_origin("a broker".to_owned());
     };
     let principal = caller
         .principal
@@ -64,13 +58,16 @@ const UNKNOWN_HOST: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::
 /// Returns the origin of a broker that acts on its own behalf.
 pub fn broker_origin(broker: i32, lineage: Option<BrokerLineage>) -> CommandOrigin {
     CommandOrigin {
-        provenance: Provenance {
-            actor: format!("broker {broker}"),
-            ..Provenance::default()
-        },
-        requester: None,
         lineage,
+        ..actor_origin(format!("broker {broker}"))
     }
+}
+
+/// Returns the origin of a command that has no client to authorize.
+pub fn actor_origin(actor: String) -> CommandOrigin {
+    let mut origin = CommandOrigin::default();
+    origin.provenance.actor = actor;
+    origin
 }
 
 /// A tool or a node that calls the controller directly.

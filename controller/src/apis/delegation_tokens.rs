@@ -1,12 +1,12 @@
 //! The admin service's command for delegation tokens.
 
 use controller_core::command::{AlterDelegationToken, Command, NewToken, Reply, TokenAction};
+use grpc::v1;
 use grpc::v1::alter_delegation_token_request::Action;
-use grpc::v1::{self, RefusalKind};
 
 use super::admin::AdminService;
 use super::caller::client_origin;
-use super::refusal::new_refusal;
+use super::refusal::invalid_request;
 
 impl AdminService {
     pub(super) async fn handle_alter_delegation_token(
@@ -15,10 +15,7 @@ impl AdminService {
     ) -> v1::AlterDelegationTokenReply {
         let mut reply = v1::AlterDelegationTokenReply::default();
         let Some(action) = request.action.and_then(decode_action) else {
-            reply.refusal = Some(new_refusal(
-                RefusalKind::InvalidRequest,
-                "the action or a principal is invalid".to_owned(),
-            ));
+            reply.refusal = Some(invalid_request("the action or a principal is invalid"));
             return reply;
         };
         let command = Command::AlterDelegationToken(AlterDelegationToken {

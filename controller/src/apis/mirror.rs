@@ -1,12 +1,12 @@
 //! The admin service's commands for mirrors.
 
 use controller_core::command::{Command, Reply};
-use grpc::v1::{self, RefusalKind};
+use grpc::v1;
 use metadata::mirror::MirrorCommand;
 
 use super::admin::AdminService;
 use super::caller::client_origin;
-use super::refusal::new_refusal;
+use super::refusal::invalid_request;
 
 impl AdminService {
     pub(super) async fn handle_alter_mirror(&self, request: v1::AlterMirrorRequest) -> v1::AlterMirrorReply {
@@ -17,7 +17,7 @@ impl AdminService {
                 entropy: self.entropy(request.caller.as_ref()),
             },
             Err(error) => {
-                reply.refusal = Some(new_refusal(RefusalKind::InvalidRequest, error.to_string()));
+                reply.refusal = Some(invalid_request(error));
                 return reply;
             }
         };

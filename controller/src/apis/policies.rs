@@ -3,19 +3,19 @@
 use std::sync::Arc;
 
 use controller_core::command::{AlterPolicy, Command};
-use grpc::v1::{self, RefusalKind};
+use grpc::v1;
 use metadata::topic_policy::Policy;
 
 use super::admin::AdminService;
 use super::caller::client_origin;
-use super::refusal::new_refusal;
+use super::refusal::invalid_request;
 
 impl AdminService {
     pub(super) async fn handle_alter_policy(&self, request: v1::AlterPolicyRequest) -> v1::AlterPolicyReply {
         let policy = match Policy::decode(&request.policy) {
             Ok(policy) => (!request.policy.is_empty()).then(|| Arc::new(policy)),
             Err(error) => {
-                let refusal = Some(new_refusal(RefusalKind::InvalidRequest, error.to_string()));
+                let refusal = Some(invalid_request(error));
                 return v1::AlterPolicyReply {
                     refusal,
                     visible_at: 0,

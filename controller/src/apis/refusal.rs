@@ -24,6 +24,11 @@ impl ServiceContext {
     }
 }
 
+/// Returns the refusal for a request that is inconsistent, or not valid for its sender.
+pub(super) fn invalid_request(reason: impl std::fmt::Display) -> v1::Refusal {
+    new_refusal(Kind::InvalidRequest, reason.to_string())
+}
+
 /// Returns the refusal for a malformed request.
 pub(super) fn malformed(kind: Kind, problem: &MalformedField) -> v1::Refusal {
     new_refusal(kind, problem.to_string())

@@ -4,16 +4,14 @@ use std::sync::Arc;
 
 use audit::Resource;
 use controller_core::command::{AcquireRestartLease, Command, Reply};
-use grpc::v1::{self, LeaseRequest, MaintenanceRequest, RefusalKind, RestartReply};
+use grpc::v1::{self, LeaseRequest, MaintenanceRequest, RestartReply};
 use ids::BrokerId;
-use metadata::batch::Provenance;
 use metadata::restart::ClusterNode;
 use tonic::{Request, Response, Status};
 
-use super::caller::DirectCaller;
+use super::caller::{DirectCaller, actor_origin};
 use super::context::ServiceContext;
-use super::refusal::new_refusal;
-use crate::inbox::CommandOrigin;
+use super::refusal::invalid_request;
 
 /// Serves tools and other controllers.
 pub struct RestartService(pub Arc<ServiceContext>);
@@ -73,10 +71,7 @@ pub async fn decide_lease(
     let tool = request.tool;
     let Some(node) = request.node.map(Into::into) else {
         return RestartReply {
-            refusal: Some(new_refusal(
-                RefusalKind::InvalidRequest,
-                "the request names no node".to_owned(),
-            )),
+            refusal: Some(invalid_request("the request names no node")),
             ..RestartReply::default()
         };
     };
@@ -119,19 +114,8 @@ pub(super) fn restarting_nodes(context: &ServiceContext) -> Vec<v1::RestartingNo
 }
 
 async fn execute(context: &ServiceContext, command: Command, actor: String) -> RestartReply {
-    let origin = CommandOrigin {
-        provenance: Provenance {
-            actor,
-            ..Provenance::default()
-        },
-        ..CommandOrigin::default()
-    };
-    let submitted = context
-        .inbox
-        .submit(command, origin, None, context.inbox.now())
-        .await;
     let mut reply = RestartReply::default();
-    match submitted.wait().await.result {
+    match context.inbox.execute(command, actor_origin(actor)).await.result {
         Ok(Reply::LeaseDenied(denial)) => reply.denial = Some(denial.reason),
         Ok(other) => reply.is_cluster_stopping = matches!(other, Reply::ClusterStopping(_)),
         Err(refusal) => reply.refusal = Some(context.encode_refusal(&refusal)),

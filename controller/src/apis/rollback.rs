@@ -13,10 +13,9 @@ use metadata::image::Image;
 use metadata::remote_log::RemoteChange;
 use tonic::{Request, Response, Status};
 
-use super::caller::DirectCaller;
+use super::caller::{DirectCaller, actor_origin};
 use super::context::ServiceContext;
 use crate::caller_identity::CallerIdentity;
-use crate::inbox::CommandOrigin;
 
 /// The gRPC service for the recovery from a rollback.
 pub struct RollbackService(pub Arc<ServiceContext>);
@@ -141,15 +140,10 @@ impl RollbackService {
 
     /// Returns the metadata offset at which the decision is visible.
     async fn submit(&self, command: Command, actor: &str) -> Result<i64, Refusal> {
-        let context = &self.0;
-        let arrived = context.inbox.now();
-        let mut origin = CommandOrigin::default();
-        actor.clone_into(&mut origin.provenance.actor);
-        let outcome = context
+        let outcome = self
+            .0
             .inbox
-            .submit(command, origin, None, arrived)
-            .await
-            .wait()
+            .execute(command, actor_origin(actor.to_owned()))
             .await;
         outcome.result?;
         Ok(outcome.visible_at.0)

@@ -8,7 +8,6 @@
 
 mod install_seed;
 
-use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -36,42 +35,31 @@ const PEER_QUORUM_TIMEOUT: Duration = Duration::from_secs(60);
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The reason why a directory cannot be used. Its display text follows "the metadata log".
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
 pub enum RecoveryError {
     /// The log is damaged, and there is no leader to replicate from.
+    #[error(
+        "is damaged: {0}; it was not replaced automatically, because the other controllers \
+         have no quorum with a leader. Nothing was changed. Start the other controllers first; \
+         if they are permanently lost, move this directory away manually and accept the loss of \
+         metadata"
+    )]
     Corrupt(String),
     /// The log is intact, but its cluster ID is unknown.
+    #[error(
+        "is intact, but its cluster ID is unknown: {0}. Set cluster.id to the value in the \
+         brokers' meta.properties, and restart the controller"
+    )]
     MissingClusterId(String),
     /// The seed at this path cannot be installed.
+    #[error(
+        "cannot be restored from {0}: {1}. Start the controller with an empty directory, and \
+         run `millrace metadata restore` again"
+    )]
     UnusableSeed(PathBuf, String),
     /// The store cannot be opened.
+    #[error("{0}")]
     Store(StoreOpenError),
-}
-
-impl fmt::Display for RecoveryError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Corrupt(reason) => write!(
-                f,
-                "is damaged: {reason}; it was not replaced automatically, because the other controllers \
-                 have no quorum with a leader. Nothing was changed. Start the other controllers first; \
-                 if they are permanently lost, move this directory away manually and accept the loss of \
-                 metadata"
-            ),
-            Self::MissingClusterId(reason) => write!(
-                f,
-                "is intact, but its cluster ID is unknown: {reason}. Set cluster.id to the value in the \
-                 brokers' meta.properties, and restart the controller"
-            ),
-            Self::UnusableSeed(path, reason) => write!(
-                f,
-                "cannot be restored from {}: {reason}. Start the controller with an empty directory, and \
-                 run `millrace metadata restore` again",
-                path.display()
-            ),
-            Self::Store(reason) => reason.fmt(f),
-        }
-    }
 }
 
 impl From<StoreOpenError> for RecoveryError {

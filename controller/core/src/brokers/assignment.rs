@@ -13,13 +13,11 @@ use crate::refusal::Refusal;
 /// The broker is not registered with this epoch.
 pub fn assign(context: &DecisionContext<'_>, command: &AssignDirectories) -> Result<Decision, Refusal> {
     check_broker_epoch(context.image, command.broker, command.epoch)?;
-    Ok(Decision {
-        records: broker_changes::handle_directory_assignments(
-            context.image,
-            context.settings,
-            command.broker,
-            &command.replicas,
-        ),
-        ..Decision::new(Reply::Done).splittable()
-    })
+    let records = broker_changes::handle_directory_assignments(
+        context.image,
+        context.settings,
+        command.broker,
+        &command.replicas,
+    );
+    Ok(Decision::with_records(records, Reply::Done).splittable())
 }

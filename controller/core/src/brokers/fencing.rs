@@ -23,8 +23,5 @@ pub fn fence_broker(
     } else {
         broker_changes::handle_broker_fenced(context.image, context.settings, broker, epoch)
     };
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::Done).splittable()
-    })
+    Ok(Decision::with_records(records, Reply::Done).splittable())
 }

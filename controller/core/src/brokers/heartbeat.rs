@@ -73,12 +73,9 @@ pub fn heartbeat(
         is_fenced: matches!(next, BrokerControlState::Fenced | BrokerControlState::ShutdownNow),
         should_shut_down: next == BrokerControlState::ShutdownNow,
     };
-    let decision = Decision {
-        records,
-        ..Decision::new(Reply::Heartbeat(reply))
-            .splittable()
-            .with_reason(reasons.join(", "))
-    };
+    let decision = Decision::with_records(records, Reply::Heartbeat(reply))
+        .splittable()
+        .with_reason(reasons.join(", "));
     Ok(match next {
         BrokerControlState::ControlledShutdown => decision.shutting_down(command.broker, command.epoch),
         _ => decision,

@@ -33,13 +33,11 @@ pub fn allocate(
         broker_epoch: epoch,
         next: ProducerId(next),
     };
-    Ok(Decision {
-        records: vec![record],
-        ..Decision::new(Reply::ProducerIds {
-            first,
-            count: BLOCK_SIZE,
-        })
-    })
+    let reply = Reply::ProducerIds {
+        first,
+        count: BLOCK_SIZE,
+    };
+    Ok(Decision::with_records(vec![record], reply))
 }
 
 /// Returns the record that moves the allocation to IDs that no other cluster has, unless it is there already. The

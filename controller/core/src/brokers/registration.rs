@@ -154,12 +154,10 @@ fn amend_registration(command: &RegisterBroker, existing: &Broker) -> Decision {
         in_controlled_shutdown: existing.in_controlled_shutdown,
         ..registration_record(command, existing.epoch)
     };
-    Decision {
-        records: vec![Record::BrokerRegistered(record)],
-        ..Decision::new(Reply::Registered {
-            epoch: existing.epoch,
-        })
-    }
+    let reply = Reply::Registered {
+        epoch: existing.epoch,
+    };
+    Decision::with_records(vec![Record::BrokerRegistered(record)], reply)
 }
 
 /// Registers a new incarnation (R1.3, R1.6). Its epoch is the metadata offset of the decision.
@@ -188,12 +186,9 @@ fn register_new_incarnation(
         Some(existing) if had_clean_shutdown(command, existing) => "restarted",
         Some(_) => "restarted after an unclean shutdown",
     };
-    Decision {
-        records,
-        ..Decision::new(Reply::Registered { epoch })
-            .splittable()
-            .with_reason(reason)
-    }
+    Decision::with_records(records, Reply::Registered { epoch })
+        .splittable()
+        .with_reason(reason)
 }
 
 fn previous_incarnation_records(

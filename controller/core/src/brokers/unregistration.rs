@@ -29,8 +29,5 @@ pub fn unregister(context: &DecisionContext<'_>, broker: BrokerId) -> Result<Dec
         });
     }
     records.push(Record::BrokerUnregistered { broker, epoch });
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::Done)
-    })
+    Ok(Decision::with_records(records, Reply::Done))
 }

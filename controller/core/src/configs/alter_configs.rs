@@ -60,10 +60,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterConfigs) -> Result<De
         records.clear();
     }
     records.extend(election_records(context, &records));
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::ConfigsAltered(refusals))
-    })
+    Ok(Decision::with_records(records, Reply::ConfigsAltered(refusals)))
 }
 
 fn duplicate_resources(resources: &[ConfigAlteration]) -> BTreeSet<&ConfigResource> {

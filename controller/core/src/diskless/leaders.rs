@@ -88,10 +88,9 @@ pub fn expire_handovers(image: &Image, partitions: &[PartitionId]) -> Decision {
 }
 
 fn decision(records: Vec<Record>, reason: &'static str) -> Decision {
-    Decision {
-        records,
-        ..Decision::new(Reply::Done).splittable().with_reason(reason)
-    }
+    Decision::with_records(records, Reply::Done)
+        .splittable()
+        .with_reason(reason)
 }
 
 /// A broker in controlled shutdown keeps its partitions only to hand them over.

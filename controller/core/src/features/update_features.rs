@@ -45,10 +45,7 @@ pub fn update(context: &DecisionContext<'_>, command: &UpdateFeatures) -> Result
     if command.validate_only {
         records.clear();
     }
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::Done)
-    })
+    Ok(Decision::with_records(records, Reply::Done))
 }
 
 fn update_supported(

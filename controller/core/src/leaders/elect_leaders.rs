@@ -73,10 +73,8 @@ pub fn elect(
             );
         }
     }
-    let decision = Decision {
-        records,
-        ..Decision::new(Reply::LeadersElected(outcomes)).with_reason("leader election requested")
-    };
+    let decision = Decision::with_records(records, Reply::LeadersElected(outcomes))
+        .with_reason("leader election requested");
     Ok(match command.partitions {
         Some(_) => decision,
         None => decision.splittable(),

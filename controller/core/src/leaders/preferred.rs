@@ -16,12 +16,10 @@ pub(crate) const ELECTIONS_MAX: usize = 1000;
 /// Elects the preferred replica where another replica leads, for at most [`ELECTIONS_MAX`] partitions.
 #[must_use]
 pub fn elect(context: &DecisionContext<'_>) -> Decision {
-    Decision {
-        records: election_records(context.image, context.settings),
-        ..Decision::new(Reply::Done)
-            .splittable()
-            .with_reason("preferred leader election")
-    }
+    let records = election_records(context.image, context.settings);
+    Decision::with_records(records, Reply::Done)
+        .splittable()
+        .with_reason("preferred leader election")
 }
 
 fn election_records(image: &Image, settings: &Settings) -> Vec<Record> {

@@ -80,10 +80,8 @@ pub fn elect(
             config.for_topic(context.image.topics.get(&id.topic)?),
         )
     });
-    Decision {
-        records: elected.map(Record::PartitionChanged).collect(),
-        ..Decision::new(Reply::Done).splittable()
-    }
+    let records = elected.map(Record::PartitionChanged).collect();
+    Decision::with_records(records, Reply::Done).splittable()
 }
 
 /// Returns what [`super::elect_leaders`] would do with a partition.

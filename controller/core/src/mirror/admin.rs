@@ -171,8 +171,6 @@ fn check_not_promoted(name: &str, mirror: &Mirror) -> Result<(), Refusal> {
 }
 
 fn change(name: &str, change: MirrorChange) -> Decision {
-    Decision {
-        records: vec![Record::MirrorChanged(name.to_owned(), change)],
-        ..Decision::new(Reply::Done)
-    }
+    let records = vec![Record::MirrorChanged(name.to_owned(), change)];
+    Decision::with_records(records, Reply::Done)
 }

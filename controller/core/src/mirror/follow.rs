@@ -47,10 +47,7 @@ pub(super) fn apply(
     follower.create_topics(&new)?;
     follower.add_partitions(&existing)?;
     follower.alter_configs(&existing)?;
-    let decision = Decision {
-        records: follower.records,
-        ..Decision::new(Reply::MirrorFollowed(follower.failures))
-    };
+    let decision = Decision::with_records(follower.records, Reply::MirrorFollowed(follower.failures));
     Ok(decision.with_reason(format!("mirror {name} follows its source")))
 }
 

@@ -46,10 +46,7 @@ pub(super) fn promote(
             MirrorChange::PromotionRecorded(recorded),
         ));
     }
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::Done)
-    })
+    Ok(Decision::with_records(records, Reply::Done))
 }
 
 fn check_partitions(image: &Image, name: &str) -> Result<(), Refusal> {

@@ -64,10 +64,8 @@ pub(super) fn recopy(
     let diskless = pointers.iter().filter(|(id, _)| image.is_diskless(id.topic));
     records.extend(release_records(diskless.map(|(id, _)| (*id, after_elections))));
     records.extend(pointer_records(pointers));
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::Done).with_reason(format!("mirror {name} copies partitions again"))
-    })
+    Ok(Decision::with_records(records, Reply::Done)
+        .with_reason(format!("mirror {name} copies partitions again")))
 }
 
 fn find_leader(

@@ -48,10 +48,10 @@ pub fn alter(
         .iter()
         .map(|reassignment| planner.apply(reassignment).err())
         .collect();
-    Ok(Decision {
-        records: planner.records,
-        ..Decision::new(Reply::Reassigned(refusals))
-    })
+    Ok(Decision::with_records(
+        planner.records,
+        Reply::Reassigned(refusals),
+    ))
 }
 
 struct ReassignmentPlanner<'a> {

@@ -68,10 +68,7 @@ pub fn commit(
         records.push(Record::ObjectStoreSet(store));
     }
     records.extend(wal_records);
-    Ok(Decision {
-        records,
-        ..Decision::new(reply)
-    })
+    Ok(Decision::with_records(records, reply))
 }
 
 /// Replaces a pointer on behalf of an operator. The new leader epoch ends the leader's work on the old remote log, and
@@ -101,10 +98,7 @@ pub fn replace(image: &Image, partition: PartitionId, log: &RemoteLog) -> Result
             ..PartitionChanged::new(partition)
         }));
     }
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::Done).with_reason("an operator rebuilt the manifest")
-    })
+    Ok(Decision::with_records(records, Reply::Done).with_reason("an operator rebuilt the manifest"))
 }
 
 fn is_leader(image: &Image, partition: PartitionId, broker: BrokerId, epoch: LeaderEpoch) -> bool {

@@ -27,10 +27,7 @@ pub fn end_leases(context: &DecisionContext<'_>, liveness: &BrokerLiveness) -> D
         records.push(Record::RestartLeaseSet { node, lease: None });
         reasons.push(format!("{node} {reason}"));
     }
-    Decision {
-        records,
-        ..Decision::new(Reply::Done).with_reason(reasons.join("; "))
-    }
+    Decision::with_records(records, Reply::Done).with_reason(reasons.join("; "))
 }
 
 fn broker_release_reason(image: &Image, node: ClusterNode, lease: &RestartLease) -> Option<&'static str> {

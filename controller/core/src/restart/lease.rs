@@ -63,13 +63,11 @@ pub fn acquire(
         .tool
         .clone()
         .or_else(|| image.restarts.leases.get(&node)?.tool.clone());
-    Ok(Decision {
-        records: vec![Record::RestartLeaseSet {
-            node,
-            lease: Some(RestartLease { tool, broker_epoch }),
-        }],
-        ..Decision::new(Reply::Done)
-    })
+    let records = vec![Record::RestartLeaseSet {
+        node,
+        lease: Some(RestartLease { tool, broker_epoch }),
+    }];
+    Ok(Decision::with_records(records, Reply::Done))
 }
 
 /// Releases the node's lease, unless `tool` is given and did not take it.

@@ -64,12 +64,9 @@ pub fn enforce(context: &DecisionContext<'_>) -> Decision {
 }
 
 fn decision(records: Vec<Record>) -> Decision {
-    Decision {
-        records,
-        ..Decision::new(Reply::Done)
-            .splittable()
-            .with_reason("maintenance mode")
-    }
+    Decision::with_records(records, Reply::Done)
+        .splittable()
+        .with_reason("maintenance mode")
 }
 
 fn elect(image: &Image, settings: &Settings, partitions: impl Iterator<Item = PartitionId>) -> Vec<Record> {

@@ -31,9 +31,8 @@ impl Draft {
 
     /// Returns the decision. Every step must leave a valid state after each of its records.
     pub fn into_decision(self, reply: Reply, reason: &str) -> Decision {
-        Decision {
-            records: self.records,
-            ..Decision::new(reply).splittable().with_reason(reason)
-        }
+        Decision::with_records(self.records, reply)
+            .splittable()
+            .with_reason(reason)
     }
 }

@@ -16,10 +16,8 @@ use crate::decision::Decision;
 /// Resumes retention at an operator's request.
 #[must_use]
 pub fn resume(image: &Image) -> Decision {
-    Decision {
-        records: resume_records(image),
-        ..Decision::new(Reply::Done).with_reason("an operator resumed retention after the metadata rollback")
-    }
+    Decision::with_records(resume_records(image), Reply::Done)
+        .with_reason("an operator resumed retention after the metadata rollback")
 }
 
 pub(super) fn resume_records(image: &Image) -> Vec<Record> {

@@ -42,10 +42,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterClientQuotas) -> Resu
     if command.validate_only {
         records.clear();
     }
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::QuotasAltered(outcomes))
-    })
+    Ok(Decision::with_records(records, Reply::QuotasAltered(outcomes)))
 }
 
 /// Returns records for the quotas of one entity that change.

@@ -42,10 +42,10 @@ pub fn alter(
             },
         });
     }
-    Ok(Decision {
+    Ok(Decision::with_records(
         records,
-        ..Decision::new(Reply::ScramCredentialsAltered(outcomes))
-    })
+        Reply::ScramCredentialsAltered(outcomes),
+    ))
 }
 
 /// The result for each user.

@@ -37,10 +37,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateAcls) -> Result<Dec
             Err(refusal) => Some(refusal),
         });
     }
-    Ok(Decision {
-        records,
-        ..Decision::new(Reply::AclsCreated(refusals))
-    })
+    Ok(Decision::with_records(records, Reply::AclsCreated(refusals)))
 }
 
 fn is_filter(raw: &RawAcl) -> bool {

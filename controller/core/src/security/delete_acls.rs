@@ -45,10 +45,10 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteAcls) -> Result<Dec
         });
     }
     let records = removed.into_iter().cloned().map(Record::AclRemoved);
-    Ok(Decision {
-        records: records.collect(),
-        ..Decision::new(Reply::AclsDeleted(results))
-    })
+    Ok(Decision::with_records(
+        records.collect(),
+        Reply::AclsDeleted(results),
+    ))
 }
 
 fn find_matching<'a>(

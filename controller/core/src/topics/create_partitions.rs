@@ -65,23 +65,14 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
                 &mut policies,
             ),
         };
-        let error = match result {
-            Ok(new_records) => {
-                records.extend(new_records);
-                None
-            }
-            Err(refusal) => Some(refusal),
-        };
+        let refusal = result.map(|new| records.extend(new)).err();
         let name = topic.name.clone();
-        outcomes.push(CreatePartitionsOutcome { name, refusal: error });
+        outcomes.push(CreatePartitionsOutcome { name, refusal });
     }
     if command.validate_only {
         records.clear();
     }
-    let decision = Decision {
-        records,
-        ..Decision::new(Reply::PartitionsCreated(outcomes))
-    };
+    let decision = Decision::with_records(records, Reply::PartitionsCreated(outcomes));
     Ok(decision.with_quota_usage(&usage))
 }
 

@@ -89,10 +89,7 @@ pub fn create(context: &DecisionContext<'_>, command: &CreateTopics) -> Result<D
     if command.validate_only {
         records.clear();
     }
-    let decision = Decision {
-        records,
-        ..Decision::new(Reply::TopicsCreated(results))
-    };
+    let decision = Decision::with_records(records, Reply::TopicsCreated(results));
     Ok(decision.with_quota_usage(&usage))
 }
 

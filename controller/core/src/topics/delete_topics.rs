@@ -62,10 +62,7 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
             refusal: deleted.err(),
         });
     }
-    let decision = Decision {
-        records,
-        ..Decision::new(Reply::TopicsDeleted(results))
-    };
+    let decision = Decision::with_records(records, Reply::TopicsDeleted(results));
     Ok(decision.with_quota_usage(&usage))
 }
 

@@ -3,7 +3,7 @@
 use grpc::v1::{Refusal, RefusalKind};
 use wire::ErrorCode;
 
-use crate::forwarding::ForwardError;
+use crate::forwarding::{ControllerRequest, ForwardError};
 
 /// A handler panicked.
 pub const HANDLER_PANICKED: ErrorCode = ErrorCode::UNKNOWN_SERVER_ERROR;
@@ -18,6 +18,17 @@ pub fn code_for_forward_error(reason: ForwardError) -> ErrorCode {
         ForwardError::NotActive => ErrorCode::NOT_CONTROLLER,
         ForwardError::TooLarge { .. } => ErrorCode::POLICY_VIOLATION,
     }
+}
+
+/// Returns the reply, or the code and the message for a command that has no reply or was rejected as a whole.
+pub(crate) fn check_reply<C: ControllerRequest>(
+    reply: Result<C::Reply, ForwardError>,
+) -> Result<C::Reply, (ErrorCode, String)> {
+    let reply = reply.map_err(|error| (code_for_forward_error(error), error.to_string()))?;
+    if let Some(refusal) = C::refusal(&reply) {
+        return Err((code_for_refusal(refusal), refusal.message.clone()));
+    }
+    Ok(reply)
 }
 
 /// Returns the code for a controller's rejection.

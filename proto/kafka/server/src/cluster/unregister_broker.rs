@@ -16,13 +16,11 @@ pub async fn handle(ctx: impl AdminContext, request: UnregisterBrokerRequest) ->
         caller: Some(ctx.caller()),
         broker: request.broker_id,
     };
-    let reply = match ctx.forward_with_default_timeout(command).await {
+    let reply = ctx.forward_with_default_timeout(command).await;
+    let reply = match errors::check_reply::<v1::UnregisterBrokerRequest>(reply) {
         Ok(reply) => reply,
-        Err(error) => return response(errors::code_for_forward_error(error), Some(error.to_string())),
+        Err((code, message)) => return response(code, Some(message)),
     };
-    if let Some(refusal) = reply.refusal {
-        return response(errors::code_for_refusal(&refusal), Some(refusal.message));
-    }
     ctx.wait_until_visible(reply.visible_at, METADATA_WAIT_TIMEOUT_MS)
         .await;
     response(ErrorCode::NONE, None)

@@ -37,13 +37,11 @@ pub async fn handle(ctx: impl AdminContext, request: UpdateFeaturesRequest) -> U
         updates: updates.collect(),
         validate_only: request.validate_only,
     };
-    let reply = match ctx.forward_with_default_timeout(command).await {
+    let reply = ctx.forward_with_default_timeout(command).await;
+    let reply = match errors::check_reply::<v1::UpdateFeaturesRequest>(reply) {
         Ok(reply) => reply,
-        Err(error) => return error_response(errors::code_for_forward_error(error), Some(error.to_string())),
+        Err((code, message)) => return error_response(code, Some(message)),
     };
-    if let Some(refusal) = reply.refusal {
-        return error_response(errors::code_for_refusal(&refusal), Some(refusal.message));
-    }
     ctx.wait_until_visible(reply.visible_at, METADATA_WAIT_TIMEOUT_MS)
         .await;
     let results = request

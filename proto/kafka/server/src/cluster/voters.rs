@@ -104,15 +104,11 @@ pub async fn unregister(
 }
 
 fn check_authorized(ctx: &impl AdminContext) -> Outcome {
-    let denied = || {
-        (
-            ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
-            "the client is not authorized to alter the cluster".to_owned(),
-        )
-    };
-    ctx.authorize_cluster(Operation::Alter)
-        .then_some(())
-        .ok_or_else(denied)
+    if ctx.authorize_cluster(Operation::Alter) {
+        return Ok(());
+    }
+    let reason = "the client is not authorized to alter the cluster";
+    Err((ErrorCode::CLUSTER_AUTHORIZATION_FAILED, reason.to_owned()))
 }
 
 fn validate_voter(ctx: &impl AdminContext, cluster_id: Option<&str>, id: i32, directory: Uuid) -> Outcome {
@@ -166,8 +162,5 @@ async fn change_voter(
 
 async fn forward(ctx: &impl AdminContext, command: ChangeVoterRequest, timeout_ms: i32) -> Outcome {
     let reply = ctx.forward(command, timeout_ms).await;
-    let reply = reply.map_err(|error| (errors::code_for_forward_error(error), error.to_string()))?;
-    reply.refusal.map_or(Ok(()), |refusal| {
-        Err((errors::code_for_refusal(&refusal), refusal.message))
-    })
+    errors::check_reply::<ChangeVoterRequest>(reply).map(drop)
 }

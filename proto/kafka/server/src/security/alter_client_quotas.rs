@@ -19,11 +19,7 @@ pub async fn handle(ctx: impl AdminContext, request: AlterClientQuotasRequest) -
         entries: request.entries.iter().map(to_alteration).collect(),
         validate_only: request.validate_only,
     };
-    match forward_and_wait(&ctx, command, |reply: &v1::AlterClientQuotasReply| {
-        reply.visible_at
-    })
-    .await
-    {
+    match forward_and_wait(&ctx, command, |reply| reply.visible_at).await {
         Ok(reply) => AlterClientQuotasResponse {
             entries: reply.entries.into_iter().map(to_result).collect(),
             ..Default::default()

@@ -35,10 +35,7 @@ async fn forward_and_wait<C: ControllerRequest>(
     visible_at: fn(&C::Reply) -> i64,
 ) -> Result<C::Reply, ApiError> {
     let reply = ctx.forward_with_default_timeout(command).await;
-    let reply = reply.map_err(|error| (errors::code_for_forward_error(error), Some(error.to_string())))?;
-    if let Some(refusal) = C::refusal(&reply) {
-        return Err(to_api_error(Some(refusal)));
-    }
+    let reply = errors::check_reply::<C>(reply).map_err(|(code, message)| (code, Some(message)))?;
     ctx.wait_until_visible(visible_at(&reply), METADATA_WAIT_TIMEOUT_MS)
         .await;
     Ok(reply)

@@ -20,19 +20,11 @@ pub async fn handle(ctx: impl AdminContext, request: CreatePartitionsRequest) ->
         validate_only: request.validate_only,
         timeout_ms: request.timeout_ms,
     };
-    let reply = match ctx.forward(command, request.timeout_ms).await {
+    let reply = ctx.forward(command, request.timeout_ms).await;
+    let reply = match errors::check_reply::<v1::CreatePartitionsRequest>(reply) {
         Ok(reply) => reply,
-        Err(error) => {
-            return error_response(
-                &request,
-                errors::code_for_forward_error(error),
-                &error.to_string(),
-            );
-        }
+        Err((code, message)) => return error_response(&request, code, &message),
     };
-    if let Some(refusal) = &reply.refusal {
-        return error_response(&request, errors::code_for_refusal(refusal), &refusal.message);
-    }
     if !request.validate_only {
         ctx.wait_until_visible(reply.visible_at, request.timeout_ms).await;
     }

@@ -79,13 +79,11 @@ async fn forward(
             .collect(),
         ..Default::default()
     };
-    let reply = match ctx.forward(command, request.timeout_ms).await {
+    let reply = ctx.forward(command, request.timeout_ms).await;
+    let reply = match errors::check_reply::<v1::CreateTopicsRequest>(reply) {
         Ok(reply) => reply,
-        Err(error) => return all(errors::code_for_forward_error(error), &error.to_string()),
+        Err((code, message)) => return all(code, &message),
     };
-    if let Some(refusal) = &reply.refusal {
-        return all(errors::code_for_refusal(refusal), &refusal.message);
-    }
     if !request.validate_only {
         ctx.wait_until_visible(reply.visible_at, request.timeout_ms).await;
     }

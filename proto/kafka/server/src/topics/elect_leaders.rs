@@ -40,35 +40,23 @@ pub async fn handle(ctx: impl AdminContext, request: ElectLeadersRequest) -> Ele
         partitions: requested_partitions(&request).map(|partitions| v1::ElectedPartitions { partitions }),
         timeout_ms: request.timeout_ms,
     };
-    let reply = match forward_until_decided(&ctx, command).await {
+    let reply = forward_until_decided(&ctx, command).await;
+    let reply = match errors::check_reply::<v1::ElectLeadersRequest>(reply) {
         Ok(reply) => reply,
-        Err(error) => {
-            let code = errors::code_for_forward_error(error);
+        Err((code, message)) => {
             // Kafka returns no message for a timeout (R0.4).
-            let reason = (code != errors::TIMED_OUT).then(|| error.to_string());
-            return error_response(&request, code, reason.as_deref());
+            let reason = (code != errors::TIMED_OUT).then_some(message.as_str());
+            return error_response(&request, code, reason);
         }
     };
-    if let Some(refusal) = &reply.refusal {
-        let code = errors::code_for_refusal(refusal);
-        // Kafka returns no message for a timeout (R0.4).
-        let reason = (code != errors::TIMED_OUT).then_some(refusal.message.as_str());
-        return error_response(&request, code, reason);
-    }
     ctx.wait_until_visible(reply.visible_at, request.timeout_ms).await;
     let results = reply.elections.into_iter().map(|election| {
         let partition = election.partition.unwrap_or_default();
-        let result = match &election.refused {
-            None => PartitionResult {
-                partition_id: partition.partition,
-                error_code: ErrorCode::NONE,
-                error_message: None,
-            },
-            Some(refusal) => PartitionResult {
-                partition_id: partition.partition,
-                error_code: errors::code_for_refusal(refusal),
-                error_message: Some(refusal.message.clone()),
-            },
+        let refusal = election.refused;
+        let result = PartitionResult {
+            partition_id: partition.partition,
+            error_code: refusal.as_ref().map_or(ErrorCode::NONE, errors::code_for_refusal),
+            error_message: refusal.map(|refusal| refusal.message),
         };
         (partition.topic, result)
     });
