@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::AuditLog;
-use config::{ControllerListener, ControllerSettings, MetricsListener, NodeConfig, format_host_port};
+use config::{ControllerListener, ControllerSettings, MetricsListener, NodeConfig, format_host_port, keys};
 use controller_core::driver::Driver;
 use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
@@ -456,7 +456,7 @@ impl Components<'_> {
             suspected_brokers: Arc::default(),
             lease_waiters: Arc::default(),
             balancer: Arc::default(),
-            restart_isr_margin: u32::try_from(self.config.integer("restart.lease.isr.margin")).unwrap_or(0),
+            restart_isr_margin: u32::try_from(self.config.get(keys::RESTART_LEASE_ISR_MARGIN)).unwrap_or(0),
             static_min_isr: self.config.min_isr(),
             progress_interval: settings::progress_interval(self.settings),
             tls_configs: self.security.tls_configs.clone(),

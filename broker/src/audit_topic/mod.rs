@@ -10,6 +10,7 @@ use broker_node::peers::PeerQueues;
 use broker_node::peers::broker_client::BrokerAddress;
 use broker_node::peers::produce::ProduceBatch;
 use broker_services::auto_create;
+use config::keys;
 use futures::future::{join, join_all};
 use grpc::v1;
 use grpc::v1::admin_client::AdminClient;
@@ -153,7 +154,7 @@ impl TopicWriter {
             replication_factor: self
                 .node
                 .config
-                .integer("offsets.topic.replication.factor")
+                .get(keys::OFFSETS_TOPIC_REPLICATION_FACTOR)
                 .try_into()
                 .ok(),
             configs: configs.into(),

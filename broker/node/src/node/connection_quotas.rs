@@ -73,12 +73,3 @@ impl Node {
         self.settings.listeners.len() > 1 && listener == self.settings.inter_broker_listener
     }
 }
-
-impl Node {
-    /// Returns the value of a broker key that can change at run time.
-    pub fn dynamic_config<T: config::FromValue>(&self, image: &Image, key: NodeKey<T>) -> T {
-        let broker = image.configs.get(&ConfigResource::Broker(self.id));
-        let cluster = image.configs.get(&ConfigResource::ClusterDefault);
-        config::broker_value(key, &self.config, &broker, &cluster)
-    }
-}

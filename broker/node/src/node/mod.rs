@@ -32,7 +32,7 @@ use broker_partitions::settings::TopicConfigs;
 use broker_partitions::shared::LaneContext;
 use broker_partitions::sync::SyncQueues;
 use broker_partitions::wal_inbox::WalInbox;
-use config::{BrokerSettings, NodeConfig};
+use config::{BrokerSettings, FromValue, NodeConfig, NodeKey, broker_value, keys};
 use host::{Clock, Entropy};
 use ids::{BrokerEpoch, BrokerId, MetadataOffset, Moment, PartitionId};
 use metadata::image::Image;
@@ -159,12 +159,10 @@ pub struct NodeParts {
 
 impl Node {
     /// Returns the value of a broker key that can change at run time.
-    pub fn dynamic_value(&self, image: &Image, key: &str) -> String {
-        let resources = [ConfigResource::Broker(self.id), ConfigResource::ClusterDefault];
-        match resources.iter().find_map(|resource| image.config(resource, key)) {
-            Some(value) => value.trim().to_owned(),
-            None => self.config.value(key).text().unwrap_or_default(),
-        }
+    pub fn dynamic_config<T: FromValue>(&self, image: &Image, key: NodeKey<T>) -> T {
+        let broker = image.configs.get(&ConfigResource::Broker(self.id));
+        let cluster = image.configs.get(&ConfigResource::ClusterDefault);
+        broker_value(key, &self.config, &broker, &cluster)
     }
 
     /// Creates a node with an empty metadata image.
@@ -179,7 +177,7 @@ impl Node {
         let producer_ids = ProducerIdPool::new(Arc::clone(&parts.controllers), Arc::clone(&parts.clock));
         let sessions_max = usize::try_from(parts.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
         let pool = MemoryPool::new(parts.settings.limits.queued_bytes_max, host::memory_limit());
-        let series_max = usize::try_from(parts.config.integer("telemetry.max.series")).unwrap_or(0);
+        let series_max = parts.config.size(keys::TELEMETRY_MAX_SERIES);
         let windows = QuotaWindows {
             count: parts.settings.limits.quota_windows,
             size: parts.settings.limits.quota_window,
@@ -317,14 +315,14 @@ impl Node {
 
     /// Applies the replication throttles of an image.
     pub fn update_throttles(&self, image: &Image) {
-        for (throttle, keys) in [
-            (&self.leader_throttle, reassignment_keys::LEADER),
-            (&self.follower_throttle, reassignment_keys::FOLLOWER),
-        ] {
-            throttle
-                .lock()
-                .configure(image, self.id, keys, self.config.integer(keys.rate));
-        }
+        let rate = self.config.get(keys::LEADER_REPLICATION_THROTTLED_RATE);
+        self.leader_throttle
+            .lock()
+            .configure(image, self.id, reassignment_keys::LEADER, rate);
+        let rate = self.config.get(keys::FOLLOWER_REPLICATION_THROTTLED_RATE);
+        self.follower_throttle
+            .lock()
+            .configure(image, self.id, reassignment_keys::FOLLOWER, rate);
     }
 
     /// Records that every lane has applied the metadata below `offset`.

@@ -10,6 +10,7 @@ use audit::{Client, Event, Resource};
 use broker_node::controller_client::forwarding;
 use broker_node::coordinator;
 use broker_node::node::Node;
+use config::keys;
 use coordinators::coordinator::CoordinatorType;
 use futures::future::{self, BoxFuture};
 use grpc::v1;
@@ -167,11 +168,11 @@ fn new_topic(node: &Node, name: &str, configs: &[(&str, &str)]) -> v1::NewTopic 
             configs: configs.iter().map(entry).collect(),
             name: name.to_owned(),
             partitions: if_configured(
-                "num.partitions",
+                keys::NUM_PARTITIONS.name,
                 i32::try_from(topics.partitions).unwrap_or(i32::MAX),
             ),
             replication_factor: if_configured(
-                "default.replication.factor",
+                keys::DEFAULT_REPLICATION_FACTOR.name,
                 i32::from(topics.replication_factor),
             ),
             ..Default::default()

@@ -390,21 +390,3 @@ impl NodeConfig {
         Duration::from_millis(u64::try_from(self.get(key)).unwrap_or(0))
     }
 }
-
-impl NodeConfig {
-    /// Returns the value of a key by name. Panics if the key is not in the catalogue.
-    pub fn value(&self, key: &str) -> Value {
-        let default = || catalogue().0[Scope::Node as usize][key].default_value();
-        self.provided_value(key).cloned().unwrap_or_else(default)
-    }
-
-    /// Returns the value of an integer key by name.
-    pub fn integer(&self, key: &str) -> i64 {
-        i64::from_value(self.value(key))
-    }
-
-    /// Returns the value of a boolean key by name.
-    pub fn boolean(&self, key: &str) -> bool {
-        bool::from_value(self.value(key))
-    }
-}

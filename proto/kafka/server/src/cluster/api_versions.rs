@@ -4,7 +4,7 @@
 
 use std::ops::RangeInclusive;
 
-use config::NodeConfig;
+use config::{NodeConfig, keys};
 use wire::messages::api_versions::{
     ApiVersionRange, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };
@@ -100,7 +100,7 @@ pub fn api_versions_only_response() -> ApiVersionsResponse {
 pub fn supported_versions(api: ApiKey, config: &NodeConfig) -> RangeInclusive<ApiVersion> {
     let stable = api.stable_versions();
     let all = api.versions();
-    if stable != all && config.boolean("unstable.api.versions.enable") {
+    if stable != all && config.get(keys::UNSTABLE_API_VERSIONS_ENABLE) {
         all
     } else {
         stable
