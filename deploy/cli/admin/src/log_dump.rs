@@ -4,6 +4,7 @@ use std::io::{BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
+use cli_client::errors::check_failures;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{self, Style, TrackedStdout};
@@ -91,11 +92,7 @@ pub fn run(args: &DumpArgs, style: Style) -> Result<(), CliError> {
             ));
         }
     }
-    if corrupt.is_empty() {
-        Ok(())
-    } else {
-        Err(CliError::Failed(corrupt.join("\n")))
-    }
+    check_failures(&corrupt)
 }
 
 /// Returns an error message if the name is not that of a segment. Other files hold no batches: parsed as a segment, an

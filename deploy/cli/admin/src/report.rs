@@ -1,5 +1,6 @@
 //! The result of a change or of its dry run, for the terminal and the console.
 
+use cli_client::errors::check_failures;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print_json, print_lines};
 use serde_json::Value;
@@ -63,9 +64,6 @@ impl ChangeReport {
             Style::Json => print_json(&self.json),
             Style::Text => print_lines(&self.lines),
         }
-        if self.failures.is_empty() {
-            return Ok(());
-        }
-        Err(CliError::Failed(self.failures.join("\n")))
+        check_failures(&self.failures)
     }
 }

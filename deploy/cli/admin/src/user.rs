@@ -78,14 +78,10 @@ pub struct SetUserArgs {
 /// # Errors
 /// Fails if there is no password, or the cluster is unreachable or rejects the request.
 pub fn run(command: &UserCommand, style: Style) -> CommandFuture<'_> {
-    Box::pin(execute(command, style))
-}
-
-async fn execute(command: &UserCommand, style: Style) -> Result<(), CliError> {
     match command {
-        UserCommand::Set(args) => set(args, style).await,
-        UserCommand::List { at } => list(&mut Client::connect(&at.conn_config()?).await?, style).await,
-        UserCommand::Delete(args) => delete(args, style).await,
+        UserCommand::Set(args) => Box::pin(set(args, style)),
+        UserCommand::List { at } => Box::pin(list(at, style)),
+        UserCommand::Delete(args) => Box::pin(delete(args, style)),
     }
 }
 
@@ -134,7 +130,8 @@ async fn set(args: &SetUserArgs, style: Style) -> Result<(), CliError> {
     Ok(())
 }
 
-async fn list(client: &mut Client, style: Style) -> Result<(), CliError> {
+async fn list(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
+    let client = &mut Client::connect(&at.conn_config()?).await?;
     let all = users::describe(client).await?;
     let each = all
         .iter()

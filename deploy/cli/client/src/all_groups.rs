@@ -8,7 +8,7 @@ use wire::messages::offset_fetch::OffsetFetchResponse;
 use wire::messages::{ConsumerGroupDescribeRequest, DescribeGroupsRequest, ShareGroupDescribeRequest};
 
 use super::client::Client;
-use super::fan_out::BrokerFanOut;
+use super::fan_out::{BrokerFanOut, merge_lists};
 use super::group_offsets::{self, CommittedOffset, MAX_TOPIC_NAME_VERSION};
 use super::groups::{self, CLASSIC, CONSUMER, DEAD, GroupDescription, SHARE, STREAMS};
 use super::share_groups::{self, InFlightReports, SharePartition};
@@ -31,18 +31,8 @@ pub struct GroupSnapshot {
 /// Returns the groups of the brokers that respond, and a reason for each broker that does not. Omits groups that were
 /// deleted or moved meanwhile.
 pub async fn describe(brokers: &mut BrokerFanOut) -> (Vec<GroupSnapshot>, Vec<String>) {
-    let mut groups = Vec::new();
-    let mut failures = Vec::new();
-    for result in brokers
-        .call_each(brokers.broker_ids(), describe_on_broker)
-        .await
-        .into_values()
-    {
-        match result {
-            Ok(described) => groups.extend(described),
-            Err(reason) => failures.push(reason),
-        }
-    }
+    let results = brokers.call_each(brokers.broker_ids(), describe_on_broker).await;
+    let (mut groups, failures) = merge_lists(results);
     let shared = groups.iter().filter(|group| !group.share_partitions.is_empty());
     let shared: Vec<&str> = shared.map(|group| group.description.name()).collect();
     if !shared.is_empty() {

@@ -6,6 +6,7 @@ use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
 use config::format_host_port;
 use ids::PartitionId;
+use metadata::feature::MIN_ISR_CONFIG;
 use serde::Serialize;
 use wire::ErrorCode;
 use wire::messages::describe_cluster::DescribeClusterBroker;
@@ -381,6 +382,11 @@ pub struct ConfigView {
     pub value: Option<String>,
     /// True if the value is set on the topic itself.
     pub overridden: bool,
+}
+
+/// Returns `min.insync.replicas` from the configuration of a topic.
+pub fn min_isr(configs: &BTreeMap<String, ConfigView>) -> Option<usize> {
+    configs.get(MIN_ISR_CONFIG)?.value.as_ref()?.parse().ok()
 }
 
 /// Returns the configuration of each topic, by key. `keys` of `None` means all keys.

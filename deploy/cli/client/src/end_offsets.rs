@@ -5,14 +5,12 @@ use std::fmt;
 
 use cli_io::error::CliError;
 use serde::Serialize;
-use wire::messages::ListOffsetsRequest;
-use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 
 use super::client::Client;
 use super::describe::TopicView;
 use super::errors::check_error;
 use super::fan_out::BrokerFanOut;
-use super::offsets::{EARLIEST_TIMESTAMP, IsolationLevel, LATEST_TIMESTAMP};
+use super::offsets::{EARLIEST_TIMESTAMP, IsolationLevel, LATEST_TIMESTAMP, list_offsets_request};
 
 /// A partition of a topic.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -104,21 +102,7 @@ async fn list_offsets(
     timestamp: i64,
     isolation: IsolationLevel,
 ) -> Result<Vec<(TopicPartition, Result<i64, String>)>, CliError> {
-    let partition = |partition_index| ListOffsetsPartition {
-        partition_index,
-        timestamp,
-        ..Default::default()
-    };
-    let topics = group_by_topic(partitions.iter()).map(|(name, indexes)| ListOffsetsTopic {
-        name,
-        partitions: indexes.into_iter().map(partition).collect(),
-    });
-    let request = ListOffsetsRequest {
-        replica_id: -1,
-        isolation_level: isolation.id(),
-        topics: topics.collect(),
-        ..Default::default()
-    };
+    let request = list_offsets_request(group_by_topic(partitions.iter()), timestamp, isolation);
     let mut ends = Vec::new();
     for topic in client.call(9, &request).await?.1.topics {
         ends.extend(topic.partitions.iter().map(|item| {

@@ -59,6 +59,14 @@ pub fn collect_errors(results: impl IntoIterator<Item = Result<(), CliError>>) -
         .into_iter()
         .filter_map(|result| Some(result.err()?.to_string()))
         .collect();
+    check_failures(&lines)
+}
+
+/// Succeeds if there are no failures to report.
+///
+/// # Errors
+/// The given lines.
+pub fn check_failures(lines: &[String]) -> Result<(), CliError> {
     if lines.is_empty() {
         Ok(())
     } else {

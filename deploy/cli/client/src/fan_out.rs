@@ -99,3 +99,16 @@ impl BrokerFanOut {
         results
     }
 }
+
+/// Splits the results of [`BrokerFanOut::call_each`] into the items of all brokers and the reasons of the failures.
+pub(crate) fn merge_lists<T>(results: BTreeMap<i32, Result<Vec<T>, String>>) -> (Vec<T>, Vec<String>) {
+    let mut items = Vec::new();
+    let mut failures = Vec::new();
+    for result in results.into_values() {
+        match result {
+            Ok(listed) => items.extend(listed),
+            Err(reason) => failures.push(reason),
+        }
+    }
+    (items, failures)
+}

@@ -101,34 +101,24 @@ pub fn parse_offsets(
     group: &str,
 ) -> Result<Vec<CommittedOffset>, CliError> {
     let what = format!("offsets of {group}");
-    let mut entries: Vec<(&str, i32, i64, ErrorCode)> = Vec::new();
+    let mut entries = Vec::new();
     if version.0 < 8 {
         check_error(response.error_code, None, &what)?;
-        entries.extend(response.topics.iter().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
-            partitions.map(|item| {
-                (
-                    &*topic.name,
-                    item.partition_index,
-                    item.committed_offset,
-                    item.error_code,
-                )
-            })
-        }));
+        for topic in &response.topics {
+            for item in &topic.partitions {
+                let name = topic.name.as_str();
+                entries.push((name, item.partition_index, item.committed_offset, item.error_code));
+            }
+        }
     }
     for group in &response.groups {
         check_error(group.error_code, None, &what)?;
-        entries.extend(group.topics.iter().flat_map(|topic| {
-            let partitions = topic.partitions.iter();
-            partitions.map(|item| {
-                (
-                    &*topic.name,
-                    item.partition_index,
-                    item.committed_offset,
-                    item.error_code,
-                )
-            })
-        }));
+        for topic in &group.topics {
+            for item in &topic.partitions {
+                let name = topic.name.as_str();
+                entries.push((name, item.partition_index, item.committed_offset, item.error_code));
+            }
+        }
     }
     let mut found = Vec::new();
     for (topic, partition, offset, code) in entries {

@@ -19,7 +19,7 @@ use super::Cluster;
 use super::client::Client;
 use super::coordinator::{self, CoordinatorKey};
 use super::errors::{check_error, only_entry};
-use super::fan_out::BrokerFanOut;
+use super::fan_out::{BrokerFanOut, merge_lists};
 use super::streams_groups;
 
 /// Kafka's name for the group type, and the protocol, in which the members compute the assignment.
@@ -143,15 +143,8 @@ impl GroupDescription {
 
 /// Returns the groups of all brokers that respond, sorted by name, and a reason for each broker that does not.
 pub async fn list(brokers: &mut BrokerFanOut) -> (Vec<GroupListing>, Vec<String>) {
-    let mut groups = Vec::new();
-    let mut failures = Vec::new();
     let results = brokers.call_each(brokers.broker_ids(), list_on_broker).await;
-    for result in results.into_values() {
-        match result {
-            Ok(listed) => groups.extend(listed),
-            Err(reason) => failures.push(reason),
-        }
-    }
+    let (mut groups, failures) = merge_lists(results);
     groups.sort_by(|item, other| item.group.cmp(&other.group));
     (groups, failures)
 }

@@ -11,7 +11,7 @@ use wire::messages::{AlterMirrorRequest, DescribeBrokerRequest, SyncMirrorReques
 use super::client::Client;
 use super::describe::MirrorProblem;
 use super::errors::check_write_error;
-use super::fan_out::BrokerFanOut;
+use super::fan_out::{BrokerFanOut, merge_lists};
 use super::{broker_report, private_apis};
 
 /// The message for a selection that matches no topic.
@@ -276,29 +276,20 @@ pub async fn describe(brokers: &mut BrokerFanOut, sync: Option<&str>) -> Result<
             && let Some(response) = private_apis::call(client, &SyncMirrorRequest { mirror }, None).await?
             && let Some(report) = broker_report::decode(response.error_code, response.report)
         {
-            return Ok(report);
+            return Ok(report.mirrors);
         }
         let report = broker_report::request(client, &request).await?;
-        report.ok_or_else(|| {
+        report.map(|report| report.mirrors).ok_or_else(|| {
             CliError::Failed("it sends no report; mirrors need Describe on a Millrace cluster".to_owned())
         })
     };
     brokers.forget_unreachable();
     let live = brokers.cluster.metadata(&[]).await?.brokers;
+    let ids = live.iter().map(|broker| broker.node_id);
+    let (reports, mut failures) = merge_lists(brokers.call_each(ids, query).await);
     let mut by_name = BTreeMap::<String, Vec<MirrorReport>>::new();
-    let mut failures = Vec::new();
-    for result in brokers
-        .call_each(live.iter().map(|broker| broker.node_id), query)
-        .await
-        .into_values()
-    {
-        match result {
-            Ok(report) => report
-                .mirrors
-                .into_iter()
-                .for_each(|mirror| by_name.entry(mirror.name.clone()).or_default().push(mirror)),
-            Err(reason) => failures.push(reason),
-        }
+    for report in reports {
+        by_name.entry(report.name.clone()).or_default().push(report);
     }
     if failures.len() == live.len() {
         return Err(CliError::Failed(

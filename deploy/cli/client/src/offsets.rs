@@ -314,9 +314,8 @@ async fn list_offsets(
     if partitions.is_empty() {
         return Ok(results);
     }
-    let (_, response) = client
-        .call(9, &list_offsets_request(topic, partitions, timestamp, isolation))
-        .await?;
+    let request = list_offsets_request([(topic.to_owned(), partitions.to_vec())], timestamp, isolation);
+    let (_, response) = client.call(9, &request).await?;
     for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
         let what = format!("offsets of {topic}-{}", result.partition_index);
         let offset = match result.error_code {
@@ -328,9 +327,9 @@ async fn list_offsets(
     Ok(results)
 }
 
-fn list_offsets_request(
-    topic: &str,
-    partitions: &[i32],
+/// Builds a request for the given partition numbers of each topic.
+pub(crate) fn list_offsets_request(
+    topics: impl IntoIterator<Item = (String, Vec<i32>)>,
     timestamp: i64,
     isolation: IsolationLevel,
 ) -> ListOffsetsRequest {
@@ -339,13 +338,14 @@ fn list_offsets_request(
         timestamp,
         ..Default::default()
     };
+    let topics = topics.into_iter().map(|(name, indexes)| ListOffsetsTopic {
+        name,
+        partitions: indexes.iter().map(partition).collect(),
+    });
     ListOffsetsRequest {
         replica_id: -1,
         isolation_level: isolation.id(),
-        topics: vec![ListOffsetsTopic {
-            name: topic.to_owned(),
-            partitions: partitions.iter().map(partition).collect(),
-        }],
+        topics: topics.collect(),
         ..Default::default()
     }
 }

@@ -189,15 +189,9 @@ pub async fn alter_offsets(
         group_id: group.to_owned(),
         topics,
     };
-    let response = coordinator::call(
-        cluster,
-        CoordinatorKey::Group(group),
-        0,
-        &request,
-        |_, response| response.error_code,
-    )
-    .await?
-    .response;
+    let key = CoordinatorKey::Group(group);
+    let reply = coordinator::call(cluster, key, 0, &request, |_, response| response.error_code).await?;
+    let response = reply.response;
     check_write_error(response.error_code, response.error_message.as_deref(), group)?;
     collect_errors(response.responses.iter().flat_map(|topic| {
         topic.partitions.iter().map(|partition| {
@@ -223,15 +217,9 @@ pub async fn delete_offsets(
         group_id: group.to_owned(),
         topics,
     };
-    let response = coordinator::call(
-        cluster,
-        CoordinatorKey::Group(group),
-        0,
-        &request,
-        |_, response| response.error_code,
-    )
-    .await?
-    .response;
+    let key = CoordinatorKey::Group(group);
+    let reply = coordinator::call(cluster, key, 0, &request, |_, response| response.error_code).await?;
+    let response = reply.response;
     check_write_error(response.error_code, response.error_message.as_deref(), group)?;
     let results = response.responses.into_iter().map(|result| {
         check_write_error(

@@ -16,17 +16,8 @@ pub async fn diagnose(cluster: &mut Cluster, topic: &str, partition: i32) -> Opt
     let mut partitions = found.partitions.iter();
     let partition_view = partitions.find(|partition_view| partition_view.partition == partition)?;
     let configs = describe::topic_configs(cluster.any(), &names, Some(&[MIN_ISR_CONFIG])).await;
-    let min_isr = || {
-        configs
-            .ok()?
-            .get(topic)?
-            .get(MIN_ISR_CONFIG)?
-            .value
-            .as_ref()?
-            .parse()
-            .ok()
-    };
-    describe_unavailable(topic, partition_view, min_isr().unwrap_or(1))
+    let min_isr = configs.unwrap_or_default().get(topic).and_then(describe::min_isr);
+    describe_unavailable(topic, partition_view, min_isr.unwrap_or(1))
 }
 
 /// Returns the message for a leaderless partition, with the command that explains it.

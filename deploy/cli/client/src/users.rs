@@ -53,14 +53,7 @@ pub async fn set(
             salted_password: sasl::salted_password(mechanism, password.reveal(), &salt, iterations).into(),
             salt,
         };
-        alter(
-            client,
-            AlterUserScramCredentialsRequest {
-                upsertions: vec![upsertion],
-                deletions: Vec::new(),
-            },
-        )
-        .await?;
+        alter(client, vec![upsertion], Vec::new()).await?;
     }
     Ok(())
 }
@@ -75,19 +68,20 @@ pub async fn delete(client: &mut Client, user: &str, mechanisms: &[ScramMechanis
             name: user.to_owned(),
             mechanism: mechanism.number(),
         };
-        alter(
-            client,
-            AlterUserScramCredentialsRequest {
-                upsertions: Vec::new(),
-                deletions: vec![deletion],
-            },
-        )
-        .await?;
+        alter(client, Vec::new(), vec![deletion]).await?;
     }
     Ok(())
 }
 
-async fn alter(client: &mut Client, request: AlterUserScramCredentialsRequest) -> Result<(), CliError> {
+async fn alter(
+    client: &mut Client,
+    upsertions: Vec<ScramCredentialUpsertion>,
+    deletions: Vec<ScramCredentialDeletion>,
+) -> Result<(), CliError> {
+    let request = AlterUserScramCredentialsRequest {
+        deletions,
+        upsertions,
+    };
     let (_, response) = client.call(0, &request).await?;
     let results = response.results.iter();
     collect_errors(results.map(|result| {

@@ -54,6 +54,11 @@ impl Fields {
         self.get(key).map(Node::text).transpose()
     }
 
+    /// Returns the entries of an optional key whose value is a map.
+    pub fn entries_of(&self, key: &str) -> Result<BTreeMap<String, Node>, Mistake> {
+        self.get(key).map_or(Ok(BTreeMap::new()), Node::entries)
+    }
+
     /// Returns true if the key is set to true.
     pub fn flag(&self, key: &str) -> Result<bool, Mistake> {
         self.get(key).map_or(Ok(false), |node| node.parse(parse_boolean))

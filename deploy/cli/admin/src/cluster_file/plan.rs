@@ -300,14 +300,8 @@ impl Change {
                 format!("+ user {name}: {}{note}", mechanism_names(credentials).join(", "))
             }
             Self::DeleteCredentials(name, mechanisms) => {
-                format!(
-                    "- user {name}: {}",
-                    mechanisms
-                        .iter()
-                        .map(|mechanism| mechanism.name())
-                        .collect::<Vec<_>>()
-                        .join(", ")
-                )
+                let names: Vec<_> = mechanisms.iter().map(|mechanism| mechanism.name()).collect();
+                format!("- user {name}: {}", names.join(", "))
             }
             Self::AlterQuota {
                 entity,

@@ -58,12 +58,7 @@ pub fn read_policy(entry: &Node) -> Result<(String, Policy), Mistake> {
             return Err(principals.mistake("the list is empty; omit the key for all principals"));
         }
     }
-    for (key, node) in fields
-        .get("configs")
-        .map(Node::entries)
-        .transpose()?
-        .unwrap_or_default()
-    {
+    for (key, node) in fields.entries_of("configs")? {
         let values = node
             .items()
             .iter()

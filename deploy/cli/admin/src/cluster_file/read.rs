@@ -110,11 +110,7 @@ fn read_section<K: Ord, V>(
 fn read_topic(entry: &Node) -> Result<(String, TopicSpec), Mistake> {
     let fields = Fields::read(entry, &["name", "partitions", "replication-factor", "configs"])?;
     let name = fields.require("name")?.parse(parse_topic_name)?;
-    let configs = fields
-        .get("configs")
-        .map(Node::entries)
-        .transpose()?
-        .unwrap_or_default();
+    let configs = fields.entries_of("configs")?;
     let configs = configs
         .into_iter()
         .map(|(key, node)| Ok((key.clone(), config_value(&key, &node)?)));

@@ -45,19 +45,14 @@ pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Re
         state.topics = Some(read_topics(client).await?);
     }
     if wanted.is_none_or(|file| file.users.is_some()) {
-        let all = users::describe(client).await?.into_iter();
-        state.users = Some(
-            all.map(|(name, credentials)| {
-                (
-                    name,
-                    UserSpec {
-                        credentials,
-                        password: None,
-                    },
-                )
-            })
-            .collect(),
-        );
+        let specs = state.users.insert(BTreeMap::new());
+        for (name, credentials) in users::describe(client).await? {
+            let spec = UserSpec {
+                credentials,
+                password: None,
+            };
+            specs.insert(name, spec);
+        }
     }
     if wanted.is_none_or(|file| file.acls.is_some()) {
         let found = acls::describe_if_enabled(client, &AclFilter::default()).await?;
@@ -152,13 +147,8 @@ pub async fn execute(
         Change::DeleteTopic(name) => delete_topic(client, name).await,
         Change::SetUser(name, credentials, _) => {
             let random = || Secret::new(String::from_utf8_lossy(&sasl::generate_salt(&OsEntropy)));
-            users::set(
-                client,
-                name,
-                credentials,
-                &passwords.get(name).cloned().unwrap_or_else(random),
-            )
-            .await
+            let password = passwords.get(name).cloned().unwrap_or_else(random);
+            users::set(client, name, credentials, &password).await
         }
         Change::DeleteCredentials(name, mechanisms) => users::delete(client, name, mechanisms).await,
         Change::AlterQuota { entity, key, to, .. } => {

@@ -162,20 +162,18 @@ impl SubjectPlan {
 
 /// The registry adds no schema that a subject has already, so a file cannot make an older one the latest.
 fn check_not_older(version: &Value, latest: Option<&SubjectSummary>) -> Result<(), CliError> {
-    match (version.as_i64(), latest) {
-        (
-            Some(version),
-            Some(SubjectSummary {
-                subject,
-                version: latest,
-                ..
-            }),
-        ) if version < i64::from(*latest) => Err(CliError::Failed(format!(
+    if let Some(version) = version.as_i64()
+        && let Some(summary) = latest
+        && version < i64::from(summary.version)
+    {
+        let subject = &summary.subject;
+        let latest = summary.version;
+        return Err(CliError::Failed(format!(
             "subject {subject}: the file has the schema of version {version}, but the latest is {latest}, so no change was made; update \
              the file, or delete the later versions with `millrace schema delete`"
-        ))),
-        _ => Ok(()),
+        )));
     }
+    Ok(())
 }
 
 fn set_level(name: &str, level: &str, current: Option<&SubjectSummary>) -> (SchemaChange, String) {

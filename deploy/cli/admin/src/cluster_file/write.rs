@@ -96,14 +96,8 @@ fn subject((name, subject): (&String, &SubjectSpec)) -> Vec<String> {
     match &subject.source {
         SchemaSource::File(path) => lines.push(format!("schema-file: {}", scalar(&path.to_string_lossy()))),
         SchemaSource::Text(text) if is_plain_block(text) => {
-            lines.push(
-                if text.ends_with('\n') {
-                    "schema: |"
-                } else {
-                    "schema: |-"
-                }
-                .to_owned(),
-            );
+            let indicator = if text.ends_with('\n') { "|" } else { "|-" };
+            lines.push(format!("schema: {indicator}"));
             lines.extend(text.lines().map(|line| format!("  {line}")));
         }
         SchemaSource::Text(text) => lines.push(format!("schema: {}", scalar(text))),

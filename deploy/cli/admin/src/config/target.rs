@@ -1,7 +1,5 @@
 //! The resource whose configuration is read or changed, and the broker to contact for it.
 
-use std::collections::BTreeMap;
-
 use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::describe::configs_request;
@@ -105,18 +103,17 @@ pub fn checked_result<'a>(
 /// Connects to the right broker: a broker's own configuration needs that broker, and any broker serves the rest.
 pub async fn client_for(cluster: &mut Cluster, target: &ConfigTarget) -> Result<Client, CliError> {
     cluster.metadata(&[]).await?;
-    let known: BTreeMap<_, _> = cluster.brokers().clone();
-    match target {
-        ConfigTarget::Broker(id) => cluster.checkout(*id).await,
-        _ => {
-            let mut addresses = vec![cluster.any().address().clone()];
-            addresses.extend(
-                known
-                    .into_values()
-                    .filter(|item| *item != addresses[0])
-                    .collect::<Vec<_>>(),
-            );
-            Ok(Client::connect(&cluster.conn_config().with_brokers(addresses)).await?)
-        }
+    if let ConfigTarget::Broker(id) = target {
+        return cluster.checkout(*id).await;
     }
+    let current = cluster.any().address().clone();
+    let mut addresses = vec![current.clone()];
+    addresses.extend(
+        cluster
+            .brokers()
+            .values()
+            .filter(|address| **address != current)
+            .cloned(),
+    );
+    Ok(Client::connect(&cluster.conn_config().with_brokers(addresses)).await?)
 }

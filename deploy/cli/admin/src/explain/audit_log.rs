@@ -1,7 +1,9 @@
 //! Adds to an explanation why a broker cannot write its audit log.
 
 use cli_client::describe::BrokerView;
-use metadata_history::explain::{Explanation, Finding, Health};
+use metadata_history::explain::{Explanation, Health};
+
+use super::group::finding;
 
 const REMEDY: &str = "remove the cause; the events wait in memory until audit.log.queue.bytes is used up";
 
@@ -11,10 +13,8 @@ pub fn add_problems<'a>(explanation: &mut Explanation, brokers: impl IntoIterato
         let Some(problem) = &broker.audit_problem else {
             continue;
         };
-        explanation.causes.push(Finding {
-            text: format!("broker {}: {problem}", broker.id),
-            origin: None,
-        });
+        let text = format!("broker {}: {problem}", broker.id);
+        explanation.causes.push(finding(text));
         explanation.health = explanation.health.max(Health::Degraded);
         explanation.next_step.get_or_insert_with(|| REMEDY.to_owned());
     }

@@ -4,8 +4,9 @@ use cli_client::coordinator::{OFFSETS_TOPIC, partition_for};
 use cli_client::describe::{BrokerView, CoordinatorProblem};
 use cli_client::options::parse_partition;
 use metadata::image::Image;
-use metadata_history::explain::{Explanation, Finding, Health};
+use metadata_history::explain::{Explanation, Health};
 
+use super::group::finding;
 use super::tiering::Subject;
 
 const LISTED_MAX: usize = 5;
@@ -57,10 +58,7 @@ fn add_matching(
         explanation.next_step = Some(first.next.clone());
     }
     explanation.health = Health::Down;
-    explanation
-        .causes
-        .extend(problems.iter().map(|(broker, problem)| Finding {
-            text: problem.describe(*broker),
-            origin: None,
-        }));
+    for (broker, problem) in problems {
+        explanation.causes.push(finding(problem.describe(broker)));
+    }
 }

@@ -2,8 +2,9 @@
 
 use cli_client::describe::{BrokerView, MirrorProblem};
 use metadata::image::Image;
-use metadata_history::explain::{Explanation, Finding, Health};
+use metadata_history::explain::{Explanation, Health};
 
+use super::group::finding;
 use super::tiering::Subject;
 
 const LISTED_MAX: usize = 5;
@@ -23,7 +24,7 @@ pub fn add_findings(explanation: &mut Explanation, probed: &[BrokerView], image:
         let text = format!(
             "it rejects writes until `millrace mirror promote {name}`: mirror {name} copies it from {source}, and is {state}"
         );
-        explanation.causes.push(Finding { text, origin: None });
+        explanation.causes.push(finding(text));
         owner = Some(name);
     }
     let concerns = |broker: i32, problem: &MirrorProblem| match subject {
@@ -52,9 +53,7 @@ pub fn add_findings(explanation: &mut Explanation, probed: &[BrokerView], image:
         explanation.health = Health::Degraded;
     }
     explanation.next_step.get_or_insert_with(|| first.next.clone());
-    let findings = problems.iter().take(LISTED_MAX).map(|problem| Finding {
-        text: problem.describe(),
-        origin: None,
-    });
-    explanation.causes.extend(findings);
+    for problem in problems.iter().take(LISTED_MAX) {
+        explanation.causes.push(finding(problem.describe()));
+    }
 }

@@ -6,8 +6,9 @@ use cli_client::outages::OutageView;
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::loss::LossScope;
-use metadata_history::explain::{Explanation, Finding, Health};
+use metadata_history::explain::{Explanation, Health};
 
+use super::group::finding;
 use super::tiering::Subject;
 use crate::loss;
 
@@ -141,6 +142,5 @@ fn qualify_state(explanation: &mut Explanation, problem: &str) {
 }
 
 fn add_causes(explanation: &mut Explanation, texts: impl IntoIterator<Item = String>) {
-    let findings = texts.into_iter().map(|text| Finding { text, origin: None });
-    explanation.causes.extend(findings);
+    explanation.causes.extend(texts.into_iter().map(finding));
 }

@@ -4,7 +4,9 @@ use cli_client::describe::{BrokerView, TieringProblem};
 use cli_client::options::parse_partition;
 use ids::BrokerId;
 use metadata::image::Image;
-use metadata_history::explain::{Explanation, Finding, Health};
+use metadata_history::explain::{Explanation, Health};
+
+use super::group::finding;
 
 const LISTED_MAX: usize = 5;
 
@@ -57,10 +59,7 @@ pub fn add_problems(explanation: &mut Explanation, probed: &[BrokerView], image:
         explanation.next_step = Some(first.next.clone());
     }
     explanation.health = explanation.health.max(Health::Degraded);
-    explanation
-        .causes
-        .extend(problems.iter().map(|(broker, problem)| Finding {
-            text: problem.describe(*broker),
-            origin: None,
-        }));
+    for (broker, problem) in problems {
+        explanation.causes.push(finding(problem.describe(broker)));
+    }
 }

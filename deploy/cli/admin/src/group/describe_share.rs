@@ -1,7 +1,7 @@
 //! `millrace group describe` for a share group: start offsets, lag, in-flight records and members.
 
 use cli_client::Cluster;
-use cli_client::groups::{SHARE, format_partitions};
+use cli_client::groups::SHARE;
 use cli_client::share_groups::{self, InFlight, SharePartition};
 use cli_io::address::Address;
 use cli_io::error::CliError;
@@ -110,14 +110,11 @@ fn partition_row(partition: &SharePartition) -> Vec<String> {
 }
 
 fn member_row(member: &MemberView) -> Vec<String> {
-    let partitions = member
-        .partitions
-        .iter()
-        .map(|(topic, list)| (topic.clone(), list.iter().copied().collect()));
+    let (partitions, _) = member.format_assignments();
     vec![
         member.id.clone(),
         member.client.clone(),
         member.host.clone(),
-        format_partitions(&partitions.collect()),
+        partitions,
     ]
 }

@@ -8,6 +8,7 @@ use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe;
 use cli_client::end_offsets::{self, TopicPartition};
+use cli_client::errors::check_failures;
 use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
 use cli_client::groups::{self, GroupListing, LIST_TIMEOUT};
 use cli_io::error::CliError;
@@ -54,11 +55,7 @@ pub async fn run(conn_config: &ConnectionConfig, style: Style) -> Result<(), Cli
         Style::Text if groups.is_empty() => print("no groups"),
         Style::Text => print_lines(lines(&groups)),
     }
-    if missing.is_empty() {
-        Ok(())
-    } else {
-        Err(CliError::Failed(missing.join("\n")))
-    }
+    check_failures(&missing)
 }
 
 async fn query_lags(brokers: &mut BrokerFanOut) -> BTreeMap<String, Lag> {

@@ -35,22 +35,12 @@ async fn execute(command: &MirrorCommand, style: Style) -> Result<(), CliError> 
         MirrorCommand::Update(args) => change::update(args, style).await,
         MirrorCommand::Status(args) => status::run(args, style).await,
         MirrorCommand::Pause(change) => {
-            change::apply(
-                change,
-                MirrorAction::SetState(MirrorState::Paused),
-                "paused",
-                style,
-            )
-            .await
+            let action = MirrorAction::SetState(MirrorState::Paused);
+            change::apply(change, action, "paused", style).await
         }
         MirrorCommand::Resume(change) => {
-            change::apply(
-                change,
-                MirrorAction::SetState(MirrorState::Running),
-                "running",
-                style,
-            )
-            .await
+            let action = MirrorAction::SetState(MirrorState::Running);
+            change::apply(change, action, "running", style).await
         }
         MirrorCommand::Verify(args) => verify::run(args, style).await,
         MirrorCommand::Recopy(args) => recopy::run(args, style).await,

@@ -10,7 +10,6 @@ mod selection;
 
 use clap::Subcommand;
 use cli_io::command::CommandFuture;
-use cli_io::error::CliError;
 use cli_io::terminal::Style;
 
 /// Partition subcommands.
@@ -39,16 +38,12 @@ pub enum PartitionCommand {
 /// # Errors
 /// Fails if the cluster does not respond or rejects a request.
 pub fn run(command: &PartitionCommand, style: Style) -> CommandFuture<'_> {
-    Box::pin(execute(command, style))
-}
-
-async fn execute(command: &PartitionCommand, style: Style) -> Result<(), CliError> {
     match command {
-        PartitionCommand::Balance(args) => balance::run(args, style).await,
-        PartitionCommand::Move(args) => move_replicas::run(args, style).await,
-        PartitionCommand::Reassignments(args) => reassignments::run(args, style).await,
-        PartitionCommand::Cancel(args) => cancel::run(args, style).await,
-        PartitionCommand::Elect(args) => elect::run(args, style).await,
-        PartitionCommand::Recover(args) => recover::run(args, style).await,
+        PartitionCommand::Balance(args) => Box::pin(balance::run(args, style)),
+        PartitionCommand::Move(args) => Box::pin(move_replicas::run(args, style)),
+        PartitionCommand::Reassignments(args) => Box::pin(reassignments::run(args, style)),
+        PartitionCommand::Cancel(args) => Box::pin(cancel::run(args, style)),
+        PartitionCommand::Elect(args) => Box::pin(elect::run(args, style)),
+        PartitionCommand::Recover(args) => Box::pin(recover::run(args, style)),
     }
 }

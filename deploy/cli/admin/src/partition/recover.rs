@@ -9,7 +9,7 @@ use cli_client::describe::CHANGE_TIMEOUT_MS;
 use cli_client::errors::check_write_error;
 use cli_client::options::{ControllerArgs, parse_partition};
 use cli_io::error::CliError;
-use cli_io::terminal::table::table;
+use cli_io::terminal::table::{format_ids, table};
 use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use grpc::v1::admin_client::AdminClient;
 use grpc::v1::{Candidate, NamedPartition, PreviewElectionReply, RefusalKind};
@@ -122,12 +122,11 @@ fn check(reply: PreviewElectionReply) -> Result<PreviewElectionReply, CliError> 
 }
 
 fn starting_note(reply: &PreviewElectionReply) -> String {
-    let ids: Vec<String> = reply.starting.iter().map(ToString::to_string).collect();
-    match ids.as_slice() {
+    match reply.starting.as_slice() {
         [one] => format!("broker {one} is starting and may have a better log"),
         several => format!(
             "brokers {} are starting and may have a better log",
-            several.join(",")
+            format_ids(several)
         ),
     }
 }

@@ -6,7 +6,7 @@ use cli_client::options::BootstrapArgs;
 use cli_client::schemas::{Registry, SchemaChange, parse_body, subject_path};
 use cli_io::error::CliError;
 use cli_io::terminal::table::format_ids;
-use cli_io::terminal::{Style, print, print_json};
+use cli_io::terminal::{Style, print, print_json, print_lines};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -74,7 +74,7 @@ pub async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
         Style::Json => print_json(&result),
         Style::Text if !result.is_compatible => {
             print(&format!("not compatible with {subject}"));
-            result.messages.iter().for_each(|message| print(message));
+            print_lines(&result.messages);
         }
         // The name may have a typing mistake.
         Style::Text

@@ -77,10 +77,6 @@ pub fn next_steps(leaderless: &[UnhealthyPartition]) -> Vec<String> {
 }
 
 fn remedy_for(item: &UnhealthyPartition) -> Remedy {
-    let offline = |ids: &[i32]| -> Vec<i32> {
-        let offline = ids.iter().filter(|id| item.offline.contains(id));
-        offline.copied().collect()
-    };
     // If the cluster does not use ELR, the last in-sync replica stays in the ISR.
     let complete = if item.in_sync.is_empty() {
         item.eligible.clone().unwrap_or_default()
@@ -100,7 +96,8 @@ fn remedy_for(item: &UnhealthyPartition) -> Remedy {
     if !missing.is_empty() {
         return Remedy::Restore(missing);
     }
-    let offline = sorted(offline(&item.replicas));
+    let mut offline = sorted(item.replicas.clone());
+    offline.retain(|id| item.offline.contains(id));
     if !offline.is_empty() {
         return Remedy::TryRestore(offline);
     }
@@ -117,7 +114,8 @@ fn remedy_for(item: &UnhealthyPartition) -> Remedy {
     Remedy::UncleanElection(item.topic.clone())
 }
 
-fn format_names(names: &[String]) -> String {
+/// Lists the first few names and counts the rest.
+pub fn format_names(names: &[String]) -> String {
     let rest = names.len().saturating_sub(LISTED_MAX);
     let displayed = names[..names.len() - rest].join(", ");
     match rest {

@@ -63,9 +63,7 @@ async fn watch(
                 clear_screen();
                 print_lines(lines(view));
                 print("");
-                view.problems()
-                    .iter()
-                    .for_each(|line| print(&format!("! {line}")));
+                print_lines(view.problems().iter().map(|line| format!("! {line}")));
             }
             (Err(error), _) => eprint(&format!("millrace: {error}")),
         }

@@ -9,11 +9,10 @@ use cli_client::describe::{self, BrokerView, TopicView};
 use serde::Serialize;
 
 use super::disks::{self, LogDirView};
+use super::leaderless::format_names;
 
 /// The time for a broker to open the log of a new partition before it is checked again.
 const RECHECK_DELAY: Duration = Duration::from_millis(500);
-/// The maximum number of partitions per line.
-const LISTED_MAX: usize = 5;
 
 /// The partitions that a broker leads but cannot serve.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -26,21 +25,11 @@ pub struct OfflineLogs {
 impl OfflineLogs {
     /// Returns the problem message.
     pub fn problem(&self) -> String {
-        let named: Vec<&str> = self
-            .partitions
-            .iter()
-            .take(LISTED_MAX)
-            .map(String::as_str)
-            .collect();
-        let rest = match self.partitions.len().saturating_sub(LISTED_MAX) {
-            0 => String::new(),
-            rest => format!(" and {rest} more"),
-        };
         format!(
-            "broker {}: leads {}{rest} but has no usable log, so reads and writes fail; see the \
+            "broker {}: leads {} but has no usable log, so reads and writes fail; see the \
              broker's log for the cause",
             self.broker,
-            named.join(", ")
+            format_names(&Vec::from_iter(self.partitions.clone()))
         )
     }
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use cli_client::client::Client;
-use cli_client::describe::{ConfigView, PartitionView, TopicView};
-use metadata::feature::MIN_ISR_CONFIG;
+use cli_client::describe::{ConfigView, PartitionView, TopicView, min_isr};
 use serde::Serialize;
 use wire::messages::ListPartitionReassignmentsRequest;
 
@@ -77,8 +76,6 @@ pub async fn list_reassignments(client: &mut Client) -> Option<Vec<ReassignmentV
 
 /// Extracts `min.insync.replicas` for each topic that reports it.
 pub fn min_isr_by_topic(configs: &BTreeMap<String, BTreeMap<String, ConfigView>>) -> BTreeMap<String, usize> {
-    let min_isr =
-        |keys: &BTreeMap<String, ConfigView>| keys.get(MIN_ISR_CONFIG)?.value.as_ref()?.parse().ok();
     configs
         .iter()
         .filter_map(|(topic, keys)| Some((topic.clone(), min_isr(keys)?)))

@@ -186,11 +186,8 @@ impl StatusView {
 
     /// Returns one line for each broker that the controllers reject, that does not follow them, or that reports a problem.
     pub fn following_problems(&self) -> Vec<String> {
-        let accepted = self
-            .brokers
-            .iter()
-            .flatten()
-            .filter(|broker| !self.is_rejected(broker.id));
+        let brokers = self.brokers.as_deref().unwrap_or_default();
+        let accepted = brokers.iter().filter(|broker| !self.is_rejected(broker.id));
         let not_following = accepted.filter_map(|broker| {
             let evidence = broker.not_following.as_ref()?;
             Some(format!(
@@ -199,32 +196,23 @@ impl StatusView {
             ))
         });
         let rejected = self.rejected_brokers().map(RejectedBroker::problem);
-        let brokers = self.brokers.iter().flatten();
-        let security = brokers.filter_map(|broker| {
-            Some(format!(
-                "broker {}: {}",
-                broker.id,
-                broker.security_problem.as_ref()?
-            ))
+        let security = brokers.iter().filter_map(|broker| {
+            let problem = broker.security_problem.as_ref()?;
+            Some(format!("broker {}: {problem}", broker.id))
         });
-        let tiering = self.brokers.iter().flatten().flat_map(|broker| {
-            broker
-                .tiering_problems
-                .iter()
-                .map(|problem| format!("{}; {}", problem.describe(broker.id), problem.next))
+        let tiering = brokers.iter().flat_map(|broker| {
+            let problems = broker.tiering_problems.iter();
+            problems.map(|problem| format!("{}; {}", problem.describe(broker.id), problem.next))
         });
-        let coordinators = self.brokers.iter().flatten().flat_map(|broker| {
+        let coordinators = brokers.iter().flat_map(|broker| {
             let problems = broker.coordinator_problems.iter();
             problems.map(|problem| format!("{}; {}", problem.describe(broker.id), problem.next))
         });
-        let audit = self.brokers.iter().flatten().filter_map(|broker| {
-            Some(format!(
-                "broker {}: {}",
-                broker.id,
-                broker.audit_problem.as_ref()?
-            ))
+        let audit = brokers.iter().filter_map(|broker| {
+            let problem = broker.audit_problem.as_ref()?;
+            Some(format!("broker {}: {problem}", broker.id))
         });
-        let registries = self.brokers.iter().flatten().flat_map(|broker| {
+        let registries = brokers.iter().flat_map(|broker| {
             let problems = broker.schema_registry_problems.iter();
             problems.map(|problem| format!("the schema registry of broker {}: {problem}", broker.id))
         });

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use cli_client::errors::check_failures;
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
@@ -102,11 +103,7 @@ pub fn outcome(results: &[CheckResult], needs_diskless: bool) -> Result<(), CliE
     if needs_diskless && !errors(results, CheckStatus::Warning).is_empty() {
         lines.push("the configuration needs diskless topics, which this store cannot hold".to_owned());
     }
-    if lines.is_empty() {
-        Ok(())
-    } else {
-        Err(CliError::Failed(lines.join("\n")))
-    }
+    check_failures(&lines)
 }
 
 fn errors(results: &[CheckResult], status: CheckStatus) -> Vec<String> {

@@ -64,9 +64,7 @@ async fn change_replication_factor(args: &AlterArgs, factor: usize, style: Style
         .map_err(|reason| CliError::Failed(format!("cannot change the replication factor: {reason}")))?;
     let configs =
         describe::topic_configs(client, std::slice::from_ref(name), Some(&[MIN_ISR_CONFIG])).await?;
-    let min_isr = configs
-        .get(name)
-        .and_then(|values| values.get(MIN_ISR_CONFIG)?.value.as_ref()?.parse::<usize>().ok());
+    let min_isr = configs.get(name).and_then(describe::min_isr);
     if let Some(min_isr) = min_isr.filter(|min_isr| factor <= *min_isr) {
         eprint(&format!(
             "warning: with replication factor {factor} and {MIN_ISR_CONFIG}={min_isr}, writes with acks=all \

@@ -8,6 +8,7 @@ use clap::{Args, ValueEnum};
 use cli_client::client::Client;
 use cli_client::coordinator::{COORDINATOR_TIMEOUT, TXN_STATE_TOPIC};
 use cli_client::describe::{self, TopicView};
+use cli_client::errors::check_failures;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::options::BootstrapArgs;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
@@ -144,11 +145,7 @@ pub async fn run(
         Style::Text if listed.is_empty() => print("no transactions"),
         Style::Text => print_lines(lines(&listed)),
     }
-    if missing.is_empty() {
-        Ok(())
-    } else {
-        Err(CliError::Failed(missing.join("\n")))
-    }
+    check_failures(&missing)
 }
 
 async fn list_from_coordinators(

@@ -15,7 +15,7 @@ use super::coordinator_state::{self, TxnDescription};
 use crate::acls;
 use crate::client::Client;
 use crate::coordinator::{TXN_STATE_TOPIC, partition_for};
-use crate::errors::check_error;
+use crate::errors::{check_error, only_entry};
 use crate::fan_out::BrokerFanOut;
 use crate::retry::{RETRY_BACKOFF, Retry};
 
@@ -98,12 +98,7 @@ async fn list_for_producers(client: &mut Client, producers: &[i64]) -> Result<Ve
 /// Returns the partition count of `__transaction_state`, which is 0 until the first transactional id is used.
 async fn txn_partition_count(brokers: &mut BrokerFanOut) -> Result<i32, CliError> {
     let response = brokers.cluster.metadata(&[TXN_STATE_TOPIC]).await?;
-    let empty = || {
-        CliError::Failed(format!(
-            "{TXN_STATE_TOPIC}: the broker returned an empty response"
-        ))
-    };
-    let topic = response.topics.first().ok_or_else(empty)?;
+    let topic = only_entry(&response.topics, TXN_STATE_TOPIC)?;
     if topic.error_code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION {
         check_error(topic.error_code, None, TXN_STATE_TOPIC)?;
     }

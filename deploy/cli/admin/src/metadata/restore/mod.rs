@@ -20,6 +20,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use cli_client::errors::check_failures;
 use cli_client::options::BootstrapArgs;
 use cli_io::address::Address;
 use cli_io::error::CliError;
@@ -280,9 +281,5 @@ fn report(
     if image.rollback.is_retention_paused() {
         say("Retention is paused; `millrace metadata resume-retention` shows what it would delete.");
     }
-    if problems.is_empty() {
-        Ok(())
-    } else {
-        Err(CliError::Failed(problems.join("\n")))
-    }
+    check_failures(&problems)
 }

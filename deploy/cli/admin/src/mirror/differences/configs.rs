@@ -36,11 +36,7 @@ impl Comparison<'_> {
                     &name,
                     "could not check the topic configs in this cluster",
                 ),
-                (Err(code), _) => self.add(
-                    Kind::Unchecked,
-                    &name,
-                    &unreadable("topic", "at the source", code),
-                ),
+                (Err(code), _) => self.add_unreadable(&name, "topic", "at the source", code),
             }
         }
     }
@@ -71,24 +67,18 @@ impl Comparison<'_> {
                         self.add(Kind::GroupConfig, &name, &description);
                     }
                 }
-                (Err(code), _) => self.add(
-                    Kind::Unchecked,
-                    &name,
-                    &unreadable("group", "at the source", code),
-                ),
-                (_, Some(Err(code))) => self.add(
-                    Kind::Unchecked,
-                    &name,
-                    &unreadable("group", "in this cluster", *code),
-                ),
+                (Err(code), _) => self.add_unreadable(&name, "group", "at the source", code),
+                (_, Some(Err(code))) => self.add_unreadable(&name, "group", "in this cluster", *code),
                 (_, None) => {}
             }
         }
     }
-}
 
-fn unreadable(resource: &str, place: &str, code: ErrorCode) -> String {
-    format!("could not check the {resource} configs {place}, which needs DescribeConfigs: {code}")
+    fn add_unreadable(&mut self, name: &str, resource: &str, place: &str, code: ErrorCode) {
+        let description =
+            format!("could not check the {resource} configs {place}, which needs DescribeConfigs: {code}");
+        self.add(Kind::Unchecked, name, &description);
+    }
 }
 
 /// A key that only the source has is left out unless someone has set it.

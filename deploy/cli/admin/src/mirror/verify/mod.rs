@@ -8,7 +8,7 @@ use std::ops::Range;
 
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::mirrors::{self, MirrorView, MirroredPartition};
-use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
+use cli_client::offsets::{self, IsolationLevel, PartitionOffsets};
 use cli_client::{Cluster, TopicLeaders, describe};
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
@@ -232,13 +232,7 @@ impl Side {
             None => self.cluster.topic(name).await?,
         };
         let topic = self.topic.insert(topic);
-        topic.check_partition(partition)?;
-        let spec = OffsetSpec::Earliest;
-        let isolation = IsolationLevel::ReadCommitted;
-        Ok(
-            offsets::resolve_with_isolation(&mut self.cluster, topic, &[partition], spec, isolation).await?
-                [&partition],
-        )
+        offsets::bounds(&mut self.cluster, topic, partition).await
     }
 
     fn reader(&mut self, partition: i32, offsets: Range<i64>, isolation: IsolationLevel) -> BatchReader<'_> {
