@@ -15,8 +15,8 @@ use crate::request::{ClusterView, PageRequest};
 use crate::ui::chart::{Chart, Combine};
 use crate::ui::format;
 use crate::ui::href::Href;
-use crate::ui::markup::{Link, Markup, Tone, badge, code, link, muted, or_dash, text};
-use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
+use crate::ui::markup::{Markup, Tone, badge, code, link, muted, or_dash, text};
+use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, loading, stats};
 use crate::ui::table::Table;
 
@@ -34,10 +34,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
                 StatusCode::NOT_FOUND,
                 "This group does not exist, or you may not describe it.",
             );
-            return Ok(Page {
-                refresh: Some(LIVE_INTERVAL),
-                ..error.into()
-            });
+            return Ok(Page::from(error).into_live());
         }
     };
     let partitions: Vec<_> = lag::visible_partitions(&view, group).collect();
@@ -55,16 +52,11 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             or_dash(group.coordinator.map(|id| format!("broker {id}"))),
         ),
     ]);
-    let badges = [
+    let badges = Markup::from_iter([
         lag::state_badge(&view, group),
         badge(Tone::Neutral, group.description.kind()),
-    ]
-    .into_iter()
-    .collect();
-    let why = Card::new("why", "State").link(Some(Link::new(
-        "Configuration",
-        Href::config(format!("group:{name}")),
-    )));
+    ]);
+    let why = Card::new("why", "State").link("Configuration", Href::config(format!("group:{name}")));
     Ok(Page {
         badges,
         ..Page::live("/groups", name)
@@ -187,12 +179,7 @@ fn partition_table(
             text(it.partition),
             it.committed.map_or_else(
                 || muted("–"),
-                |offset| {
-                    link(
-                        format::count(offset),
-                        Href::records_at(&it.topic, it.partition, offset),
-                    )
-                },
+                |offset| lag::offset_link(&it.topic, it.partition, offset),
             ),
             or_dash(it.log_end.map(format::count)),
             lag_cell(partition),

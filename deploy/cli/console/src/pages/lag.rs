@@ -98,28 +98,28 @@ pub fn problem_badge(problem: PartitionProblem) -> Markup {
     }
 }
 
+/// Returns an offset as a link to the records from there on.
+pub fn offset_link(topic: &str, partition: i32, offset: i64) -> Markup {
+    link(format::count(offset), Href::records_at(topic, partition, offset))
+}
+
 /// Returns the lag in records.
 pub fn records(lag: &LagSummary) -> Markup {
-    or_dash(lag.records.map(|records| {
-        format!(
-            "{}{}",
-            if lag.is_partial || lag.has_uncommitted {
-                "≥ "
-            } else {
-                ""
-            },
-            format::count(records)
-        )
-    }))
+    let bound = bound_sign(lag.is_partial || lag.has_uncommitted);
+    or_dash(
+        lag.records
+            .map(|records| format!("{bound}{}", format::count(records))),
+    )
 }
 
 /// Returns the lag in time.
 pub fn time_behind(behind: Option<TimeBehind>) -> Markup {
     or_dash(behind.map(|behind| {
-        format!(
-            "{}{}",
-            if behind.is_lower_bound { "≥ " } else { "" },
-            format_duration(behind.millis)
-        )
+        let bound = bound_sign(behind.is_lower_bound);
+        format!("{bound}{}", format_duration(behind.millis))
     }))
+}
+
+const fn bound_sign(is_lower_bound: bool) -> &'static str {
+    if is_lower_bound { "≥ " } else { "" }
 }

@@ -10,7 +10,7 @@ use super::findings::freshness;
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::format;
 use crate::ui::href::Href;
-use crate::ui::markup::{Link, Markup, Tone, badge, link, muted, or_dash, progress, prose, text};
+use crate::ui::markup::{Markup, Tone, badge, link, muted, or_dash, progress, prose, text};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, notice, paragraph, stats};
 use crate::ui::table::Table;
@@ -98,7 +98,7 @@ fn card(request: &PageRequest, view: &ClusterView<'_>, mirror: &MirrorView) -> M
     let history = Href::new("/history").with("path", format!("/mirrors/{}", mirror.name));
     Card::new("mirror", &mirror.name)
         .note(&note)
-        .link(Some(Link::new("History", history)))
+        .link("History", history)
         .around(
             [summary]
                 .into_iter()

@@ -18,7 +18,7 @@ use crate::request::{PageRequest, Params, within};
 use crate::ui::form::{Control, Field, filter_form};
 use crate::ui::format;
 use crate::ui::href::Href;
-use crate::ui::markup::{Link, Markup, Tone, badge, text};
+use crate::ui::markup::{Link, Markup, Tone, badge};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
 use crate::ui::panels::{Card, notice};
 use crate::ui::table::{Pager, Table};
@@ -200,7 +200,7 @@ fn with_results(
     };
     let title = pluralize(records.len(), "record");
     let list = if records.is_empty() {
-        Table::new(&[], text(empty)).rows([])
+        Table::empty(empty)
     } else {
         Markup::of(&RecordList {
             topic: &query.topic,

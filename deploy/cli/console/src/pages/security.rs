@@ -18,7 +18,7 @@ use crate::ui::form::{Control, Field, filter_form};
 use crate::ui::format;
 use crate::ui::href::Href;
 use crate::ui::markup::{Link, Markup, Tone, badge, link, text};
-use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
+use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, banner, columns, command, notice};
 use crate::ui::table::Table;
 
@@ -54,7 +54,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         .control(Control::Input("search"));
     let section = |id, title, operation, body: fn(&ClusterView<'_>, &PageRequest) -> Vec<Markup>| {
         let denied = || {
-            vec![empty(&format!(
+            vec![Table::empty(&format!(
                 "This needs the {} permission on the cluster.",
                 operation_name(operation)
             ))]
@@ -65,24 +65,18 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
             denied()
         })
     };
-    Ok(Page {
-        refresh: Some(LIVE_INTERVAL),
-        ..security_page("/security")
-    }
-    .action("Create an ACL", Href::new("/change/acl"))
-    .with([
-        filter_form("/security", vec![search], "Search"),
-        section("acls", "ACLs", Operation::Describe, acls),
-        columns([
-            section("users", "SCRAM users", Operation::Describe, users),
-            section("quotas", "Quotas", Operation::DescribeConfigs, quotas),
-        ]),
-        section("policies", "Policies", Operation::Describe, policies),
-    ]))
-}
-
-fn empty(message: &str) -> Markup {
-    Table::new(&[], text(message)).rows([])
+    Ok(security_page("/security")
+        .into_live()
+        .action("Create an ACL", Href::new("/change/acl"))
+        .with([
+            filter_form("/security", vec![search], "Search"),
+            section("acls", "ACLs", Operation::Describe, acls),
+            columns([
+                section("users", "SCRAM users", Operation::Describe, users),
+                section("quotas", "Quotas", Operation::DescribeConfigs, quotas),
+            ]),
+            section("policies", "Policies", Operation::Describe, policies),
+        ]))
 }
 
 fn is_searched(request: &PageRequest, text: &str) -> bool {
@@ -94,7 +88,7 @@ fn acls(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
     let sampled = &view.state.security.authorization;
     let table = sampled.value.as_ref().map(|authorization| {
         let Some(authorization) = authorization else {
-            return empty("The cluster has no authorizer, so every client may do everything.");
+            return Table::empty("The cluster has no authorizer, so every client may do everything.");
         };
         let matching = authorization
             .acls

@@ -19,7 +19,7 @@ use crate::ui::chart::{Chart, Combine};
 use crate::ui::format;
 use crate::ui::href::Href;
 use crate::ui::markup::{Link, Markup, Tone, badge, link, or_dash, text};
-use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
+use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, notice, stats};
 use crate::ui::table::Table;
 
@@ -93,12 +93,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     let topic = match visible_topic(&view, name) {
         Ok(topic) => topic,
         // The console may not have seen a new topic yet.
-        Err(error) => {
-            return Ok(Page {
-                refresh: Some(LIVE_INTERVAL),
-                ..error.into()
-            });
-        }
+        Err(error) => return Ok(Page::from(error).into_live()),
     };
     let rate = view
         .state
@@ -115,8 +110,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     };
     let page = Page {
         badges: topics::state_badge(&topic),
-        refresh: Some(LIVE_INTERVAL),
-        ..topic_page(&view, name, "Partitions")
+        ..topic_page(&view, name, "Partitions").into_live()
     };
     let change = |path| Href::new(path).with("topic", name);
     Ok(page

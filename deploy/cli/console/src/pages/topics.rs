@@ -55,12 +55,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     topics.sort_by_cached_key(|topic| {
         Reverse(match sort {
             "partitions" => topic.partitions.len() as i64,
-            "records" => view
-                .state
-                .offsets
-                .topic(&topic.name)
-                .and_then(|offsets| offsets.record_count)
-                .unwrap_or(-1),
+            "records" => offset_count(&view, &topic.name).unwrap_or(-1),
             "size" => size(&view, &topic.name).unwrap_or(0) as i64,
             "rate" => (rate(&view, &topic.name).unwrap_or(0.0) * 1000.0) as i64,
             "lag" => readers_of(topic).lag.records.unwrap_or(-1),
@@ -181,15 +176,14 @@ fn is_compacted(view: &ClusterView<'_>, topic: &str) -> bool {
 
 /// Returns the number of a topic's offsets, which is only an upper bound of its records if it is compacted.
 pub fn record_count(view: &ClusterView<'_>, topic: &str) -> Markup {
-    match view
-        .state
-        .offsets
-        .topic(topic)
-        .and_then(|offsets| offsets.record_count)
-    {
+    match offset_count(view, topic) {
         Some(count @ 1..) if is_compacted(view, topic) => text(format!("≤ {}", format::count(count))),
         count => or_dash(count.map(format::count)),
     }
+}
+
+fn offset_count(view: &ClusterView<'_>, topic: &str) -> Option<i64> {
+    view.state.offsets.topic(topic)?.record_count
 }
 
 /// Returns the bytes on all replicas and in the object store.

@@ -7,7 +7,7 @@ use cli_io::terminal::times::format_duration;
 use metadata::security::{Operation, ResourceType};
 
 use super::findings::freshness;
-use super::lag::visible_groups;
+use super::lag::{offset_link, visible_groups};
 
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::format;
@@ -103,19 +103,14 @@ fn row(view: &ClusterView<'_>, it: &BlockingTransaction) -> Vec<Markup> {
     });
     let ends = match &it.ends {
         TransactionOutcome::Nobody { command } => {
-            [badge(Tone::Bad, "hanging"), text("Abort it with"), code(command)]
-                .into_iter()
-                .collect()
+            Markup::from_iter([badge(Tone::Bad, "hanging"), text("Abort it with"), code(command)])
         }
         other => text(other.describe(view.now_ms)),
     };
     vec![
         id.map_or_else(|| muted(&format!("producer {}", open.producer_id)), text),
         link(open.at.to_string(), Href::topic(&open.at.topic)),
-        link(
-            format::count(open.start_offset),
-            Href::records_at(&open.at.topic, open.at.partition, open.start_offset),
-        ),
+        offset_link(&open.at.topic, open.at.partition, open.start_offset),
         text(format::count(open.waiting)),
         or_dash(it.since_ms.map(|since| format_duration(view.now_ms - since))),
         waiting

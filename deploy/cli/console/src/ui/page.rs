@@ -45,10 +45,13 @@ impl Page {
 
     /// Creates a page that updates itself.
     pub fn live(section: &'static str, title: &str) -> Self {
-        Self {
-            refresh: Some(LIVE_INTERVAL),
-            ..Self::new(section, title)
-        }
+        Self::new(section, title).into_live()
+    }
+
+    /// Makes the page update itself.
+    pub fn into_live(mut self) -> Self {
+        self.refresh = Some(LIVE_INTERVAL);
+        self
     }
 
     /// Appends blocks.

@@ -2,6 +2,7 @@
 
 use askama::Template;
 
+use super::href::Href;
 use super::markup::{Link, Markup, Tone, prose};
 
 /// A titled box.
@@ -60,8 +61,9 @@ impl Card {
     }
 
     /// Adds a link next to the title.
-    pub fn link(self, link: Option<Link>) -> Self {
-        Self { link, ..self }
+    pub fn link(mut self, label: &str, href: Href) -> Self {
+        self.link = Some(Link::new(label, href));
+        self
     }
 
     /// Renders the card.

@@ -3,7 +3,7 @@
 use askama::Template;
 
 use super::href::Href;
-use super::markup::{Link, Markup};
+use super::markup::{Link, Markup, text};
 
 /// The number of rows on a page.
 const PAGE_ROWS: usize = 100;
@@ -49,6 +49,11 @@ impl Table {
             empty,
             pager: Markup::default(),
         }
+    }
+
+    /// Renders a message in place of a list.
+    pub fn empty(message: &str) -> Markup {
+        Self::new(&[], text(message)).rows([])
     }
 
     /// Aligns these columns to the right.

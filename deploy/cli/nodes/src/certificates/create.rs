@@ -35,10 +35,7 @@ pub fn run(args: &CreateCertificatesArgs, style: Style) -> Result<(), CliError> 
             output.record_kept(subject);
         } else {
             pki.issue(subject, sans, now, args.valid)?;
-            output.record_created(
-                pki.find(subject)
-                    .expect("the certificate must exist, because it was just issued"),
-            );
+            output.record_created(&pki, subject);
             created.push(subject.clone());
         }
     }

@@ -101,10 +101,7 @@ pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), CliError> {
         Some(RotationStep::UseNew) => {
             for issued in issued_by_old_ca(&pki) {
                 pki.issue_by_next_ca(&issued, now, args.valid)?;
-                output.record_created(
-                    pki.find(&issued.subject)
-                        .expect("the certificate must exist, because it was just issued"),
-                );
+                output.record_created(&pki, &issued.subject);
             }
         }
         Some(RotationStep::ForgetOld) => pki.promote_next_ca()?,

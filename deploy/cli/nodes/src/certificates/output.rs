@@ -4,7 +4,7 @@ use cli_io::terminal::{Style, print, print_json};
 use serde::Serialize;
 
 use super::certificate::format_timestamp;
-use super::pki_dir::{IssuedCertificate, PkiDir, SyncChanges};
+use super::pki_dir::{PkiDir, SyncChanges};
 use super::subject::Subject;
 
 /// The output of a command that changes files.
@@ -37,7 +37,10 @@ impl CommandOutput {
     }
 
     /// Records a new key and certificate.
-    pub fn record_created(&mut self, issued: &IssuedCertificate) {
+    pub fn record_created(&mut self, pki: &PkiDir, subject: &Subject) {
+        let issued = pki
+            .find(subject)
+            .expect("the certificate must exist, because it was just issued");
         self.made.push(CreatedView {
             name: issued.subject.to_string(),
             ends: format_timestamp(issued.certificate.not_after),

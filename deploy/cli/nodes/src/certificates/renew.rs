@@ -26,10 +26,7 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
     let mut output = CommandOutput::new(&pki);
     for issued in &chosen {
         pki.issue(&issued.subject, &issued.certificate.sans, now, args.valid)?;
-        output.record_created(
-            pki.find(&issued.subject)
-                .expect("the certificate must exist, because it was just issued"),
-        );
+        output.record_created(&pki, &issued.subject);
     }
     output.record_synced(&pki.sync_derived_files()?);
     if chosen.is_empty() && style == Style::Text {

@@ -32,13 +32,9 @@ enum SubjectKind {
 impl Subject {
     /// Creates a node subject, such as `broker-1` or `controller-101`.
     pub fn node(role: Role, id: NodeId) -> Self {
-        let word = match role {
-            Role::Broker => "broker",
-            Role::Controller => "controller",
-        };
         Self {
             kind: SubjectKind::Node(role, id),
-            name: format!("{word}-{id}"),
+            name: format!("{}-{id}", role.name()),
         }
     }
 

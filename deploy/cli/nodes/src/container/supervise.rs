@@ -148,12 +148,7 @@ async fn announce_when_ready(
     process: Process,
     topics: &[CreateTopicArgs],
 ) -> Result<(), CliError> {
-    let last_port: Vec<u16> = broker
-        .listeners
-        .last()
-        .iter()
-        .map(|listener| listener.bind.port)
-        .collect();
+    let last_port = Vec::from_iter(broker.listeners.last().map(|listener| listener.bind.port));
     let is_listening = async || process.owns_any_socket(&host::listening_sockets(&last_port));
     Retry::every(Duration::from_millis(10))
         .with_max_backoff(Duration::from_millis(40))

@@ -220,10 +220,7 @@ impl<A: KubeApi> Secrets<'_, A> {
         role: Role,
         names: &[SubjectAltName],
     ) -> Result<(), String> {
-        let word = match role {
-            Role::Broker => "broker",
-            Role::Controller => "controller",
-        };
+        let word = role.name();
         let suffix = format!("{word}-tls");
         let secret = self
             .read(&suffix)

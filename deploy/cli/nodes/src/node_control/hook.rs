@@ -62,14 +62,11 @@ impl Hook {
     pub async fn restore(&mut self, fault: FaultKind, node: ClusterNode) -> Result<(), CliError> {
         // Restore the node even if the earlier action failed.
         let _ = self.wait_all().await;
-        self.spawn_action(
-            if fault == FaultKind::Pause {
-                "resume"
-            } else {
-                "start"
-            },
-            node,
-        )?;
+        let action = match fault {
+            FaultKind::Pause => "resume",
+            FaultKind::Kill | FaultKind::Term => "start",
+        };
+        self.spawn_action(action, node)?;
         self.wait_all().await
     }
 

@@ -76,8 +76,7 @@ fn find_processes(dir: Option<&Path>) -> Vec<(ClusterNode, NodeProcess)> {
         let pidfd = foreign_nodes::open_pidfd(process.pid()).ok()?;
         process.locked_files(foreign_nodes::DATA_LOCK_FILE).first()?;
         let launch = process.launch_spec()?;
-        let file = launch.args.iter().skip_while(|word| *word != "--config").nth(1)?;
-        let file = launch.working_dir.join(file);
+        let file = launch.working_dir.join(config_argument(&launch)?);
         let node_dir = file.parent()?.to_owned();
         let lock = node_dir.parent()?.join(args::UP_LOCK_FILE);
         host::is_same_file(
@@ -97,6 +96,11 @@ fn find_processes(dir: Option<&Path>) -> Vec<(ClusterNode, NodeProcess)> {
         ))
     };
     Process::all().into_iter().filter_map(to_node).collect()
+}
+
+fn config_argument(launch: &LaunchSpec) -> Option<&Path> {
+    let mut words = launch.args.iter().skip_while(|word| *word != "--config");
+    words.nth(1).map(Path::new)
 }
 
 /// Returns the node that a configuration file describes, and its properties.
@@ -191,14 +195,7 @@ impl NodeProcess {
     /// Returns every node of this node's `millrace up` as a stopped process, so that an interrupted restart can be finished.
     fn siblings(&self) -> Option<Vec<(ClusterNode, NodeProcess)>> {
         let home = self.dir.parent()?;
-        let file_name = Path::new(
-            self.launch
-                .args
-                .iter()
-                .skip_while(|word| *word != "--config")
-                .nth(1)?,
-        )
-        .file_name()?;
+        let file_name = config_argument(&self.launch)?.file_name()?;
         let siblings = OsDisk.list(home).ok()?.into_iter().filter_map(|entry| {
             let dir = home.join(entry.name);
             let (node, properties) = read_node(&dir.join(file_name))?;

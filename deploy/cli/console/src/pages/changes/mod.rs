@@ -210,9 +210,7 @@ fn topic_id(request: &PageRequest, name: &str) -> Option<String> {
 }
 
 fn terminal_equivalent(request: &PageRequest, line: &CommandLine) -> Markup {
-    [paragraph(muted("The same in a terminal:")), request.command(line)]
-        .into_iter()
-        .collect()
+    Markup::from_iter([paragraph(muted("The same in a terminal:")), request.command(line)])
 }
 
 fn check_writable(request: &PageRequest) -> Result<(), PageError> {

@@ -88,9 +88,7 @@ fn totals(view: &ClusterView<'_>) -> Markup {
     stats(vec![
         (
             "Brokers serving",
-            [text(serving), muted(&format!("of {}", brokers.len()))]
-                .into_iter()
-                .collect(),
+            Markup::from_iter([text(serving), muted(&format!("of {}", brokers.len()))]),
         ),
         ("Topics", link(format::count(topics.len()), Href::new("/topics"))),
         (

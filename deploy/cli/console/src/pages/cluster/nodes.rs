@@ -15,7 +15,7 @@ use crate::monitor::state::ClusterState;
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::format;
 use crate::ui::href::Href;
-use crate::ui::markup::{Link, Markup, Tone, badge, code, link, meter, muted, or_dash, prose, text};
+use crate::ui::markup::{Markup, Tone, badge, code, link, meter, muted, or_dash, prose, text};
 use crate::ui::panels::{Card, columns};
 use crate::ui::table::Table;
 
@@ -55,11 +55,9 @@ pub fn brokers(state: &ClusterState) -> Vec<BrokerView> {
             .current()
             .and_then(|metadata| metadata.image.brokers.get(&ids::BrokerId(broker.id)));
         broker.fenced = registered.map_or(broker.fenced, |registration| registration.fenced);
-        broker.answers = if has_responded {
-            broker.answers
-        } else {
-            Some(false)
-        };
+        if !has_responded {
+            broker.answers = Some(false);
+        }
     }
     brokers.sort_by(|one, other| (&one.rack, one.id).cmp(&(&other.rack, other.id)));
     brokers
@@ -69,14 +67,12 @@ fn broker_table(view: &ClusterView<'_>, status: &StatusView, request: &PageReque
     let mut leaders = BTreeMap::<i32, usize>::new();
     let mut replicas = BTreeMap::<i32, usize>::new();
     for partition in view.state.topics().flat_map(|topic| &topic.partitions) {
-        partition
-            .leader
-            .iter()
-            .for_each(|id| *leaders.entry(*id).or_default() += 1);
-        partition
-            .replicas
-            .iter()
-            .for_each(|id| *replicas.entry(*id).or_default() += 1);
+        if let Some(id) = partition.leader {
+            *leaders.entry(id).or_default() += 1;
+        }
+        for id in &partition.replicas {
+            *replicas.entry(*id).or_default() += 1;
+        }
     }
     let row = |broker: &BrokerView| {
         let count = |counts: &BTreeMap<i32, usize>| text(format::count(counts.get(&broker.id).unwrap_or(&0)));
@@ -105,9 +101,8 @@ fn broker_table(view: &ClusterView<'_>, status: &StatusView, request: &PageReque
         "rack", "broker", "state", "address", "leaders", "replicas", "disk", "release",
     ];
     let table = Table::new(&labels, text("No broker is known.")).numeric(4..6);
-    let defaults = Link::new("Cluster-wide configuration", Href::config("brokers"));
     Card::new("brokers", "Brokers")
-        .link(Some(defaults))
+        .link("Cluster-wide configuration", Href::config("brokers"))
         .around([table.page(request.position("brokers"), &brokers(&view.state), row)])
 }
 
@@ -134,22 +129,15 @@ fn disk(status: &StatusView, broker: i32) -> Markup {
 fn quorum(quorum: Option<&QuorumView>) -> Markup {
     let row = |controller: &ControllerView| {
         let state = if controller.is_failed() {
-            [badge(Tone::Bad, "unavailable"), muted(&controller.state)]
-                .into_iter()
-                .collect()
+            Markup::from_iter([badge(Tone::Bad, "unavailable"), muted(&controller.state)])
         } else if controller.quarantine.is_some() {
             badge(Tone::Bad, "read-only")
         } else if controller.id.is_some() && controller.id == quorum.and_then(|quorum| quorum.leader) {
             badge(Tone::Good, "active")
+        } else if controller.learns {
+            badge(Tone::Warning, &controller.state)
         } else {
-            badge(
-                if controller.learns {
-                    Tone::Warning
-                } else {
-                    Tone::Neutral
-                },
-                &controller.state,
-            )
+            badge(Tone::Neutral, &controller.state)
         };
         let name = format!("Controller\u{a0}{}", controller.name());
         let address = controller.address.as_deref().map(code).unwrap_or_default();

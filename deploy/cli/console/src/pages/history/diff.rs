@@ -14,7 +14,7 @@ use super::visible::Scope;
 use crate::monitor::state::{MetadataState, Monitor};
 use crate::request::{PageRequest, within};
 use crate::ui::form::filter_form;
-use crate::ui::markup::{Markup, Tone, text};
+use crate::ui::markup::{Markup, Tone};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, notice};
 use crate::ui::table::Table;
@@ -75,7 +75,7 @@ async fn compare(request: &PageRequest) -> Result<Markup, PageError> {
     };
     let list = scope.changes(&before, &after, &Delta::between(&before, &after));
     let body = if list.changes.is_empty() {
-        Table::new(&[], text("There are no differences, or none that you may see.")).rows([])
+        Table::empty("There are no differences, or none that you may see.")
     } else {
         list.render()
     };

@@ -19,7 +19,7 @@ use crate::ui::form::filter_form;
 use crate::ui::format;
 use crate::ui::href::Href;
 use crate::ui::markup::{Link, Markup, Tone, badge, link, text};
-use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
+use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, paragraph};
 use crate::ui::table::{Pager, Table};
 
@@ -66,11 +66,9 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         Ok(parsed) => parsed,
         Err(error) => return Ok(page.with_error(&error)),
     };
-    let page = Page {
-        refresh: Some(LIVE_INTERVAL),
-        ..page
-    }
-    .with(freshness("the history", &view.state.metadata));
+    let page = page
+        .into_live()
+        .with(freshness("the history", &view.state.metadata));
     let Some(metadata) = &view.state.metadata.value else {
         return Ok(page);
     };
@@ -122,7 +120,7 @@ fn timeline(
         })
     });
     let list = if entries.is_empty() {
-        Table::new(&[], text("There are no changes here, or none that you may see.")).rows([])
+        Table::empty("There are no changes here, or none that you may see.")
     } else {
         Markup::of(&TimelineView { entries })
     };

@@ -188,14 +188,8 @@ fn mirror_key(change: &Change) -> Option<&str> {
 fn describe(change: &Change) -> Option<String> {
     let verb = if change.after.is_some() { "set" } else { "removed" };
     Some(match Vec::from_iter(change.path.names())[..] {
-        ["topics", name, "id"] => format!(
-            "topic {name} {}",
-            if change.after.is_some() {
-                "created"
-            } else {
-                "deleted"
-            }
-        ),
+        ["topics", name, "id"] if change.after.is_some() => format!("topic {name} created"),
+        ["topics", name, "id"] => format!("topic {name} deleted"),
         ["topics", name, "partitions", _, "leader"] if change.before.is_none() => {
             format!("partitions added to {name}")
         }
@@ -229,14 +223,8 @@ fn describe(change: &Change) -> Option<String> {
         }
 
         ["users", name, _] => format!("password of {name} {verb}"),
-        ["acls", ..] => format!(
-            "ACL {}",
-            if change.after.is_some() {
-                "added"
-            } else {
-                "removed"
-            }
-        ),
+        ["acls", ..] if change.after.is_some() => "ACL added".to_owned(),
+        ["acls", ..] => "ACL removed".to_owned(),
         ["policies", name, ..] => format!("policy {name} changed"),
         ["delegation-tokens", ..] => format!("delegation token {verb}"),
         ["quotas", ..] => format!("quota {verb}"),
