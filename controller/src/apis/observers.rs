@@ -30,13 +30,7 @@ struct Observer {
 impl Observers {
     /// Records that a broker opened a metadata stream.
     pub fn stream_opened(&mut self, broker: i32, now: Moment) {
-        let observer = self.0.entry(broker).or_insert(Observer {
-            log_end: 0,
-            last_contact: now,
-            caught_up: None,
-            committed_end_at_contact: i64::MAX,
-            streams: 0,
-        });
+        let observer = self.0.entry(broker).or_insert(Observer::new(now));
         observer.streams += 1;
     }
 
@@ -56,13 +50,7 @@ impl Observers {
 
     /// Records a heartbeat of a broker that has applied everything below `log_end`.
     pub fn record_applied(&mut self, broker: i32, log_end: i64, end: i64, now: Moment) {
-        let observer = self.0.entry(broker).or_insert(Observer {
-            log_end,
-            last_contact: now,
-            caught_up: None,
-            committed_end_at_contact: i64::MAX,
-            streams: 0,
-        });
+        let observer = self.0.entry(broker).or_insert(Observer::new(now));
         if observer.streams == 0 {
             observer.update(log_end, end, now);
         }
@@ -85,6 +73,16 @@ impl Observers {
 }
 
 impl Observer {
+    fn new(now: Moment) -> Self {
+        Self {
+            log_end: 0,
+            last_contact: now,
+            caught_up: None,
+            committed_end_at_contact: i64::MAX,
+            streams: 0,
+        }
+    }
+
     /// Updates the position as Kafka does. An observer at the current end is caught up now; one at the end of its
     /// previous contact was caught up then.
     fn update(&mut self, log_end: i64, end: i64, now: Moment) {

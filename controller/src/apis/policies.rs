@@ -27,13 +27,10 @@ impl AdminService {
             policy,
             validate_only: request.validate_only,
         });
-        let response = self.execute(command, client_origin(request.caller)).await;
+        let result = self.execute(command, client_origin(request.caller)).await;
         v1::AlterPolicyReply {
-            refusal: response
-                .result
-                .err()
-                .and_then(|refusal| self.encode_refusal(&refusal)),
-            visible_at: response.visible_at.0,
+            refusal: result.result.err().map(|refusal| self.0.encode_refusal(&refusal)),
+            visible_at: result.visible_at.0,
         }
     }
 }

@@ -1,7 +1,6 @@
 //! Converts refusals to gRPC messages, with a kind for each variant and the message text.
 
 use controller_core::refusal::Refusal;
-use grpc::convert::MalformedField;
 use grpc::v1;
 use grpc::v1::RefusalKind as Kind;
 
@@ -27,11 +26,6 @@ impl ServiceContext {
 /// Returns the refusal for a request that is inconsistent, or not valid for its sender.
 pub(super) fn invalid_request(reason: impl std::fmt::Display) -> v1::Refusal {
     new_refusal(Kind::InvalidRequest, reason.to_string())
-}
-
-/// Returns the refusal for a malformed request.
-pub(super) fn malformed(kind: Kind, problem: &MalformedField) -> v1::Refusal {
-    new_refusal(kind, problem.to_string())
 }
 
 /// Returns a refusal for a request that is rejected before it reaches the driver.

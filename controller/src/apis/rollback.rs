@@ -48,11 +48,8 @@ impl v1::rollback_server::Rollback for RollbackService {
 
     async fn accept(&self, request: Request<v1::AcceptRequest>) -> Result<Response<v1::AcceptReply>, Status> {
         let caller = DirectCaller::of(&request);
-        Ok(self.reply(
-            &caller,
-            "AcceptRollback",
-            self.execute_accept(request.into_inner()).await,
-        ))
+        let result = self.execute_accept(request.into_inner()).await;
+        Ok(self.reply(&caller, "AcceptRollback", result))
     }
 
     async fn resume_retention(
@@ -73,11 +70,8 @@ impl v1::rollback_server::Rollback for RollbackService {
             names: request.names.into_iter().collect(),
             seen_end: ids::MetadataOffset(request.seen_end),
         });
-        Ok(self.reply(
-            &caller,
-            "AcknowledgeLosses",
-            self.submit(command, &caller.principal.to_string()).await,
-        ))
+        let result = self.submit(command, &caller.principal.to_string()).await;
+        Ok(self.reply(&caller, "AcknowledgeLosses", result))
     }
 
     async fn replace_remote_log(
@@ -90,11 +84,8 @@ impl v1::rollback_server::Rollback for RollbackService {
             return Err(Status::invalid_argument("the request has no valid pointer"));
         };
         let command = Command::ReplaceRemoteLog { partition, log };
-        Ok(self.reply(
-            &caller,
-            "ReplaceRemoteLog",
-            self.submit(command, "millrace store rebuild-manifest").await,
-        ))
+        let result = self.submit(command, "millrace store rebuild-manifest").await;
+        Ok(self.reply(&caller, "ReplaceRemoteLog", result))
     }
 }
 

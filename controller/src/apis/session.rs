@@ -26,7 +26,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::caller::broker_origin;
 use super::context::ServiceContext;
-use super::refusal::{malformed, new_refusal};
+use super::refusal::new_refusal;
 use crate::caller_identity::CallerIdentity;
 
 /// The maximum number of responses buffered for a slow broker.
@@ -163,7 +163,7 @@ impl SessionStream {
         let command = match command {
             Ok(command) => command,
             Err(problem) => {
-                let rejection = malformed(RefusalKind::InvalidRegistration, &problem);
+                let rejection = new_refusal(RefusalKind::InvalidRegistration, problem.to_string());
                 return Box::pin(async move { Says::Refused(rejection) });
             }
         };

@@ -13,7 +13,7 @@ use openraft::async_runtime::{Instant, WatchReceiver};
 use super::membership::caught_up::last_response_at;
 use super::membership::encoding::decode_members;
 use super::raft_node::RaftNode;
-use super::types::{RaftMetrics, TypeConfig, position, raft_id, wire_id};
+use super::types::{RaftMetrics, TypeConfig, is_leader, log_end, position, raft_id, wire_id};
 
 const RENEWAL_TIMEOUT: Duration = Duration::from_millis(10);
 /// The next pause may begin during an attempt.
@@ -112,7 +112,7 @@ impl RaftNode {
     pub fn status(&self) -> QuorumStatus {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
-        let is_leader = raft_metrics.state == ServerState::Leader && raft_metrics.vote.committed;
+        let is_leader = is_leader(&raft_metrics);
         let role = match raft_metrics.state {
             ServerState::Leader if is_leader => RaftRole::Leader,
             ServerState::Candidate | ServerState::Leader => RaftRole::Candidate,
@@ -126,7 +126,7 @@ impl RaftNode {
                 .current_leader
                 .map(|id| ControllerId(wire_id(id)))
                 .map(|id| (id, self.address_of(id).unwrap_or_default())),
-            log_end: raft_metrics.last_log_index.map_or(0, |index| index + 1),
+            log_end: log_end(&raft_metrics),
             acknowledged_ago: is_leader.then(|| self.acknowledged_ago(&raft_metrics)).flatten(),
         }
     }
@@ -177,9 +177,7 @@ impl RaftNode {
     pub(super) fn leads_live_quorum(&self, without: Option<u64>) -> bool {
         let metrics = self.raft.metrics();
         let raft_metrics = metrics.borrow_watched();
-        raft_metrics.state == ServerState::Leader
-            && raft_metrics.vote.committed
-            && self.has_responsive_majority(&raft_metrics, without)
+        is_leader(&raft_metrics) && self.has_responsive_majority(&raft_metrics, without)
     }
 
     fn acknowledged_ago(&self, raft_metrics: &RaftMetrics) -> Option<Duration> {
@@ -248,12 +246,12 @@ impl RaftNode {
     }
 
     fn progress_of(&self, raft_metrics: &RaftMetrics, id: u64) -> ReplicationProgress {
-        if raft_metrics.state != ServerState::Leader || !raft_metrics.vote.committed {
+        if !is_leader(raft_metrics) {
             return ReplicationProgress::default();
         }
         if id == self.peers.me() {
             return ReplicationProgress {
-                matched: Some(raft_metrics.last_log_index.map_or(0, |index| index + 1)),
+                matched: Some(log_end(raft_metrics)),
                 last_response_ago: Some(Duration::ZERO),
                 caught_up_ago: Some(Duration::ZERO),
             };

@@ -11,7 +11,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use ids::ControllerId;
 use openraft::entry::RaftEntry;
 use openraft::impls::leader_id_std;
-use openraft::{EntryPayload, Membership};
+use openraft::{EntryPayload, Membership, ServerState};
 use openraft_rt::deterministic_rng::DeterministicRng;
 use serde::de::Visitor;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -54,6 +54,16 @@ pub type CommittedLeader = openraft::alias::CommittedLeaderIdOf<TypeConfig>;
 /// Returns the log position after an entry: the number of entries up to and including it. The empty log is 0.
 pub fn position(id: Option<LogId>) -> u64 {
     id.map_or(0, |id| id.index + 1)
+}
+
+/// Returns the log position after this member's last entry.
+pub fn log_end(raft_metrics: &RaftMetrics) -> u64 {
+    raft_metrics.last_log_index.map_or(0, |index| index + 1)
+}
+
+/// Returns true if this member leads with the votes of a majority.
+pub fn is_leader(raft_metrics: &RaftMetrics) -> bool {
+    raft_metrics.state == ServerState::Leader && raft_metrics.vote.committed
 }
 
 /// Converts a controller ID to an openraft node ID.

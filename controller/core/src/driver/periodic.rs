@@ -34,10 +34,7 @@ impl Driver {
 
     /// Proposes records that belong to no command.
     fn propose_internal(&mut self, now: Now, records: Vec<Record>, effects: &mut Vec<Effect>) {
-        let decision = Decision {
-            records,
-            ..Decision::new(Reply::Done)
-        };
+        let decision = Decision::with_records(records, Reply::Done);
         self.propose(now, &decision, &Self::provenance(now), None, effects)
             .expect(
                 "internal records must fit in one batch and replay without error, because they are few and \

@@ -69,10 +69,9 @@ pub fn alter(
             result,
         });
     }
-    let decision = Decision::new(Reply::PartitionsAltered(outcomes))
-        .splittable()
-        .with_reason(describe_changes(context.image, &records));
-    Ok(Decision { records, ..decision })
+    let reason = describe_changes(context.image, &records);
+    let decision = Decision::with_records(records, Reply::PartitionsAltered(outcomes));
+    Ok(decision.splittable().with_reason(reason))
 }
 
 fn describe_changes(image: &Image, records: &[Record]) -> &'static str {

@@ -57,15 +57,13 @@ pub(super) fn stop(
     name: &str,
     partitions: &[(PartitionId, LeaderEpoch, StopCause)],
 ) -> Decision {
-    let mut decision = Decision::new(Reply::Done);
+    let mut records = Vec::new();
     for (id, epoch, cause) in partitions {
         if is_current_leader(image, name, *id, *epoch) && !image.mirrors.stopped.contains_key(id) {
-            decision
-                .records
-                .push(record(name, MirrorChange::PartitionStopped(*id, *cause)));
+            records.push(record(name, MirrorChange::PartitionStopped(*id, *cause)));
         }
     }
-    decision
+    Decision::with_records(records, Reply::Done)
 }
 
 /// Records that partitions may have missed tombstones.
@@ -74,15 +72,13 @@ pub(super) fn mark_stale(
     name: &str,
     partitions: &[(PartitionId, LeaderEpoch, Offset)],
 ) -> Decision {
-    let mut decision = Decision::new(Reply::Done);
+    let mut records = Vec::new();
     for (id, epoch, from) in partitions {
         if is_current_leader(image, name, *id, *epoch) && !image.mirrors.stale.contains_key(id) {
-            decision
-                .records
-                .push(record(name, MirrorChange::PartitionStale(*id, *from)));
+            records.push(record(name, MirrorChange::PartitionStale(*id, *from)));
         }
     }
-    decision
+    Decision::with_records(records, Reply::Done)
 }
 
 /// A deposed leader is ignored, because the records that it compared may never have been committed.

@@ -39,11 +39,9 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterPolicy) -> Result<Dec
         (Some(policy), _) => validate(&command.name, policy).map_err(Refusal::InvalidRequest)?,
         (None, Some(_)) => {}
     }
-    let mut decision = Decision::new(Reply::Done);
+    let mut records = Vec::new();
     if !command.validate_only && command.policy.as_ref() != current {
-        decision
-            .records
-            .push(Record::PolicySet(command.name.clone(), command.policy.clone()));
+        records.push(Record::PolicySet(command.name.clone(), command.policy.clone()));
     }
-    Ok(decision)
+    Ok(Decision::with_records(records, Reply::Done))
 }

@@ -79,13 +79,11 @@ pub fn release(context: &DecisionContext<'_>, node: ClusterNode, tool: Option<&s
         .leases
         .get(&node)
         .filter(|lease| tool.is_none() || lease.tool.as_deref() == tool);
-    let mut decision = Decision::new(Reply::Done);
+    let mut records = Vec::new();
     if held.is_some() {
-        decision
-            .records
-            .push(Record::RestartLeaseSet { node, lease: None });
+        records.push(Record::RestartLeaseSet { node, lease: None });
     }
-    decision
+    Decision::with_records(records, Reply::Done)
 }
 
 fn objection(

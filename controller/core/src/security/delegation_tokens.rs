@@ -52,13 +52,12 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterDelegationToken) -> R
             let (id, token) = find()?;
             check_renewer(token, requester)?;
             if period_ms.is_negative() {
-                return Ok(Decision {
-                    records: vec![Record::DelegationTokenSet(id.clone(), None)],
-                    ..Decision::new(Reply::TokenAltered {
-                        expiry_ms: now_ms,
-                        max_ms: token.max_ms,
-                    })
-                });
+                let records = vec![Record::DelegationTokenSet(id.clone(), None)];
+                let reply = Reply::TokenAltered {
+                    expiry_ms: now_ms,
+                    max_ms: token.max_ms,
+                };
+                return Ok(Decision::with_records(records, reply));
             }
             check_not_expired(token, now_ms)?;
             Ok(set_expiry(id, token, now_ms.saturating_add(*period_ms)))
@@ -70,14 +69,10 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterDelegationToken) -> R
 pub fn remove_expired(context: &DecisionContext<'_>) -> Decision {
     let tokens = context.image.security.tokens.iter();
     let expired = tokens.filter(|(_, token)| token.is_expired(context.wall_time_ms));
-    Decision {
-        records: expired
-            .map(|(id, _)| Record::DelegationTokenSet(id.clone(), None))
-            .collect(),
-        ..Decision::new(Reply::Done)
-            .splittable()
-            .with_reason("delegation tokens have expired")
-    }
+    let records = expired.map(|(id, _)| Record::DelegationTokenSet(id.clone(), None));
+    Decision::with_records(records.collect(), Reply::Done)
+        .splittable()
+        .with_reason("delegation tokens have expired")
 }
 
 fn create(
@@ -134,13 +129,12 @@ fn set_expiry(id: &str, token: &DelegationToken, expiry_ms: i64) -> Decision {
         expiry_ms,
         ..token.clone()
     };
-    Decision {
-        records: vec![Record::DelegationTokenSet(id.to_owned(), Some(Arc::new(changed)))],
-        ..Decision::new(Reply::TokenAltered {
-            expiry_ms,
-            max_ms: token.max_ms,
-        })
-    }
+    let records = vec![Record::DelegationTokenSet(id.to_owned(), Some(Arc::new(changed)))];
+    let reply = Reply::TokenAltered {
+        expiry_ms,
+        max_ms: token.max_ms,
+    };
+    Decision::with_records(records, reply)
 }
 
 fn check_not_expired(token: &DelegationToken, now_ms: i64) -> Result<(), Refusal> {

@@ -10,13 +10,12 @@ use std::time::Duration;
 
 use grpc::v1;
 use ids::ControllerId;
-use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver;
 use openraft::storage::RaftLogStorage;
 
 use super::rollback_check::{LastLogId, PeerLogState, RollbackCheck, WaitPhase};
 use crate::quorum::raft_node::RaftNode;
-use crate::quorum::types::{LogId, Peer, RaftMetrics, raft_id};
+use crate::quorum::types::{LogId, Peer, RaftMetrics, is_leader, raft_id};
 
 /// Controllers that start together all respond within this time after the first majority.
 const PEER_RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -36,8 +35,7 @@ impl RaftNode {
         loop {
             let (is_voter, leads) = {
                 let raft_metrics = metrics.borrow_watched();
-                let leads = raft_metrics.state == ServerState::Leader && raft_metrics.vote.committed;
-                (self.is_voter_in(&raft_metrics), leads)
+                (self.is_voter_in(&raft_metrics), is_leader(&raft_metrics))
             };
             if leads {
                 self.vote_guard.mark_verified();

@@ -13,6 +13,7 @@ use futures::StreamExt;
 use grpc::v1;
 use ids::Uuid;
 
+use crate::metadata_dir::random_u128;
 use crate::quorum::raft_node::RaftNode;
 use crate::quorum::transport::probe::{ProbeResult, locate_all, probe_bootstrap_servers};
 use crate::quorum::types::Peer;
@@ -64,7 +65,7 @@ impl RaftNode {
             let Some((members, supports_founding_id)) = self.initial_members().await else {
                 continue;
             };
-            let random_id = || Uuid::generate(|| self.random_u128()).to_string();
+            let random_id = || Uuid::generate(|| random_u128(self.entropy.as_ref())).to_string();
             if supports_founding_id && self.peers.founding_id().is_none() {
                 self.peers.adopt_founding_id(&random_id())?;
             }
@@ -88,10 +89,6 @@ impl RaftNode {
             }
         }
         Ok(())
-    }
-
-    fn random_u128(&self) -> u128 {
-        u128::from(self.entropy.next_u64()) << 64 | u128::from(self.entropy.next_u64())
     }
 
     /// Returns the initial members if all responded, all are uninitialized and this node is the first. The flag is true

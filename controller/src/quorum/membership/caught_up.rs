@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use openraft::ServerState;
 
-use crate::quorum::types::{RaftInstant, RaftMetrics, position};
+use crate::quorum::types::{RaftInstant, RaftMetrics, log_end, position};
 
 /// Tracks when each follower was last caught up.
 #[derive(Debug, Default)]
@@ -28,7 +28,7 @@ impl CatchUpTracker {
                 self.caught_up_at.insert(*id, responded_at);
             }
         }
-        self.end = raft_metrics.last_log_index.map_or(0, |index| index + 1);
+        self.end = log_end(raft_metrics);
     }
 
     /// Returns the time at which a member was last caught up, if ever.

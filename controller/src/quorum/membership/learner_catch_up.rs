@@ -10,7 +10,7 @@ use openraft::type_config::TypeConfigExt;
 
 use super::caught_up::last_response_at;
 use super::encoding::controller_id_of;
-use crate::quorum::types::{LogId, RaftInstant, RaftMetrics, TypeConfig, position};
+use crate::quorum::types::{LogId, RaftInstant, RaftMetrics, TypeConfig, log_end, position};
 
 /// A learner must still respond this long after a round began.
 const ROUND_MIN: Duration = Duration::from_millis(200);
@@ -49,7 +49,7 @@ impl LearnerCatchUp {
         }
         let begin = |passed_previous| CatchUpRound {
             started_at: TypeConfig::now(),
-            end: raft_metrics.last_log_index.map_or(0, |index| index + 1),
+            end: log_end(raft_metrics),
             passed_previous,
         };
         let mut caught_up = BTreeSet::new();

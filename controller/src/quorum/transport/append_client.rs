@@ -97,11 +97,7 @@ impl PeerClient {
     }
 
     /// Records what the target has durably acknowledged.
-    fn record_acknowledged(
-        &self,
-        rpc: &AppendEntriesRequest<TypeConfig>,
-        response: &AppendEntriesResponse<TypeConfig>,
-    ) {
+    fn record_acknowledged(&self, rpc: &AppendRequest, response: &AppendResponse) {
         let sent = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
         let matched = match response {
             AppendEntriesResponse::Success => sent,

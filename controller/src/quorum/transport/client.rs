@@ -214,10 +214,7 @@ impl PeerClient {
         let mut payload: Vec<u8> = tag.into_iter().collect();
         payload.extend(postcard::to_allocvec(message).map_err(|error| network_error(&error))?);
         self.network.traffic.requests.record(&payload);
-        Ok(self
-            .network
-            .peers
-            .envelope(self.target, &self.peer.directory, payload))
+        Ok(self.peers().envelope(self.target, &self.peer.directory, payload))
     }
 
     pub(super) fn decode_response<T: DeserializeOwned>(&self, response: Answer) -> Result<T, RpcError> {
@@ -241,10 +238,7 @@ impl PeerClient {
     ) -> Result<SnapshotResponse<TypeConfig>, RpcError> {
         let mut header = encode_vote(&vote).to_vec();
         header.extend_from_slice(&encode_snapshot_meta(&snapshot.meta));
-        let header = self
-            .network
-            .peers
-            .envelope(self.target, &self.peer.directory, header);
+        let header = self.peers().envelope(self.target, &self.peer.directory, header);
         let (chunks, outbound) = mpsc::channel(4);
         let mut client = self.client()?;
         let first = SnapshotChunk {

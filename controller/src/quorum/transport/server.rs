@@ -51,7 +51,7 @@ fn decode_request<T: DeserializeOwned>(
     message: &v1::Addressed,
     skip: usize,
 ) -> Result<T, v1::Answer> {
-    verify_envelope(quorum, caller, message)?;
+    verify_envelope(quorum, caller, message).map_err(|reason| misdirected(&reason))?;
     let payload = message.payload.get(skip..).unwrap_or_default();
     postcard::from_bytes(payload).map_err(|error| misdirected(&format!("cannot decode the message: {error}")))
 }
@@ -60,23 +60,17 @@ fn verify_envelope(
     quorum: &RaftNode,
     caller: &CallerIdentity,
     message: &v1::Addressed,
-) -> Result<(), v1::Answer> {
-    quorum
-        .peers
-        .verify_sender(caller, message.sender)
-        .map_err(|reason| misdirected(&reason))?;
+) -> Result<(), String> {
+    quorum.peers.verify_sender(caller, message.sender)?;
     if quorum.store.is_uninitialized()
         && let Some(reason) = quorum.peers.cluster_choice().rejection_reason(message)
     {
-        return Err(misdirected(&reason));
+        return Err(reason);
     }
     if let Some(reason) = quorum.peers.rejection_reason(message) {
-        return Err(misdirected(&reason));
+        return Err(reason);
     }
-    quorum
-        .vote_guard
-        .check_message(message)
-        .map_err(|reason| misdirected(&reason))
+    quorum.vote_guard.check_message(message)
 }
 
 fn misdirected(reason: &str) -> v1::Answer {
@@ -208,8 +202,8 @@ impl QuorumRpc for QuorumService {
         let Some(description) = first.and_then(|chunk| chunk.description) else {
             return Err(Status::invalid_argument("the snapshot stream has no header"));
         };
-        if let Err(rejection) = verify_envelope(&self.quorum, &caller, &description) {
-            return Ok(Response::new(rejection));
+        if let Err(reason) = verify_envelope(&self.quorum, &caller, &description) {
+            return Ok(Response::new(misdirected(&reason)));
         }
         let undecodable = |error: io::Error| Status::invalid_argument(error.to_string());
         if description.payload.len() < VOTE_BYTES {
