@@ -135,8 +135,6 @@ pub struct ReplicaFetchSettings {
     pub wait_max: Duration,
     /// `replica.socket.timeout.ms`.
     pub socket_timeout: Duration,
-    /// `num.replica.fetchers`.
-    pub connections_per_leader: u32,
 }
 
 /// The policy that chooses the replica from which a consumer reads.
@@ -299,7 +297,6 @@ impl ReplicaFetchSettings {
             bytes_min: positive(config, keys::REPLICA_FETCH_MIN_BYTES, errors),
             wait_max: positive_millis(config, keys::REPLICA_FETCH_WAIT_MAX_MS, errors),
             socket_timeout: positive_millis(config, keys::REPLICA_SOCKET_TIMEOUT_MS, errors),
-            connections_per_leader: config.non_negative(keys::NUM_REPLICA_FETCHERS),
         }
     }
 }
