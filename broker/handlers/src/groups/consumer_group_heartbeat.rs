@@ -102,7 +102,7 @@ fn success_response(result: HeartbeatResult) -> ConsumerGroupHeartbeatResponse {
     ConsumerGroupHeartbeatResponse {
         member_id: Some(result.member.as_str().to_owned()),
         member_epoch: result.epoch.0,
-        heartbeat_interval_ms: i32::try_from(result.interval.as_millis()).unwrap_or(i32::MAX),
+        heartbeat_interval_ms: group::millis(result.interval),
         assignment,
         ..Default::default()
     }

@@ -92,14 +92,7 @@ fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordi
         host: endpoint.host.clone(),
         port: i32::from(endpoint.port),
         // "NONE" in versions 1 to 3, empty from version 4.
-        error_message: Some(
-            if ctx.version.0 < BATCHED_MIN_VERSION {
-                "NONE"
-            } else {
-                ""
-            }
-            .to_owned(),
-        ),
+        error_message: Some(legacy_message(ctx, "NONE").to_owned()),
         ..Default::default()
     }
 }
@@ -148,32 +141,21 @@ fn is_share_key(key: &str) -> bool {
     partition && topic && parts.next().is_some_and(|group| !group.is_empty())
 }
 
-fn error_response(
-    request: &FindCoordinatorRequest,
-    ctx: &RequestContext,
-    code: ErrorCode,
-) -> FindCoordinatorResponse {
-    if ctx.version.0 < BATCHED_MIN_VERSION {
-        return FindCoordinatorResponse {
-            error_code: code,
-            node_id: -1,
-            port: -1,
-            ..Default::default()
-        };
-    }
-    let coordinators = request
-        .coordinator_keys
-        .iter()
-        .map(|key| error_result(key, code, ""));
-    FindCoordinatorResponse {
-        coordinators: coordinators.collect(),
-        ..Default::default()
-    }
-}
-
 impl ErrorResponse<RequestContext, Local> for FindCoordinatorRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<FindCoordinatorResponse> {
-        Some(error_response(self, ctx, code))
+        if ctx.version.0 < BATCHED_MIN_VERSION {
+            return Some(FindCoordinatorResponse {
+                error_code: code,
+                node_id: -1,
+                port: -1,
+                ..Default::default()
+            });
+        }
+        let keys = self.coordinator_keys.iter();
+        Some(FindCoordinatorResponse {
+            coordinators: keys.map(|key| error_result(key, code, "")).collect(),
+            ..Default::default()
+        })
     }
 }
 

@@ -109,3 +109,8 @@ pub fn dedup<'a>(keys: impl IntoIterator<Item = &'a String>) -> Vec<&'a String> 
     let mut seen = BTreeSet::new();
     keys.into_iter().filter(|key| seen.insert(*key)).collect()
 }
+
+/// Converts an interval or a timeout to the milliseconds of a response, saturating.
+pub fn millis(duration: Duration) -> i32 {
+    i32::try_from(duration.as_millis()).unwrap_or(i32::MAX)
+}

@@ -2,8 +2,6 @@
 //!
 //! This module must not return "no offset" while the coordinator is loading.
 
-use std::collections::BTreeMap;
-
 use broker_data_path::request::context::RequestContext;
 use broker_node::errors;
 use coordinators::group::{
@@ -48,7 +46,7 @@ pub async fn handle(ctx: RequestContext, request: OffsetFetchRequest) -> OffsetF
     }
     let requested = to_group_request(&request);
     let responses = handle_one(&ctx, &requested, stability).await;
-    to_legacy_response(&ctx, &request, responses)
+    to_legacy_response(&ctx, &requested, responses)
 }
 
 /// Converts a single-group request to the batched form.
@@ -219,14 +217,13 @@ fn error_response(group: &OffsetFetchRequestGroup, error_code: ErrorCode) -> Off
 /// each partition.
 fn to_legacy_response(
     ctx: &RequestContext,
-    request: &OffsetFetchRequest,
-    group_response: OffsetFetchResponseGroup,
+    requested: &OffsetFetchRequestGroup,
+    mut group_response: OffsetFetchResponseGroup,
 ) -> OffsetFetchResponse {
     if group_response.error_code.is_error() && ctx.version.0 <= NO_TOP_LEVEL_ERROR_VERSION {
-        return OffsetFetchResponse {
-            topics: partition_errors(request, group_response.error_code),
-            ..Default::default()
-        };
+        let code = std::mem::replace(&mut group_response.error_code, ErrorCode::NONE);
+        let topics = requested.topics.iter().flatten();
+        group_response.topics = topics.map(|topic| error_result(topic, code)).collect();
     }
     let partition = |partition: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
         partition_index: partition.partition_index,
@@ -246,27 +243,6 @@ fn to_legacy_response(
     }
 }
 
-fn partition_errors(request: &OffsetFetchRequest, error_code: ErrorCode) -> Vec<OffsetFetchResponseTopic> {
-    let mut topics: BTreeMap<usize, OffsetFetchResponseTopic> = BTreeMap::new();
-    for (position, topic) in request.topics.iter().flatten().enumerate() {
-        let partition = |index: &i32| OffsetFetchResponsePartition {
-            partition_index: *index,
-            committed_offset: -1,
-            metadata: Some(String::new()),
-            error_code,
-            ..Default::default()
-        };
-        topics.insert(
-            position,
-            OffsetFetchResponseTopic {
-                name: topic.name.clone(),
-                partitions: topic.partition_indexes.iter().map(partition).collect(),
-            },
-        );
-    }
-    topics.into_values().collect()
-}
-
 impl ErrorResponse<RequestContext, Local> for OffsetFetchRequest {
     fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<OffsetFetchResponse> {
         if ctx.version.0 >= BATCHED_MIN_VERSION {
@@ -279,7 +255,8 @@ impl ErrorResponse<RequestContext, Local> for OffsetFetchRequest {
                 ..Default::default()
             });
         }
-        let group_response = error_response(&to_group_request(self), code);
-        Some(to_legacy_response(ctx, self, group_response))
+        let requested = to_group_request(self);
+        let group_response = error_response(&requested, code);
+        Some(to_legacy_response(ctx, &requested, group_response))
     }
 }

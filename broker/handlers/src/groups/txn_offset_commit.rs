@@ -7,10 +7,9 @@ use broker_node::errors;
 use broker_services::transactions::verify::{self, TxnWriter};
 use coordinators::coordinator::{self, CoordinatorType, TxnOffsetCommit};
 use coordinators::group::{CommittedOffset, OffsetCommit, TxnCommit};
-use coordinators::transaction::{ProducerIdAndEpoch, TransactionVersion, VerificationToken};
-use ids::ProducerId;
-use metadata::security::{Operation, ResourceType};
-use server::{Authorize as _, ErrorResponse};
+use coordinators::transaction::{TransactionVersion, VerificationToken};
+use metadata::security::Operation;
+use server::ErrorResponse;
 use wire::ErrorCode;
 use wire::messages::offset_commit::{
     OffsetCommitRequest, OffsetCommitRequestPartition, OffsetCommitRequestTopic, OffsetCommitResponse,
@@ -23,6 +22,7 @@ use wire::messages::txn_offset_commit::{
 
 use super::offset_commit;
 use crate::local::Local;
+use crate::transactions::transaction;
 
 /// First version whose clients retry on COORDINATOR_LOAD_IN_PROGRESS.
 const LOAD_IN_PROGRESS_MIN_VERSION: i16 = 2;
@@ -36,15 +36,8 @@ const TOPIC_IDS_MIN_VERSION: i16 = 6;
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: TxnOffsetCommitRequest) -> TxnOffsetCommitResponse {
     let base = to_offset_commit(&request);
-    if !ctx.authorize(
-        Operation::Write,
-        ResourceType::TransactionalId,
-        &request.transactional_id,
-    ) {
-        return to_response(
-            &ctx,
-            offset_commit::error_response(&base, ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
-        );
+    if let Err(code) = transaction::authorize(&ctx, Operation::Write, &request.transactional_id) {
+        return to_response(&ctx, offset_commit::error_response(&base, code));
     }
     let has_ids = ctx.version.0 >= TOPIC_IDS_MIN_VERSION;
     // Both were added in the same version.
@@ -93,10 +86,7 @@ async fn verify_transaction(
         .ok_or(ErrorCode::NOT_COORDINATOR)?;
     let writer = TxnWriter {
         id: &request.transactional_id,
-        producer: ProducerIdAndEpoch {
-            id: ProducerId(request.producer_id),
-            epoch: request.producer_epoch,
-        },
+        producer: transaction::producer(request.producer_id, request.producer_epoch),
         version: if ctx.version.0 >= TXN_V2_MIN_VERSION {
             TransactionVersion::Two
         } else {

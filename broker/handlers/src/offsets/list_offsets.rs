@@ -10,8 +10,9 @@ use broker_data_path::request::context::RequestContext;
 use broker_data_path::request::partitions;
 use broker_node::errors;
 use broker_partitions::partition_handle::{PartitionHandle, ReplicaSnapshot};
+use broker_services::replication::leader_offsets::{EARLIEST, EARLIEST_LOCAL, LATEST};
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId, PartitionIndex};
-use local_log::TimestampedOffset;
+use local_log::{LogFault, TimestampedOffset};
 use metadata::image::Image;
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
@@ -28,9 +29,6 @@ const CONSUMER_REPLICA_ID: i32 = -1;
 /// The replica ID that lets tools query a follower.
 const DEBUGGING_REPLICA_ID: i32 = -2;
 
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
-const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
@@ -41,15 +39,9 @@ const OFFSET_NOT_AVAILABLE_MIN_VERSION: i16 = 5;
 #[derive(Clone, Copy)]
 struct OffsetQuery {
     replica: i32,
-    read_committed: IsReadCommitted,
+    is_read_committed: bool,
     version: i16,
     timestamp: i64,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum IsReadCommitted {
-    Yes,
-    No,
 }
 
 /// Handles the request.
@@ -71,10 +63,10 @@ pub async fn handle(ctx: RequestContext, request: ListOffsetsRequest) -> ListOff
 
 fn list_offsets(ctx: &RequestContext, request: &ListOffsetsRequest) -> ListOffsetsResponse {
     if !(0..=1).contains(&request.isolation_level) {
-        return error_response(ctx, request, errors::UNKNOWN_ISOLATION);
+        return error_response(request, errors::UNKNOWN_ISOLATION);
     }
     if request.replica_id >= 0 && !ctx.authorize_as_broker(BrokerId(request.replica_id)) {
-        return error_response(ctx, request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
+        return error_response(request, ErrorCode::CLUSTER_AUTHORIZATION_FAILED);
     }
     let mut counts: BTreeMap<(&str, i32), usize> = BTreeMap::new();
     for topic in &request.topics {
@@ -127,11 +119,7 @@ fn handle_one(
 ) -> ListOffsetsPartitionResponse {
     let query = OffsetQuery {
         replica: request.replica_id,
-        read_committed: if request.isolation_level == 1 {
-            IsReadCommitted::Yes
-        } else {
-            IsReadCommitted::No
-        },
+        is_read_committed: request.isolation_level == 1,
         version: ctx.version.0,
         timestamp: partition.timestamp,
     };
@@ -196,9 +184,9 @@ fn lookup_offset(
     query: OffsetQuery,
 ) -> Result<ListOffsetsPartitionResponse, ErrorCode> {
     let bounds = handle.log.bounds();
-    let last_fetchable = match (query.replica, query.read_committed) {
-        (CONSUMER_REPLICA_ID, IsReadCommitted::Yes) => bounds.last_stable,
-        (CONSUMER_REPLICA_ID, IsReadCommitted::No) => bounds.high_watermark,
+    let last_fetchable = match query.replica {
+        CONSUMER_REPLICA_ID if query.is_read_committed => bounds.last_stable,
+        CONSUMER_REPLICA_ID => bounds.high_watermark,
         _ => bounds.log_end,
     };
     // The committed end is unknown until the high watermark reaches the epoch's start offset (L-49).
@@ -224,12 +212,18 @@ fn lookup_offset(
             .map(|offset| with_epoch(handle, offset))
             .unwrap_or_default())
     };
+    let search_result = |found: Result<Option<TimestampedOffset>, LogFault>| match found {
+        Ok(Some(found)) => Ok(offset_result(found.offset, found.timestamp, found.leader_epoch)),
+        Ok(None) if hwm_lagging => Err(not_available),
+        Ok(None) => Ok(ListOffsetsPartitionResponse::default()),
+        Err(fault) => Err(errors::code_for_fault(&fault)),
+    };
     match query.timestamp {
         LATEST if hwm_lagging => Err(not_available),
         LATEST => Ok(offset_result(
             last_fetchable,
             -1,
-            Some(snapshot.view.leader_epoch.0),
+            Some(snapshot.view.leader_epoch),
         )),
         EARLIEST => Ok(with_epoch(handle, bounds.log_start)),
         EARLIEST_LOCAL if query.version >= 8 => Ok(with_epoch(handle, handle.log.local_start())),
@@ -237,52 +231,23 @@ fn lookup_offset(
         EARLIEST_PENDING_UPLOAD if query.version >= 11 => {
             if_visible(remote_end().map(|end| end.max(bounds.log_start)))
         }
-        MAX_TIMESTAMP if query.version >= 7 => {
-            let found = handle
-                .log
-                .max_timestamp(last_fetchable)
-                .map_err(|fault| errors::code_for_fault(&fault))?;
-            timestamp_result(found, hwm_lagging, not_available)
-        }
-        timestamp if timestamp >= 0 => {
-            let found = handle.log.offset_for_timestamp(timestamp, last_fetchable);
-            timestamp_result(
-                found.map_err(|fault| errors::code_for_fault(&fault))?,
-                hwm_lagging,
-                not_available,
-            )
-        }
+        MAX_TIMESTAMP if query.version >= 7 => search_result(handle.log.max_timestamp(last_fetchable)),
+        0.. => search_result(handle.log.offset_for_timestamp(query.timestamp, last_fetchable)),
         _ => Err(ErrorCode::UNSUPPORTED_VERSION),
-    }
-}
-
-fn timestamp_result(
-    found: Option<TimestampedOffset>,
-    hwm_lagging: bool,
-    not_available: ErrorCode,
-) -> Result<ListOffsetsPartitionResponse, ErrorCode> {
-    match found {
-        Some(found) => Ok(offset_result(
-            found.offset,
-            found.timestamp,
-            found.leader_epoch.map(|epoch| epoch.0),
-        )),
-        None if hwm_lagging => Err(not_available),
-        None => Ok(ListOffsetsPartitionResponse::default()),
     }
 }
 
 /// Returns an offset with its epoch, if the leader epoch cache covers it.
 fn with_epoch(handle: &PartitionHandle, offset: Offset) -> ListOffsetsPartitionResponse {
     let epoch = handle.log.epochs().epoch_for_offset(offset);
-    offset_result(offset, -1, epoch.map(|epoch| epoch.0))
+    offset_result(offset, -1, epoch)
 }
 
-fn offset_result(offset: Offset, timestamp: i64, epoch: Option<i32>) -> ListOffsetsPartitionResponse {
+fn offset_result(offset: Offset, timestamp: i64, epoch: Option<LeaderEpoch>) -> ListOffsetsPartitionResponse {
     ListOffsetsPartitionResponse {
         timestamp,
         offset: offset.0,
-        leader_epoch: epoch.unwrap_or(-1),
+        leader_epoch: epoch.map_or(-1, |epoch| epoch.0),
         ..Default::default()
     }
 }
@@ -305,7 +270,7 @@ fn topic_error(topic: &ListOffsetsTopic, code: ErrorCode) -> ListOffsetsTopicRes
     }
 }
 
-fn error_response(_: &RequestContext, request: &ListOffsetsRequest, code: ErrorCode) -> ListOffsetsResponse {
+fn error_response(request: &ListOffsetsRequest, code: ErrorCode) -> ListOffsetsResponse {
     ListOffsetsResponse {
         topics: request
             .topics
@@ -317,7 +282,7 @@ fn error_response(_: &RequestContext, request: &ListOffsetsRequest, code: ErrorC
 }
 
 impl ErrorResponse<RequestContext, Local> for ListOffsetsRequest {
-    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<ListOffsetsResponse> {
-        Some(error_response(ctx, self, code))
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<ListOffsetsResponse> {
+        Some(error_response(self, code))
     }
 }

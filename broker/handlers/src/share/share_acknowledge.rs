@@ -14,6 +14,7 @@ use super::access::LeaderHints;
 use super::acknowledgements::{self, Parsed};
 use super::session;
 use crate::groups::api_error::ApiError;
+use crate::groups::group;
 use crate::local::Local;
 
 /// Handles the request.
@@ -56,12 +57,7 @@ async fn acknowledge(
     }
     let endpoints = hints.endpoints(ctx).into_iter();
     Ok(ShareAcknowledgeResponse {
-        acquisition_lock_timeout_ms: config
-            .delivery
-            .lock_duration
-            .as_millis()
-            .try_into()
-            .unwrap_or(i32::MAX),
+        acquisition_lock_timeout_ms: group::millis(config.delivery.lock_duration),
         responses,
         node_endpoints: endpoints
             .map(|(node_id, host, port, rack)| NodeEndpoint {

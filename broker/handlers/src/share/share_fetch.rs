@@ -25,6 +25,7 @@ use super::access::{self, LeaderHints};
 use super::acknowledgements::{self, Parsed};
 use super::session;
 use crate::groups::api_error::ApiError;
+use crate::groups::group;
 use crate::local::Local;
 
 /// Starts handling the request.
@@ -102,12 +103,7 @@ async fn fetch(
     let requested = (epoch != SessionEpoch::CLOSE).then(|| requested_partitions(request));
     let named = requested.into_iter().flatten().map(|(id, _)| id);
     let (mut response, slices) = build_response(ctx, named, acknowledged, fetched);
-    response.acquisition_lock_timeout_ms = config
-        .delivery
-        .lock_duration
-        .as_millis()
-        .try_into()
-        .unwrap_or(i32::MAX);
+    response.acquisition_lock_timeout_ms = group::millis(config.delivery.lock_duration);
     Ok((response, slices))
 }
 

@@ -59,7 +59,7 @@ fn success_response(result: HeartbeatResult) -> ShareGroupHeartbeatResponse {
     ShareGroupHeartbeatResponse {
         member_id: Some(result.member.to_string()),
         member_epoch: result.epoch.0,
-        heartbeat_interval_ms: result.interval.as_millis().try_into().unwrap_or(i32::MAX),
+        heartbeat_interval_ms: group::millis(result.interval),
         assignment,
         ..Default::default()
     }

@@ -2,8 +2,6 @@
 //!
 //! This module must not know the members of a group.
 
-use std::time::Duration;
-
 use broker_data_path::request::context::RequestContext;
 use coordinators::group::{
     EndpointPartitions, Generation, StreamsHeartbeat, StreamsHeartbeatResult, TaskRole, TopicName, Topology,
@@ -112,7 +110,6 @@ fn to_heartbeat(
 }
 
 fn success_response(ctx: &RequestContext, result: &StreamsHeartbeatResult) -> StreamsGroupHeartbeatResponse {
-    let millis = |duration: Duration| i32::try_from(duration.as_millis()).unwrap_or(i32::MAX);
     let tasks = |role| {
         result
             .tasks
@@ -126,8 +123,8 @@ fn success_response(ctx: &RequestContext, result: &StreamsHeartbeatResult) -> St
     StreamsGroupHeartbeatResponse {
         member_id: result.member.to_string(),
         member_epoch: result.epoch.0,
-        heartbeat_interval_ms: millis(result.interval),
-        task_offset_interval_ms: millis(result.task_offset_interval),
+        heartbeat_interval_ms: group::millis(result.interval),
+        task_offset_interval_ms: group::millis(result.task_offset_interval),
         acceptable_recovery_lag: result.acceptable_recovery_lag.unwrap_or(-1),
         status: Some(statuses.collect()),
         active_tasks: tasks(TaskRole::Active),

@@ -36,7 +36,7 @@ pub fn handle(
         client_instance_id: instance,
         subscription_id: subscription.id(instance),
         accepted_compression_types: CODECS.map(|codec| codec.id().cast_signed()).into(),
-        push_interval_ms: i32::try_from(subscription.interval.as_millis()).unwrap_or(i32::MAX),
+        push_interval_ms: group::millis(subscription.interval),
         telemetry_max_bytes: i32::try_from(ctx.node.config.get(keys::TELEMETRY_MAX_BYTES))
             .unwrap_or(i32::MAX),
         delta_temporality: true,

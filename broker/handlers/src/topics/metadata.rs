@@ -24,10 +24,10 @@ use crate::local::Local;
 /// Handles the request.
 pub fn handle(ctx: &RequestContext, request: &MetadataRequest) -> MetadataResponse {
     let version = ctx.version.0;
-    if let Some(rejected) = reject_unsupported_ids(version, request) {
+    if has_unsupported_ids(version, request) {
         return MetadataResponse {
-            topics: rejected,
-            ..base_response(ctx, request)
+            error_code: ErrorCode::NONE,
+            ..error_response(request, ctx, ErrorCode::INVALID_REQUEST)
         };
     }
     let requested = match &request.topics {
@@ -82,22 +82,10 @@ fn base_response(ctx: &RequestContext, request: &MetadataRequest) -> MetadataRes
     }
 }
 
-/// Rejects topic IDs in versions 10 and 11, which have the field but may not use it.
-fn reject_unsupported_ids(version: i16, request: &MetadataRequest) -> Option<Vec<MetadataResponseTopic>> {
-    let topics = request.topics.as_ref()?;
-    let early =
-        (10..=11).contains(&version) && topics.iter().any(|t| t.name.is_none() || !t.topic_id.is_zero());
-    early.then(|| {
-        topics
-            .iter()
-            .map(|topic| MetadataResponseTopic {
-                error_code: ErrorCode::INVALID_REQUEST,
-                name: Some(topic.name.clone().unwrap_or_default()),
-                topic_id: topic.topic_id,
-                ..Default::default()
-            })
-            .collect()
-    })
+/// Returns true for topic IDs in versions 10 and 11, which have the field but may not use it.
+fn has_unsupported_ids(version: i16, request: &MetadataRequest) -> bool {
+    let mut topics = request.topics.iter().flatten();
+    (10..=11).contains(&version) && topics.any(|topic| topic.name.is_none() || !topic.topic_id.is_zero())
 }
 
 fn by_id(

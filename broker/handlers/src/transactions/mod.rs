@@ -7,5 +7,5 @@ pub mod describe_transactions;
 pub mod end_txn;
 pub mod init_producer_id;
 pub mod list_transactions;
-mod transaction;
+pub mod transaction;
 pub mod write_txn_markers;

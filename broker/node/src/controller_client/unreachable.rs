@@ -18,18 +18,16 @@ const INTERVAL: LogInterval = LogInterval {
 
 /// The reachability of the controllers.
 #[derive(Debug, Default)]
-pub enum UnreachableTracker {
-    /// No failure is known.
-    #[default]
-    Reachable,
-    /// Every recent call has failed.
-    Unreachable {
-        /// The time of the first failure.
-        since: Moment,
-        /// The last error by address.
-        tried: BTreeMap<String, String>,
-        limiter: LogLimiter,
-    },
+pub struct UnreachableTracker(Option<Outage>);
+
+/// A period in which every call has failed.
+#[derive(Debug)]
+struct Outage {
+    /// The time of the first failure.
+    since: Moment,
+    /// The last error by address.
+    tried: BTreeMap<String, String>,
+    limiter: LogLimiter,
 }
 
 /// The content of a warning.
@@ -49,41 +47,29 @@ impl UnreachableTracker {
         reason: String,
         now: Moment,
     ) -> Option<UnreachableReport> {
-        if let UnreachableTracker::Reachable = self {
-            *self = UnreachableTracker::Unreachable {
-                since: now,
-                tried: BTreeMap::new(),
-                limiter: LogLimiter::new(now.after(FIRST_WARNING_DELAY), INTERVAL),
-            };
-        }
-        let UnreachableTracker::Unreachable {
-            since,
-            tried,
-            limiter,
-        } = self
-        else {
-            return None;
-        };
-        tried.insert(address.to_owned(), reason);
-        limiter.record(now)?;
-        let failures: Vec<String> = tried
+        let outage = self.0.get_or_insert_with(|| Outage {
+            since: now,
+            tried: BTreeMap::new(),
+            limiter: LogLimiter::new(now.after(FIRST_WARNING_DELAY), INTERVAL),
+        });
+        outage.tried.insert(address.to_owned(), reason);
+        outage.limiter.record(now)?;
+        let failures: Vec<String> = outage
+            .tried
             .iter()
             .map(|(address, reason)| format!("{address}: {reason}"))
             .collect();
         // The addresses may differ by the next report.
-        tried.clear();
+        outage.tried.clear();
         Some(UnreachableReport {
             tried: failures.join("; "),
-            duration: now.since(*since),
+            duration: now.since(outage.since),
         })
     }
 
     /// Records a successful call. Returns true if the outage had been reported.
     pub fn reset(&mut self) -> bool {
-        match std::mem::take(self) {
-            UnreachableTracker::Reachable => false,
-            UnreachableTracker::Unreachable { limiter, .. } => limiter.has_logged(),
-        }
+        self.0.take().is_some_and(|outage| outage.limiter.has_logged())
     }
 }
 

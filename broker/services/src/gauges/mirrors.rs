@@ -1,44 +1,36 @@
 //! The metrics of mirrors, read at scrape time. They cover the partitions that this broker leads.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use grpc::v1::MirrorReport;
-use observe::{Collected, Metrics};
+use observe::Collected;
 
 use crate::mirror::report::{self, Detail};
 use crate::services::Services;
 
-/// Registers the metrics for the lifetime of the node.
-pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
-    let services = Arc::downgrade(services);
-    metrics.register_collector(move |collected| {
-        let Some(services) = services.upgrade() else {
-            return;
-        };
-        let node = &services.node;
-        let reports =
-            report::describe_all(node, &services.mirrors, &node.published.load().image, Detail::All);
-        let failing = reports
-            .iter()
-            .flat_map(|report| &report.partitions)
-            .filter(|partition| partition.needs_operator);
-        let problems = failing.count() + reports.iter().map(|report| report.problems.len()).sum::<usize>();
-        collected.gauge(
-            "millrace_broker_mirror_problems",
-            "Partitions, topics and groups of mirrors that do not follow their source.",
-            problems as f64,
-        );
-        let running = services.mirrors.lock().clone();
-        for report in &reports {
-            if let Some(mirror) = running.get(&report.name) {
-                collect(report, mirror.fetched_bytes.load(Ordering::Relaxed), collected);
-            }
+/// Collects the metrics of all mirrors.
+pub(super) fn collect(services: &Services, collected: &mut Collected) {
+    let node = &services.node;
+    let reports = report::describe_all(node, &services.mirrors, &node.published.load().image, Detail::All);
+    let failing = reports
+        .iter()
+        .flat_map(|report| &report.partitions)
+        .filter(|partition| partition.needs_operator);
+    let problems = failing.count() + reports.iter().map(|report| report.problems.len()).sum::<usize>();
+    collected.gauge(
+        "millrace_broker_mirror_problems",
+        "Partitions, topics and groups of mirrors that do not follow their source.",
+        problems as f64,
+    );
+    let running = services.mirrors.lock().clone();
+    for report in &reports {
+        if let Some(mirror) = running.get(&report.name) {
+            collect_mirror(report, mirror.fetched_bytes.load(Ordering::Relaxed), collected);
         }
-    });
+    }
 }
 
-fn collect(report: &MirrorReport, fetched_bytes: u64, collected: &mut Collected) {
+fn collect_mirror(report: &MirrorReport, fetched_bytes: u64, collected: &mut Collected) {
     let labels = [("mirror", report.name.as_str())];
     let partitions = &report.partitions;
     collected.gauge_with_labels(

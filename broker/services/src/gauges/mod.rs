@@ -133,11 +133,16 @@ pub fn register_gauges(metrics: &Metrics, services: &Arc<Services>) {
     let node = &services.node;
     register_idle_gauges(metrics, node);
     consumer_lag::register(metrics, node);
-    outages::register(metrics, services);
-    share::register(metrics, services);
-    tiering::register(metrics, services);
-    mirrors::register(metrics, services);
-    schemas::register(metrics, services);
+    let services = Arc::downgrade(services);
+    metrics.register_collector(move |collected| {
+        if let Some(services) = services.upgrade() {
+            outages::collect(&services, collected);
+            share::collect(&services, collected);
+            tiering::collect(&services, collected);
+            mirrors::collect(&services, collected);
+            schemas::collect(&services, collected);
+        }
+    });
     clients::register(metrics, node);
     metrics.add_alias(
         LAST_APPLIED,
@@ -155,11 +160,10 @@ pub fn register_gauges(metrics: &Metrics, services: &Arc<Services>) {
 /// handlers.
 fn register_idle_gauges(metrics: &Metrics, node: &Arc<Node>) {
     let clock = Arc::clone(&node.clock);
-    let counters = Arc::clone(&node.metrics);
     let runtime = Handle::current().metrics();
     let shares = Mutex::new((IdleRatio::new(clock.now()), IdleRatio::new(clock.now())));
     // A weak reference, because the counters own this collector.
-    let counters = Arc::downgrade(&counters);
+    let counters = Arc::downgrade(&node.metrics);
     metrics.register_collector(move |collected| {
         let Some(counters) = counters.upgrade() else {
             return;

@@ -1,27 +1,20 @@
 //! The gauge of what this broker leads and cannot serve.
 
-use std::sync::Arc;
-
-use observe::Metrics;
+use observe::Collected;
 
 use crate::outages::report;
 use crate::services::Services;
 
-pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
-    let services = Arc::downgrade(services);
-    metrics.register_collector(move |collected| {
-        let Some(services) = services.upgrade() else {
-            return;
-        };
-        let outages = report::outages(&services.node, services.remote.as_deref());
-        for kind in report::KINDS {
-            collected.gauge_with_labels(
-                "millrace_broker_outages",
-                "Partitions, coordinators and share partitions that this broker leads and has been unable to serve \
-                 for five seconds.",
-                &[("kind", kind)],
-                outages.iter().filter(|outage| outage.kind == kind).count() as f64,
-            );
-        }
-    });
+/// Collects the number of outages of each kind.
+pub(super) fn collect(services: &Services, collected: &mut Collected) {
+    let outages = report::outages(&services.node, services.remote.as_deref());
+    for kind in report::KINDS {
+        collected.gauge_with_labels(
+            "millrace_broker_outages",
+            "Partitions, coordinators and share partitions that this broker leads and has been unable to serve \
+             for five seconds.",
+            &[("kind", kind)],
+            outages.iter().filter(|outage| outage.kind == kind).count() as f64,
+        );
+    }
 }

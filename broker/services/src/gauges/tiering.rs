@@ -9,7 +9,7 @@ use broker_node::node::Node;
 use broker_partitions::metrics::LABELED_TOPICS_MAX;
 use broker_partitions::partition_handle::PartitionHandle;
 use metadata::image::Image;
-use observe::{Collected, Metrics};
+use observe::Collected;
 use remote_log::RequestKind;
 
 use crate::remote_log::RemoteStorage;
@@ -40,34 +40,28 @@ const GAUGES: [(&str, &str); 6] = [
 
 type Values = [u64; GAUGES.len()];
 
-/// Registers the metrics for the lifetime of the node.
-pub(super) fn register(metrics: &Metrics, services: &Arc<Services>) {
-    let services = Arc::downgrade(services);
-    metrics.register_collector(move |collected| {
-        let Some(services) = services.upgrade() else {
-            return;
-        };
-        let node = &services.node;
-        let image = Arc::clone(&node.published.load().image);
-        let mut problems = 0_u32;
-        if let Some(remote) = &services.remote {
-            node.partitions
-                .for_each(|handle| problems += u32::from(partition_problem(node, &image, handle).is_some()));
-            collect_store(node, remote, collected);
-            collect_topics(node, &image, collected);
-        }
-        let is_failing = store_problem(node, services.remote.as_deref(), &image).is_some();
-        collected.gauge(
-            "millrace_broker_object_store_failing",
-            "1 if this broker cannot use the object store that it needs.",
-            is_failing.into(),
-        );
-        collected.gauge(
-            "millrace_broker_remote_log_problems",
-            "Partitions whose remote log cannot be read or extended.",
-            problems.into(),
-        );
-    });
+/// Collects the metrics of the object store and of tiered topics.
+pub(super) fn collect(services: &Services, collected: &mut Collected) {
+    let node = &services.node;
+    let image = Arc::clone(&node.published.load().image);
+    let mut problems = 0_u32;
+    if let Some(remote) = &services.remote {
+        node.partitions
+            .for_each(|handle| problems += u32::from(partition_problem(node, &image, handle).is_some()));
+        collect_store(node, remote, collected);
+        collect_topics(node, &image, collected);
+    }
+    let is_failing = store_problem(node, services.remote.as_deref(), &image).is_some();
+    collected.gauge(
+        "millrace_broker_object_store_failing",
+        "1 if this broker cannot use the object store that it needs.",
+        is_failing.into(),
+    );
+    collected.gauge(
+        "millrace_broker_remote_log_problems",
+        "Partitions whose remote log cannot be read or extended.",
+        problems.into(),
+    );
 }
 
 fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected) {

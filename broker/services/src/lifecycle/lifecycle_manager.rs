@@ -443,7 +443,7 @@ async fn run_stream(
     };
     emit(Event::SessionOpened)?;
     while let Some(response) = responses.message().await? {
-        let Some(message) = response.into_message() else {
+        let Some(message) = response.says else {
             continue;
         };
         match message {
@@ -458,17 +458,6 @@ async fn run_stream(
         }
     }
     Ok(())
-}
-
-/// Extracts the message from a session response.
-trait SessionMessage {
-    fn into_message(self) -> Option<controller_says::Says>;
-}
-
-impl SessionMessage for v1::ControllerSays {
-    fn into_message(self) -> Option<controller_says::Says> {
-        self.says
-    }
 }
 
 fn convert_response(node: &Arc<Node>, address: &str, message: controller_says::Says) -> Event {

@@ -29,8 +29,8 @@ pub fn has_no_live_brokers(ctx: &RequestContext, request: &DescribeClusterReques
 pub fn handle(ctx: &RequestContext, request: &DescribeClusterRequest) -> DescribeClusterResponse {
     match request.endpoint_type {
         BROKERS => {}
-        CONTROLLERS => return error_response(request, ctx, ErrorCode::MISMATCHED_ENDPOINT_TYPE),
-        _ => return error_response(request, ctx, ErrorCode::UNSUPPORTED_ENDPOINT_TYPE),
+        CONTROLLERS => return error_response(request, ErrorCode::MISMATCHED_ENDPOINT_TYPE),
+        _ => return error_response(request, ErrorCode::UNSUPPORTED_ENDPOINT_TYPE),
     }
     let brokers = ctx
         .image
@@ -62,11 +62,7 @@ pub fn handle(ctx: &RequestContext, request: &DescribeClusterRequest) -> Describ
     }
 }
 
-fn error_response(
-    request: &DescribeClusterRequest,
-    ctx: &RequestContext,
-    code: ErrorCode,
-) -> DescribeClusterResponse {
+fn error_response(request: &DescribeClusterRequest, code: ErrorCode) -> DescribeClusterResponse {
     let message = match code {
         ErrorCode::MISMATCHED_ENDPOINT_TYPE => {
             "this is a broker listener; request endpoint type 1".to_owned()
@@ -76,7 +72,6 @@ fn error_response(
         }
         other => other.to_string(),
     };
-    let _ = ctx;
     DescribeClusterResponse {
         error_code: code,
         error_message: Some(message),
@@ -85,7 +80,7 @@ fn error_response(
 }
 
 impl ErrorResponse<RequestContext, Local> for DescribeClusterRequest {
-    fn error_response(&self, ctx: &RequestContext, code: ErrorCode) -> Option<DescribeClusterResponse> {
-        Some(error_response(self, ctx, code))
+    fn error_response(&self, _: &RequestContext, code: ErrorCode) -> Option<DescribeClusterResponse> {
+        Some(error_response(self, code))
     }
 }
