@@ -56,3 +56,4 @@ mod up;
 mod validation;
 mod versions;
 mod volumes;
+mod wrong_protocol;

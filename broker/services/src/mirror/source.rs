@@ -167,6 +167,11 @@ impl Source {
     }
 
     fn accept_metadata(&self, response: MetadataResponse) -> Result<SourceMetadata, String> {
+        if response.cluster_id.is_none() && response.brokers.is_empty() {
+            return Err(
+                "it sent no metadata; its listener may require SASL, which --source-config sets".to_owned(),
+            );
+        }
         let cluster_id = response.cluster_id.unwrap_or_default();
         if let Some(expected) = self
             .cluster_id

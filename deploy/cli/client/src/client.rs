@@ -21,6 +21,7 @@ use wire::messages::ApiVersionsRequest;
 use wire::{ApiKey, ApiVersion, ErrorCode, Message as _, Reader, Request};
 
 use super::connection_config::ConnectionConfig;
+use super::errors::SASL_HINT;
 
 /// The timeout for connecting to a broker and negotiating API versions.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -146,6 +147,12 @@ impl Client {
             (api.api_key, (api.min_version, api.max_version))
         };
         client.api_versions = response.api_keys.iter().map(range).collect();
+        // A TLS listener offers a plaintext client only ApiVersions.
+        if client.api_versions.len() == 1 && conn_config.tls.is_none() {
+            let reason = "the listener serves no requests without TLS: use --command-config with a file that sets \
+                          security.protocol=SSL or SASL_SSL";
+            return Err(reason.to_owned().into());
+        }
         client.authenticate().await?;
         Ok(client)
     }
@@ -354,10 +361,7 @@ impl Client {
                  address of a controller, not of a broker"
             ),
             // A SASL listener allows only ApiVersions before authentication.
-            2 if is_closed && self.conn_config.sasl.is_none() => format!(
-                "{reason}; the listener may require SASL authentication: use --command-config with a \
-                 file that sets security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config"
-            ),
+            2 if is_closed && self.conn_config.sasl.is_none() => format!("{reason}; {SASL_HINT}"),
             _ => reason,
         }
     }

@@ -85,7 +85,7 @@ const PLAINTEXT_HINT: &str =
 
 /// Describes a failed TLS handshake, with a hint if the error itself has none.
 fn describe_tls_error(error: &Error) -> String {
-    use rustls::{CertificateError, Error as Tls};
+    use rustls::{AlertDescription, CertificateError, Error as Tls};
 
     let is_closed = matches!(
         error.kind(),
@@ -101,7 +101,9 @@ fn describe_tls_error(error: &Error) -> String {
         )) => "; connect with a host name that is in the broker's certificate, or set an empty \
              ssl.endpoint.identification.algorithm to skip host name verification"
             .to_owned(),
-        Some(Tls::InvalidMessage(_)) => format!("; {PLAINTEXT_HINT}"),
+        Some(Tls::InvalidMessage(_) | Tls::AlertReceived(AlertDescription::ProtocolVersion)) => {
+            format!("; {PLAINTEXT_HINT}")
+        }
         _ if is_closed => format!("; {PLAINTEXT_HINT}"),
         _ => String::new(),
     };

@@ -15,7 +15,7 @@ use wire::{ApiVersion, ErrorCode, Request};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::describe::metadata_request;
-use super::errors::{check_error, only_entry};
+use super::errors::{check_authenticated, check_error, only_entry};
 use super::retry::{RETRY_BACKOFF, Retry};
 
 /// The time to wait for one broker before also sending the request to another.
@@ -141,6 +141,7 @@ impl Cluster {
     /// No broker responds.
     pub async fn metadata(&mut self, names: &[&str]) -> Result<MetadataResponse, CliError> {
         let (_, response) = self.call_any(12, &metadata_request(names)).await?;
+        check_authenticated(&response)?;
         for broker in &response.brokers {
             if let Ok(port) = u16::try_from(broker.port) {
                 let host = broker.host.clone();

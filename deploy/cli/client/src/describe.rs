@@ -21,7 +21,7 @@ use wire::messages::{
 };
 
 use super::client::Client;
-use super::errors::check_error;
+use super::errors::{check_authenticated, check_error};
 use super::outages::{LossView, OutageView};
 use super::slow_producers::SlowProducer;
 
@@ -367,6 +367,7 @@ async fn describe_by_metadata(
     request: &MetadataRequest,
 ) -> Result<Vec<TopicView>, CliError> {
     let (_, response) = client.call(12, request).await?;
+    check_authenticated(&response)?;
     let mut found = Vec::new();
     for topic in &response.topics {
         check_topic_error(topic.error_code, topic.name.as_deref())?;

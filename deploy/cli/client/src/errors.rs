@@ -2,6 +2,21 @@
 
 use cli_io::error::{CliError, MAY_STILL_APPLY};
 use wire::ErrorCode;
+use wire::messages::MetadataResponse;
+
+pub(crate) const SASL_HINT: &str = "the listener may require SASL authentication: use --command-config with a \
+    file that sets security.protocol=SASL_SSL, sasl.mechanism and sasl.jaas.config";
+
+/// Rejects the empty response of a SASL listener to a client that has not authenticated. Before version 13, only the
+/// requested topics can carry the error.
+pub(crate) fn check_authenticated(response: &MetadataResponse) -> Result<(), CliError> {
+    if response.cluster_id.is_none() && response.brokers.is_empty() && response.topics.is_empty() {
+        return Err(CliError::Failed(format!(
+            "the broker sent no metadata; {SASL_HINT}"
+        )));
+    }
+    Ok(())
+}
 
 /// Converts a broker error into a command failure, using the broker's message if there is one.
 ///

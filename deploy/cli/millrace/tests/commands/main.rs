@@ -354,7 +354,7 @@ async fn unresponsive_bootstrap_broker_is_skipped() {
 
 #[tokio::test]
 async fn unsupported_api_is_reported() {
-    let broker = FakeBroker::serving(&[ApiKey::ApiVersions]).await;
+    let broker = FakeBroker::serving(&[ApiKey::ApiVersions, ApiKey::Heartbeat]).await;
     let refused = broker.command(&["topic", "create", "orders"]).await;
     assert_eq!(refused.status.code(), Some(1));
     let line = format!(
