@@ -15,6 +15,10 @@ pub(super) fn cancellation_reason(
     running: &BalancerMove,
 ) -> Option<String> {
     let BalancerMove { from, to, .. } = *running;
+    // An unclean election can choose the target. It then has records that no other replica has.
+    if !running.is_local() && state.isr.contains(&to) {
+        return None;
+    }
     let log_end = |broker| input.log(broker, id).map(|log| log.log_end);
     if running.goal == Goal::Repair && (state.isr.contains(&from) || log_end(to) < log_end(from)) {
         return Some(format!(

@@ -83,6 +83,22 @@ fn a_broker_that_returns_further_along_keeps_its_replica_and_its_position() {
 }
 
 #[test]
+fn a_target_that_has_become_the_only_in_sync_replica_is_kept() {
+    let mut cluster = repairing();
+    cluster.set("unclean.leader.election.enable", "true");
+    cluster.stop(2);
+    cluster.stop(3);
+    cluster.run(12);
+    assert_eq!((cluster.led_by(4), cluster.moves()), (1, vec![(1, 4)]));
+
+    cluster.fixture.start(&[1]);
+    cluster.run(2);
+    assert_eq!(cluster.led_by(4), 1);
+    cluster.catch_up(1);
+    assert_eq!(cluster.replicas(0), [4, 2, 3]);
+}
+
+#[test]
 fn a_target_that_stays_down_is_replaced() {
     let mut cluster = repairing();
     cluster.stop(4);
