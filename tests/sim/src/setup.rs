@@ -50,6 +50,8 @@ pub const FLUSH_MESSAGES: &str = "flush.messages";
 pub const SEGMENT_MS: &str = "segment.ms";
 /// A batch must fit into a segment, and the snapshot of a share partition can exceed the run's segment size.
 const SHARE_SEGMENT_BYTES_MIN: u32 = 8 * 1024;
+/// In a snapshot, each record in flight may need a range of 20 bytes. The rest is room for the headers.
+const SNAPSHOT_BYTES_PER_RECORD: u32 = 24;
 
 /// Gives a topic the sizes and the cleanup policy of the run, which are far below the limits of a valid config.
 pub fn adjust_topic(plan: &Plan, topic: &str, settings: &mut TopicSettings) {
@@ -90,7 +92,11 @@ pub fn adjust_topic(plan: &Plan, topic: &str, settings: &mut TopicSettings) {
     }
     let segment_bytes_min = match topic {
         GROUP_METADATA_TOPIC if kind == TopicKind::Diskless => DisklessPlan::OFFSETS_SEGMENT_BYTES_MIN,
-        SHARE_STATE_TOPIC | DEAD_LETTERS => SHARE_SEGMENT_BYTES_MIN,
+        SHARE_STATE_TOPIC => {
+            let in_flight_max = plan.share_group().map_or(0, |group| group.delivery.in_flight_max);
+            SHARE_SEGMENT_BYTES_MIN.max(in_flight_max as u32 * SNAPSHOT_BYTES_PER_RECORD)
+        }
+        DEAD_LETTERS => SHARE_SEGMENT_BYTES_MIN,
         _ => 0,
     };
     settings.segment_bytes = settings.segment_bytes.max(segment_bytes_min);
