@@ -22,7 +22,7 @@ fn the_generated_code_matches_the_proto_files() {
     if std::fs::read_to_string(&kept).unwrap_or_default() != made {
         std::fs::write(&kept, made).unwrap();
         panic!(
-            "the contracts have changed: proto/grpc/src/v1.rs was written anew, and is to be committed with them"
+            "the contracts have changed: proto/grpc/src/v1.rs was regenerated; commit it together with the .proto files"
         );
     }
 }
