@@ -1,6 +1,6 @@
 //! The group epoch and the target assignment of a streams group (Z-3, Z-5).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ids::Moment;
@@ -161,12 +161,22 @@ impl StreamsGroup {
     /// Returns true if the current target lacks tasks. The replacement of a static member removes a member without a
     /// new epoch, so a log that ends among its records leaves such a target.
     fn has_incomplete_target(&self) -> bool {
-        let active = self
+        let roles = || self.members.values().flat_map(|member| member.target.values());
+        let active = roles().filter(|role| **role == TaskRole::Active).count();
+        let copies = roles().count() - active;
+        let tasks = || self.layout.iter().flat_map(Layout::tasks);
+        let stateful = tasks().filter(|(_, is_stateful)| *is_stateful).count();
+        let processes: BTreeSet<_> = self
             .members
             .values()
-            .flat_map(|member| tasks_in_role(&member.target, TaskRole::Active));
-        self.target.epoch == self.epoch.epoch
-            && active.count() < self.layout.iter().flat_map(Layout::tasks).count()
+            .map(|member| &member.metadata.process)
+            .collect();
+        let standbys = stateful
+            * self
+                .config
+                .standby_replicas
+                .min(processes.len().saturating_sub(1));
+        self.target.epoch == self.epoch.epoch && (active < tasks().count() || copies < standbys)
     }
 
     fn assignment_configs(&self) -> BTreeMap<String, String> {

@@ -46,6 +46,28 @@ fn every_prefix_of_the_log_loads_with_one_owner_and_one_target_for_each_task() {
 }
 
 #[test]
+fn every_prefix_of_the_log_loads_with_a_standby_for_each_task() {
+    let is_static = |heartbeat| StreamsHeartbeat {
+        instance: Some("i".into()),
+        ..heartbeat
+    };
+    let mut fixture = shard_with(|settings| settings.defaults.standby_replicas = 1);
+    fixture.streams(joining("a")).unwrap();
+    fixture.streams(joining("b")).unwrap();
+    fixture.streams(is_static(joining("c1"))).unwrap();
+    fixture.streams(is_static(beat("c1", -2))).unwrap();
+    let start = fixture.log.len();
+    fixture.streams(is_static(joining("c2"))).unwrap();
+    for end in start..=fixture.log.len() {
+        let members = fixture.load(&fixture.log[..end]).streams_group().unwrap().members;
+        let standbys = members
+            .iter()
+            .flat_map(|member| tasks_in_role(&member.target, TaskRole::Standby));
+        assert_eq!(standbys.count(), 2, "{members:#?}");
+    }
+}
+
+#[test]
 fn a_failover_changes_neither_the_epoch_nor_the_tasks() {
     let mut fixture = shard().with_streams_pair().fail_over();
     fixture.expect_tasks(beat("a", 3), 3, "-");
