@@ -182,6 +182,7 @@ impl FakeController {
                     last_known_leader: None,
                     last_known_elr: Vec::new(),
                     last_unclean_epoch: None,
+                    retained_min_isr: None,
                     adding_replicas: vec![],
                     removing_replicas: vec![],
                     leader: Some(leader),

@@ -260,7 +260,7 @@ fn unsupported_feature_level_exits_with_the_range_and_next_step() {
     let (status, log_text) = broker.wait_for_exit();
 
     assert_eq!(status.code(), Some(1), "{log_text}");
-    for part in ["millrace.version", "99", "0 to 15", "newer release"] {
+    for part in ["millrace.version", "99", "0 to 16", "newer release"] {
         assert!(log_text.contains(part), "{part}: {log_text}");
     }
 }

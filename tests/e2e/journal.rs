@@ -1,6 +1,7 @@
 //! The journal of a broker process.
 
-use std::fs::File;
+use std::fs::{self, File};
+use std::os::unix::fs::symlink;
 
 use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
@@ -55,16 +56,19 @@ fn the_journal_starts_with_its_feature_level_restores_a_segment_and_ends_with_a_
 }
 
 #[test]
-fn a_log_that_ends_below_its_high_watermark_is_reported() {
+fn a_log_behind_a_symbolic_link_does_not_depend_on_the_journal() {
     let mut cluster = Cluster::builder().start().unwrap();
-    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
-    produce(&cluster);
+    let dir = cluster.data_dir(broker(1)).unwrap();
+    let topic = NewTopic::new("orders", 1, 1).with("flush.messages", "1");
+    queries::create_topic(&cluster.bootstrap(), topic).unwrap();
+    assert_eq!(produce(&cluster), 0);
     assert!(cluster.terminate(broker(1)).unwrap().success());
-    File::create(cluster.data_dir(broker(1)).unwrap().join(SEGMENT)).unwrap();
+    let other_disk = cluster.dir().join("other-disk");
+    fs::rename(dir.join("orders-0"), &other_disk).unwrap();
+    symlink(&other_disk, dir.join("orders-0")).unwrap();
 
     cluster.start_all().unwrap();
 
-    assert_eq!(produce(&cluster), 0);
-    let log = cluster.log(broker(1)).unwrap();
-    assert!(log.contains("the log ends below its checkpointed high watermark"));
+    assert_eq!([(); 4].map(|()| produce(&cluster)), [1, 2, 3, 4]);
+    assert!(!dir.join("0.journal").exists());
 }

@@ -29,6 +29,7 @@ mod groups;
 mod import;
 mod journal;
 mod json_output;
+mod losses;
 mod membership;
 mod metrics;
 mod mirrors;

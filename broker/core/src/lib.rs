@@ -27,6 +27,7 @@ pub mod replica_changes;
 pub mod replica_fetcher;
 pub mod replication_quota;
 pub mod rollback;
+pub mod short_log;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod truncation_loss;

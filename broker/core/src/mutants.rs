@@ -30,4 +30,10 @@ metadata::define_mutants! {
     MirroredTransactionsStayOpen = "mirrored_transactions_stay_open",
     /// A producer can write to the topic of a running mirror.
     MirrorTopicWritable = "mirror_topic_writable",
+    /// A producer without state in the log starts with any batch, even behind one that was rejected.
+    UnknownProducerOvertakes = "unknown_producer_overtakes",
+    /// A replica does not tell the controller that its log ends below its checkpointed high watermark.
+    ShortLogNotReported = "short_log_not_reported",
+    /// A follower does not tell the controller that it has truncated committed records.
+    TruncationNotReported = "truncation_not_reported",
 }

@@ -90,6 +90,7 @@ pub fn partition_state(leader: Option<i32>, replicas: &[i32]) -> Partition {
         last_known_leader: None,
         last_known_elr: Vec::new(),
         last_unclean_epoch: None,
+        retained_min_isr: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),
         leader: leader.map(BrokerId),

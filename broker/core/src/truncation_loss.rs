@@ -4,6 +4,8 @@
 //! checkpoint that can be seconds old, so any record of the recovered log may have been committed. Only an unclean
 //! election can make a follower truncate a committed record, so without one the truncated tail is not counted.
 
+use std::ops::Range;
+
 use ids::{LeaderEpoch, Offset};
 
 use crate::mutants::{self, Mutant};
@@ -17,6 +19,8 @@ pub struct LogBeforeTruncation {
     pub last_epoch: Option<LeaderEpoch>,
     /// The log end offset after a crash, until the replica has learned the high watermark from a leader.
     pub recovered_end: Option<Offset>,
+    /// Likewise after any start. A clean shutdown may have stored the old high watermark of an earlier crash.
+    pub opened_end: Option<Offset>,
 }
 
 /// The committed records that a truncation removed.
@@ -47,6 +51,13 @@ impl LogBeforeTruncation {
         }
     }
 
+    /// Returns the offsets that truncating to `new_end` removes although they are certain to be committed.
+    #[must_use]
+    pub fn lost_offsets(&self, new_end: Offset) -> Option<Range<Offset>> {
+        let lost = new_end..self.high_watermark.min(self.log_end);
+        (!lost.is_empty() && !mutants::is_selected(Mutant::TruncationNotReported)).then_some(lost)
+    }
+
     /// Returns true if truncating to `new_end` may remove committed records, which are then copied first. A follower's
     /// high watermark lags behind its leader's, so this is true more often than [`Self::loss`] counts something.
     #[must_use]
@@ -57,7 +68,7 @@ impl LogBeforeTruncation {
         let is_below = |end: Offset| new_end < end.min(self.log_end);
         let missed_unclean_election = self.last_epoch < last_unclean_epoch;
         is_below(self.high_watermark)
-            || self.recovered_end.is_some_and(is_below)
+            || self.opened_end.is_some_and(is_below)
             || (missed_unclean_election && is_below(self.log_end))
     }
 }
@@ -71,6 +82,7 @@ mod tests {
         log_end: Offset(30),
         last_epoch: Some(LeaderEpoch(4)),
         recovered_end: Some(Offset(30)),
+        opened_end: Some(Offset(30)),
     };
 
     #[test]
@@ -93,6 +105,16 @@ mod tests {
     #[test]
     fn an_unclean_election_before_the_last_record_does_not_count() {
         assert_eq!(CRASHED.loss(Offset(20), Some(LeaderEpoch(4))), None);
+    }
+
+    #[test]
+    fn a_copy_is_kept_after_a_crash_and_a_graceful_restart() {
+        let log = LogBeforeTruncation {
+            recovered_end: None,
+            ..CRASHED
+        };
+
+        assert!(log.may_lose_committed(Offset(20), None));
     }
 
     #[test]

@@ -32,6 +32,32 @@ pub(crate) fn parse_offsets(text: &str) -> Option<BTreeMap<TopicPartition, Offse
     })
 }
 
+/// The leader epoch of a log's last committed record, and the topic of that log, whose name a later topic may get.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CommittedEpoch {
+    pub topic: TopicId,
+    pub epoch: LeaderEpoch,
+}
+
+/// Formats `topic partition topicId:epoch` on each line. Kafka has no such file.
+pub(crate) fn format_committed_epochs(epochs: &BTreeMap<TopicPartition, CommittedEpoch>) -> String {
+    let values = epochs
+        .iter()
+        .map(|(partition, value)| (partition.clone(), format!("{}:{}", value.topic, value.epoch)));
+    format_partitions(&values.collect::<BTreeMap<_, _>>())
+}
+
+/// Reads what [`format_committed_epochs`] writes.
+pub(crate) fn parse_committed_epochs(text: &str) -> Option<BTreeMap<TopicPartition, CommittedEpoch>> {
+    parse_partitions(text, |value| {
+        let (topic, epoch) = value.split_once(':')?;
+        Some(CommittedEpoch {
+            topic: topic.parse().ok()?,
+            epoch: LeaderEpoch(epoch.parse().ok()?),
+        })
+    })
+}
+
 fn format_partitions(values: &BTreeMap<TopicPartition, impl Display>) -> String {
     let mut text = format!("0\n{}\n", values.len());
     for (partition, value) in values {

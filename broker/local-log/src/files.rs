@@ -253,3 +253,22 @@ pub(crate) fn read_text(host: &LogHost, path: &Path) -> Result<Option<String>, L
     let bytes = read_if_exists(host, path)?;
     Ok(bytes.and_then(|bytes| String::from_utf8(bytes).ok()))
 }
+
+/// Fails if a partition's directory is a symbolic link to nothing. Its log then exists, but cannot be seen.
+pub(crate) fn check_link_target(disk: &dyn Disk, dir: &Path) -> Result<(), LogFault> {
+    let exists = disk.exists(dir).map_err(LogFault::io("look for", dir))?;
+    if exists
+        || !disk
+            .is_link_or_mount(dir)
+            .map_err(LogFault::io("look for", dir))?
+    {
+        return Ok(());
+    }
+    Err(LogFault::Io {
+        operation: "follow the symbolic link",
+        path: dir.to_owned(),
+        source: std::io::Error::other(
+            "its target is missing; mount that disk, or remove the link to give up the log",
+        ),
+    })
+}

@@ -40,7 +40,7 @@ mod summary;
 mod truncated;
 mod types;
 
-pub use checkpoint::CleanShutdown;
+pub use checkpoint::{CleanShutdown, CommittedEpoch};
 pub use cleaner::{
     CancelToken, CleanerLimits, CleanerStats, CleaningPass, CleaningProgress, OffsetMapSize,
     SegmentReplacement, ThrottleFn, TombstonePolicy,
@@ -61,7 +61,9 @@ pub use log::{
     ReadView, ReplacedFiles, RestartPoint, RetentionLimits, ScratchEnvironment, ScratchLog, SyncAction,
     SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
 };
-pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
+pub use producer_state::{
+    EpochPolicy, ExpiredProducer, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus,
+};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
 pub use segment::AbortedTxn;
 pub use summary::LogSummary;

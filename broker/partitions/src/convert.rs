@@ -2,8 +2,11 @@
 
 use broker_core::lifecycle::CleanShutdownMarker;
 use broker_core::offsets::{HighWatermark, LogEnd, LogOffsets, LogStart};
+use broker_core::produce::BatchSequence;
 use ids::BrokerEpoch;
+use ids::ProducerId;
 use local_log::{CleanShutdown, LogBounds};
+use wire::batch::BatchHeader;
 
 /// Converts log bounds to the core's log offsets.
 pub fn log_offsets(bounds: LogBounds) -> LogOffsets {
@@ -27,5 +30,14 @@ pub fn to_clean_shutdown(stop: &CleanShutdownMarker) -> CleanShutdown {
     CleanShutdown {
         broker_epoch: Some(stop.epoch.0),
         unserved: stop.unserved.clone(),
+    }
+}
+
+/// Returns the producer and the first sequence of a batch.
+pub(crate) fn batch_sequence(header: &BatchHeader) -> BatchSequence {
+    BatchSequence {
+        producer: ProducerId(header.producer_id),
+        producer_epoch: header.producer_epoch,
+        sequence: header.base_sequence,
     }
 }

@@ -236,6 +236,7 @@ impl Lane {
             return;
         }
         self.next_tick = now.after(TICK);
+        self.shared.outbox.syncs.expire_journals(now);
         self.changed.extend(&self.active);
         if self.next_full_tick <= now {
             self.next_full_tick = now.after(FULL_TICK_INTERVAL);

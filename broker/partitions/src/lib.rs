@@ -38,6 +38,7 @@ mod partition;
 pub mod partition_handle;
 pub mod recovery;
 pub mod remote_status;
+pub mod reports;
 pub mod settings;
 pub mod shared;
 pub mod sync;

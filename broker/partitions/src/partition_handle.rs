@@ -10,12 +10,15 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use broker_core::fetch::ReplicaSelector;
 use broker_core::outage::Activity;
+use broker_core::produce::UnknownProducers;
 use broker_core::replica::{Replica, ReplicaAssignment, ReplicaView, ServingState};
-use ids::{BrokerId, LeaderEpoch, Offset, PartitionId};
+use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use local_log::{ReadView, TopicPartition};
 use metadata::image::{LogEndPosition, LogReport, Partition};
 use parking_lot::{Mutex, RwLock};
+use wire::batch::BatchHeader;
 
+use crate::convert;
 use crate::delayed_fetch::DelayedFetches;
 use crate::delayed_produce::DelayedProduce;
 use crate::dirs::DirIndex;
@@ -23,6 +26,7 @@ use crate::event::{Event, LaneHandle};
 use crate::metrics::TopicMetrics;
 use crate::outages::Outages;
 use crate::remote_status::RemoteStatus;
+use crate::reports::ReplicaReports;
 
 /// A request with a shorter timeout can expire on a healthy broker.
 const USUAL_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -48,6 +52,9 @@ pub struct PartitionHandle {
     pub consumed_bytes: AtomicU64,
     /// On a follower, the number of committed records that it lacked after the last fetch.
     pub lag: AtomicU64,
+    /// The checkpointed high watermark and the leader epoch before it, while the log lacks that record.
+    pub(super) missing_end: Mutex<Option<(Offset, Option<LeaderEpoch>)>>,
+    pub(super) unknown_producers: Mutex<UnknownProducers>,
     /// The recent number of producers in the log's producer state.
     pub producers: AtomicUsize,
     /// The Unix time in ms since which one open transaction has blocked the last stable offset, or `i64::MAX` if none
@@ -94,13 +101,30 @@ impl PartitionHandle {
             Ok(lag @ 1..) if !is_leader => bounds.log_end.0.saturating_add(lag),
             _ => bounds.high_watermark.0,
         };
+        let missing = self.missing_end.lock().filter(|(end, _)| committed_end < end.0);
         LogReport {
             leader_epoch: view.leader_epoch,
             log_end: position(bounds.log_end),
             before_last_epoch: epochs
                 .last_written(bounds.log_end)
                 .map(|entry| position(entry.start)),
-            committed_end,
+            committed_end: missing.map_or(committed_end, |(end, _)| end.0),
+            missing_epoch: missing.and_then(|(_, epoch)| epoch),
+        }
+    }
+
+    /// Records a client's batch that was rejected, so that no later one of its producer overtakes it. Call it before the
+    /// next request of the connection starts.
+    pub fn on_batch_rejected(&self, header: &BatchHeader, now: Moment) {
+        if header.producer_id < 0 || header.base_sequence < 0 {
+            return;
+        }
+        let view = &self.snapshot.load().view;
+        if matches!(view.serving, ServingState::Leader { .. }) {
+            let batch = convert::batch_sequence(header);
+            self.unknown_producers
+                .lock()
+                .on_rejected(batch, view.leader_epoch, now);
         }
     }
 
@@ -155,6 +179,7 @@ enum HostedPartition {
 #[derive(Default)]
 pub struct PartitionRegistry {
     by_id: RwLock<BTreeMap<PartitionId, HostedPartition>>,
+    pub reports: ReplicaReports,
 }
 
 impl PartitionRegistry {
@@ -258,6 +283,7 @@ impl PartitionRegistry {
     /// Unregisters a partition.
     pub fn remove(&self, id: PartitionId) {
         self.by_id.write().remove(&id);
+        self.reports.remove_synced(id);
     }
 }
 

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
+use std::time::Duration;
 
 use host::Clock;
 use ids::{Moment, PartitionId};
@@ -26,12 +27,16 @@ use crate::writeback_delay::WritebackDelay;
 const IDLE_SYNC_QUEUE_MAX: usize = 32;
 /// The segments of a log directory that are synced at once for waiting appends.
 const FLUSH_THREADS: usize = 8;
+/// The interval at which a journal is checked for old entries.
+const JOURNAL_EXPIRY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Work that waits for the disk of one log directory.
 pub struct DiskJob(Job);
 
 enum Job {
     GroupCommit(Arc<GroupCommit>),
+    /// With the time since the last such job.
+    ExpireJournal(Arc<GroupCommit>, Duration),
     Flush(Box<SyncRequest>),
     /// With the count of the queued background syncs.
     Sync(Box<SyncRequest>, Arc<AtomicUsize>),
@@ -58,6 +63,7 @@ impl DiskJob {
     pub fn run(self, clock: &dyn Clock, metrics: &StorageMetrics) {
         match self.0 {
             Job::GroupCommit(group_commit) => group_commit.run(clock, metrics),
+            Job::ExpireJournal(group_commit, elapsed) => group_commit.expire(elapsed),
             Job::Flush(request) => request.complete_flush(run_sync(&request.job, clock, metrics)),
             Job::Sync(request, queued) => {
                 let result = run_sync(&request.job, clock, metrics);
@@ -111,6 +117,7 @@ impl SyncQueues {
                     dir: DirIndex(index),
                     waiting: Mutex::default(),
                     in_active_file: Mutex::default(),
+                    expired_at: Mutex::default(),
                     flush_queue: add_queue("flush", FLUSH_THREADS),
                 }),
                 background: add_queue("sync", 1),
@@ -142,6 +149,19 @@ impl SyncQueues {
         }
     }
 
+    /// Submits the removal of old entries from each journal for which that is due.
+    pub(crate) fn expire_journals(&self, now: Moment) {
+        for queues in &self.dirs {
+            let mut expired_at = queues.group_commit.expired_at.lock();
+            let elapsed = expired_at.map_or(Duration::ZERO, |at| now.since(at));
+            if JOURNAL_EXPIRY_INTERVAL <= elapsed {
+                *expired_at = Some(now);
+                let job = Job::ExpireJournal(Arc::clone(&queues.group_commit), elapsed);
+                let _ = queues.journal.send(DiskJob(job));
+            }
+        }
+    }
+
     /// Submits a background sync. It ends with [`Event::Synced`].
     pub(crate) fn sync(&self, dir: DirIndex, request: SyncRequest) {
         self.queued.fetch_add(1, Ordering::Relaxed);
@@ -167,6 +187,8 @@ struct GroupCommit {
     waiting: Mutex<Vec<SyncRequest>>,
     /// The logs that must be synced before the journal's active file is used again.
     in_active_file: Mutex<BTreeMap<PartitionId, LaneHandle>>,
+    /// The time of the last check for old entries. `None` while the journal has no file.
+    expired_at: Mutex<Option<Moment>>,
     flush_queue: Sender<DiskJob>,
 }
 
@@ -176,6 +198,7 @@ impl GroupCommit {
         while waiting.len() > 0 {
             let group: Vec<SyncRequest> = waiting.by_ref().take(Journal::ENTRIES_PER_WRITE).collect();
             let started = clock.now();
+            self.expired_at.lock().get_or_insert(started);
             let Some(receipts) = self.write(&group) else {
                 group.into_iter().for_each(|request| self.sync_segment(request));
                 continue;
@@ -200,11 +223,8 @@ impl GroupCommit {
             logs.entry(request.partition)
                 .or_insert_with(|| request.lane.clone());
         }
-        if journal.is_file_full() {
-            for (partition, lane) in std::mem::take(&mut *logs) {
-                lane.send(Event::SyncLog(partition));
-            }
-        }
+        drop(logs);
+        self.sync_logs_of_full_file(&journal);
         // A lack of resources is reported only if the syncs of the segments meet it too.
         if let Err(fault) = &written
             && !fault.is_retriable()
@@ -213,6 +233,26 @@ impl GroupCommit {
                 .report_fault(self.dir, "a sync failed", &"the journal", fault);
         }
         written.ok()
+    }
+
+    fn expire(&self, elapsed: Duration) {
+        let mut journal = self.dirs.journal(self.dir).lock();
+        if let Err(fault) = journal.expire(elapsed) {
+            self.dirs
+                .report_fault(self.dir, "cannot remove a file", &"the journal", &fault);
+        }
+        self.sync_logs_of_full_file(&journal);
+        if !journal.has_files() {
+            *self.expired_at.lock() = None;
+        }
+    }
+
+    fn sync_logs_of_full_file(&self, journal: &Journal) {
+        if journal.is_file_full() {
+            for (partition, lane) in std::mem::take(&mut *self.in_active_file.lock()) {
+                lane.send(Event::SyncLog(partition));
+            }
+        }
     }
 
     fn sync_segment(&self, request: SyncRequest) {

@@ -159,6 +159,15 @@ impl Decision {
     }
 }
 
+/// Returns the image with records that were decided on it.
+pub(crate) fn image_after(image: &Image, records: &[Record]) -> Image {
+    let mut after = image.clone();
+    after
+        .replay_all(records)
+        .expect("records must replay on the image that they were decided on");
+    after
+}
+
 /// Returns the broker's registration if it has the given epoch.
 pub(crate) fn check_broker_epoch(
     image: &Image,

@@ -1,15 +1,17 @@
-//! Records the decisions that may lose records, and an operator's acknowledgement of them.
+//! Records the decisions that may lose records, the losses that replicas report, and an operator's acknowledgement of them.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::ops::Range;
 
 use ids::{BrokerId, PartitionId};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
-use metadata::loss::{Loss, LossScope};
+use metadata::loss::{Loss, LossEvidence, LossReport, LossScope};
 use metadata::record::{PartitionChanged, Record, loss_records};
 
-use crate::command::{AcknowledgeLosses, Reply, UncleanElection};
-use crate::decision::Decision;
+use crate::command::{AcknowledgeLosses, Heartbeat, Reply, UncleanElection};
+use crate::decision::{Decision, DecisionContext};
 
 /// One event that may lose records.
 pub(crate) struct LossEvent {
@@ -17,6 +19,21 @@ pub(crate) struct LossEvent {
     pub cause: String,
     /// The committed records that are known to be lost.
     pub records: u64,
+    /// See [`Loss::offsets`].
+    pub offsets: Option<Range<i64>>,
+}
+
+impl LossEvent {
+    fn into_loss(self, image: &Image, wall_time_ms: i64) -> Loss {
+        Loss {
+            decided_at: image.next_offset,
+            wall_time_ms,
+            cause: self.cause,
+            events: 1,
+            records: self.records,
+            offsets: self.offsets,
+        }
+    }
 }
 
 /// Returns the records that keep these events visible, if the feature level allows them.
@@ -25,15 +42,66 @@ pub(crate) fn record_events(image: &Image, events: Vec<LossEvent>, wall_time_ms:
         return Vec::new();
     }
     loss_records(events.into_iter().map(|event| {
-        let loss = Loss {
-            decided_at: image.next_offset,
-            wall_time_ms,
-            cause: event.cause,
-            events: 1,
-            records: event.records,
-        };
-        (event.scope, Some(loss.after(image.losses.get(&event.scope))))
+        let scope = event.scope;
+        let loss = event.into_loss(image, wall_time_ms);
+        (scope, Some(loss.after(image.losses.get(&scope))))
     }))
+}
+
+/// Returns the records for the losses in a heartbeat. Several replicas may report the same records, and each repeats its
+/// report until it gets a reply, so only new offsets count.
+pub(crate) fn record_reports(context: &DecisionContext<'_>, command: &Heartbeat) -> Vec<Record> {
+    let image = context.image;
+    if command.losses.is_empty() || !RequiredLevel::FOR_LOSSES.is_met(image) {
+        return Vec::new();
+    }
+    let mut changed: BTreeMap<LossScope, Loss> = BTreeMap::new();
+    for (id, report) in &command.losses {
+        if image.partition(*id).is_none() {
+            continue;
+        }
+        let event = report_event(command.broker, *id, report);
+        let scope = event.scope;
+        let earlier = changed.get(&scope).or_else(|| image.losses.get(&scope));
+        let reported = event.into_loss(image, context.wall_time_ms);
+        changed.extend(merge_report(reported, earlier).map(|loss| (scope, loss)));
+    }
+    loss_records(changed.into_iter().map(|(scope, loss)| (scope, Some(loss))))
+}
+
+fn report_event(broker: BrokerId, id: PartitionId, report: &LossReport) -> LossEvent {
+    let cause = match report.evidence {
+        LossEvidence::ShortLog => {
+            format!("broker {broker} has restarted without committed records, and the leader lacks them too")
+        }
+        LossEvidence::Truncation => {
+            format!("broker {broker} has truncated committed records, because the leader lacks them")
+        }
+    };
+    LossEvent {
+        scope: LossScope::Partition(id),
+        cause,
+        records: report.offsets.end.abs_diff(report.offsets.start),
+        offsets: Some(report.offsets.clone()),
+    }
+}
+
+/// Returns the loss after a report, or `None` if the report adds nothing. A report that meets the listed offsets is about
+/// the listed event.
+fn merge_report(reported: Loss, earlier: Option<&Loss>) -> Option<Loss> {
+    let ranges = earlier.and_then(|earlier| earlier.offsets.clone().zip(reported.offsets.clone()));
+    let meeting = ranges.filter(|(listed, new)| listed.start <= new.end && new.start <= listed.end);
+    let Some((earlier, (listed, new))) = earlier.zip(meeting) else {
+        return Some(reported.after(earlier));
+    };
+    let offsets = listed.start.min(new.start)..listed.end.max(new.end);
+    let added = offsets.start.abs_diff(listed.start) + offsets.end.abs_diff(listed.end);
+    (added > 0).then(|| Loss {
+        decided_at: reported.decided_at,
+        records: earlier.records.saturating_add(added),
+        offsets: Some(offsets),
+        ..earlier.clone()
+    })
 }
 
 /// Returns the decision with the losses of its partitions. They precede its first partition change, because a decision
@@ -66,10 +134,13 @@ fn election_event(election: &UncleanElection) -> LossEvent {
         ),
         None => format!("an unclean election made broker {leader} the leader"),
     };
+    let records = election.records_lost().unwrap_or(0);
+    let start = election.chosen_log_end().map(|log_end| log_end.end_offset);
     LossEvent {
         scope: LossScope::Partition(election.id),
         cause,
-        records: election.records_lost().unwrap_or(0).unsigned_abs(),
+        records: records.unsigned_abs(),
+        offsets: start.map(|start| start..start + records),
     }
 }
 
@@ -91,6 +162,7 @@ fn emptied_replica_events(image: &Image, records: &[Record]) -> Vec<LossEvent> {
         scope: LossScope::Partition(id),
         cause: format!("broker {broker}, the only in-sync replica, has restarted without its log directory"),
         records: 0,
+        offsets: None,
     };
     emptied.map(to_event).collect()
 }

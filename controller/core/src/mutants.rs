@@ -21,6 +21,12 @@ metadata::define_mutants! {
     ElectedOutsideInSync = "elected_outside_in_sync",
     /// A reassignment completes before its new replicas are in the ISR (breaks R3.62).
     ReassignedBeforeInSync = "reassigned_before_in_sync",
+    /// A reassignment removes a replica before those that stay have synced their logs.
+    ReplicaRemovedBeforeSync = "replica_removed_before_sync",
+    /// A cancellation removes new replicas that have counted towards `min.insync.replicas`.
+    CancellationDropsCopies = "cancellation_drops_copies",
+    /// A lower `min.insync.replicas` applies before the replicas have synced their logs.
+    MinIsrLoweredAtOnce = "min_isr_lowered_at_once",
     /// A controller becomes a voter even if it is lagging or unresponsive (breaks R5.12).
     SilentNewcomerCounted = "silent_newcomer_counted",
     /// A level is finalised even if a registered broker does not support it (breaks R4.80).

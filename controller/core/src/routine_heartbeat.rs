@@ -17,9 +17,11 @@ pub fn routine_reply(
     command: &Heartbeat,
 ) -> Option<HeartbeatReply> {
     let broker = check_broker_epoch(committed, command.broker, command.epoch).ok()?;
-    // A reply also confirms that the offline directories were recorded.
-    let asks_for_nothing =
-        !command.want_fence && !command.want_shutdown && command.offline_directories.is_empty();
+    // A reply also confirms that the offline directories and the losses were recorded.
+    let asks_for_nothing = !command.want_fence
+        && !command.want_shutdown
+        && command.offline_directories.is_empty()
+        && command.losses.is_empty();
     let is_admitted = committed.rollback.deferred.is_empty()
         && lineage.is_none_or(|lineage| !has_diverged(committed, lineage));
     (asks_for_nothing && is_admitted && broker.is_active()).then_some(HeartbeatReply {

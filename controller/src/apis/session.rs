@@ -317,11 +317,9 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
             .cordoned
             .map(|cordoned| ids("cordoned", &cordoned.ids, DirectoryId))
             .transpose()?,
-        log_reports: message
-            .logs
-            .into_iter()
-            .map(TryInto::try_into)
-            .collect::<Result<_, _>>()?,
+        log_reports: convert_all(message.logs)?,
+        synced_replicas: convert_all(message.synced_replicas)?,
+        losses: convert_all(message.losses)?,
         unusable_replicas: message
             .unusable_replicas
             .iter()
@@ -329,6 +327,10 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
             .collect::<Result<_, _>>()?,
         witness_reports: message.testimony.into_iter().map(Into::into).collect(),
     }))
+}
+
+fn convert_all<M, T: TryFrom<M>>(messages: Vec<M>) -> Result<Vec<T>, T::Error> {
+    messages.into_iter().map(T::try_from).collect()
 }
 
 fn broker_id(given: i32) -> Result<BrokerId, MalformedField> {

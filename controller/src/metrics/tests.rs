@@ -37,6 +37,7 @@ fn partition() -> Partition {
         last_known_leader: None,
         last_known_elr: Vec::new(),
         last_unclean_epoch: None,
+        retained_min_isr: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),
         leader: Some(BrokerId(1)),

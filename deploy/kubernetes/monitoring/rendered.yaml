@@ -198,7 +198,7 @@ spec:
           for: 0m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
-            summary: "An election or a restore has lost or may have lost records."
+            summary: "An election, a restore or a damaged log has lost or may have lost records."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace loss list"
         - alert: MillraceMirrorNotFollowing
           expr: 'sum by (pod) (millrace_broker_mirror_problems{namespace="millrace",millrace_cluster="millrace"}) > 0'

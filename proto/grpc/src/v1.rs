@@ -1207,6 +1207,11 @@ pub struct Loss {
     /// The committed records that are known to be lost.
     #[prost(uint64, tag = "5")]
     pub records: u64,
+    /// The range that contains those records, if it is known. The end is exclusive.
+    #[prost(int64, optional, tag = "6")]
+    pub start_offset: ::core::option::Option<i64>,
+    #[prost(int64, optional, tag = "7")]
+    pub end_offset: ::core::option::Option<i64>,
 }
 /// A record of an internal topic that its coordinator cannot load.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1982,8 +1987,41 @@ pub struct Heartbeat {
     /// that make no progress.
     #[prost(message, repeated, tag = "12")]
     pub unusable_replicas: ::prost::alloc::vec::Vec<PartitionId>,
+    /// The replicas that have synced their logs for a partition change that waits for that.
+    #[prost(message, repeated, tag = "13")]
+    pub synced_replicas: ::prost::alloc::vec::Vec<SyncedReplica>,
+    /// Repeated until a heartbeat with them is answered.
+    #[prost(message, repeated, tag = "14")]
+    pub losses: ::prost::alloc::vec::Vec<LossReport>,
     #[prost(message, optional, tag = "40")]
     pub lineage: ::core::option::Option<Lineage>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SyncedReplica {
+    /// Base64url.
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    /// The sync covers the records that the replica had when it applied this partition epoch.
+    #[prost(int32, tag = "3")]
+    pub partition_epoch: i32,
+}
+/// Committed records that a partition no longer has.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct LossReport {
+    /// Base64url.
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    #[prost(int64, tag = "3")]
+    pub start_offset: i64,
+    #[prost(int64, tag = "4")]
+    pub end_offset: i64,
+    /// The replica has truncated the records. Otherwise its log lacked them at startup.
+    #[prost(bool, tag = "5")]
+    pub is_truncation: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Testimony {
@@ -2027,6 +2065,9 @@ pub struct LogReport {
     /// The leader epoch of the record before `last_epoch_start`, if the log has that record.
     #[prost(int32, optional, tag = "8")]
     pub previous_epoch: ::core::option::Option<i32>,
+    /// The leader epoch of the record before `committed_end`, if the log has lost that record.
+    #[prost(int32, optional, tag = "9")]
+    pub missing_epoch: ::core::option::Option<i32>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeartbeatReply {

@@ -199,6 +199,10 @@ pub fn downgrade_losses(image: &Image, name: &str, level: i16) -> Vec<DowngradeL
         let switches = schema_switches(image);
         lost.extend((!switches.is_empty()).then_some((RequiredLevel::FOR_SCHEMAS, switches)));
     }
+    if is_dropped(&RequiredLevel::FOR_AWAITED_SYNCS) {
+        let waiting = leaderless_with_retained_min_isr(image);
+        lost.extend((!waiting.is_empty()).then_some((RequiredLevel::FOR_AWAITED_SYNCS, waiting)));
+    }
     let mirror_history = image
         .mirrors
         .history()
@@ -236,6 +240,9 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
             lease: None,
         }));
     }
+    if name == RequiredLevel::FOR_AWAITED_SYNCS.feature && level < RequiredLevel::FOR_AWAITED_SYNCS.level {
+        records.extend(retained_min_isr_removals(image));
+    }
     if name == RequiredLevel::FOR_LAST_KNOWN_ELR.feature && level < RequiredLevel::FOR_LAST_KNOWN_ELR.level {
         records.extend(last_known_elr_removals(image));
     }
@@ -263,6 +270,31 @@ pub fn feature_update_records(image: &Image, name: &str, level: i16, controller_
     let name = name.to_owned();
     records.push(Record::FeatureLevelSet { name, level });
     records
+}
+
+/// Releasing their value would end their wait for the logs of more replicas.
+fn leaderless_with_retained_min_isr(image: &Image) -> Vec<Record> {
+    let waiting = image
+        .partitions()
+        .filter(|(_, state)| state.retained_min_isr.is_some() && state.leader.is_none());
+    waiting.map(|(id, _)| min_isr_release(id)).collect()
+}
+
+fn retained_min_isr_removals(image: &Image) -> impl Iterator<Item = Record> + '_ {
+    let affected = image
+        .partitions()
+        .filter(|(_, state)| state.retained_min_isr.is_some());
+    affected.map(|(id, _)| min_isr_release(id))
+}
+
+/// Under the lower value, a replica outside the ISR may miss records (R3.34).
+fn min_isr_release(id: ids::PartitionId) -> Record {
+    Record::PartitionChanged(PartitionChanged {
+        elr: Some(Vec::new()),
+        last_known_elr: Some(Vec::new()),
+        releases_min_isr: true,
+        ..PartitionChanged::new(id)
+    })
 }
 
 /// Without its last known ELR, a partition whose replicas have all crashed waits for every replica.

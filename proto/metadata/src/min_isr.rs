@@ -1,11 +1,13 @@
-//! Chooses the cluster-wide `min.insync.replicas` that the ELR depends on (R3.37).
+//! The `min.insync.replicas` in force for a partition, and the cluster-wide value that the ELR depends on (R3.37).
 //!
 //! The cluster-wide value overrides every broker's file, and enabling the ELR removes the per-broker values. It must
 //! therefore not be lower than the value that any broker applies.
 
-use ids::BrokerId;
+use std::collections::BTreeMap;
 
-use crate::feature::{ELIGIBLE_LEADER_REPLICAS, MIN_ISR_CONFIG};
+use ids::{BrokerId, PartitionId, TopicId};
+
+use crate::feature::{ELIGIBLE_LEADER_REPLICAS, MIN_ISR_CONFIG, RequiredLevel};
 use crate::image::{Image, Partition, Topic};
 use crate::record::{ConfigResource, Record};
 
@@ -31,9 +33,67 @@ pub fn highest_in_force(image: &Image, topic: &Topic, state: &Partition) -> usiz
         let replicas = by_broker(image).filter(|(id, _)| state.replicas.contains(id));
         replicas.filter_map(|(_, value)| value).max()
     };
-    let configured = dynamic(image, &ConfigResource::Topic(topic.name.clone())).or_else(of_replicas);
-    let configured = usize::try_from(configured.unwrap_or(1)).unwrap_or(usize::MAX);
-    configured.min(state.replicas.len() - state.adding_replicas.len())
+    let configured = of_topic(image, topic).or_else(of_replicas);
+    effective(configured.unwrap_or(1) as usize, state)
+}
+
+/// Returns the ISR size that a partition needs to commit records (F-35). Replicas that a reassignment is adding are not
+/// counted, or writes would stop until they have caught up.
+#[must_use]
+pub fn effective(configured: usize, state: &Partition) -> usize {
+    let retained = state.retained_min_isr.unwrap_or(1) as usize;
+    let replicas = state.replicas.len().saturating_sub(state.adding_replicas.len());
+    configured.max(retained).min(replicas).max(1)
+}
+
+/// Returns the record that must precede a change of the resource's `min.insync.replicas`, if the change lowers it for any
+/// partition. `after` is the image with the change.
+#[must_use]
+pub fn retention_record(before: &Image, after: &Image, resource: &ConfigResource) -> Option<Record> {
+    let (topic, own_value) = match resource {
+        ConfigResource::Topic(name) => (Some(before.topic_by_name(name)?.id), dynamic(after, resource)),
+        ConfigResource::Broker(_) | ConfigResource::ClusterDefault => (None, None),
+        ConfigResource::Group(_) | ConfigResource::ClientMetrics(_) => return None,
+    };
+    let lowered_to = own_value.or_else(|| by_broker(after).map(|(_, value)| value.unwrap_or(1)).min())?;
+    let is_needed = RequiredLevel::FOR_AWAITED_SYNCS.is_met(before)
+        && !retaining_partitions(before, topic, lowered_to).is_empty();
+    is_needed.then_some(Record::MinIsrRetained { topic, lowered_to })
+}
+
+/// Returns the partitions that [`Record::MinIsrRetained`] changes, with their retained values.
+pub(crate) fn retaining_partitions(
+    image: &Image,
+    topic: Option<TopicId>,
+    lowered_to: u32,
+) -> Vec<(PartitionId, Partition)> {
+    let topics: Vec<&Topic> = match topic {
+        Some(id) => image.topics.get(&id).map(AsRef::as_ref).into_iter().collect(),
+        None => {
+            let all = image.topics.values().map(AsRef::as_ref);
+            all.filter(|topic| of_topic(image, topic).is_none()).collect()
+        }
+    };
+    let of_brokers: BTreeMap<BrokerId, Option<u32>> = by_broker(image).collect();
+    let mut retaining = Vec::new();
+    for topic in topics.into_iter().filter(|topic| !image.is_diskless(topic.id)) {
+        let own_value = of_topic(image, topic);
+        for (index, state) in &topic.partitions {
+            let of_replicas = state.replicas.iter().filter_map(|id| *of_brokers.get(id)?);
+            let configured = own_value.or(of_replicas.max()).unwrap_or(1);
+            let is_lowered = effective(lowered_to as usize, state) < effective(configured as usize, state);
+            if is_lowered {
+                let id = PartitionId {
+                    topic: topic.id,
+                    index: *index,
+                };
+                let mut after = Partition::clone(state);
+                after.retained_min_isr = Some(configured);
+                retaining.push((id, after));
+            }
+        }
+    }
+    retaining
 }
 
 /// Returns the cluster-wide value that enabling the ELR writes, or `None` if the current one stays. `controller` is the
@@ -70,6 +130,10 @@ pub fn record_for_new_broker(image: &Image, controller: u32, joining: u32) -> Op
     let from_files = registered.fold(controller, u32::max);
     (is_new_cluster && cluster_wide(image) == Some(from_files) && from_files < joining)
         .then(|| record(ConfigResource::ClusterDefault, Some(joining)))
+}
+
+fn of_topic(image: &Image, topic: &Topic) -> Option<u32> {
+    dynamic(image, &ConfigResource::Topic(topic.name.clone()))
 }
 
 fn dynamic(image: &Image, resource: &ConfigResource) -> Option<u32> {

@@ -28,6 +28,9 @@ pub struct Partition {
     pub epoch: PartitionEpoch,
     /// The leader epoch that began with the latest unclean election. Replay derives it, and snapshots keep it.
     pub last_unclean_epoch: Option<LeaderEpoch>,
+    /// The `min.insync.replicas` from before it was lowered. It stays in force until the ISR has synced the records that
+    /// were acknowledged under it.
+    pub retained_min_isr: Option<u32>,
 }
 
 impl Partition {
@@ -37,10 +40,41 @@ impl Partition {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
 
+    /// Returns true if this ISR has the replicas that the reassignment in progress needs to complete (R3.62).
+    #[must_use]
+    pub fn is_reassignment_copied(&self) -> bool {
+        let is_in_isr = |id: &BrokerId| self.isr.contains(id);
+        let mut staying = self
+            .replicas
+            .iter()
+            .filter(|id| !self.removing_replicas.contains(id));
+        let shrinks = self.adding_replicas.len() < self.removing_replicas.len();
+        self.is_reassigning()
+            && self.adding_replicas.iter().all(is_in_isr)
+            && staying.clone().any(is_in_isr)
+            && (!shrinks || staying.all(is_in_isr))
+    }
+
+    /// Returns the replicas that must sync their logs before the controller removes others, or applies a lower
+    /// `min.insync.replicas`. Either change would otherwise let fewer power losses take an acknowledged record.
+    pub fn replicas_to_sync(&self) -> impl Iterator<Item = BrokerId> + '_ {
+        let awaits_removal = !self.removing_replicas.is_empty() && self.is_reassignment_copied();
+        self.isr.iter().copied().filter(move |id| {
+            let replaces_others = awaits_removal && !self.removing_replicas.contains(id);
+            self.leader.is_some() && (replaces_others || self.retained_min_isr.is_some())
+        })
+    }
+
     /// Returns true if a replica is in the ISR or the ELR, and so is known to hold all committed data.
     #[must_use]
     pub fn is_in_isr_or_elr(&self, broker: BrokerId) -> bool {
         self.isr.contains(&broker) || self.elr.contains(&broker)
+    }
+
+    /// Returns true if a replica has all committed records, unless it has lost power.
+    #[must_use]
+    pub fn has_committed_records(&self, broker: BrokerId) -> bool {
+        self.is_in_isr_or_elr(broker) || self.last_known_elr.contains(&broker)
     }
 
     /// Returns true if the change from `before` elected a leader that may lack committed records (R3.14).
@@ -90,4 +124,6 @@ pub struct LogReport {
     pub before_last_epoch: Option<LogEndPosition>,
     /// The offset below which the broker knows that all records were committed, whether or not it has them.
     pub committed_end: i64,
+    /// The leader epoch of the record before `committed_end`, if the log has lost that record.
+    pub missing_epoch: Option<LeaderEpoch>,
 }

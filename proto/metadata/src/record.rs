@@ -70,10 +70,18 @@ pub enum Record {
         /// First id of the next block.
         next: ProducerId,
     },
-    /// The ELR of one or all topics was cleared (R3.34), except in partitions with an empty ISR.
+    /// The ELR of one or all topics was cleared (R3.34), except in partitions with an empty ISR or a retained
+    /// `min.insync.replicas`.
     EligibleReplicasCleared {
         /// `None` means all topics.
         topic: Option<TopicId>,
+    },
+    /// `min.insync.replicas` is about to be lowered. Each partition that has a higher value in force retains it in
+    /// [`Partition::retained_min_isr`].
+    MinIsrRetained {
+        /// `None` means all topics without a value of their own.
+        topic: Option<TopicId>,
+        lowered_to: u32,
     },
     /// An ACL was added (R4.51).
     AclAdded(Acl),
@@ -240,6 +248,8 @@ pub struct PartitionChanged {
     /// Replicas being removed by a reassignment.
     pub removing_replicas: Option<Vec<BrokerId>>,
     pub recovery: Option<LeaderRecovery>,
+    /// Clears [`Partition::retained_min_isr`].
+    pub releases_min_isr: bool,
 }
 
 impl PartitionChanged {
@@ -258,6 +268,7 @@ impl PartitionChanged {
             adding_replicas: None,
             removing_replicas: None,
             recovery: None,
+            releases_min_isr: false,
         }
     }
 

@@ -138,6 +138,18 @@ fn the_replication_factor_changes_and_preferred_leaders_are_elected() {
 }
 
 #[test]
+fn a_move_to_a_broker_that_is_gone_gets_another_target() {
+    let mut cluster = brokers(3).start().unwrap();
+    create_large_topic(&cluster, "logs");
+    drop(start_slowly(&cluster, "partition move logs-0 --to 2"));
+    cluster.terminate(broker(2)).unwrap();
+
+    run(&cluster, "partition move logs-0 --to 3 --throttle 1GB").success();
+
+    expect_replicas(&cluster, "logs", &[3]);
+}
+
+#[test]
 fn cancelling_a_running_drain_restores_the_operators_cordon() {
     let cluster = brokers(2).directories(2).start().unwrap();
     create_large_topic(&cluster, "logs");

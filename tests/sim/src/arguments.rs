@@ -40,6 +40,9 @@ pub struct PlanArguments {
     /// Give every run a balancer, and four to six brokers.
     #[arg(long)]
     balancer: bool,
+    /// Give every run a producer that follows librdkafka's rules.
+    #[arg(long)]
+    librdkafka: bool,
     /// Inject exactly these faults, each as KIND@START_MS+DURATION_MS, and optionally /BROKER_ID or /controller.
     #[arg(long, value_delimiter = ',')]
     script: Vec<ScriptedFault>,
@@ -77,6 +80,7 @@ impl PlanArguments {
             mirror: self.mirror,
             compacted_mirror: self.compacted_mirror,
             balancer: self.balancer,
+            librdkafka: self.librdkafka,
             script: self.script.clone(),
             order: self.order,
         })

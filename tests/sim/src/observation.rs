@@ -313,6 +313,20 @@ pub enum Observation {
         /// The follower copies them to a file first.
         is_kept: bool,
     },
+    /// A broker has evidence that the committed record before `end` is gone.
+    LossWitnessed {
+        broker: BrokerId,
+        partition: PartitionId,
+        end: Offset,
+    },
+    /// A reassignment has removed other replicas, and this one is in the ISR.
+    ReplicaReplacedOthers {
+        broker: BrokerId,
+        partition: PartitionId,
+        /// The high watermark at the partition's previous change.
+        committed: Offset,
+        synced_end: Offset,
+    },
     /// An acknowledged batch.
     Acknowledged {
         partition: PartitionId,

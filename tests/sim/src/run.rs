@@ -177,6 +177,9 @@ pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     if limits.balancer {
         command += " --balancer";
     }
+    if limits.librdkafka {
+        command += " --librdkafka";
+    }
     if limits.mirror {
         command += " --mirror";
     }

@@ -385,7 +385,9 @@ pub fn write_error_for(reason: ProduceRefusal) -> WriteError {
             WriteError::NotEnoughReplicas
         }
         ProduceRefusal::NotLeader { .. } | ProduceRefusal::LogOffline => WriteError::NotLeader,
-        ProduceRefusal::MirrorTopic | ProduceRefusal::ProducerOfSource => WriteError::Invalid,
+        ProduceRefusal::MirrorTopic
+        | ProduceRefusal::ProducerOfSource
+        | ProduceRefusal::UnknownProducer { .. } => WriteError::Invalid,
     }
 }
 

@@ -3,10 +3,13 @@
 
 #[cfg(test)]
 mod tests;
+mod unknown_producers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerId, LeaderEpoch, Offset};
+
+pub use self::unknown_producers::{BatchSequence, FirstBatchRefusal, UnknownProducers};
 
 /// The producer's `acks` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,6 +44,14 @@ pub enum ProduceRefusal {
         "the producer has its ID from before the mirror of this topic, probably from the source cluster; restart the producer"
     )]
     ProducerOfSource,
+    /// See [`UnknownProducers`].
+    #[error(
+        "the partition has no earlier batch of this producer, which starts at sequence {sequence}; retry the batches in order"
+    )]
+    UnknownProducer {
+        sequence: i32,
+        reason: FirstBatchRefusal,
+    },
     /// The ISR is too small for acks=all.
     #[error("the ISR has {isr} replicas, but min.insync.replicas requires {required}")]
     NotEnoughReplicas {
@@ -57,7 +68,10 @@ impl ProduceRefusal {
     pub fn is_unavailability(&self) -> bool {
         !matches!(
             self,
-            Self::NotLeader { .. } | Self::MirrorTopic | Self::ProducerOfSource
+            Self::NotLeader { .. }
+                | Self::MirrorTopic
+                | Self::ProducerOfSource
+                | Self::UnknownProducer { .. }
         )
     }
 }

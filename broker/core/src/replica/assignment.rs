@@ -83,10 +83,7 @@ impl ReplicaAssignment {
             partition,
             me,
             state: Arc::clone(state),
-            min_isr: effective_min_isr(
-                min,
-                state.replicas.len().saturating_sub(state.adding_replicas.len()),
-            ),
+            min_isr: MinIsr(metadata::min_isr::effective(min.0, state)),
             registrations: registrations.collect(),
             storage_mode,
             stored_log_start: match storage_mode {
@@ -140,12 +137,6 @@ impl ReplicaAssignment {
     pub fn is_local_leader(&self) -> bool {
         self.state.leader == Some(self.me)
     }
-}
-
-/// Caps the configured minimum at the number of replicas (F-35). Replicas that a reassignment is adding are not
-/// counted, or writes would stop until they have caught up.
-fn effective_min_isr(configured: MinIsr, replicas: usize) -> MinIsr {
-    MinIsr(configured.0.min(replicas).max(1))
 }
 
 /// Returns a broker's registration and its ISR eligibility for `partition`.

@@ -47,6 +47,7 @@ impl Controller {
                 last_known_leader: None,
                 last_known_elr: Vec::new(),
                 last_unclean_epoch: None,
+                retained_min_isr: None,
                 adding_replicas: Vec::new(),
                 removing_replicas: Vec::new(),
                 leader: Some(BrokerId(0)),

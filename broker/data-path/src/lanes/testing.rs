@@ -97,6 +97,7 @@ pub(super) fn image(flush_messages: &str) -> Arc<Image> {
         last_known_leader: None,
         last_known_elr: Vec::new(),
         last_unclean_epoch: None,
+        retained_min_isr: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),
         leader: Some(BrokerId(2)),

@@ -224,7 +224,10 @@ fn dispatch(
                     delayed_produce: (Arc::clone(&validated.delayed_produce), slot),
                 })
             }
-            (.., guard) => {
+            (handle, _, guard) => {
+                if let Some(handle) = handle {
+                    handle.on_batch_rejected(&batch.header, ctx.node.now());
+                }
                 validated.rejections.extend(
                     guard
                         .err()
@@ -334,6 +337,7 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
             let before = named.get(&(topic_index, partition.index)).copied();
             let checked = if is_authorized[topic_index] {
                 validate_partition(ctx, topic, partition, acks)
+                    .inspect_err(|_| record_rejection(ctx, topic, partition))
             } else {
                 Err((
                     ProduceError::without_log_start(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
@@ -354,10 +358,7 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
                 },
                 Err((error, hint)) => PartitionStatus::Rejected(error, hint),
             };
-            let header = partition
-                .records
-                .bytes()
-                .and_then(|bytes| BatchHeader::parse(bytes).ok());
+            let header = batch_header(partition);
             match before {
                 Some(before) => parts[before] = (partition.index, part, header),
                 None => {
@@ -377,6 +378,23 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
         in_window: None,
     };
     (validated, batches)
+}
+
+fn batch_header(partition: &PartitionProduceData) -> Option<BatchHeader> {
+    BatchHeader::parse(partition.records.bytes()?).ok()
+}
+
+/// Tells a partition of a batch that does not reach its lane.
+fn record_rejection(ctx: &RequestContext, topic: &TopicProduceData, partition: &PartitionProduceData) {
+    let handle = resolve_topic(ctx, topic).and_then(|found| {
+        ctx.node.partitions.get(PartitionId {
+            topic: found.id,
+            index: PartitionIndex(partition.index),
+        })
+    });
+    if let Some((handle, header)) = handle.zip(batch_header(partition)) {
+        handle.on_batch_rejected(&header, ctx.node.now());
+    }
 }
 
 fn parse_acks(acks: i16) -> Option<Acks> {

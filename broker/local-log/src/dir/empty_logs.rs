@@ -10,7 +10,7 @@ use ids::TopicId;
 use super::LogDir;
 use crate::checkpoint;
 use crate::errors::LogFault;
-use crate::files::{read_text, remove_if_exists};
+use crate::files::remove_if_exists;
 use crate::types::TopicPartition;
 
 const EMPTY_LOGS: &str = "empty-log-checkpoint";
@@ -18,10 +18,7 @@ const EMPTY_LOGS: &str = "empty-log-checkpoint";
 impl LogDir {
     /// Reads the list. A missing or invalid file counts as empty.
     pub(super) fn load_empty_logs(&mut self) -> Result<(), LogFault> {
-        let text = read_text(&self.host, &self.path.join(EMPTY_LOGS))?;
-        self.empty_logs = text
-            .and_then(|text| checkpoint::parse_empty_logs(&text))
-            .unwrap_or_default();
+        self.empty_logs = self.read_checkpoint(EMPTY_LOGS, checkpoint::parse_empty_logs)?;
         // The names become paths.
         self.empty_logs.retain(|log, _| !log.topic.contains(['/', '\0']));
         Ok(())

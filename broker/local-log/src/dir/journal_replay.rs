@@ -1,5 +1,9 @@
 //! Replays the journal of a log directory before its logs are opened.
 
+use std::collections::BTreeSet;
+
+use ids::Offset;
+
 use super::LogDir;
 use crate::errors::LogFault;
 use crate::journal::{self, Journal};
@@ -17,12 +21,22 @@ impl LogDir {
     /// # Errors
     /// The journal cannot be read or removed.
     pub fn open_journal(&mut self) -> Result<Journal, LogFault> {
-        self.unreplayed = journal::replay_all(&*self.host.disk, &self.path)?;
-        let is_replayed = self.unreplayed.is_empty();
+        self.replay = journal::replay_all(&*self.host.disk, &self.path)?;
+        let is_replayed = self.replay.failed.is_empty();
         if is_replayed {
             journal::remove_files(&*self.host.disk, &self.path)?;
         }
         Ok(Journal::new(&self.host, &self.path, is_replayed))
+    }
+
+    /// Returns the names of the logs that still need the journal of the previous process.
+    pub fn unreplayed_logs(&self) -> &BTreeSet<String> {
+        &self.replay.failed
+    }
+
+    /// Returns the end of the log's last entry in the journal of the previous process.
+    pub fn journaled_end(&self, partition: &TopicPartition) -> Option<Offset> {
+        self.replay.ends.get(&partition.to_string()).copied()
     }
 
     /// Repeats the replay for a log for which it failed. Call it before the log is opened or renamed.
@@ -31,9 +45,9 @@ impl LogDir {
     /// I/O errors. The log may then lack acknowledged records.
     pub fn finish_replay(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
         let name = partition.to_string();
-        if self.unreplayed.contains(&name) {
+        if self.replay.failed.contains(&name) {
             journal::replay_log(&*self.host.disk, &self.path, &name)?;
-            self.unreplayed.remove(&name);
+            self.replay.failed.remove(&name);
         }
         Ok(())
     }

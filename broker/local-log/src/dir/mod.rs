@@ -2,6 +2,7 @@
 //!
 //! This module must not open logs itself, or decide what happens to a partition.
 
+mod committed_epochs;
 mod empty_logs;
 mod identity;
 mod journal_replay;
@@ -14,9 +15,10 @@ use std::path::{Path, PathBuf};
 use host::{EntryKind, LockGuard};
 
 use self::identity::{create_identity, verify_owner};
-use crate::checkpoint::{self, CleanShutdown};
+use crate::checkpoint::{self, CleanShutdown, CommittedEpoch};
 use crate::errors::LogFault;
-use crate::files::{LogHost, read_if_exists, read_text};
+use crate::files::{LogHost, check_link_target, read_if_exists};
+use crate::journal::Replay;
 use crate::log::create_log_files;
 use crate::recovery::OpenOptions;
 use crate::types::TopicPartition;
@@ -46,14 +48,16 @@ pub struct LogDir {
     /// The logs without a directory, and whether they have changed since their checkpoint.
     empty_logs: BTreeMap<TopicPartition, TopicId>,
     empty_logs_changed: bool,
-    /// The names of the logs for which the replay of the journal has failed.
-    unreplayed: BTreeSet<String>,
+    replay: Replay,
+    /// The checkpoints that could not be parsed on opening.
+    damaged_checkpoints: Vec<PathBuf>,
     /// These four maps mirror the checkpoints on disk. A recovery point that is not yet written may be higher here, but
     /// never lower.
     recovery_points: BTreeMap<TopicPartition, Offset>,
     log_starts: BTreeMap<TopicPartition, Offset>,
     high_watermarks: BTreeMap<TopicPartition, Offset>,
     cleaner_offsets: BTreeMap<TopicPartition, Offset>,
+    committed_epochs: BTreeMap<TopicPartition, CommittedEpoch>,
     _lock: LockGuard,
 }
 
@@ -142,18 +146,47 @@ impl LogDir {
             deleted: BTreeSet::new(),
             empty_logs: BTreeMap::new(),
             empty_logs_changed: false,
-            unreplayed: BTreeSet::new(),
-            recovery_points: read_offsets(host, &path.join(RECOVERY_POINTS))?,
-            log_starts: read_offsets(host, &path.join(LOG_STARTS))?,
-            high_watermarks: read_offsets(host, &path.join(HIGH_WATERMARKS))?,
-            cleaner_offsets: read_offsets(host, &path.join(CLEANER_OFFSETS))?,
+            replay: Replay::default(),
+            damaged_checkpoints: Vec::new(),
+            recovery_points: BTreeMap::new(),
+            log_starts: BTreeMap::new(),
+            high_watermarks: BTreeMap::new(),
+            cleaner_offsets: BTreeMap::new(),
+            committed_epochs: BTreeMap::new(),
             _lock: guard,
         };
+        dir.recovery_points = dir.read_checkpoint(RECOVERY_POINTS, checkpoint::parse_offsets)?;
+        dir.log_starts = dir.read_checkpoint(LOG_STARTS, checkpoint::parse_offsets)?;
+        dir.high_watermarks = dir.read_checkpoint(HIGH_WATERMARKS, checkpoint::parse_offsets)?;
+        dir.cleaner_offsets = dir.read_checkpoint(CLEANER_OFFSETS, checkpoint::parse_offsets)?;
         dir.load_empty_logs()?;
+        dir.load_committed_epochs()?;
         if dir.clean_shutdown.is_some() {
             dir.cleanly_closed = dir.partitions()?.into_iter().map(|log| log.partition).collect();
         }
         Ok(dir)
+    }
+
+    /// Reads a checkpoint. A missing or invalid file counts as empty, and recovery then recomputes its contents (L-17).
+    fn read_checkpoint<T>(
+        &mut self,
+        name: &str,
+        parse: fn(&str) -> Option<BTreeMap<TopicPartition, T>>,
+    ) -> Result<BTreeMap<TopicPartition, T>, LogFault> {
+        let path = self.path.join(name);
+        let Some(bytes) = read_if_exists(&self.host, &path)? else {
+            return Ok(BTreeMap::new());
+        };
+        let entries = str::from_utf8(&bytes).ok().and_then(parse);
+        if entries.is_none() {
+            self.damaged_checkpoints.push(path);
+        }
+        Ok(entries.unwrap_or_default())
+    }
+
+    /// Returns the checkpoints that count as empty because they are damaged.
+    pub fn damaged_checkpoints(&self) -> &[PathBuf] {
+        &self.damaged_checkpoints
     }
 
     /// Removes the clean shutdown marker (L-16). This is separate from [`LogDir::open`], so that the marker survives a
@@ -204,6 +237,25 @@ impl LogDir {
     /// I/O errors.
     pub fn future_logs(&self) -> Result<Vec<PartitionDir>, LogFault> {
         self.partition_dirs(|name| TopicPartition::parse(strip_unique_suffix(name, FUTURE_SUFFIX)?))
+    }
+
+    /// Lists the partitions whose directory has a suffix, because it is being deleted or moved, or is a stray.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn renamed_logs(&self) -> Result<Vec<PartitionDir>, LogFault> {
+        self.partition_dirs(|name| {
+            let mut suffixes = [DELETE_SUFFIX, STRAY_SUFFIX, FUTURE_SUFFIX].into_iter();
+            TopicPartition::parse(suffixes.find_map(|suffix| strip_unique_suffix(name, suffix))?)
+        })
+    }
+
+    /// Checks that a partition without a log has none on a disk that is not mounted.
+    ///
+    /// # Errors
+    /// Its directory is a symbolic link to nothing.
+    pub fn check_link_target(&self, partition: &TopicPartition) -> Result<(), LogFault> {
+        check_link_target(&*self.host.disk, &self.partition_path(partition))
     }
 
     /// Returns true if the directory name of a future log for this partition fits without being shortened.
@@ -422,7 +474,8 @@ impl LogDir {
     /// # Errors
     /// I/O errors. The checkpoint is then unchanged.
     pub fn write_recovery_points(&mut self, points: &[(TopicPartition, Offset)]) -> Result<(), LogFault> {
-        self.deleted.clear();
+        self.deleted
+            .retain(|partition| self.high_watermarks.contains_key(partition));
         self.replace_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, points)
     }
 
@@ -448,7 +501,15 @@ impl LogDir {
     /// I/O errors. The next write then includes the changes.
     pub fn update_high_watermarks(&mut self, changed: Vec<(TopicPartition, Offset)>) -> Result<(), LogFault> {
         self.high_watermarks.extend(changed);
-        self.write_offsets(HIGH_WATERMARKS, &self.high_watermarks)
+        if self.deleted.is_empty() {
+            return self.write_offsets(HIGH_WATERMARKS, &self.high_watermarks);
+        }
+        // After a crash, the entry of a deleted log would pass for that of a lost one.
+        let mut current = self.high_watermarks.clone();
+        current.retain(|partition, _| !self.deleted.contains(partition));
+        self.write_offsets(HIGH_WATERMARKS, &current)?;
+        self.high_watermarks = current;
+        Ok(())
     }
 
     /// Replaces the cleaner checkpoint, omitting logs that were never compacted.
@@ -626,13 +687,4 @@ fn strip_unique_suffix<'a>(name: &'a str, suffix: &str) -> Option<&'a str> {
     let is_id = unique.len() == ID_DIGITS && unique.bytes().all(|b| b.is_ascii_hexdigit());
     let is_ours = is_id || (!unique.is_empty() && TopicPartition::parse(partition).is_some());
     is_ours.then_some(partition)
-}
-
-/// Reads an offset checkpoint. A missing or invalid file counts as empty, and recovery then recomputes its contents
-/// (L-17).
-fn read_offsets(host: &LogHost, path: &Path) -> Result<BTreeMap<TopicPartition, Offset>, LogFault> {
-    let text = read_text(host, path)?;
-    Ok(text
-        .and_then(|text| checkpoint::parse_offsets(&text))
-        .unwrap_or_default())
 }

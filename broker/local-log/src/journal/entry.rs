@@ -1,4 +1,4 @@
-//! The format of a journal file: a sequence of entries that ends before the first invalid one. Numbers are big-endian.
+//! The format of a journal file: a sequence of entries, between which invalid bytes are skipped. Numbers are big-endian.
 //!
 //! ```text
 //! u32  CRC-32C of the rest of the entry
@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use bytes::{Buf, BufMut};
 use ids::Offset;
+use wire::batch::BatchHeader;
 
 use super::marker::JournalMarker;
 use crate::types::TopicPartition;
@@ -22,6 +23,11 @@ use crate::types::TopicPartition;
 const CRC_BYTES: usize = 4;
 /// The size of the fields before the name.
 const FIXED_BYTES: usize = 30;
+const NAME_BYTES_MAX: usize = 255;
+/// The most batches in a new entry. Writing more a second time gains no throughput over a sync of the segment.
+pub(crate) const ENTRY_BYTES_MAX: usize = 32 * 1024;
+/// The most batches in an entry that any release has written.
+const STORED_ENTRY_BYTES_MAX: usize = 128 * 1024;
 
 /// Bytes that a log has appended to its active segment. All earlier bytes of the segment are durable.
 #[derive(Debug)]
@@ -67,10 +73,23 @@ pub(super) struct StoredEntry<'a> {
     pub batches: &'a [u8],
 }
 
-/// Returns the entries of a file.
+impl StoredEntry<'_> {
+    /// Returns the offset after the last batch.
+    pub fn end(&self) -> Offset {
+        let mut rest = self.batches;
+        let mut end = Offset::ZERO;
+        while let Ok(header) = BatchHeader::parse(rest) {
+            end = Offset(header.last_offset()).next();
+            rest = rest.get(header.size()..).unwrap_or_default();
+        }
+        end
+    }
+}
+
+/// Returns the intact entries of a file. A record that only looks like an entry names no marker that exists.
 pub(super) fn parse_entries(mut bytes: &[u8]) -> impl Iterator<Item = StoredEntry<'_>> {
     std::iter::from_fn(move || {
-        let (entry, rest) = parse_entry(bytes)?;
+        let (entry, rest) = (0..bytes.len()).find_map(|start| parse_entry(&bytes[start..]))?;
         bytes = rest;
         Some(entry)
     })
@@ -83,12 +102,17 @@ fn parse_entry(bytes: &[u8]) -> Option<(StoredEntry<'_>, &[u8])> {
     let marker_id = fields.get_u64();
     let base = Offset(fields.get_i64());
     let position = fields.get_u32();
-    let (name, rest) = rest.split_at_checked(fields.get_u16().into())?;
+    let name_size = usize::from(fields.get_u16());
+    // These limits keep the search behind damage from checksumming the rest of the file at every byte.
+    if batches_size as usize > STORED_ENTRY_BYTES_MAX || name_size > NAME_BYTES_MAX {
+        return None;
+    }
+    let (name, rest) = rest.split_at_checked(name_size)?;
     let (batches, rest) = rest.split_at_checked(batches_size as usize)?;
     let log_name = str::from_utf8(name).ok()?;
-    let is_valid = crc == crc32c::crc32c(&bytes[CRC_BYTES..bytes.len() - rest.len()])
-        && TopicPartition::parse(log_name).is_some()
-        && !log_name.contains(['/', '\0']);
+    let is_valid = TopicPartition::parse(log_name).is_some()
+        && !log_name.contains(['/', '\0'])
+        && crc == crc32c::crc32c(&bytes[CRC_BYTES..bytes.len() - rest.len()]);
     let entry = StoredEntry {
         segment: SegmentKey {
             log_name,
@@ -134,6 +158,11 @@ mod tests {
         file
     }
 
+    #[test]
+    fn the_largest_entry_of_an_older_release_is_read() {
+        assert_eq!(parse_entries(&encode(&[vec![7; 128 * 1024]])).count(), 1);
+    }
+
     proptest::proptest! {
         #[test]
         fn entries_round_trip_before_any_other_bytes(
@@ -150,7 +179,7 @@ mod tests {
         }
 
         #[test]
-        fn a_damaged_or_cut_file_gives_a_prefix_of_its_entries(
+        fn a_flipped_bit_costs_one_entry_and_a_cut_file_gives_a_prefix(
             payloads in vec(vec(any::<u8>(), 0..80), 1..6),
             at in any::<usize>(),
             bit in 0..8_u8,
@@ -160,10 +189,10 @@ mod tests {
             let at = at % file.len();
             let mut damaged = file.clone();
             damaged[at] ^= 1_u8 << bit;
-            for bytes in [&damaged[..], &file[..at]] {
-                let found: Vec<_> = parse_entries(bytes).collect();
-                assert!(found.len() < all.len() && all.starts_with(&found));
-            }
+            let found: Vec<_> = parse_entries(&damaged).collect();
+            assert!(found.len() == all.len() - 1 && found.iter().all(|entry| all.contains(entry)));
+            let found: Vec<_> = parse_entries(&file[..at]).collect();
+            assert!(found.len() < all.len() && all.starts_with(&found));
         }
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! An entry repeats bytes that a log has appended to its active segment. After a power loss, [`replay`] writes them to the
 //! segment again, before the log is recovered. Two files are written in turn, and each is overwritten once the segments
-//! have synced what it repeats.
+//! have synced what it repeats. A file that is not overwritten soon is removed, so that deleted records do not stay in it.
 //!
 //! An entry counts only while the [`JournalMarker`] that it names exists, and a segment only grows during that time. So
 //! entries can be replayed in any order, and those from an earlier pass over a file are harmless.
@@ -17,6 +17,7 @@ use std::collections::BTreeMap;
 use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use host::{Disk, File, OpenMode};
 use ids::Offset;
@@ -24,9 +25,10 @@ use ids::Offset;
 use crate::errors::LogFault;
 use crate::files::{LogHost, remove_if_exists};
 
+pub(crate) use self::entry::ENTRY_BYTES_MAX;
 pub use self::entry::JournalEntry;
 pub(crate) use self::marker::JournalMarker;
-pub(crate) use self::replay::{replay_all, replay_log};
+pub(crate) use self::replay::{Replay, replay_all, replay_log};
 
 /// No partition's directory can have these names.
 const FILE_NAMES: [&str; 2] = ["0.journal", "1.journal"];
@@ -34,6 +36,8 @@ const FILE_NAMES: [&str; 2] = ["0.journal", "1.journal"];
 const FILE_BYTES_MAX: u64 = 64 << 20;
 /// On a small disk, a file is full at the capacity divided by this.
 const DISK_SHARE_DIVISOR: u64 = 64;
+/// A file takes no more entries once its oldest one is this old.
+const ENTRY_AGE_MAX: Duration = Duration::from_secs(25);
 
 /// The writer of a log directory's journal. Its files exist only after the first write.
 #[derive(Debug)]
@@ -53,6 +57,10 @@ struct JournalFile {
     handle: Option<Arc<dyn File>>,
     position: u64,
     is_full: bool,
+    /// The age of the oldest entry, including those of the previous pass. `None` while there is no file.
+    age: Option<Duration>,
+    /// The time since the current pass began.
+    pass_age: Duration,
     /// The end offset of each marker's last entry, by marker ID.
     logs: BTreeMap<u64, (Arc<JournalMarker>, Offset)>,
 }
@@ -100,6 +108,7 @@ impl Journal {
             }
             next.position = 0;
             next.is_full = false;
+            next.pass_age = Duration::ZERO;
             self.active = 1 - self.active;
         }
         true
@@ -108,6 +117,36 @@ impl Journal {
     /// Returns true if the last write filled its file. The logs in that file should then sync their segments.
     pub fn is_file_full(&self) -> bool {
         self.files[self.active].is_full
+    }
+
+    /// Returns true if a file exists, for which [`Journal::expire`] must be called.
+    pub fn has_files(&self) -> bool {
+        !self.is_closed && self.files.iter().any(|file| file.age.is_some())
+    }
+
+    /// Lets time pass. A file with old entries counts as full, and is removed once the segments have synced them.
+    ///
+    /// # Errors
+    /// I/O errors. The next call tries again.
+    pub fn expire(&mut self, elapsed: Duration) -> Result<(), LogFault> {
+        if self.is_closed {
+            return Ok(());
+        }
+        for file in &mut self.files {
+            file.age = file.age.map(|age| age + elapsed);
+            file.pass_age += elapsed;
+            if file.age >= Some(ENTRY_AGE_MAX) {
+                file.is_full = true;
+                file.handle = None;
+            }
+        }
+        for (file, name) in self.files.iter_mut().zip(FILE_NAMES) {
+            if file.age >= Some(ENTRY_AGE_MAX) && !file.is_needed() {
+                remove_if_exists(&*self.disk, &self.dir.join(name))?;
+                *file = JournalFile::default();
+            }
+        }
+        Ok(())
     }
 
     /// Makes the entries durable. Blocks on the disk.
@@ -151,12 +190,19 @@ impl Journal {
             .map_err(LogFault::io("write", &path))?;
         sync(&*handle).map_err(LogFault::io("sync", &path))?;
         file.position += parts.iter().map(|part| part.len() as u64).sum::<u64>();
+        // The last write of the previous pass may have gone further.
+        if file.position >= self.file_bytes_max && handle.set_len(file.position).is_ok() {
+            file.age = Some(file.pass_age);
+        }
         file.handle = Some(handle);
         Ok(())
     }
 
-    fn create_file(&self, path: &Path) -> Result<Arc<dyn File>, LogFault> {
+    fn create_file(&mut self, path: &Path) -> Result<Arc<dyn File>, LogFault> {
         remove_if_exists(&*self.disk, path)?;
+        let file = &mut self.files[self.active];
+        file.age = Some(Duration::ZERO);
+        file.pass_age = Duration::ZERO;
         let handle = self
             .disk
             .open(path, OpenMode::CreateNew)

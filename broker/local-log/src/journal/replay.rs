@@ -7,26 +7,43 @@ use std::io;
 use std::path::Path;
 
 use host::{Disk, OpenMode};
+use ids::Offset;
 
 use super::entry::{SegmentKey, StoredEntry, parse_entries};
 use super::marker::marker_path;
 use super::{FILE_BYTES_MAX, FILE_NAMES};
 use crate::errors::LogFault;
-use crate::files::{PAGE_BYTES_MAX, file_name};
+use crate::files::{PAGE_BYTES_MAX, check_link_target, file_name};
 
-/// Replays every log of a log directory, and returns the names of those for which that failed.
+/// The result of a replay, by the names of the logs' directories.
+#[derive(Debug, Default)]
+pub(crate) struct Replay {
+    /// The logs for which it has failed.
+    pub failed: BTreeSet<String>,
+    /// The end of each log's last entry. A log that recovery finds shorter has lost a damaged entry before that one.
+    pub ends: BTreeMap<String, Offset>,
+}
+
+/// Replays every log of a log directory.
 ///
 /// # Errors
 /// A journal file cannot be read.
-pub(crate) fn replay_all(disk: &dyn Disk, dir: &Path) -> Result<BTreeSet<String>, LogFault> {
-    let mut failed = BTreeSet::new();
+pub(crate) fn replay_all(disk: &dyn Disk, dir: &Path) -> Result<Replay, LogFault> {
+    let mut replay = Replay::default();
     for_each_segment(disk, dir, |segment, entries| {
-        if replay_segment(disk, dir, segment, entries).is_err() {
-            failed.insert(segment.log_name.to_owned());
+        let name = segment.log_name.to_owned();
+        match replay_segment(disk, dir, segment, entries) {
+            Ok(replayed_end) => {
+                let end = replay.ends.entry(name).or_default();
+                *end = replayed_end.max(*end);
+            }
+            Err(_) => {
+                replay.failed.insert(name);
+            }
         }
         Ok(())
     })?;
-    Ok(failed)
+    Ok(replay)
 }
 
 /// Replays one log.
@@ -65,21 +82,22 @@ fn for_each_segment(
     Ok(())
 }
 
+/// Returns the end of the entries, or zero if they no longer apply.
 fn replay_segment(
     disk: &dyn Disk,
     dir: &Path,
     segment: SegmentKey<'_>,
     entries: &[StoredEntry<'_>],
-) -> Result<(), LogFault> {
+) -> Result<Offset, LogFault> {
     let log_path = dir.join(segment.log_name);
     let marker = marker_path(&log_path, segment.base, segment.marker_id);
     if !disk.exists(&marker).map_err(LogFault::io("look for", &marker))? {
-        return Ok(());
+        return check_link_target(disk, &log_path).map(|()| Offset::ZERO);
     }
     let path = log_path.join(file_name(segment.base, ".log"));
     let file = match disk.open(&path, OpenMode::Write) {
         // Retention has deleted the segment.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Offset::ZERO),
         opened => opened.map_err(LogFault::io("open", &path))?,
     };
     let first = entries.iter().map(|entry| entry.position).min().unwrap_or(0);
@@ -90,5 +108,6 @@ fn replay_segment(
         file.write_at(entry.batches, entry.position.into())
             .map_err(LogFault::io("rewrite", &path))?;
     }
-    file.sync_data().map_err(LogFault::io("sync", &path))
+    file.sync_data().map_err(LogFault::io("sync", &path))?;
+    Ok(entries.iter().map(StoredEntry::end).max().unwrap_or_default())
 }

@@ -5,10 +5,7 @@ use std::sync::Arc;
 
 use ids::Offset;
 
-use crate::journal::{JournalEntry, JournalMarker};
-
-/// Writing more than this a second time costs more than a sync of the segment.
-const ENTRY_BYTES_MAX: usize = 128 * 1024;
+use crate::journal::{ENTRY_BYTES_MAX, JournalEntry, JournalMarker};
 
 /// A log's use of the journal. `journaling` has the rule and the transitions.
 #[derive(Debug)]

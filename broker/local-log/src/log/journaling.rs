@@ -44,6 +44,8 @@ impl Log {
     fn start_buffering(&mut self) -> Result<(), LogFault> {
         let marker = match self.journal.marker() {
             Some(marker) => Arc::clone(marker),
+            // The replay could not tell a disk that is not mounted from a marker that was removed.
+            None if self.host.disk.is_link_or_mount(&self.dir).unwrap_or(true) => return Ok(()),
             None => match JournalMarker::create(&self.host, &self.dir, self.active_segment().base) {
                 Ok(marker) => {
                     self.unsynced.dir_state = DirState::Changed;

@@ -54,7 +54,7 @@ use crate::config::LogConfig;
 use crate::errors::LogFault;
 use crate::files::LogHost;
 use crate::leader_epoch_cache::LeaderEpochCache;
-use crate::producer_state::{ProducerStateTable, VerificationGuards};
+use crate::producer_state::{ExpiredProducer, ProducerStateTable, VerificationGuards};
 use crate::segment::Segment;
 use crate::segment::txn_index_checkpoint::TxnIndexChecksums;
 use ids::{LeaderEpoch, Offset, TopicId};
@@ -366,8 +366,8 @@ impl Log {
         self.segments.last().expect("a log must always have a segment")
     }
 
-    /// Expires idle producers (T-9), and returns their number.
-    pub fn expire_producers(&mut self, now: WallMs) -> usize {
+    /// Expires idle producers (T-9), and returns them.
+    pub fn expire_producers(&mut self, now: WallMs) -> Vec<ExpiredProducer> {
         self.guards.expire(now, self.config.producer_id_expiration_ms);
         self.producers.expire(now, self.config.producer_id_expiration_ms)
     }

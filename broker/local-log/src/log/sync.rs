@@ -104,6 +104,14 @@ impl SyncReceipt {
 }
 
 impl Log {
+    /// Returns true if the log ends at `end` or later after a power loss.
+    pub fn is_durable_to(&self, end: Offset) -> bool {
+        // Only the name of its segment has the offset of a log without records.
+        let has_records = self.segments[0].base < self.bounds.log_end;
+        let has_durable_name = self.unsynced.is_empty() && self.sync_state.is_idle();
+        end <= self.synced_end() && (has_records || end == Offset::ZERO || has_durable_name)
+    }
+
     /// Returns a job that makes everything written so far durable, or `None` if it already is.
     ///
     /// Index entries and sidecar files are written first. If they do not fit on the disk, the records still become

@@ -51,6 +51,14 @@ pub(crate) struct ProducerStateEntry {
     pub txn_first_offset: Option<Offset>,
 }
 
+/// A producer whose state has been removed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExpiredProducer {
+    pub id: ProducerId,
+    pub epoch: ProducerEpoch,
+    pub next_sequence: i32,
+}
+
 /// A transaction that a marker ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct CompletedTxn {
@@ -229,7 +237,8 @@ impl ProducerStateTable {
         if crate::mutants::duplicate_sequence_accepted() && self.find_batch(header).is_some() {
             return Ok(());
         }
-        // An unknown producer may start at any sequence number, because its earlier records may be deleted.
+        // An unknown producer may start at any sequence number, because its earlier records may be deleted. The partition
+        // keeps it from overtaking its own batches.
         let Some(producer) = self.by_id.get(&id) else {
             return Ok(());
         };
@@ -349,14 +358,21 @@ impl ProducerStateTable {
     }
 
     /// Expires producers that have no open transaction and have been idle for `expiration_ms` (T-9).
-    pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) -> usize {
-        let before = self.by_id.len();
+    pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) -> Vec<ExpiredProducer> {
         let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
-        self.by_id.retain(|_, producer| {
-            producer.txn_first_offset.is_some()
-                || now.0.saturating_sub(producer.last_timestamp) < expiration_ms
+        let expired = self.by_id.extract_if(.., |_, producer| {
+            producer.txn_first_offset.is_none()
+                && expiration_ms <= now.0.saturating_sub(producer.last_timestamp)
         });
-        before - self.by_id.len()
+        let expired = expired.map(|(id, producer)| {
+            let last = producer.batches.back().map(|batch| batch.last_sequence);
+            ExpiredProducer {
+                id,
+                epoch: producer.epoch,
+                next_sequence: last.map_or(0, |last| increment_sequence(last, 1)),
+            }
+        });
+        expired.collect()
     }
 }
 
@@ -549,11 +565,11 @@ mod tests {
     fn idle_producers_expire_by_record_timestamp() {
         let mut producers = ProducerStateTable::default();
         producers.replay_data(&header(0, 0, 1, 0));
-        assert_eq!(producers.expire(WallMs(1_999), 1_000), 0);
-        assert_eq!(producers.expire(WallMs(2_000), 1_000), 1);
+        assert_eq!(producers.expire(WallMs(1_999), 1_000).len(), 0);
+        assert_eq!(producers.expire(WallMs(2_000), 1_000).len(), 1);
         assert_eq!(producers.iter().count(), 0);
 
         producers.replay_data(&transactional(header(0, 0, 1, 0)));
-        assert_eq!(producers.expire(WallMs(i64::MAX), 0), 0);
+        assert_eq!(producers.expire(WallMs(i64::MAX), 0).len(), 0);
     }
 }

@@ -1,6 +1,7 @@
 //! The journal: one sync for many logs, and its replay after a power loss.
 
 use std::path::Path;
+use std::time::Duration;
 
 use bytes::Bytes;
 use host::{Disk, Entropy, OpenMode, SeededEntropy, SimDisk, SyncFault};
@@ -148,7 +149,7 @@ fn one_sync_makes_the_appends_of_many_logs_durable() {
 fn a_large_append_and_a_log_below_the_feature_level_sync_their_segments() {
     let mut broker = Broker::new(LogConfig::default(), 2);
     broker.logs[1].update_config(LogConfig::default());
-    append(&mut broker.logs[0], &sized_batch(1, 500_000));
+    append(&mut broker.logs[0], &sized_batch(1, 40_000));
     append(&mut broker.logs[1], &values(1));
 
     broker.flush().unwrap();
@@ -242,13 +243,63 @@ fn a_log_that_cannot_be_replayed_on_a_full_disk_opens_later_with_all_records() {
     assert_eq!(next.contents(), written);
 }
 
+#[test]
+fn a_damaged_entry_costs_only_its_own_log_which_knows_how_far_it_went() {
+    let mut broker = Broker::new(LogConfig::default(), 2);
+    let synced_bytes = broker.contents()[0].len() as u64;
+    for _ in 0..2 {
+        broker.append_to_all();
+        broker.flush().unwrap();
+    }
+    let written = broker.contents();
+    broker.disk.crash(0);
+    for index in 0..2 {
+        let path = broker
+            .log_dir
+            .partition_path(&name(index))
+            .join("00000000000000000000.log");
+        let segment = broker.disk.open(&path, OpenMode::Write).unwrap();
+        segment.set_len(synced_bytes).unwrap();
+    }
+    let journal = broker.disk.open(Path::new("/logs/0.journal"), OpenMode::Write);
+    journal.unwrap().write_at(b"damage", 100).unwrap();
+
+    let mut next = Broker::start(broker.host, broker.disk, broker.config);
+    next.open_log(0).unwrap();
+    next.open_log(1).unwrap();
+
+    assert_eq!(next.contents()[1], written[1]);
+    assert_eq!(next.logs[0].log_end(), Offset(1));
+    assert_eq!(next.log_dir.journaled_end(&name(0)), Some(Offset(5)));
+}
+
+#[test]
+fn a_file_with_old_entries_is_removed_once_its_logs_are_synced() {
+    let mut broker = Broker::new(LogConfig::default(), 1);
+    broker.append_to_all();
+    broker.flush().unwrap();
+    broker.journal.expire(Duration::from_secs(20)).unwrap();
+    assert!(!broker.journal.is_file_full());
+    broker.journal.expire(Duration::from_secs(5)).unwrap();
+    assert!(broker.journal.is_file_full() && broker.has_journal_file());
+
+    sync(&mut broker.logs[0]);
+    broker.journal.expire(Duration::from_secs(5)).unwrap();
+
+    assert!(!broker.has_journal_file() && !broker.journal.has_files());
+    broker.append_to_all();
+    broker.flush().unwrap();
+    let written = broker.contents();
+    assert_eq!(broker.after_power_loss(1).contents(), written);
+}
+
 /// Changes one log at random. `durable` has the bytes that each log must keep.
 fn take_step(broker: &mut Broker, durable: &mut [Bytes], random: &SeededEntropy) -> Option<()> {
     // The previous step may have tolerated the operation at which the disk stopped.
     broker.disk.exists(&dir()).ok()?;
     let index = random.below(durable.len() as u64) as usize;
     let log = &mut broker.logs[index];
-    match random.below(12) {
+    match random.below(13) {
         0 => {
             let end = Offset(random.below(log.log_end().0 as u64 + 1) as i64);
             let kept = batches(&log.view(), Offset::ZERO).into_iter();
@@ -268,7 +319,8 @@ fn take_step(broker: &mut Broker, durable: &mut [Bytes], random: &SeededEntropy)
                 log.finish_sync(job.run().ok()?);
             }
         }
-        2..=5 => {
+        2 => broker.journal.expire(Duration::from_secs(13)).ok()?,
+        3..=6 => {
             let written = broker.contents();
             broker.flush().ok()?;
             durable.clone_from_slice(&written);

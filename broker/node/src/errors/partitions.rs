@@ -2,7 +2,7 @@
 
 use broker_core::fetch::FetchRefusal;
 use broker_core::fetch_session::SessionRefusal;
-use broker_core::produce::{ProduceRefusal, WaitOutcome};
+use broker_core::produce::{FirstBatchRefusal, ProduceRefusal, WaitOutcome};
 use broker_core::replica::DeleteRecordsRefusal;
 use broker_partitions::event::DeletionFailure;
 use broker_partitions::partition_handle::PartitionUnavailable;
@@ -142,6 +142,15 @@ pub fn code_for_produce_refusal(refusal: ProduceRefusal) -> ProduceError {
             message: Some(refusal.to_string()),
             ..ProduceError::with_log_start(ErrorCode::POLICY_VIOLATION)
         },
+        // Every client retries this error, and takes it as proof that nothing was written.
+        ProduceRefusal::UnknownProducer {
+            reason: FirstBatchRefusal::MustRetry,
+            ..
+        } => ProduceError::with_message(ErrorCode::NOT_LEADER_OR_FOLLOWER, refusal.to_string()),
+        ProduceRefusal::UnknownProducer {
+            reason: FirstBatchRefusal::OutOfOrder,
+            ..
+        } => ProduceError::with_log_start(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
         ProduceRefusal::LogOffline => ProduceError::without_log_start(ErrorCode::KAFKA_STORAGE_ERROR),
         ProduceRefusal::NotEnoughReplicas { .. } | ProduceRefusal::WalBacklog => {
             ProduceError::with_log_start(ErrorCode::NOT_ENOUGH_REPLICAS)

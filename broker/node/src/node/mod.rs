@@ -362,6 +362,10 @@ impl Node {
     /// Renames and keeps the logs that are not assigned to this broker (L-22). Deletes those of diskless partitions,
     /// which only the process that wrote them may use. Those are a cache: a record is acknowledged only once it is stored.
     pub fn rename_stray_logs(&self, image: &Image) {
+        self.dirs.retain_earlier_ends(|partition| {
+            let index = ids::PartitionIndex(partition.partition);
+            replica_changes::stray_reason(image, &partition.topic, index, self.id).is_none()
+        });
         for partition in self.dirs.partitions_on_disk() {
             let index = ids::PartitionIndex(partition.partition);
             if let Some(topic) = replica_changes::diskless_topic(image, &partition.topic, index) {

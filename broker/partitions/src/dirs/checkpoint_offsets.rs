@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ids::Offset;
-use local_log::TopicPartition;
+use local_log::{CommittedEpoch, TopicPartition};
 
 use super::directory::DirIndex;
 
@@ -16,6 +16,8 @@ pub struct CheckpointOffsets {
     pub recovery_point: Offset,
     pub log_start: Offset,
     pub high_watermark: Offset,
+    /// The leader epoch of the record before the high watermark, if the log knows it.
+    pub committed_epoch: Option<CommittedEpoch>,
     /// All records below this offset are compacted.
     pub cleaned_upto: Offset,
     /// The truncation count when these offsets were collected.

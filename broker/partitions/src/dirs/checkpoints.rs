@@ -135,8 +135,28 @@ impl LogDirs {
             offsets,
             |entry| entry.high_watermark,
             LogDir::high_watermark,
-            LogDir::write_high_watermarks,
+            |dir, log_dir, entries| {
+                self.update_committed_epochs(dir, log_dir, offsets)?;
+                log_dir.write_high_watermarks(entries)
+            },
         )
+    }
+
+    fn update_committed_epochs(
+        &self,
+        dir: DirIndex,
+        log_dir: &mut LogDir,
+        offsets: &[CheckpointOffsets],
+    ) -> Result<(), LogFault> {
+        let truncations = self.truncations.lock();
+        let current = offsets
+            .iter()
+            .filter(|entry| entry.dir == dir && !truncations.is_stale(entry));
+        let epochs: Vec<_> = current
+            .filter_map(|entry| Some((&entry.partition, entry.committed_epoch?)))
+            .collect();
+        drop(truncations);
+        log_dir.update_committed_epochs(&epochs)
     }
 
     /// Checkpoints the logs that have no directory, where they have changed.
@@ -153,6 +173,7 @@ impl LogDirs {
     /// Disk errors.
     pub fn update_high_watermarks(&self, changed: &[CheckpointOffsets]) -> Result<(), LogFault> {
         self.write_to_each_dir(HIGH_WATERMARKS, |dir, log_dir| {
+            self.update_committed_epochs(dir, log_dir, changed)?;
             let truncations = self.truncations.lock();
             let current = changed
                 .iter()
@@ -175,21 +196,21 @@ impl LogDirs {
             offsets,
             |entry| entry.recovery_point,
             LogDir::recovery_point,
-            LogDir::write_recovery_points,
+            |_, log_dir, entries| log_dir.write_recovery_points(entries),
         );
         let starts = self.write_checkpoint(
             "the log start offsets",
             offsets,
             |entry| entry.log_start,
             LogDir::log_start,
-            LogDir::write_log_starts,
+            |_, log_dir, entries| log_dir.write_log_starts(entries),
         );
         let cleaned = self.write_checkpoint(
             "the cleaner's offsets",
             offsets,
             |entry| entry.cleaned_upto,
             LogDir::first_dirty_offset,
-            LogDir::write_cleaner_offsets,
+            |_, log_dir, entries| log_dir.write_cleaner_offsets(entries),
         );
         points.and(starts).and(cleaned)
     }
@@ -213,16 +234,17 @@ impl LogDirs {
         unopened.map(|(name, dir)| (name.clone(), *dir)).collect()
     }
 
-    /// Writes one checkpoint file in every online directory. Stale offsets and unopened logs keep their stored values.
+    /// Writes one checkpoint file in every online directory. Stale offsets, and unopened or missing logs, keep their stored values.
     fn write_checkpoint(
         &self,
         operation: &'static str,
         offsets: &[CheckpointOffsets],
         select: impl Fn(&CheckpointOffsets) -> Offset,
         stored: impl Fn(&LogDir, &TopicPartition) -> Option<Offset>,
-        write: impl Fn(&mut LogDir, &[(TopicPartition, Offset)]) -> Result<(), LogFault>,
+        write: impl Fn(DirIndex, &mut LogDir, &[(TopicPartition, Offset)]) -> Result<(), LogFault>,
     ) -> Result<(), LogFault> {
         let unopened = self.unopened_logs();
+        let missing = self.missing_logs();
         self.write_to_each_dir(operation, |dir, log_dir| {
             let mut entries: Vec<_> = {
                 let truncations = self.truncations.lock();
@@ -240,7 +262,12 @@ impl LogDirs {
             };
             let others = unopened.iter().filter(|(_, location)| **location == dir);
             entries.extend(others.filter_map(|(name, _)| Some((name.clone(), stored(log_dir, name)?))));
-            write(log_dir, &entries)
+            entries.extend(
+                missing
+                    .iter()
+                    .filter_map(|name| Some((name.clone(), stored(log_dir, name)?))),
+            );
+            write(dir, log_dir, &entries)
         })
     }
 

@@ -77,9 +77,12 @@ impl LogDirs {
                 }
                 ExistingLog::Uninitialized => {
                     drop(log);
+                    // The directory may have been emptied.
+                    let earlier_ends = self.take_earlier_ends(partition, topic);
                     if let Some((dir, path)) = self.release_name(partition, LogDir::delete_partition)? {
                         self.remove(dir, &path)?;
                     }
+                    self.earlier_ends.lock().insert(partition.clone(), earlier_ends);
                 }
                 ExistingLog::OtherTopic => {
                     drop(log);
@@ -114,10 +117,6 @@ impl LogDirs {
                 .record_recovered(report.scanned_bytes, self.clock.wall());
         }
         self.log_open_report(partition, &report);
-        if log.log_end() < options.high_watermark && !config.is_diskless() {
-            warn!(%partition, log_end = log.log_end().0, high_watermark = options.high_watermark.0,
-                "the log ends below its checkpointed high watermark; the records between are lost unless another replica has them");
-        }
         Ok((log, report))
     }
 
@@ -135,6 +134,7 @@ impl LogDirs {
             // The assigned directory failed, which is being reported, or all did and the broker is exiting.
             return Err(self.offline_fault(dir));
         }
+        self.dirs[dir.0].log_dir.lock().check_link_target(partition)?;
         self.forget_offsets(partition, dir)?;
         let path = self.dirs[dir.0].log_dir.lock().partition_path(partition);
         let count = self.locations.lock().len();
@@ -157,18 +157,6 @@ impl LogDirs {
             operation: "use",
             path: self.dirs[dir.0].path.clone(),
             source: std::io::Error::other("the log directory is offline"),
-        }
-    }
-
-    /// Warns of each log that had committed records and has no directory now. A clean shutdown lists no deleted log.
-    pub(super) fn warn_of_missing_logs(&self) {
-        for dir in self.dirs.iter().filter(|dir| dir.was_clean) {
-            for (partition, high_watermark) in dir.log_dir.lock().high_watermarks() {
-                if *high_watermark > Offset::ZERO && !self.locations.lock().contains_key(partition) {
-                    warn!(%partition, directory = %dir.path.display(), high_watermark = high_watermark.0,
-                        "the directory of a log is missing; its records are lost unless another replica has them");
-                }
-            }
         }
     }
 
@@ -280,6 +268,7 @@ impl LogDirs {
         partition: &TopicPartition,
         rename: fn(&mut LogDir, &TopicPartition) -> Result<PathBuf, LogFault>,
     ) -> Result<Option<(DirIndex, PathBuf)>, LogFault> {
+        self.earlier_ends.lock().remove(partition);
         let Some(dir) = self.locations.lock().remove(partition) else {
             return Ok(None);
         };

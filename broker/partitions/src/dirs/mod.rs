@@ -7,6 +7,7 @@ mod checkpoint_offsets;
 mod checkpoints;
 mod directory;
 mod duplicates;
+mod earlier_ends;
 mod empty_logs;
 mod exhaustion;
 mod exhaustion_state;
@@ -23,12 +24,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64};
 
 use broker_core::log_ownership::LogOwners;
+use broker_core::short_log::EarlierEnds;
 use host::Clock;
 use ids::{DirectoryId, Moment, PartitionId};
 use local_log::{DirOwner, Journal, LogDir, LogDirError, LogFault, LogHost, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-use tracing::{debug, error, info};
+use tracing::{debug, error, info, warn};
 
 pub use self::checkpoint_offsets::CheckpointOffsets;
 use self::checkpoint_offsets::Truncations;
@@ -46,6 +48,27 @@ struct OpenDir {
     was_clean: bool,
 }
 
+impl OpenDir {
+    /// Makes the directory ready for its logs to be opened, and returns its journal.
+    fn prepare(&self) -> Result<Journal, LogFault> {
+        let directory = self.path.display();
+        let mut log_dir = self.log_dir.lock();
+        for path in log_dir.damaged_checkpoints() {
+            warn!(file = %path.display(), "a checkpoint is damaged and counts as empty; check this disk");
+        }
+        log_dir.clear_clean_shutdown()?;
+        if log_dir.has_journal() {
+            info!(%directory, "replaying the journal");
+        }
+        let journal = log_dir.open_journal()?;
+        if !log_dir.unreplayed_logs().is_empty() {
+            warn!(%directory, logs = ?log_dir.unreplayed_logs(),
+                "cannot replay the journal for these logs; it is kept, and they stay offline until it can be replayed");
+        }
+        Ok(journal)
+    }
+}
+
 /// All log directories, open and locked.
 #[doc(alias = "LogManager")]
 pub struct LogDirs {
@@ -56,6 +79,8 @@ pub struct LogDirs {
     journals: Vec<Mutex<Journal>>,
     /// The directory of each partition.
     locations: Mutex<BTreeMap<TopicPartition, DirIndex>>,
+    /// The ends of the logs that this process has not opened yet.
+    earlier_ends: Mutex<BTreeMap<TopicPartition, EarlierEnds>>,
     /// Future logs that an earlier process left unfinished.
     future_logs: Mutex<FutureLogs>,
     /// The topic that owns each name. Take this lock before all others.
@@ -126,12 +151,7 @@ impl LogDirs {
         // All directories are usable, so it is now safe to modify them.
         let mut journals = Vec::new();
         for dir in &dirs {
-            let mut log_dir = dir.log_dir.lock();
-            log_dir.clear_clean_shutdown().map_err(LogDirError::Fault)?;
-            if log_dir.has_journal() {
-                info!(directory = %dir.path.display(), "replaying the journal");
-            }
-            journals.push(Mutex::new(log_dir.open_journal().map_err(LogDirError::Fault)?));
+            journals.push(Mutex::new(dir.prepare().map_err(LogDirError::Fault)?));
         }
         let is_unclean = |dir: &DirIndex| !dirs[dir.0].was_clean;
         let to_recover = locations.values().filter(|dir| is_unclean(dir)).count();
@@ -149,6 +169,7 @@ impl LogDirs {
             dirs,
             journals,
             locations: Mutex::new(locations),
+            earlier_ends: Mutex::default(),
             future_logs: Mutex::new(future_logs),
             owners: Mutex::default(),
             truncations: Mutex::default(),
@@ -156,7 +177,7 @@ impl LogDirs {
             next_failure: Notify::new(),
             disk_full_notify: Notify::new(),
         };
-        opened.warn_of_missing_logs();
+        opened.load_earlier_ends().map_err(LogDirError::Fault)?;
         opened.locate_empty_logs();
         Ok(opened)
     }
@@ -186,6 +207,11 @@ impl LogDirs {
         for dir in (0..self.count()).map(DirIndex) {
             if let Err(fault) = self.journal(dir).lock().close() {
                 self.report_fault(dir, "cannot remove a file", &"the journal", &fault);
+            }
+            if self.dirs[dir.0].log_dir.lock().has_journal() {
+                warn!(directory = %self.path(dir).display(),
+                    "the journal is kept, because it may have the only copy of acknowledged records; start this release again \
+                     before you move a log or run an older release");
             }
         }
     }

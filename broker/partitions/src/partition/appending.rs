@@ -8,7 +8,7 @@ use std::sync::Arc;
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogEnd;
 use broker_core::outage::Activity;
-use broker_core::produce::{ProduceRefusal, WaitOutcome};
+use broker_core::produce::{Acks, BatchSequence, ProduceRefusal, WaitOutcome};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
     AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
@@ -17,6 +17,7 @@ use wire::batch::Batch;
 
 use super::LocalPartition;
 use super::unsynced::PendingAppend;
+use crate::convert;
 use crate::delayed_produce::{AppendState, DelayedProduce};
 use crate::event::AppendOptions;
 use crate::mutants::{self, Mutant};
@@ -39,6 +40,7 @@ impl LocalPartition {
             Ok(epoch) => epoch,
             Err(refusal) => {
                 self.handle.traffic.produce_rejected();
+                self.handle.on_batch_rejected(&batch.header, shared.now());
                 if refusal.is_unavailability() {
                     self.record_failed_write(shared, &refusal);
                 }
@@ -77,6 +79,7 @@ impl LocalPartition {
             }
             Err(error) => {
                 self.record_append_failure(&error, batch);
+                self.handle.on_batch_rejected(&batch.header, shared.now());
                 if let AppendError::Fault(fault) = &error {
                     self.record_failed_write(shared, fault);
                     self.handle_fault(shared, "an append failed", fault);
@@ -148,13 +151,33 @@ impl LocalPartition {
         }
         self.replica
             .check_wal_backlog(shared.outbox.wal.is_backlogged(), is_duplicate)?;
-        match options.leader_epoch {
+        let leader_epoch = match options.leader_epoch {
             Some(leader_epoch) => {
                 self.replica
-                    .validate_append_in_epoch(leader_epoch, options.acks, is_duplicate)
+                    .validate_append_in_epoch(leader_epoch, options.acks, is_duplicate)?
             }
-            None => self.replica.validate_append(options.acks, is_duplicate),
+            None => self.replica.validate_append(options.acks, is_duplicate)?,
+        };
+        // Without a response, a client cannot retry.
+        if options.origin == AppendOrigin::Client && options.acks != Acks::None {
+            self.check_first_batch(convert::batch_sequence(&batch.header), leader_epoch)?;
         }
+        Ok(leader_epoch)
+    }
+
+    fn check_first_batch(
+        &self,
+        batch: BatchSequence,
+        leader_epoch: LeaderEpoch,
+    ) -> Result<(), ProduceRefusal> {
+        if batch.producer.0 < 0 || batch.sequence < 0 || self.log.has_producer(batch.producer) {
+            return Ok(());
+        }
+        let admitted = self.handle.unknown_producers.lock().admit(batch, leader_epoch);
+        admitted.map_err(|reason| ProduceRefusal::UnknownProducer {
+            sequence: batch.sequence,
+            reason,
+        })
     }
 
     /// Reports an append to the replica, and completes it unless it must wait for the ISR.
@@ -183,7 +206,7 @@ impl LocalPartition {
         }
     }
 
-    pub(super) fn on_log_appended(&mut self, shared: &LaneContext, appended: AppendInfo) {
+    fn on_log_appended(&mut self, shared: &LaneContext, appended: AppendInfo) {
         if appended.outcome == AppendOutcome::Written {
             self.on_log_extended(shared, appended.last_offset.next());
         }

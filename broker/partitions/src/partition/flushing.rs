@@ -6,7 +6,7 @@
 
 use broker_core::replica_fetcher::LogWriteOutcome;
 use ids::Moment;
-use local_log::{AppendError, LogFault, SyncAction, SyncReceipt};
+use local_log::{AppendError, AppendOutcome, LogFault, SyncAction, SyncReceipt};
 use tokio::sync::oneshot;
 
 use super::LocalPartition;
@@ -100,9 +100,19 @@ impl LocalPartition {
             let log_start = self.log.log_start();
             let (delayed, index) = append.delayed_produce;
             delayed.report(index, AppendState::Failed { error, log_start });
-            self.on_log_appended(shared, append.appended);
+            if append.appended.outcome == AppendOutcome::Written {
+                self.unsynced.failed_end = Some(append.appended.last_offset.next());
+            }
         }
         self.fail_unsynced_fetch();
+    }
+
+    /// Tells the replica of the batches that [`Self::fail_unsynced`] has left in the log. Call it once they are durable, or
+    /// the replica no longer leads: its high watermark may then pass them.
+    pub(super) fn report_failed_appends(&mut self, shared: &LaneContext) {
+        if let Some(end) = self.unsynced.failed_end.take() {
+            self.on_log_extended(shared, end);
+        }
     }
 
     fn fail_unsynced_fetch(&mut self) {

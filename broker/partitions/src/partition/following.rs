@@ -8,7 +8,7 @@ use broker_core::fetch::WakeReason;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::AppendedFetch;
 use broker_core::replica_fetcher::LogWriteOutcome;
-use broker_core::truncation_loss::{LogBeforeTruncation, TruncationLoss};
+use broker_core::truncation_loss::LogBeforeTruncation;
 use bytes::Bytes;
 use config::keys;
 use ids::{LeaderEpoch, Offset};
@@ -35,7 +35,9 @@ impl LocalPartition {
         if self.awaits_sync() {
             self.settle_unsynced(shared);
         }
-        let outcome = match self.apply_follower_op(shared, part.op, part.leader_epoch) {
+        let applied = self.apply_follower_op(shared, part.op, part.leader_epoch);
+        self.resolve_short_log(shared);
+        let outcome = match applied {
             Ok(LogWriteOutcome::Done(_) | LogWriteOutcome::OffsetMismatch(_)) if self.log.is_flush_due() => {
                 return self.reply_after_sync(part.done);
             }
@@ -95,7 +97,7 @@ impl LocalPartition {
                         }
                     }
                 }
-                self.recovered_end = None;
+                self.opened_end = None;
                 let fetch = AppendedFetch {
                     fetch_offset: from,
                     leader_log_start: log_start,
@@ -136,7 +138,7 @@ impl LocalPartition {
     /// were never committed. Otherwise they are copied first.
     fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
         self.checkpoint_truncation(shared, end)?;
-        let before = self.before_truncation();
+        let before = self.before_truncation(shared);
         let is_kept = self.keep_committed(shared, end);
         self.observe(shared, Change::Truncating { from: end, is_kept });
         let truncated = self.log.truncate_to(end);
@@ -144,7 +146,7 @@ impl LocalPartition {
         let new_end = self.log.log_end();
         self.replica.on_truncated(LogEnd(new_end));
         self.observe(shared, Change::Truncated);
-        self.report_loss(shared, &before, new_end);
+        self.report_truncation(shared, &before, new_end);
         let sync = truncated?;
         // Truncation removes whole batches, so the new end may be below `end`.
         self.checkpoint_truncation(shared, new_end)?;
@@ -162,7 +164,7 @@ impl LocalPartition {
         let max_bytes = u64::try_from(shared.config().get(keys::LOG_TRUNCATED_RETENTION_BYTES)).unwrap_or(0);
         if max_bytes == 0
             || !self
-                .before_truncation()
+                .before_truncation(shared)
                 .may_lose_committed(from, last_unclean_epoch)
         {
             return false;
@@ -181,7 +183,7 @@ impl LocalPartition {
         true
     }
 
-    fn before_truncation(&self) -> LogBeforeTruncation {
+    fn before_truncation(&self, shared: &LaneContext) -> LogBeforeTruncation {
         let bounds = self.log.bounds();
         LogBeforeTruncation {
             high_watermark: bounds.high_watermark,
@@ -192,24 +194,8 @@ impl LocalPartition {
                 .epochs()
                 .last_written(bounds.log_end)
                 .map(|entry| entry.epoch),
-            recovered_end: self.recovered_end,
-        }
-    }
-
-    fn report_loss(&self, shared: &LaneContext, before: &LogBeforeTruncation, new_end: Offset) {
-        let partition = &self.handle.name;
-        let from = new_end.0;
-        match before.loss(new_end, self.replica.assignment().state.last_unclean_epoch) {
-            Some(TruncationLoss::Exactly(records)) => {
-                shared.metrics.committed_truncated.inc_by(records);
-                warn!(%partition, records, from, "truncated committed records that were lost in an unclean leader election");
-            }
-            Some(TruncationLoss::AtMost(records)) => {
-                shared.metrics.committed_truncated.inc_by(records);
-                warn!(%partition, records, from, "truncated committed records that were lost in an unclean leader election; this broker \
-                     crashed, so the count may include records that were never committed");
-            }
-            None => {}
+            recovered_end: self.opened_end.filter(|_| !shared.dirs.was_clean(self.dir)),
+            opened_end: self.opened_end,
         }
     }
 

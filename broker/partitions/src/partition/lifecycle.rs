@@ -13,6 +13,7 @@ use metadata::internal_topics::INTERNAL_TOPICS;
 use tracing::{info, warn};
 
 use super::LocalPartition;
+use super::awaited_sync::{AwaitedSync, awaited_epoch};
 use super::tiering::defer_leadership;
 use crate::convert;
 use crate::delayed_fetch::DelayedFetches;
@@ -58,12 +59,10 @@ impl LocalPartition {
             opened.map_err(|fault| report_open_failure(shared, id, (&name, assigned), &fault))?;
         let now = shared.now();
         let offsets = convert::log_offsets(log.bounds());
+        let awaited_epoch = awaited_epoch(&assignment);
         let deferred_leadership = defer_leadership(&mut assignment, &log, configs.image);
         let (replica, effects) = Replica::open(assignment, offsets, shared.lag_max, now);
         let handle = new_handle(shared, lane, name, &replica, (&log, dir));
-        if shared.partitions.insert(Arc::clone(&handle)) {
-            info!(partition = %handle.name, "the log is now open; this broker serves the partition again");
-        }
         let checkpointed_point = shared
             .dirs
             .checkpointed_recovery_point(&handle.name, dir)
@@ -84,17 +83,30 @@ impl LocalPartition {
             retry_sync_at: None,
             idle_synced_to: ids::Offset::ZERO,
             first_unstable_offset: None,
-            recovered_end: (!shared.dirs.was_clean(dir)).then_some(offsets.end.0),
+            opened_end: Some(offsets.end.0),
+            short_log: None,
+            awaited_sync: AwaitedSync::None,
             deferred_leadership,
         };
+        local.register(shared);
         local.publish_high_watermark(offsets.high_watermark);
         local.observe(shared, Change::Opened(&report));
         local.apply_effects(shared, effects);
+        local.resolve_short_log(shared);
         local.sync_if_it_defines_partition_count(shared, configs.image);
         // Release the files: thousands of logs may be opened together, and few are written soon.
         local.checkpoint_recovery(shared, &report);
         local.release_files(shared, Log::release_after_open);
+        local.set_awaited_sync(shared, awaited_epoch);
         Ok(local)
+    }
+
+    /// Makes the partition visible, once its report for an election has what the checkpoints know.
+    fn register(&mut self, shared: &LaneContext) {
+        self.notice_short_log(shared);
+        if shared.partitions.insert(Arc::clone(&self.handle)) {
+            info!(partition = %self.handle.name, "the log is now open; this broker serves the partition again");
+        }
     }
 
     fn sync_if_it_defines_partition_count(&mut self, shared: &LaneContext, image: &Image) {
@@ -226,6 +238,8 @@ fn new_handle(
         delayed_fetches: DelayedFetches::default(),
         followers: Default::default(),
         lag: AtomicU64::new(0),
+        missing_end: Default::default(),
+        unknown_producers: Default::default(),
         producers: 0.into(),
         lso_blocked_since_ms: i64::MAX.into(),
         produced_bytes: 0.into(),

@@ -7,12 +7,14 @@
 
 mod append_cost;
 mod appending;
+mod awaited_sync;
 mod cleaning;
 mod diskless;
 mod dispatch;
 mod flushing;
 mod following;
 mod lifecycle;
+mod losses;
 mod mirror;
 mod moving;
 mod retention;
@@ -28,11 +30,13 @@ use broker_core::fetch::WakeReason;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::{Effect, Replica, ReplicaAssignment, Role};
 use broker_core::replica_fetcher::LocalLog;
+use broker_core::short_log::ShortLog;
 use ids::Moment;
 use local_log::{Log, LogFault, ReadError};
 use tracing::{error, info};
 
 pub use self::append_cost::AppendCost;
+use self::awaited_sync::AwaitedSync;
 pub use self::lifecycle::OpenFailure;
 use self::unsynced::Unsynced;
 use crate::dirs::DirIndex;
@@ -67,8 +71,11 @@ pub struct LocalPartition {
     idle_synced_to: ids::Offset,
     /// The first offset of the oldest open transaction at the last check.
     first_unstable_offset: Option<ids::Offset>,
-    /// The log end offset after a crash, until a leader has sent the high watermark. The checkpointed one may be old.
-    recovered_end: Option<ids::Offset>,
+    /// The log end offset at startup, until a leader has sent the high watermark. The checkpointed one may be old.
+    opened_end: Option<ids::Offset>,
+    /// Set until the records that the log lacked at startup are copied again or reported as lost.
+    short_log: Option<Box<ShortLog>>,
+    awaited_sync: AwaitedSync,
     /// The assignment that makes this replica the leader, while its log does not continue the remote log.
     deferred_leadership: Option<Box<ReplicaAssignment>>,
 }

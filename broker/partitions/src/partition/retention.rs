@@ -2,6 +2,7 @@
 
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogStart;
+use broker_core::produce::BatchSequence;
 use config::keys;
 use local_log::CleanupPolicy;
 use tokio::sync::oneshot;
@@ -66,7 +67,20 @@ impl LocalPartition {
 
     /// Removes the state of idle producers.
     pub fn expire_producers(&mut self, shared: &LaneContext) {
-        self.log.expire_producers(shared.wall());
+        let expired = self.log.expire_producers(shared.wall());
+        let mut unknown = self.handle.unknown_producers.lock();
+        unknown.expire_rejected(shared.now());
+        if !self.handle.is_leader() {
+            return;
+        }
+        for producer in expired {
+            let next = BatchSequence {
+                producer: producer.id,
+                producer_epoch: producer.epoch.0,
+                sequence: producer.next_sequence,
+            };
+            unknown.on_expired(next, self.replica.assignment().state.leader_epoch);
+        }
     }
 
     /// Deletes segments past their retention.

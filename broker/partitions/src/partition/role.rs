@@ -9,6 +9,7 @@ use local_log::Log;
 use metadata::image::Image;
 
 use super::LocalPartition;
+use super::awaited_sync::awaited_epoch;
 use super::lifecycle::assigned_directory;
 use super::tiering::defer_leadership;
 use crate::dirs::DirIndex;
@@ -40,7 +41,10 @@ impl LocalPartition {
         shared
             .dirs
             .is_in_assigned_dir(self.handle.id, self.dir, assigned_directory(&assignment));
+        // A leader ignores a partition state that the controller's response has already given it.
+        let awaited_epoch = awaited_epoch(&assignment);
         self.assume_role(shared, assignment, configs.image);
+        self.set_awaited_sync(shared, awaited_epoch);
     }
 
     fn assume_role(&mut self, shared: &LaneContext, mut assignment: ReplicaAssignment, image: &Image) {
@@ -51,6 +55,10 @@ impl LocalPartition {
         let effects = self.replica.apply_assignment(assignment, shared.now());
         self.apply_effects(shared, effects);
         self.publish_role();
+        if !self.handle.is_leader() {
+            self.report_failed_appends(shared);
+        }
+        self.resolve_short_log(shared);
         self.abort_mirrored_transactions(shared);
     }
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use ids::Moment;
-use local_log::{LogFault, OpenReport, SyncJob, SyncReceipt};
+use local_log::{CommittedEpoch, LogFault, OpenReport, SyncJob, SyncReceipt};
 
 use super::LocalPartition;
 use crate::dirs::CheckpointOffsets;
@@ -36,10 +36,12 @@ impl LocalPartition {
     pub(super) fn make_durable(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
         let result = self.sync(shared);
         self.needs_sync = result.is_err();
+        self.retry_sync_at = result.is_err().then(|| next_retry_at(shared));
         if result.is_ok() {
             self.not_synced_since = None;
+            self.report_failed_appends(shared);
+            self.advance_awaited_sync(shared);
         }
-        self.retry_sync_at = result.is_err().then(|| next_retry_at(shared));
         result
     }
 
@@ -100,6 +102,7 @@ impl LocalPartition {
             self.not_synced_since = None;
             self.retry_sync_at = None;
             self.sync_in_background(shared);
+            self.advance_awaited_sync(shared);
         }
     }
 
@@ -154,13 +157,16 @@ impl LocalPartition {
         self.log.config().flush_interval.into_iter().chain(lag_max).min()
     }
 
-    /// Submits the next full chunk for writeback after an append. It waits unless the topic's own syncs come soon anyway.
+    /// Submits the next full chunk for writeback after an append. It waits unless a sync comes soon anyway, because of the
+    /// topic's config or at the end of a reassignment.
     pub(super) fn write_back(&mut self, shared: &LaneContext) {
         let Some(chunk) = self.log.next_writeback() else {
             return;
         };
         let config = self.log.config();
-        if config.flush_messages == u64::MAX && config.flush_interval.is_none() {
+        let assignment = self.replica.assignment();
+        let is_being_added = assignment.state.adding_replicas.contains(&assignment.me);
+        if config.flush_messages == u64::MAX && config.flush_interval.is_none() && !is_being_added {
             shared
                 .outbox
                 .syncs
@@ -210,7 +216,10 @@ impl LocalPartition {
     /// Handles the result of a background sync.
     pub fn on_synced(&mut self, shared: &LaneContext, done: Result<SyncReceipt, LogFault>) {
         match done {
-            Ok(synced) => self.log.finish_sync(synced),
+            Ok(synced) => {
+                self.log.finish_sync(synced);
+                self.advance_awaited_sync(shared);
+            }
             Err(fault) => {
                 self.schedule_retry(shared);
                 self.on_sync_failed(shared, &fault);
@@ -266,12 +275,23 @@ impl LocalPartition {
             return None;
         }
         self.checkpointed_point = self.checkpointed_point.max(self.log.recovery_point());
+        // The next process must also know of the records that the log lacks.
+        let missing_end = *self.handle.missing_end.lock();
+        let (high_watermark, committed_epoch) = missing_end.unwrap_or_else(|| {
+            let high_watermark = self.log.bounds().high_watermark;
+            let last_committed = self.handle.log.epochs().last_written(high_watermark);
+            (high_watermark, last_committed.map(|entry| entry.epoch))
+        });
         Some(CheckpointOffsets {
             partition: self.handle.name.clone(),
             dir: self.dir,
             recovery_point: self.log.recovery_point(),
             log_start: self.log.log_start(),
-            high_watermark: self.log.bounds().high_watermark,
+            high_watermark,
+            committed_epoch: committed_epoch.map(|epoch| CommittedEpoch {
+                topic: self.handle.id.topic,
+                epoch,
+            }),
             cleaned_upto: self.log.first_dirty_offset(),
             truncations,
         })

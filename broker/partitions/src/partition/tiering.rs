@@ -62,7 +62,7 @@ impl LocalPartition {
             .on_log_replaced(convert::log_offsets(self.log.bounds()));
         self.observe(shared, Change::Truncated);
         self.sync_as_needed(restarted?, shared)?;
-        self.recovered_end = None;
+        self.opened_end = None;
         info!(partition = %self.handle.name, local_start = point.offset.0, "restarted the local log from the remote log");
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         if let Some(assignment) = self.deferred_leadership.take() {

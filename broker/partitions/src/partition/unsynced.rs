@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker_core::produce::Acks;
 use broker_core::replica_fetcher::LogWriteOutcome;
-use ids::Moment;
+use ids::{Moment, Offset};
 use local_log::AppendInfo;
 use tokio::sync::oneshot;
 
@@ -26,4 +26,6 @@ pub(super) struct Unsynced {
     pub fetch: Option<oneshot::Sender<LogWriteOutcome>>,
     /// True while a sync for this work is in progress.
     pub is_syncing: bool,
+    /// The end of the appends that have failed for lack of a sync, and that the replica does not know yet.
+    pub failed_end: Option<Offset>,
 }

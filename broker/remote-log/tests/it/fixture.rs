@@ -451,6 +451,7 @@ fn topic_records() -> [Record; 3] {
         epoch: Default::default(),
         last_known_elr: Vec::new(),
         last_unclean_epoch: None,
+        retained_min_isr: None,
     };
     [
         Record::TopicCreated {

@@ -18,6 +18,8 @@ pub enum LifecycleInput {
     DirectoriesFull(BTreeSet<DirectoryId>),
     /// Every log directory failed.
     AllDirectoriesFailed,
+    /// A replica has a new report for the controller.
+    ReplicaReported,
     /// The active controller changed.
     ActiveChanged(ControllerId),
     /// Witness reports about other brokers, to include in heartbeats.

@@ -132,6 +132,9 @@ impl LifecycleManager {
         let mut events = vec![Event::Tick];
         loop {
             while let Some(event) = events.pop() {
+                if matches!(event, Event::HeartbeatResponse(_)) {
+                    self.node.partitions.reports.confirm_losses();
+                }
                 let now = self.node.now();
                 for effect in self.lifecycle.step(event, now) {
                     if let Some(event) = self.apply_effect(effect).await {
@@ -164,6 +167,7 @@ impl LifecycleManager {
                         self.witness_reports = witness_reports;
                         if is_urgent { Event::HeartbeatNeeded } else { continue }
                     }
+                    Some(Incoming::Input(LifecycleInput::ReplicaReported)) => Event::HeartbeatNeeded,
                     Some(Incoming::Input(LifecycleInput::ShutdownRequested)) => Event::ShutdownRequested,
                     Some(Incoming::Probed(probe_result)) => Event::ControllersProbed(probe_result),
                     Some(Incoming::Recovered(logs)) => {
@@ -393,7 +397,10 @@ impl LifecycleManager {
             .into_iter()
             .flatten()
             .filter_map(|id| Some((id, node.partitions.get(id)?.log_report()).into()));
+        let reports = &node.partitions.reports;
         v1::Heartbeat {
+            synced_replicas: reports.synced().into_iter().map(Into::into).collect(),
+            losses: reports.losses_to_send().into_iter().map(Into::into).collect(),
             cordoned: is_ready.then(|| texts(node.cordoned_dirs_to_report(image))),
             logs: logs.collect(),
             unusable_replicas: node.unusable_replicas().into_iter().map(Into::into).collect(),

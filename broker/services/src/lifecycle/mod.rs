@@ -7,4 +7,5 @@ pub mod events;
 pub mod lifecycle_manager;
 pub mod metadata_loader;
 pub mod publisher;
+pub mod reports;
 pub mod rollback;

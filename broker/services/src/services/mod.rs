@@ -22,6 +22,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 pub use self::closing::close_logs;
 use crate::lifecycle::directories;
 use crate::lifecycle::events::LifecycleInput;
+use crate::lifecycle::reports;
 use crate::log_mover;
 use crate::mirror;
 use crate::mirror::state::RunningMirrors;
@@ -83,6 +84,7 @@ impl Services {
         let node = &self.node;
         self.start_witness(lifecycle_tx.clone());
         directories::start(&node.dirs, lanes, lifecycle_tx);
+        task::detach(reports::watch(Arc::clone(&node.partitions), lifecycle_tx.clone()));
         task::detach(alter_partition::run(Arc::clone(node), outbox.proposals));
         start_fetchers(self, outbox.fetcher_commands);
         task::detach(coordinators::run(Arc::clone(node), Arc::clone(&self.share)));

@@ -119,6 +119,9 @@ impl Change<'_> {
         if running.is_local() {
             return Some(vec![Record::BalancerMoveSet(self.id, None)]);
         }
+        if self.builder.needs_added_copies() {
+            return None;
+        }
         let position = self.position(running.to)?;
         let mut change = self.builder.cancel_reassignment().build()?;
         // A reassignment lists the replica that it removes last. That one may have been the preferred leader.

@@ -3,15 +3,19 @@
 //! The contact time is recorded before this code runs. This module must not fence unresponsive brokers:
 //! [`crate::liveness`] detects those.
 
+use std::collections::BTreeSet;
+
+use ids::PartitionId;
 use metadata::image::{Broker, Image};
 use metadata::record::Record;
 
 use super::cordon;
 use crate::command::{Heartbeat, HeartbeatReply, Reply};
-use crate::decision::{Decision, DecisionContext, check_broker_epoch};
+use crate::decision::{Decision, DecisionContext, check_broker_epoch, image_after};
 use crate::diskless::handovers::can_hand_over;
-use crate::leaders::{broker_changes, full_disk};
+use crate::leaders::{awaited_syncs, broker_changes, full_disk};
 use crate::liveness::BrokerLiveness;
+use crate::losses;
 use crate::refusal::Refusal;
 
 /// The state of a broker, as the controller sees it.
@@ -56,6 +60,8 @@ pub fn heartbeat(
         reasons.extend((!additional.is_empty()).then_some(reason));
         records.extend(additional);
     };
+    let losses = losses::record_reports(context, command);
+    add(&mut records, losses, "a replica has reported lost records");
     add(
         &mut records,
         transition_records(context, command, broker, current, next),
@@ -67,6 +73,8 @@ pub fn heartbeat(
         let full = full_directory_records(context, liveness, command, &records);
         add(&mut records, full, "a disk is full");
     }
+    let synced = synced_replica_records(context, liveness, command, &records);
+    add(&mut records, synced, "the replicas have synced their logs");
     records.extend(cordon::cordon_record(context.image, broker, command));
     let reply = HeartbeatReply {
         is_caught_up,
@@ -144,14 +152,17 @@ fn transition_records(
     let epoch = command.epoch;
     match (current, next) {
         (BrokerControlState::Fenced, BrokerControlState::Unfenced) => {
-            // Unfence first, so that every prefix of the records has only active leaders. Unfencing also clears a
+            // Unfence before electing, so that every prefix of the records has only active leaders. Unfencing also clears a
             // controlled shutdown that was interrupted by fencing: the broker is back and wants to serve.
             let was_shutting_down = broker.in_controlled_shutdown;
-            let mut records = vec![broker_changes::registration_change(id, epoch, |change| {
+            let mut records = broker_changes::distrust_short_logs(image, settings, id, &command.log_reports);
+            let elections =
+                broker_changes::handle_broker_unfenced(&image_after(image, &records), settings, id);
+            records.push(broker_changes::registration_change(id, epoch, |change| {
                 change.fenced = Some(false);
                 change.in_controlled_shutdown = was_shutting_down.then_some(false);
-            })];
-            records.extend(broker_changes::handle_broker_unfenced(image, settings, id));
+            }));
+            records.extend(elections);
             records
         }
         (BrokerControlState::Unfenced, BrokerControlState::ControlledShutdown) => {
@@ -188,7 +199,7 @@ fn offline_directory_records(
         return Vec::new();
     }
     broker_changes::handle_directories_offline(
-        &image_after(context, pending_records),
+        &image_after(context.image, pending_records),
         context.settings,
         command.broker,
         &command.offline_directories,
@@ -207,17 +218,28 @@ fn full_directory_records(
         return Vec::new();
     }
     full_disk::remove_from_isrs(
-        &image_after(context, pending_records),
+        &image_after(context.image, pending_records),
         context.settings,
         liveness,
         command.broker,
     )
 }
 
-fn image_after(context: &DecisionContext<'_>, pending_records: &[Record]) -> Image {
-    let mut after = context.image.clone();
-    after
-        .replay_all(pending_records)
-        .expect("records must replay on the image that they were decided on");
-    after
+/// Returns the partition changes that have waited for the syncs that this heartbeat reports.
+fn synced_replica_records(
+    context: &DecisionContext<'_>,
+    liveness: &BrokerLiveness,
+    command: &Heartbeat,
+    pending_records: &[Record],
+) -> Vec<Record> {
+    if command.synced_replicas.is_empty() {
+        return Vec::new();
+    }
+    let partitions: BTreeSet<PartitionId> = command.synced_replicas.iter().map(|(id, _)| *id).collect();
+    awaited_syncs::complete(
+        &image_after(context.image, pending_records),
+        context.settings,
+        liveness,
+        partitions.into_iter(),
+    )
 }

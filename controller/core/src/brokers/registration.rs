@@ -5,14 +5,12 @@
 
 use ids::{BrokerEpoch, DirectoryId};
 use metadata::feature::METADATA_VERSION;
-use metadata::feature::RequiredLevel;
 use metadata::image::{Broker, Image};
 use metadata::min_isr;
 use metadata::record::{BrokerRegistered, LevelRange, Record};
 
 use crate::command::{RegisterBroker, Reply};
 use crate::decision::{Decision, DecisionContext};
-use crate::election_config::is_elr_enabled;
 use crate::leaders::broker_changes::{self, ShutdownKind};
 use crate::liveness::{BrokerLiveness, IdOwnership};
 use crate::mutants::{self, Mutant};
@@ -200,11 +198,10 @@ fn previous_incarnation_records(
     let settings = context.settings;
     let is_trusted = existing.is_some_and(|existing| had_clean_shutdown(command, existing))
         || mutants::is_selected(Mutant::UncleanRestartKeepsItsPlace);
-    let tracks_crashes = is_elr_enabled(image) || RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(image);
-    let shutdown = if tracks_crashes && !is_trusted {
-        ShutdownKind::Unclean
-    } else {
+    let shutdown = if is_trusted {
         ShutdownKind::Clean
+    } else {
+        ShutdownKind::Unclean
     };
     broker_changes::handle_broker_restart(image, settings, command.broker, shutdown, &command.directories)
 }

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionEpoch, PartitionId};
 use metadata::image::LogReport;
+use metadata::loss::LossReport;
 use metadata::record::{Endpoint, LevelRange};
 use metadata::witness_report::WitnessReport;
 
@@ -54,6 +55,10 @@ pub struct Heartbeat {
     pub cordoned_directories: Option<Vec<DirectoryId>>,
     /// The end positions of logs that an unclean election may need to compare.
     pub log_reports: Vec<(PartitionId, LogReport)>,
+    /// The replicas that have synced the records that they had in this partition epoch.
+    pub synced_replicas: Vec<(PartitionId, PartitionEpoch)>,
+    /// The losses that the broker has noticed. The reply confirms that they are recorded.
+    pub losses: Vec<(PartitionId, LossReport)>,
     /// The broker's observations of the brokers that it monitors.
     pub witness_reports: Vec<WitnessReport>,
     /// The replicas that a restart cannot make worse: leaders that have not begun to serve, and followers outside the ISR

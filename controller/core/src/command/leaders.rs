@@ -107,6 +107,8 @@ pub struct Candidate {
     /// The end of the log without its last leader epoch, if the broker has reported it.
     pub before_last_epoch: Option<LogEndPosition>,
     pub high_watermark: Option<i64>,
+    /// The leader epoch of the record before the high watermark, if the log has lost that record.
+    pub missing_epoch: Option<LeaderEpoch>,
 }
 
 impl UncleanElection {

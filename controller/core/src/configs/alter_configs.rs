@@ -1,5 +1,5 @@
 //! Applies configuration changes (R4.10–R4.17) and their immediate effects: clearing the ELR when `min.insync.replicas`
-//! changes (R3.34–R3.36), and running elections that have become allowed.
+//! changes (R3.34–R3.36), retaining a value that is lowered, and running elections that have become allowed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,15 +12,17 @@ use ids::ControllerId;
 use metadata::diskless::DISKLESS_ENABLE;
 use metadata::feature::{MIN_ISR_CONFIG, RequiredLevel};
 use metadata::image::Image;
+use metadata::min_isr;
 use metadata::reassignment_keys::{ALL, CORDONED_LOG_DIRS};
 use metadata::record::{ConfigResource, Record};
 use metadata::security::{Operation, ResourceType};
 
 use crate::command::{AlterConfigs, ConfigAlteration, ConfigChange, ConfigOperation, Reply};
-use crate::decision::{Decision, DecisionContext};
+use crate::decision::{Decision, DecisionContext, image_after};
 use crate::election_config::{UNCLEAN_LEADER_ELECTION_ENABLE, is_elr_enabled};
 use crate::features::gate;
 use crate::leaders::broker_changes;
+use crate::mutants::{self, Mutant};
 use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
 use crate::remote_log;
@@ -59,6 +61,7 @@ pub fn alter(context: &DecisionContext<'_>, command: &AlterConfigs) -> Result<De
     if command.validate_only {
         records.clear();
     }
+    records.splice(..0, retention_records(context.image, &records));
     records.extend(election_records(context, &records));
     Ok(Decision::with_records(records, Reply::ConfigsAltered(refusals)))
 }
@@ -335,15 +338,28 @@ fn clear_elr_record(image: &Image, resource: &ConfigResource) -> Option<Record> 
     Some(Record::EligibleReplicasCleared { topic })
 }
 
+/// Returns the records that keep each lowered `min.insync.replicas` in force until the replicas have synced.
+fn retention_records(image: &Image, records: &[Record]) -> Vec<Record> {
+    let resources = records.iter().filter_map(|record| match record {
+        Record::ConfigChanged { resource, key, .. } if key == MIN_ISR_CONFIG => Some(resource),
+        _ => None,
+    });
+    let resources: Vec<&ConfigResource> = resources.collect();
+    if resources.is_empty() || mutants::is_selected(Mutant::MinIsrLoweredAtOnce) {
+        return Vec::new();
+    }
+    let after = image_after(image, records);
+    resources
+        .into_iter()
+        .filter_map(|resource| min_isr::retention_record(image, &after, resource))
+        .collect()
+}
+
 /// Returns elections, possibly unclean, for leaderless partitions that the new configuration allows.
 fn election_records(context: &DecisionContext<'_>, records: &[Record]) -> Vec<Record> {
     let allows = |record: &Record| matches!(record, Record::ConfigChanged { key, .. } if key == UNCLEAN_LEADER_ELECTION_ENABLE);
     if !records.iter().any(allows) {
         return Vec::new();
     }
-    let mut after = context.image.clone();
-    after
-        .replay_all(records)
-        .expect("records must replay on the image that they were decided on");
-    broker_changes::elect_leaderless(&after, context.settings)
+    broker_changes::elect_leaderless(&image_after(context.image, records), context.settings)
 }

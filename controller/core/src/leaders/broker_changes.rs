@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerEpoch, BrokerId, DirectoryId, PartitionId};
-use metadata::image::{Image, Partition};
+use metadata::image::{Image, LogReport, Partition};
 use metadata::record::{BrokerRegistrationChanged, Record};
 
 use super::election::{BrokerOverrides, PartitionChangeBuilder};
@@ -85,6 +85,30 @@ pub fn handle_broker_restart(
             ShutdownKind::Unclean => unclean,
         })
     })
+}
+
+/// Removes a broker from the ELR of each partition whose log lacks committed records although it was closed cleanly.
+#[must_use]
+pub fn distrust_short_logs(
+    image: &Image,
+    settings: &Settings,
+    broker: BrokerId,
+    reports: &[(PartitionId, LogReport)],
+) -> Vec<Record> {
+    let short = reports
+        .iter()
+        .filter(|(_, report)| report.log_end.end_offset < report.committed_end);
+    let is_eligible = |id: &PartitionId| {
+        image
+            .partition(*id)
+            .is_some_and(|state| state.elr.contains(&broker))
+    };
+    let partitions: BTreeSet<PartitionId> = short.map(|(id, _)| *id).filter(is_eligible).collect();
+    let overrides = BrokerOverrides {
+        unclean_shutdown: Some(broker),
+        ..BrokerOverrides::default()
+    };
+    partition_changes(image, settings, overrides, partitions.into_iter())
 }
 
 /// Elects leaders for the leaderless partitions that a newly unfenced broker can lead.

@@ -52,6 +52,8 @@ pub struct PartitionChangeBuilder<'a> {
     adding_replicas: Vec<BrokerId>,
     removing_replicas: Vec<BrokerId>,
     recovery: LeaderRecovery,
+    /// The replicas of [`Partition::replicas_to_sync`] have synced their logs.
+    is_synced: bool,
 }
 
 /// The result of an election.
@@ -85,6 +87,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             adding_replicas: before.adding_replicas.clone(),
             removing_replicas: before.removing_replicas.clone(),
             recovery: before.recovery,
+            is_synced: false,
         }
     }
 
@@ -148,6 +151,13 @@ impl<'a> PartitionChangeBuilder<'a> {
         self.replicas.retain(|id| !adding_replicas.contains(id));
         self.isr.retain(|id| !adding_replicas.contains(id));
         self.removing_replicas.clear();
+        self
+    }
+
+    /// Allows what has waited for [`Partition::replicas_to_sync`].
+    #[must_use]
+    pub fn with_synced_replicas(mut self) -> Self {
+        self.is_synced = true;
         self
     }
 
@@ -223,6 +233,7 @@ impl<'a> PartitionChangeBuilder<'a> {
         record.last_known_elr = (last_known_elr != self.before.last_known_elr).then_some(last_known_elr);
         self.write_assignment(&mut record);
         record.recovery = (self.recovery != self.before.recovery).then_some(self.recovery);
+        record.releases_min_isr = self.is_synced && self.before.retained_min_isr.is_some();
         (!record.is_empty()).then_some(record)
     }
 
@@ -241,31 +252,63 @@ impl<'a> PartitionChangeBuilder<'a> {
         (!record.is_empty()).then_some(record)
     }
 
-    /// Completes a reassignment once the required target replicas are in the ISR (R3.62).
+    /// Completes a reassignment once the required target replicas are in the ISR (R3.62), and the records are as safe
+    /// without the replicas that it removes.
     fn maybe_complete_reassignment(&mut self) {
         if self.adding_replicas.is_empty() && self.removing_replicas.is_empty() {
             return;
         }
-        let stays = |id: &BrokerId| !self.removing_replicas.contains(id);
-        let isr: Vec<BrokerId> = self.isr.iter().copied().filter(stays).collect();
-        let replicas: Vec<BrokerId> = self.replicas.iter().copied().filter(stays).collect();
-        let all_in_isr = |ids: &[BrokerId]| ids.iter().all(|id| isr.contains(id));
-        let shrinks = self.adding_replicas.len() < self.removing_replicas.len();
-        if mutants::is_selected(Mutant::ReassignedBeforeInSync) && !all_in_isr(&self.adding_replicas) {
-            self.isr = replicas;
-            return self.maybe_complete_reassignment();
+        let removed = self.removing_replicas.clone();
+        let stays = |id: &BrokerId| !removed.contains(id);
+        if mutants::is_selected(Mutant::ReassignedBeforeInSync) {
+            self.isr = self.replicas.iter().copied().filter(stays).collect();
+            self.is_synced = true;
         }
-        if isr.is_empty()
-            || replicas.is_empty()
-            || !all_in_isr(&self.adding_replicas)
-            || (shrinks && !all_in_isr(&replicas))
-        {
+        let state = Partition {
+            replicas: self.replicas.clone(),
+            isr: self.isr.clone(),
+            // A replica that leaves the ISR with this change still has the records.
+            elr: [&self.before.elr[..], &self.before.isr].concat(),
+            adding_replicas: self.adding_replicas.clone(),
+            removing_replicas: removed.clone(),
+            ..self.before.clone()
+        };
+        let awaits_sync = !removed.is_empty()
+            && !self.is_synced
+            && RequiredLevel::FOR_AWAITED_SYNCS.is_met(self.image)
+            && !mutants::is_selected(Mutant::ReplicaRemovedBeforeSync);
+        if awaits_sync || !state.is_reassignment_copied() || self.needs_copies_of(&state, &removed) {
             return;
         }
-        self.isr = isr;
-        self.replicas = replicas;
+        self.isr.retain(stays);
+        self.replicas.retain(stays);
         self.adding_replicas.clear();
         self.removing_replicas.clear();
+    }
+
+    /// Returns true if cancelling the reassignment would leave fewer copies of a record than it was acknowledged with.
+    #[must_use]
+    pub fn needs_added_copies(&self) -> bool {
+        if mutants::is_selected(Mutant::CancellationDropsCopies) {
+            return false;
+        }
+        let added = &self.before.adding_replicas;
+        // Without the ELR, nothing shows whether a replica has left the ISR or has never joined it.
+        let may_have_left_isr =
+            !self.elr_enabled && !added.is_empty() && self.lacks_copies(self.before, added);
+        may_have_left_isr || self.needs_copies_of(self.before, added)
+    }
+
+    /// Returns true if one of these replicas has all committed records, and too few others do.
+    fn needs_copies_of(&self, state: &Partition, dropped: &[BrokerId]) -> bool {
+        dropped.iter().any(|id| state.has_committed_records(*id)) && self.lacks_copies(state, dropped)
+    }
+
+    /// Returns true if fewer than `min.insync.replicas` other replicas have all committed records.
+    fn lacks_copies(&self, state: &Partition, dropped: &[BrokerId]) -> bool {
+        let staying = state.replicas.iter().filter(|id| !dropped.contains(id));
+        let copies = staying.clone().filter(|id| state.has_committed_records(**id));
+        copies.count() < min_isr::effective(self.min_isr(), state).min(staying.count())
     }
 
     /// Recomputes the ELR as a subset of the replicas (R3.30).
@@ -291,9 +334,14 @@ impl<'a> PartitionChangeBuilder<'a> {
     fn has_min_isr(&self) -> bool {
         self.isr.len()
             >= self
-                .config
-                .min_isr
+                .min_isr()
                 .min(self.replicas.len() - self.adding_replicas.len())
+    }
+
+    /// Returns the `min.insync.replicas` that is in force after this change.
+    fn min_isr(&self) -> usize {
+        let retained = self.before.retained_min_isr.filter(|_| !self.is_synced);
+        self.config.min_isr.max(retained.unwrap_or(0) as usize)
     }
 
     /// Returns true if the broker is active and its replica is online (R3.11, R3.12).
@@ -383,7 +431,6 @@ impl<'a> PartitionChangeBuilder<'a> {
             && self.before.isr == [crashed]
             && self.isr.is_empty()
             && self.replicas.len() > 1
-            && RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(self.image)
             && (self.emptied.is_some() || has_committed_copies())
     }
 

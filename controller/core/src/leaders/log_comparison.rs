@@ -143,8 +143,9 @@ impl LogComparison<'_> {
         let Some((other_end, high_watermark)) = other.log_end.zip(other.high_watermark) else {
             return false;
         };
+        let known_epoch = other_end.last_epoch.max(other.missing_epoch);
         log.end_offset < high_watermark
-            && log.last_epoch <= other_end.last_epoch
-            && self.state.last_unclean_epoch <= other_end.last_epoch
+            && log.last_epoch <= known_epoch
+            && self.state.last_unclean_epoch <= known_epoch
     }
 }

@@ -4,6 +4,7 @@
 //! [`crate::brokers`] decides the state of the brokers themselves.
 
 pub mod alter_partition;
+pub mod awaited_syncs;
 pub mod broker_changes;
 pub mod elect_leaders;
 pub mod election;

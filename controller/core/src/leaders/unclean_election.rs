@@ -180,6 +180,7 @@ fn candidates<'a>(
             log_end: report.map(|report| report.log_end),
             before_last_epoch: report.and_then(|report| report.before_last_epoch),
             high_watermark: report.map(|report| report.committed_end),
+            missing_epoch: report.and_then(|report| report.missing_epoch),
         }
     })
 }

@@ -116,7 +116,19 @@ impl BrokerLiveness {
             session.full_directories.clone_from(&heartbeat.full_directories);
             session.unusable_replicas.clone_from(&heartbeat.unusable_replicas);
             session.witness_reports.clone_from(&heartbeat.witness_reports);
+            session.synced_replicas = heartbeat.synced_replicas.iter().copied().collect();
         }
+    }
+
+    /// Returns true if the broker's registered incarnation has synced its replica in the partition's current epoch.
+    #[must_use]
+    pub fn has_synced(&self, image: &Image, broker: BrokerId, id: PartitionId) -> bool {
+        let registration = image.brokers.get(&broker);
+        let session = registration.and_then(|registration| self.session(broker, registration.epoch));
+        let synced_in = session.and_then(|session| session.synced_replicas.get(&id));
+        image
+            .partition(id)
+            .is_some_and(|state| synced_in == Some(&state.epoch))
     }
 
     /// Returns the directories that this incarnation last reported as full.

@@ -1,9 +1,9 @@
 //! A broker session: its last contact, its stream state and the ways it can end.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment, PartitionId};
+use ids::{BrokerEpoch, BrokerId, DirectoryId, MetadataOffset, Moment, PartitionEpoch, PartitionId};
 use metadata::image::Image;
 use metadata::witness_report::WitnessReport;
 
@@ -110,6 +110,7 @@ pub(super) struct BrokerSession {
     /// The directories that the broker last reported as full.
     pub(super) full_directories: Vec<DirectoryId>,
     pub(super) unusable_replicas: BTreeSet<PartitionId>,
+    pub(super) synced_replicas: BTreeMap<PartitionId, PartitionEpoch>,
     /// The broker's latest observations of other brokers.
     pub(super) witness_reports: Vec<WitnessReport>,
     /// The time since the last contact during which the controller delayed its replies.
@@ -152,6 +153,7 @@ impl BrokerSession {
             stream_state: StreamState::Unknown,
             full_directories: Vec::new(),
             unusable_replicas: BTreeSet::new(),
+            synced_replicas: BTreeMap::new(),
             witness_reports: Vec::new(),
             excused_delay: Duration::ZERO,
             ignores_witnesses: false,

@@ -1,7 +1,7 @@
 //! Starts and cancels partition reassignments (R3.60, R3.61, R3.63, R3.64).
 //!
-//! This module must not complete a reassignment. [`crate::leaders::election`] completes a reassignment in the change
-//! that brings the new replicas into the ISR.
+//! This module must not complete a reassignment. [`crate::leaders::election`] completes it once the new replicas are
+//! in the ISR, and have synced their logs if they replace others.
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::diskless::handover_records;
@@ -220,6 +220,14 @@ fn cancel(
 ) -> Result<Option<PartitionChanged>, Refusal> {
     let change = PartitionChangeBuilder::new(id, current, image, config).cancel_reassignment();
     if current.isr.iter().any(|id| !current.adding_replicas.contains(id)) {
+        if change.needs_added_copies() && config.unclean == UncleanPolicy::Forbidden {
+            return Err(Refusal::InvalidReplicaAssignment(
+                "cannot cancel the reassignment: without the new replicas, acknowledged records may have fewer than \
+                 min.insync.replicas copies; wait until the original replicas are in the ISR, or reassign the partition \
+                 to brokers that are running, as with `millrace partition move`"
+                    .to_owned(),
+            ));
+        }
         return Ok(change.build());
     }
     let with_first_replica = change.clone().with_first_replica_as_fallback().build();

@@ -374,6 +374,7 @@ fn created_record(
             last_known_leader: None,
             last_known_elr: Vec::new(),
             last_unclean_epoch: None,
+            retained_min_isr: None,
             adding_replicas: Vec::new(),
             removing_replicas: Vec::new(),
             leader: None,

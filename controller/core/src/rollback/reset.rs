@@ -118,6 +118,7 @@ fn reset(
         scope: LossScope::Metadata,
         cause: "it was restored or rolled back to an older state".to_owned(),
         records: 0,
+        offsets: None,
     });
     let distrusted = distrusted.unwrap_or_default();
     let raised_to = raised_counters(context, seen)?;

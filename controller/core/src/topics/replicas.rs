@@ -156,6 +156,7 @@ pub(super) fn initial_partition_state(
         last_known_leader: None,
         last_known_elr: Vec::new(),
         last_unclean_epoch: None,
+        retained_min_isr: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),
         recovery: LeaderRecovery::Recovered,

@@ -16,7 +16,8 @@ use controller_core::requester::Requester;
 use controller_core::settings::Settings;
 use controller_core::time::Now;
 use ids::{
-    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Moment, PartitionId, Term, Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Moment, PartitionEpoch, PartitionId,
+    Term, Uuid,
 };
 use metadata::batch::Provenance;
 use metadata::feature;
@@ -54,6 +55,8 @@ pub struct FakeBroker {
     pub rack: Option<String>,
     /// If true, the broker sends heartbeats as time advances.
     pub sends_heartbeats: bool,
+    /// If false, the broker never finishes the syncs that the metadata asks of it.
+    pub reports_syncs: bool,
     pub stream: Option<StreamId>,
     /// The report on each partition. Other partitions are not reported, as with an older release.
     pub logs: BTreeMap<PartitionId, LogReport>,
@@ -366,6 +369,7 @@ impl Fixture {
             directories: command.directories.clone(),
             rack: command.rack.clone(),
             sends_heartbeats: true,
+            reports_syncs: true,
             stream,
             logs: BTreeMap::new(),
             observations: BTreeMap::new(),
@@ -397,8 +401,30 @@ impl Fixture {
             full_directories: Vec::new(),
             cordoned_directories: None,
             log_reports: logs.collect(),
+            synced_replicas: self.awaited_syncs(broker),
+            losses: Vec::new(),
             witness_reports: self.witness_reports(broker),
             unusable_replicas: BTreeSet::new(),
+        }
+    }
+
+    /// Returns the syncs that the metadata asks of a broker. A fake broker has done them by its next heartbeat.
+    fn awaited_syncs(&self, broker: BrokerId) -> Vec<(PartitionId, PartitionEpoch)> {
+        let changing = self.image().lookup().with_isr_member(broker).filter_map(|id| {
+            let state = self.image().partition(id)?;
+            let is_awaited = state.replicas_to_sync().any(|other| other == broker);
+            (is_awaited && self.brokers[&broker].reports_syncs).then_some((id, state.epoch))
+        });
+        changing.collect()
+    }
+
+    /// Sends a heartbeat for each running broker that has a sync to report.
+    pub fn report_syncs(&mut self) {
+        for broker in self.brokers.keys().copied().collect::<Vec<_>>() {
+            let heartbeat = self.heartbeat(broker);
+            if self.brokers[&broker].sends_heartbeats && !heartbeat.synced_replicas.is_empty() {
+                self.queue_heartbeat(heartbeat);
+            }
         }
     }
 

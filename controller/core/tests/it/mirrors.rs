@@ -139,7 +139,7 @@ fn a_promotion_drops_the_secrets_and_a_mirror_blocks_even_an_unsafe_downgrade() 
     };
     assert!(has_password(&cluster) && !format!("{:?}", cluster.image()).contains("horse"));
     assert!(format!("{:?}", downgrade(&mut cluster)).contains("mirror"));
-    assert_eq!(cluster.image().features["millrace.version"], 15);
+    assert_eq!(cluster.image().features["millrace.version"], 16);
 
     alter(&mut cluster, MirrorAction::SetState(MirrorState::Promoted)).unwrap();
 

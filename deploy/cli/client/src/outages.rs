@@ -67,6 +67,9 @@ pub struct LossView {
     pub events: u32,
     /// The committed records that are known to be lost. Further ones may be.
     pub records_lost_at_least: u64,
+    /// The range that contains those records, if it is known.
+    pub first_offset: Option<i64>,
+    pub last_offset: Option<i64>,
 }
 
 impl From<v1::Loss> for LossView {
@@ -77,6 +80,8 @@ impl From<v1::Loss> for LossView {
             cause: loss.cause,
             events: loss.events,
             records_lost_at_least: loss.records,
+            first_offset: loss.start_offset,
+            last_offset: loss.end_offset.map(|end| end.saturating_sub(1)),
         }
     }
 }
@@ -92,8 +97,12 @@ impl LossView {
             0 => String::new(),
             count => format!(", after {}", pluralize(count, "earlier such event")),
         };
+        let offsets = match self.first_offset.zip(self.last_offset) {
+            Some((first, last)) => format!("; the loss is within offsets {first} to {last}"),
+            None => String::new(),
+        };
         format!(
-            "{} {amount}: at {}, {}{earlier}",
+            "{} {amount}: at {}, {}{earlier}{offsets}",
             self.name, self.time, self.cause
         )
     }

@@ -218,7 +218,7 @@ pub enum Command {
     /// Restore a cluster from its object store.
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// List and acknowledge the elections and restores that lost or may have lost records.
+    /// List and acknowledge the events that lost or may have lost records.
     #[command(subcommand)]
     Loss(LossCommand),
     /// Explain the state of a topic, partition, broker, controller, group or feature, and suggest the least costly next step.

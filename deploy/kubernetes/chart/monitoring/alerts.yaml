@@ -120,7 +120,7 @@ alerts:
     when: max(millrace_controller_unacknowledged_losses{OURS}) > 0
     for: 0m
     severity: warning
-    summary: An election or a restore has lost or may have lost records.
+    summary: An election, a restore or a damaged log has lost or may have lost records.
     command: exec statefulset/RELEASE-controller -- millrace loss list
   - name: MirrorNotFollowing
     when: sum by (pod) (millrace_broker_mirror_problems{OURS}) > 0

@@ -1,6 +1,6 @@
-//! Conversions for a broker's report on its log.
+//! Conversions for a broker's reports on its logs.
 
-use ids::{LeaderEpoch, PartitionId};
+use ids::{LeaderEpoch, PartitionEpoch, PartitionId};
 use metadata::image::{LogEndPosition, LogReport};
 
 use super::{MalformedField, parse_partition};
@@ -15,6 +15,7 @@ impl From<(PartitionId, LogReport)> for v1::LogReport {
             last_epoch: report.log_end.last_epoch.map(|epoch| epoch.0),
             log_end: report.log_end.end_offset,
             committed_end: report.committed_end,
+            missing_epoch: report.missing_epoch.map(|epoch| epoch.0),
             last_epoch_start: report.before_last_epoch.map(|position| position.end_offset),
             previous_epoch: report
                 .before_last_epoch
@@ -39,7 +40,27 @@ impl TryFrom<v1::LogReport> for (PartitionId, LogReport) {
                 end_offset,
             }),
             committed_end: message.committed_end,
+            missing_epoch: message.missing_epoch.map(LeaderEpoch),
         };
         Ok((parse_partition(&message.topic_id, message.partition)?, report))
+    }
+}
+
+impl From<(PartitionId, PartitionEpoch)> for v1::SyncedReplica {
+    fn from((id, epoch): (PartitionId, PartitionEpoch)) -> Self {
+        Self {
+            topic_id: id.topic.to_string(),
+            partition: id.index.0,
+            partition_epoch: epoch.0,
+        }
+    }
+}
+
+impl TryFrom<v1::SyncedReplica> for (PartitionId, PartitionEpoch) {
+    type Error = MalformedField;
+
+    fn try_from(message: v1::SyncedReplica) -> Result<Self, MalformedField> {
+        let id = parse_partition(&message.topic_id, message.partition)?;
+        Ok((id, PartitionEpoch(message.partition_epoch)))
     }
 }

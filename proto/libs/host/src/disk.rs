@@ -156,6 +156,11 @@ pub trait Disk: Debug + Send + Sync + 'static {
     /// Returns true if the path exists.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
+    /// Returns true if the path is a symbolic link or a mount point, whose contents may be absent while its parent is there.
+    fn is_link_or_mount(&self, _path: &Path) -> io::Result<bool> {
+        Ok(false)
+    }
+
     /// Creates a directory and any missing parents.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
 

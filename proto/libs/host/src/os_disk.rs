@@ -6,6 +6,7 @@ use std::fs;
 use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
@@ -211,6 +212,14 @@ impl Disk for OsDisk {
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
         fs::exists(path)
+    }
+
+    fn is_link_or_mount(&self, path: &Path) -> io::Result<bool> {
+        let own = match fs::symlink_metadata(path) {
+            Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(false),
+            found => found?,
+        };
+        Ok(own.is_symlink() || own.dev() != fs::metadata(path.join(".."))?.dev())
     }
 
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {

@@ -66,10 +66,7 @@ pub(super) fn is_under_replicated(state: &Partition) -> bool {
 fn effective_min_isr(image: &Image, topic: &Topic, state: &Partition) -> (usize, ConfigResource) {
     let given = |resource: ConfigResource| {
         let count: usize = image.config(&resource, MIN_ISR_CONFIG)?.trim().parse().ok()?;
-        Some((
-            count.min(state.replicas.len() - state.adding_replicas.len()),
-            resource,
-        ))
+        Some((metadata::min_isr::effective(count, state), resource))
     };
     let own = given(ConfigResource::Topic(topic.name.clone()));
     own.or_else(|| given(ConfigResource::ClusterDefault))
@@ -283,6 +280,7 @@ impl PartitionExplainer<'_> {
         explanation
             .causes
             .extend(missing.iter().map(|id| self.explain_out_of_isr(*id)));
+        explanation.causes.extend(self.awaited_syncs());
         explanation.causes.extend(self.balancer_move());
         explanation.causes.extend(self.unclean_election());
         let (unavailable, running): (Vec<BrokerId>, Vec<BrokerId>) = missing
@@ -307,6 +305,22 @@ impl PartitionExplainer<'_> {
             None
         };
         explanation
+    }
+
+    /// Describes the change that waits for the replicas to sync their logs.
+    fn awaited_syncs(&self) -> Option<Finding> {
+        let brokers: Vec<BrokerId> = self.state.replicas_to_sync().collect();
+        let brokers = (!brokers.is_empty()).then(|| format_list(&brokers))?;
+        let text = match self.state.retained_min_isr {
+            Some(retained) => format!(
+                "{MIN_ISR_CONFIG} stays {retained} until the replicas {brokers} have fsynced their logs"
+            ),
+            None => format!(
+                "the old replicas stay until the replicas {brokers} have fsynced their logs, and {MIN_ISR_CONFIG} others \
+                 have all records"
+            ),
+        };
+        Some(Finding::new(text, None))
     }
 
     fn balancer_move(&self) -> Option<Finding> {

@@ -254,6 +254,9 @@ impl<'a> LeafCollector<'a> {
         self.put_list(at.join("elr"), &partition.elr);
         self.put_list(at.join("last-known-elr"), &partition.last_known_elr);
         self.put_list(at.join("last-known-leader"), partition.last_known_leader);
+        if let Some(retained) = partition.retained_min_isr {
+            self.put(at.join("retained-min-isr"), retained);
+        }
         self.put_list(at.join("adding"), &partition.adding_replicas);
         self.put_list(at.join("removing"), &partition.removing_replicas);
         self.put_list(

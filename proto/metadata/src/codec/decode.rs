@@ -66,6 +66,7 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
             let topic = it.topic.map(|topic| fields.topic(&topic)).transpose()?;
             Record::EligibleReplicasCleared { topic }
         }
+        RecordType::MinIsrRetained => min_isr_retained(fields, &decode_message(bytes)?)?,
         RecordType::AclAdded => Record::AclAdded(security::decode_acl(fields, decode_message(bytes)?)?),
         RecordType::AclRemoved => Record::AclRemoved(security::decode_acl(fields, decode_message(bytes)?)?),
         RecordType::QuotaSet => security::decode_quota(fields, decode_message(bytes)?)?,
@@ -85,6 +86,13 @@ pub(super) fn record(kind: RecordType, bytes: &Bytes) -> Result<Record, DecodeEr
         RecordType::LossesChanged => super::loss::decode_changes(decode_message(bytes)?)?,
         RecordType::RollbackSet => rollback::decode_rollback(fields, &decode_message(bytes)?)?,
         RecordType::ElectionDeferred => rollback::decode_deferred(fields, &decode_message(bytes)?)?,
+    })
+}
+
+fn min_isr_retained(fields: FieldReader, it: &messages::MinIsrRetained) -> Result<Record, DecodeError> {
+    Ok(Record::MinIsrRetained {
+        topic: it.topic.as_ref().map(|topic| fields.topic(topic)).transpose()?,
+        lowered_to: it.lowered_to,
     })
 }
 
@@ -266,6 +274,7 @@ impl FieldReader {
                 leader_epoch: LeaderEpoch(self.non_negative_i32("leader_epoch", it.leader_epoch)?),
                 epoch: PartitionEpoch(self.non_negative_i32("epoch", it.epoch)?),
                 last_unclean_epoch: last_unclean_epoch.transpose()?.map(LeaderEpoch),
+                retained_min_isr: it.retained_min_isr,
             },
         })
     }
@@ -290,6 +299,7 @@ impl FieldReader {
             adding_replicas: self.optional_brokers("adding", it.adding_replicas)?,
             removing_replicas: self.optional_brokers("removing", it.removing_replicas)?,
             recovery: it.recovery.map(|number| self.recovery(number)).transpose()?,
+            releases_min_isr: it.releases_min_isr,
         })
     }
 

@@ -45,6 +45,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             &producer_ids_allocated(*broker, *broker_epoch, *next),
         ),
         Record::EligibleReplicasCleared { topic } => elr_cleared(*topic),
+        Record::MinIsrRetained { topic, lowered_to } => min_isr_retained(*topic, *lowered_to),
         Record::AclAdded(acl) => typed(Type::AclAdded, &security::encode_acl(acl)),
         Record::AclRemoved(acl) => typed(Type::AclRemoved, &security::encode_acl(acl)),
         Record::QuotaSet { entity, key, rate } => {
@@ -94,6 +95,14 @@ fn elr_cleared(topic: Option<TopicId>) -> (RecordType, Bytes) {
         topic: topic.map(topic_id),
     };
     typed(RecordType::EligibleReplicasCleared, &message)
+}
+
+fn min_isr_retained(topic: Option<TopicId>, lowered_to: u32) -> (RecordType, Bytes) {
+    let message = messages::MinIsrRetained {
+        topic: topic.map(topic_id),
+        lowered_to,
+    };
+    typed(RecordType::MinIsrRetained, &message)
 }
 
 fn topic_deleted(topic: TopicId) -> messages::TopicDeleted {
@@ -235,6 +244,7 @@ fn partition_created(it: &PartitionCreated) -> messages::PartitionCreated {
         leader_epoch: state.leader_epoch.0,
         epoch: state.epoch.0,
         last_unclean_epoch: state.last_unclean_epoch.map(|epoch| epoch.0),
+        retained_min_isr: state.retained_min_isr,
     }
 }
 
@@ -258,6 +268,7 @@ fn partition_changed(it: &PartitionChanged) -> messages::PartitionChanged {
         adding_replicas: it.adding_replicas.as_deref().map(brokers),
         removing_replicas: it.removing_replicas.as_deref().map(brokers),
         recovery: it.recovery.map(recovery),
+        releases_min_isr: it.releases_min_isr,
     }
 }
 

@@ -43,10 +43,11 @@ pub(super) enum RecordType {
     LossesChanged = 1011,
     BalancerMoveSet = 1012,
     PolicySet = 1013,
+    MinIsrRetained = 1014,
 }
 
 impl RecordType {
-    pub const ALL: [Self; 31] = [
+    pub const ALL: [Self; 32] = [
         Self::BrokerRegistered,
         Self::BrokerUnregistered,
         Self::TopicCreated,
@@ -78,6 +79,7 @@ impl RecordType {
         Self::BalancerMoveSet,
         Self::DelegationTokenSet,
         Self::PolicySet,
+        Self::MinIsrRetained,
     ];
 
     /// Returns the stored number of this type.

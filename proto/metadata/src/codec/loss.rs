@@ -43,6 +43,11 @@ struct StoredLoss {
     events: u32,
     #[prost(uint64, tag = "5")]
     records: u64,
+    /// Older releases skip this field and the next.
+    #[prost(int64, optional, tag = "6")]
+    start_offset: Option<i64>,
+    #[prost(int64, optional, tag = "7")]
+    end_offset: Option<i64>,
 }
 
 pub(super) fn encode_changes(changes: &[(LossScope, Option<Loss>)]) -> LossesChanged {
@@ -65,6 +70,8 @@ fn encode_change(scope: LossScope, loss: Option<&Loss>) -> LossChange {
         cause: loss.cause.clone(),
         events: loss.events,
         records: loss.records,
+        start_offset: loss.offsets.as_ref().map(|offsets| offsets.start),
+        end_offset: loss.offsets.as_ref().map(|offsets| offsets.end),
     });
     LossChange { topic, index, loss }
 }
@@ -85,6 +92,10 @@ fn decode_change(stored: LossChange) -> Result<(LossScope, Option<Loss>), Decode
         cause: loss.cause,
         events: loss.events,
         records: loss.records,
+        offsets: loss
+            .start_offset
+            .zip(loss.end_offset)
+            .map(|(start, end)| start..end),
     });
     Ok((scope, loss))
 }

@@ -214,6 +214,8 @@ pub(super) struct PartitionCreated {
     pub last_unclean_epoch: Option<i32>,
     #[prost(int32, repeated, tag = "26")]
     pub last_known_elr: Vec<i32>,
+    #[prost(uint32, optional, tag = "27")]
+    pub retained_min_isr: Option<u32>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -255,6 +257,8 @@ pub(super) struct PartitionChanged {
     pub recovery: Option<u32>,
     #[prost(message, optional, tag = "26")]
     pub last_known_elr: Option<BrokerList>,
+    #[prost(bool, tag = "27")]
+    pub releases_min_isr: bool,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -294,6 +298,14 @@ pub(super) struct ProducerIdsAllocated {
 pub(super) struct EligibleReplicasCleared {
     #[prost(bytes = "bytes", optional, tag = "1")]
     pub topic: Option<Bytes>,
+}
+
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct MinIsrRetained {
+    #[prost(bytes = "bytes", optional, tag = "1")]
+    pub topic: Option<Bytes>,
+    #[prost(uint32, tag = "2")]
+    pub lowered_to: u32,
 }
 
 /// An ACL. The numbers are Kafka's.

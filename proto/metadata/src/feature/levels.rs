@@ -57,7 +57,7 @@ const SUPPORTED: &[(&str, LevelRange)] = &[
             max: METADATA_VERSION_MAX,
         },
     ),
-    (MILLRACE_VERSION, LevelRange { min: 0, max: 15 }),
+    (MILLRACE_VERSION, LevelRange { min: 0, max: 16 }),
     (SHARE_VERSION, LevelRange { min: 0, max: 2 }),
     (STREAMS_VERSION, LevelRange { min: 0, max: 1 }),
     (TRANSACTION_VERSION, LevelRange { min: 0, max: 2 }),

@@ -68,12 +68,17 @@ const BALANCER: RequiredLevel = required_level(
 );
 const TOKENS: RequiredLevel = required_level("delegation tokens", MILLRACE_VERSION, 15);
 const POLICIES: RequiredLevel = required_level("policies", MILLRACE_VERSION, 15);
+const AWAITED_SYNCS: RequiredLevel = required_level(
+    "partitions that retain their previous min.insync.replicas",
+    MILLRACE_VERSION,
+    16,
+);
 const CORDONS: RequiredLevel = required_level("cordons", METADATA_VERSION, 30);
 const CIDR_ACLS: RequiredLevel = required_level("ACLs with an address range", METADATA_VERSION, 32);
 
 impl RequiredLevel {
     /// All requirements.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 24] = [
         ACLS,
         QUOTAS,
         CREDENTIALS,
@@ -95,6 +100,7 @@ impl RequiredLevel {
         BALANCER,
         TOKENS,
         POLICIES,
+        AWAITED_SYNCS,
         CORDONS,
         CIDR_ACLS,
     ];
@@ -136,6 +142,8 @@ impl RequiredLevel {
     pub const FOR_TOKENS: Self = TOKENS;
     /// The requirement of policies.
     pub const FOR_POLICIES: Self = POLICIES;
+    /// The requirement of [`crate::image::Partition::replicas_to_sync`]. An older release would never report its sync.
+    pub const FOR_AWAITED_SYNCS: Self = AWAITED_SYNCS;
     /// The requirements of an ACL whose host is a CIDR range (R4.51).
     pub const FOR_CIDR_ACLS: &[Self] = &[CIDR_ACLS, ACLS];
 
@@ -153,6 +161,9 @@ impl RequiredLevel {
                 &[ROLLBACKS]
             }
             Record::RestartLeaseSet { .. } | Record::MaintenanceSet { .. } => &[RESTARTS],
+            Record::MinIsrRetained { .. } => &[AWAITED_SYNCS],
+            Record::PartitionChanged(change) if change.releases_min_isr => &[AWAITED_SYNCS],
+            Record::PartitionCreated(created) if created.state.retained_min_isr.is_some() => &[AWAITED_SYNCS],
             Record::PartitionChanged(change) if change.last_known_elr.is_some() => &[LAST_KNOWN_ELR],
             Record::PartitionCreated(created) if !created.state.last_known_elr.is_empty() => {
                 &[LAST_KNOWN_ELR]

@@ -175,6 +175,9 @@ impl Image {
             Record::FeatureLevelSet { name, level } => self.replay_feature_level(name, *level, touched),
             Record::ProducerIdsAllocated { next, .. } => self.replay_producer_ids(*next, touched),
             Record::EligibleReplicasCleared { topic } => self.replay_elr_cleared(*topic, touched),
+            Record::MinIsrRetained { topic, lowered_to } => {
+                self.replay_min_isr_retained(*topic, *lowered_to, touched)
+            }
             Record::TermsListed(terms) => {
                 self.terms = terms.clone();
                 Ok(())

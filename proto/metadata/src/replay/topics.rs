@@ -9,6 +9,7 @@ use super::changed_keys::ChangedKeys;
 use crate::balancer::BalancerMove;
 use crate::image::{Image, Partition, Topic};
 use crate::loss::LossScope;
+use crate::min_isr;
 use crate::record::{ConfigResource, LeaderChange, PartitionChanged, PartitionCreated};
 use crate::remote_log::RemoteLog;
 
@@ -173,6 +174,24 @@ impl Image {
         Ok(())
     }
 
+    pub(super) fn replay_min_isr_retained(
+        &mut self,
+        topic: Option<TopicId>,
+        lowered_to: u32,
+        touched: &mut ChangedKeys,
+    ) -> Result<(), ReplayErrorKind> {
+        if let Some(id) = topic
+            && !self.topics.contains_key(&id)
+        {
+            return Err(ReplayErrorKind::UnknownTopic(id));
+        }
+        for (id, mut after) in min_isr::retaining_partitions(self, topic, lowered_to) {
+            after.epoch = after.epoch.next();
+            self.replace_partition(id, after, touched);
+        }
+        Ok(())
+    }
+
     pub(super) fn replay_elr_cleared(
         &mut self,
         topic: Option<TopicId>,
@@ -199,6 +218,8 @@ impl Image {
             // Nothing is committed without a leader, so the ELR still has all data, and is the only record of which
             // replicas do.
             .filter(|(_, _, state)| !state.isr.is_empty())
+            // A retained value is still in force. The change that releases it updates the ELR.
+            .filter(|(_, _, state)| state.retained_min_isr.is_none())
             .map(|(topic, index, state)| {
                 let mut after = Partition::clone(state);
                 after.elr.clear();
@@ -245,6 +266,7 @@ fn merge_change(before: &Partition, it: &PartitionChanged) -> Partition {
         leader_epoch,
         epoch,
         last_unclean_epoch: before.last_unclean_epoch,
+        retained_min_isr: before.retained_min_isr.filter(|_| !it.releases_min_isr),
     };
     if after.was_elected_uncleanly(before) {
         after.last_unclean_epoch = Some(leader_epoch);

@@ -150,6 +150,7 @@ fn partition_created(image: &Image, topic: TopicId, b: u8, c: u8) -> Record {
             last_known_leader: None,
             last_known_elr: Vec::new(),
             last_unclean_epoch: None,
+            retained_min_isr: None,
             adding_replicas: vec![],
             removing_replicas: vec![],
             recovery: LeaderRecovery::Recovered,

@@ -25,6 +25,7 @@ pub fn state() -> Partition {
         last_known_leader: None,
         last_known_elr: Vec::new(),
         last_unclean_epoch: None,
+        retained_min_isr: None,
         adding_replicas: vec![],
         removing_replicas: vec![],
         leader: Some(BrokerId(1)),

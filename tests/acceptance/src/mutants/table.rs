@@ -448,6 +448,36 @@ pub const ALL: &[Mutant] = &[
         "leaders have all acknowledged records",
     ),
     by_sim_with(
+        "unknown_producer_overtakes",
+        "--librdkafka --only isolate,cut-brokers,crash --topology 1+3 --without groups",
+        "the oracle",
+    ),
+    by_sim_with(
+        "replica_removed_before_sync",
+        "--only reassign --without groups",
+        "a replica is removed only after the others have synced",
+    ),
+    by_sim_with(
+        "cancellation_drops_copies",
+        "--only cancel-stuck-move --topology 1+4 --without groups",
+        "leaders have all acknowledged records",
+    ),
+    by_sim_with(
+        "min_isr_lowered_at_once",
+        "--only crash-all,alter-configs --topology 1+3 --without groups",
+        "leaders have all acknowledged records",
+    ),
+    by_sim_with(
+        "short_log_not_reported",
+        "--only excess-power-loss",
+        "every known loss is listed",
+    ),
+    by_sim_with(
+        "truncation_not_reported",
+        "--only excess-power-loss",
+        "every known loss is listed",
+    ),
+    by_sim_with(
         "truncated_records_not_kept",
         "--only lose-in-sync",
         "no intact committed record is deleted before its retention",

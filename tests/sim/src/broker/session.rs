@@ -25,6 +25,9 @@ use crate::{controller, setup};
 
 impl Broker {
     pub(super) fn step_lifecycle(&mut self, event: Event) {
+        if matches!(event, Event::HeartbeatResponse(_)) {
+            self.node.partitions.reports.confirm_losses();
+        }
         for effect in self.session.lifecycle.step(event, self.node.now()) {
             self.apply_lifecycle_effect(effect);
         }
@@ -42,6 +45,7 @@ impl Broker {
             }
             LifecycleInput::DirectoriesFull(full) => self.step_lifecycle(Event::DirectoriesFull(full)),
             LifecycleInput::AllDirectoriesFailed => self.step_lifecycle(Event::EveryDirectoryFailed),
+            LifecycleInput::ReplicaReported => self.step_lifecycle(Event::HeartbeatNeeded),
             LifecycleInput::WitnessReports {
                 witness_reports,
                 is_urgent,
@@ -188,6 +192,8 @@ impl Broker {
         self.send_command(Command::Heartbeat(Heartbeat {
             unusable_replicas,
             log_reports,
+            synced_replicas: self.node.partitions.reports.synced(),
+            losses: self.node.partitions.reports.losses_to_send(),
             cordoned_directories: None,
             witness_reports: self.session.witness_reports.clone(),
             broker: self.node.id,

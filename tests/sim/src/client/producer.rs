@@ -22,6 +22,8 @@ const IN_FLIGHT_MAX: usize = 5;
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum batches queued per partition.
 const QUEUE_MAX: usize = 8;
+/// The oracle tells a thousand producer IDs of one client apart.
+const VOLUNTARY_GENERATIONS_MAX: u32 = 900;
 /// The timestamp of every record, unless the producer has a clock.
 const TIME_MS: i64 = 1_800_000_000_000;
 
@@ -63,8 +65,6 @@ struct PartitionQueue {
     next_number: usize,
     retry_at: Duration,
     consecutive_rejections: u32,
-    /// A broker accepts any sequence from a producer that its log does not know, so a second batch could overtake a
-    /// rejected first one. Only one batch is therefore in flight until the first acknowledgement.
     has_acked: bool,
 }
 
@@ -72,11 +72,10 @@ impl PartitionQueue {
     /// Returns the batches that may be sent now. The window starts at the oldest batch, because brokers must still find
     /// it among the last five if later ones are acknowledged first.
     fn unsent(&mut self) -> impl Iterator<Item = &mut ProducerBatch> {
-        let in_flight_max = if self.has_acked { IN_FLIGHT_MAX } else { 1 };
         let end = self
             .batches
             .front()
-            .map_or(0, |first| first.number + in_flight_max);
+            .map_or(0, |first| first.number + IN_FLIGHT_MAX);
         let batches = self
             .batches
             .iter_mut()
@@ -105,6 +104,9 @@ pub struct Producer {
     /// If set, timestamps follow the simulation time, but not in order.
     pub has_clock: bool,
     pub acks: Acks,
+    /// If set, an acknowledgement also confirms the earlier batches, as in librdkafka. Only the first batches of a producer
+    /// can overtake each other, so such a producer often takes a new ID.
+    pub is_librdkafka: bool,
     interval: Duration,
     next_at: Duration,
     settling: bool,
@@ -135,6 +137,7 @@ impl Producer {
             has_keys: false,
             has_clock: false,
             acks: Acks::All,
+            is_librdkafka: false,
             interval,
             next_at: Duration::ZERO,
             settling: false,
@@ -325,6 +328,12 @@ impl Producer {
                 for (delta, record) in (0_i64..).zip(done.records) {
                     self.sent[record].outcome = Outcome::Acknowledged(first.0 + delta);
                 }
+                if self.is_librdkafka {
+                    for record in queue.batches.drain(..at).flat_map(|earlier| earlier.records) {
+                        self.sent[record].outcome = Outcome::Confirmed;
+                    }
+                    self.maybe_start_anew();
+                }
             }
             Err(ClientError::Refused(_)) => {
                 let done = queue.batches.remove(at).expect("it is there");
@@ -350,6 +359,15 @@ impl Producer {
                 }
                 self.retry(now, partition);
             }
+        }
+    }
+
+    fn maybe_start_anew(&mut self) {
+        let mut queues = self.queues.values().chain(self.suspended.values());
+        let is_idle = queues.all(|queue| queue.batches.is_empty());
+        if is_idle && !self.settling && self.generation < VOLUNTARY_GENERATIONS_MAX && self.rng.per_mille(500)
+        {
+            self.reset_producer_id();
         }
     }
 

@@ -61,12 +61,15 @@ fn check(before: &Image, after: &Image, id: PartitionId, actor: &str) -> Result<
             .filter_map(|id| after.brokers.get(id)?.rack.as_ref());
         named.collect::<BTreeSet<_>>().len()
     };
+    // The new replica waits in the ISR until it has synced, and then replaces the old one.
+    let is_counted = |id: &&BrokerId| !completes || original.contains(id);
+    let isr_before = old.isr.iter().filter(is_counted).count();
     let problems = [
         (
             old.is_reassigning() && !is_owned,
             "changes an operator's reassignment",
         ),
-        (new.isr.len() < old.isr.len(), "shrinks the ISR"),
+        (new.isr.len() < isr_before, "shrinks the ISR"),
         (target.len() != original.len(), "changes the replication factor"),
         (racks(&target) < racks(&original), "lowers the rack spread"),
         (new.was_elected_uncleanly(old), "elects uncleanly"),

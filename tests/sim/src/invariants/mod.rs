@@ -30,11 +30,13 @@ mod latest_value_retained;
 mod leader_after_healing;
 mod leader_completeness;
 mod local_deletion_is_copied;
+mod losses_are_listed;
 mod min_isr_enforced;
 mod mirror_is_source_history;
 mod newest_image;
 mod no_aborted_read;
 mod no_alarm;
+mod no_false_loss;
 mod no_orphan_after_healing;
 mod no_reuse_after_rollback;
 mod no_sequence_gap;
@@ -52,6 +54,7 @@ mod published_between_batches;
 mod published_monotonic;
 mod remote_commits_fenced;
 mod remote_log_is_committed;
+mod removal_follows_sync;
 mod replay_is_image;
 mod requests_get_responses;
 mod responses_in_order;
@@ -127,5 +130,8 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<wal_within_limits::WalWithinLimits>::default(),
         Box::<mirror_is_source_history::MirrorIsSourceHistory>::default(),
         Box::<promoted_mirror_has_source_state::PromotedMirrorHasSourceState>::default(),
+        Box::<losses_are_listed::LossesAreListed>::default(),
+        Box::<no_false_loss::NoFalseLoss>::default(),
+        Box::<removal_follows_sync::RemovalFollowsSync>::default(),
     ]
 }

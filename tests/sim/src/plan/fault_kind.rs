@@ -108,6 +108,11 @@ named_enum! {
         LongOutage = "long-outage",
         /// All brokers lose power at once, if every batch is synced before its acknowledgement.
         PowerLossAll = "power-loss-all",
+        /// A reassignment gets stuck while its new replica counts towards `min.insync.replicas`. It is cancelled, and
+        /// the leader loses power.
+        CancelStuckMove = "cancel-stuck-move",
+        /// More brokers lose power than the guarantee of `acks=all` allows.
+        ExcessPowerLoss = "excess-power-loss",
     }
 }
 
@@ -141,7 +146,8 @@ impl FaultKind {
             Self::LongOutage => Some(Extension::LongOutages),
             Self::StopAll => Some(Extension::StopAll),
             Self::CrashAll | Self::PowerLossAll => Some(Extension::CrashAll),
-            Self::Reassign => Some(Extension::Reassign),
+            Self::ExcessPowerLoss => Some(Extension::ExcessPowerLoss),
+            Self::Reassign | Self::CancelStuckMove => Some(Extension::Reassign),
             Self::CleanerCrash => Some(Extension::Compaction),
             Self::Upgrade => Some(Extension::Upgrades),
             Self::Rollback => Some(Extension::Rollback),

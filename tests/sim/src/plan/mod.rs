@@ -6,6 +6,7 @@ mod benign_faults;
 mod consumer_group;
 mod deletions;
 mod diskless;
+mod excess_power_loss;
 mod extension;
 mod fault_kind;
 mod long_outage;
@@ -57,6 +58,8 @@ const FIRST_ACKS_ONE_SEED: u64 = 20_175_000;
 const FIRST_LAZY_LOGS_SEED: u64 = 20_207_100;
 /// The first seed that may have a balancer, or fence a killed broker at once.
 const FIRST_BALANCER_SEED: u64 = 20_226_000;
+/// The first seed that may have a producer like librdkafka's, cancel a stuck move, or exceed the guarantee.
+const FIRST_LIBRDKAFKA_SEED: u64 = 20_300_000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -146,6 +149,8 @@ pub struct Constraints {
     pub compacted_mirror: bool,
     /// Give every run a balancer, and enough brokers for it.
     pub balancer: bool,
+    /// Give every run a producer that follows librdkafka's rules.
+    pub librdkafka: bool,
     /// These faults replace the seed's, unless the list is empty.
     pub script: Vec<ScriptedFault>,
     /// Selects one of the orders in which the events of the same plan can happen.
@@ -195,6 +200,8 @@ pub struct Plan {
     pub non_idempotent: usize,
     /// If set, the last producer without an ID uses `acks=1`.
     pub has_acks_one: bool,
+    /// If set, the first idempotent producer follows librdkafka's rules.
+    pub has_librdkafka: bool,
     pub consumers: usize,
     /// Interval between a producer's batches.
     pub produce_interval: Duration,
@@ -276,6 +283,7 @@ impl Plan {
             idempotent: count(&mut rng, 1, 3),
             non_idempotent: count(&mut rng, 0, 1),
             has_acks_one: false,
+            has_librdkafka: has_librdkafka(seed, limits),
             consumers: count(&mut rng, 1, 2),
             produce_interval: millis(*rng.pick(&[20, 50, 100])),
             follower_reads_per_mille: *rng.pick(&[0, 100, 500]),
@@ -311,6 +319,8 @@ impl Plan {
     fn add_faults(&mut self, limits: &Constraints) {
         if limits.benign_faults {
             self.generate_benign_faults(limits);
+        } else if excess_power_loss::is_selected(self.seed, limits) {
+            self.generate_excess_power_loss();
         } else {
             self.generate_faults(self.seed, limits);
             self.add_long_outage(limits);
@@ -319,6 +329,9 @@ impl Plan {
 
     /// Adds the workloads that change the ones before them.
     fn add_workloads(&mut self, limits: &Constraints) {
+        if excess_power_loss::is_selected(self.seed, limits) {
+            return self.prepare_excess_power_loss();
+        }
         if self.seed >= FIRST_LAZY_LOGS_SEED {
             self.has_lazy_logs = is_drawn(self.seed, limits, Extension::LazyLogs, 500);
             self.has_late_syncs =
@@ -438,20 +451,6 @@ impl Plan {
         }
     }
 
-    /// Allows unclean elections, with only clients that tolerate data loss, and with short timeouts.
-    fn allow_unclean(&mut self) {
-        self.unclean = true;
-        self.groups = None;
-        self.transactions = None;
-        self.compaction = None;
-        self.idempotent = 0;
-        self.non_idempotent = 2;
-        self.consumers = 0;
-        self.min_isr = 1;
-        self.lag_max = Duration::from_secs(1);
-        self.session_timeout = Duration::from_millis(1500);
-    }
-
     /// Tiers the plain topics and the topic of the transactions. They cannot be compacted, and need the newest feature level.
     fn add_tiering(&mut self) {
         self.tiering = Some(TieringPlan::generate(self.seed));
@@ -524,6 +523,8 @@ impl Plan {
                 FaultKind::DeleteRecords => seed >= FIRST_ACKS_ONE_SEED && self.deletes_plain_records(),
                 FaultKind::WriteToMirror => seed >= FIRST_ACKS_ONE_SEED && self.mirror.is_some(),
                 FaultKind::RestoreTiered => restores_tiered_topics(seed, limits),
+                FaultKind::CancelStuckMove => seed >= FIRST_LIBRDKAFKA_SEED && rng.per_mille(300),
+                FaultKind::ExcessPowerLoss => false,
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),
@@ -663,6 +664,10 @@ fn is_diskless(seed: u64, limits: &Constraints) -> bool {
     };
     let is_left_out = |extension: &Extension| matches!(extension, Extension::Tiering | Extension::Diskless);
     (limits.diskless || is_selected) && !limits.without.iter().any(is_left_out)
+}
+
+fn has_librdkafka(seed: u64, limits: &Constraints) -> bool {
+    limits.librdkafka || (seed >= FIRST_LIBRDKAFKA_SEED && is_drawn(seed, limits, Extension::Librdkafka, 600))
 }
 
 fn topology(rng: &mut Rng, limits: &Constraints) -> Topology {

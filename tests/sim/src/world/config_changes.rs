@@ -1,7 +1,7 @@
 //! Topic configuration changes while the topics are in use.
 //!
 //! An acknowledgement is only as durable as `min.insync.replicas` at that time. Once the setting has been lowered
-//! anywhere, no broker loses data for the rest of the run.
+//! anywhere, no broker loses data for the rest of the run. One that has lost data before must still not cost a record.
 
 use controller_core::command::{AlterConfigs, Command, ConfigAlteration, ConfigChange, ConfigOperation};
 use metadata::record::ConfigResource;
@@ -23,8 +23,9 @@ impl World {
         let mut rng = Rng::new(fault.entropy, "configs");
         let (key, value) = match rng.below(4) {
             0 | 1 => {
-                // After a data loss the partition relies on the ELR, which this change clears.
-                if !self.lost_data.is_empty() {
+                // Lower levels apply the change at once, and a disk with bit rot goes on losing data.
+                let is_retained = !self.plan.upgrades && self.corrupted.is_empty();
+                if !self.lost_data.is_empty() && !is_retained {
                     return None;
                 }
                 let min = usize::try_from(rng.between(1, 2)).expect("few");

@@ -80,6 +80,8 @@ impl World {
             FaultKind::BrokenDisk => self.break_disk(broker, fault),
             FaultKind::StopAll => Some(self.stop_all(fault)),
             FaultKind::PowerLossAll => self.cut_all_power(fault),
+            FaultKind::CancelStuckMove => self.start_stuck_move(fault),
+            FaultKind::ExcessPowerLoss => self.cut_excess_power(fault),
             FaultKind::CrashAll => self.crash_all(broker, fault),
             FaultKind::Reassign => self.reassign(fault.entropy, |_| true),
             FaultKind::CleanerCrash => self.pause_cleaner(broker),
@@ -317,7 +319,8 @@ impl World {
     pub(super) fn lose_power(&mut self, broker: i32, fault: Fault) -> Option<String> {
         // If every batch is synced before its response, a power loss is equivalent to a kill.
         let acts_as_kill = self.plan.flush_every_batch;
-        if !acts_as_kill && self.may_lose_data(broker) && self.crash(NodeId::Broker(broker), fault.duration) {
+        if !acts_as_kill && self.may_lose_power(broker) && self.crash(NodeId::Broker(broker), fault.duration)
+        {
             self.lost_data.insert(broker, self.brokers[&broker].boot);
         } else if !self.kill(NodeId::Broker(broker), fault.duration) {
             return None;
@@ -330,7 +333,7 @@ impl World {
 
     fn wipe(&mut self, broker: i32, fault: Fault) -> Option<String> {
         self.note_broker(Fact::WipeAttempted, broker);
-        if !self.may_lose_data(broker) || !self.crash(NodeId::Broker(broker), fault.duration) {
+        if !self.may_lose_disk(broker) || !self.crash(NodeId::Broker(broker), fault.duration) {
             return None;
         }
         self.empty_disk(broker);
@@ -474,6 +477,7 @@ impl World {
 
     /// Updates the world's own state from an observation.
     pub(super) fn track(&mut self, observation: &Observation) {
+        self.track_loss_witnesses(observation);
         match observation {
             Observation::Committed { image, .. } => self.track_image(image),
             Observation::BrokerFenced(expired) => self.track_fenced(expired),
@@ -515,6 +519,7 @@ impl World {
         self.track_levels(&before, image);
         self.track_adoption(&before, image);
         self.track_unclean(&before, image);
+        self.track_removed_replicas(&before, image);
         self.track_recopies(&before, image);
         self.track_pointers(&before, image);
         self.track_diskless(&before, image);

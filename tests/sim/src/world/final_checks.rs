@@ -277,6 +277,7 @@ impl World {
             .filter(|(_, broker)| broker.is_active())
             .map(|(id, _)| *id)
             .collect();
+        self.finish_loss_witnesses();
         self.observe(&Observation::Converged {
             live,
             image,

@@ -8,12 +8,22 @@ use metadata::image::Partition;
 use super::World;
 
 impl World {
-    /// Returns true if this broker may lose its unsynced data or its whole disk.
-    pub(super) fn may_lose_data(&self, broker: i32) -> bool {
+    /// Returns true if this broker may lose its unsynced data. The metadata has no say, because it may be what is wrong.
+    pub(super) fn may_lose_power(&self, broker: i32) -> bool {
+        if self.tolerates_kills() {
+            self.is_within_guarantee(broker)
+        } else {
+            self.may_lose_data_unnoticed(broker)
+        }
+    }
+
+    /// Returns true if this broker may lose its whole disk. The last replica that counts as complete keeps it, because its
+    /// partition would need an operator.
+    pub(super) fn may_lose_disk(&self, broker: i32) -> bool {
         if !self.tolerates_kills() {
             return self.may_lose_data_unnoticed(broker);
         }
-        self.is_within_guarantee(broker, |state| {
+        self.leaves_complete_replica(broker, |state| {
             [&state.isr[..], &state.elr, &state.last_known_elr].concat()
         })
     }
@@ -26,7 +36,7 @@ impl World {
             .keys()
             .chain(self.may_exit.iter().map(|(id, _)| id))
             .chain(self.with_failed_dir());
-        self.is_within_guarantee(broker, |state| [&state.isr[..], &state.elr].concat())
+        self.leaves_complete_replica(broker, |state| [&state.isr[..], &state.elr].concat())
             && (self.needs_no_disks() || may_be_killed.all(|id| *id == broker))
     }
 
@@ -40,12 +50,14 @@ impl World {
         self.corrupted.is_empty() && RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(&self.latest_image)
     }
 
-    /// `complete` returns the replicas that count as having all committed records. The last of them must keep its data.
-    fn is_within_guarantee(&self, broker: i32, complete: impl Fn(&Partition) -> Vec<BrokerId>) -> bool {
+    fn is_within_guarantee(&self, broker: i32) -> bool {
+        let others = self.lost_data.keys().filter(|id| **id != broker).count();
         // After a rollback, the latest image does not show which replicas are needed.
-        if self.unaccepted_rollback.is_some() {
-            return false;
-        }
+        self.unaccepted_rollback.is_none() && (self.needs_no_disks() || others + 1 < self.min_isr)
+    }
+
+    /// `complete` returns the replicas that count as having all committed records. The last of them must keep its data.
+    fn leaves_complete_replica(&self, broker: i32, complete: impl Fn(&Partition) -> Vec<BrokerId>) -> bool {
         let me = BrokerId(broker);
         let image = &self.latest_image;
         let is_needed = image.partitions().any(|(id, state)| {
@@ -53,8 +65,7 @@ impl World {
                 && state.replicas.contains(&me)
                 && complete(state).iter().all(|other| *other == me)
         });
-        let others = self.lost_data.keys().filter(|id| **id != broker).count();
-        self.needs_no_disks() || (others + 1 < self.min_isr && !is_needed)
+        self.is_within_guarantee(broker) && (self.needs_no_disks() || !is_needed)
     }
 
     /// Returns the brokers with an offline log directory that have not restarted yet. Any stop of theirs counts as a

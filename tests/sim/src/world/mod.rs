@@ -13,6 +13,7 @@ mod config_changes;
 mod crash_all;
 mod diskless;
 mod disks;
+mod excess_power_loss;
 mod facts;
 mod faults;
 mod final_checks;
@@ -20,6 +21,7 @@ mod group_members;
 mod guarantee;
 mod isr_loss;
 mod log_moves;
+mod loss_witnesses;
 mod mirror;
 mod node_slot;
 mod object_store;
@@ -35,6 +37,8 @@ mod steps;
 mod stop_all;
 mod stored_objects;
 mod streams_group;
+mod stuck_move;
+mod synced_replicas;
 mod tiering;
 mod tiering_state;
 mod timeline_state;
@@ -111,6 +115,7 @@ enum WorldEvent {
     FreeSpace(Fault),
     Upgrade(steps::UpgradeStep),
     IsrLoss(steps::IsrLossStep),
+    StuckMove(steps::StuckMoveStep),
     /// An operator tries to accept a metadata rollback.
     AcceptRollback,
     ResumeRetention,
@@ -196,6 +201,10 @@ pub struct World {
     upgraded: BTreeMap<i32, bool>,
     /// The last known leaders of the partitions that had an unclean election, in a run that allows them.
     unclean_elections: BTreeMap<PartitionId, Option<BrokerId>>,
+    /// `None` unless the run has exceeded the guarantee.
+    loss_witnesses: Option<loss_witnesses::LossWitnesses>,
+    /// The high watermark of each partition when its latest change was committed.
+    committed_at_change: BTreeMap<PartitionId, (ids::PartitionEpoch, Offset)>,
     /// The newest committed image.
     latest_image: Arc<Image>,
     tiering: TieringState,
@@ -258,6 +267,8 @@ impl World {
             compacted: BTreeSet::new(),
             upgraded: BTreeMap::new(),
             unclean_elections: BTreeMap::new(),
+            loss_witnesses: None,
+            committed_at_change: BTreeMap::new(),
             latest_image: Arc::default(),
             tiering: TieringState::new(seed),
             mirror_source: plan
@@ -315,6 +326,7 @@ impl World {
             let mut producer = Producer::new(id, kind, brokers.clone(), interval, seed);
             producer.has_keys = self.plan.compaction.is_some();
             producer.has_clock = is_trimmed;
+            producer.is_librdkafka = self.plan.has_librdkafka && id == 0 && kind == ProducerKind::Idempotent;
             if self.plan.has_acks_one && id as usize + 1 == self.plan.idempotent + self.plan.non_idempotent {
                 producer.acks = Acks::Leader;
             }
@@ -486,6 +498,7 @@ impl World {
             WorldEvent::FreeSpace(fault) => self.free_space(fault),
             WorldEvent::Upgrade(step) => self.step_upgrade(step),
             WorldEvent::IsrLoss(step) => self.step_isr_loss(step),
+            WorldEvent::StuckMove(step) => self.step_stuck_move(step),
             WorldEvent::AcceptRollback => self.accept_rollback(),
             WorldEvent::ResumeRetention => self.resume_retention(),
             WorldEvent::Mirror => self.step_mirror(),

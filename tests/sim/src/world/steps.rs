@@ -1,6 +1,11 @@
 //! The remaining steps of multi-step faults.
 
+use std::time::Duration;
+
 use controller_core::command::UpgradeType;
+use ids::PartitionId;
+
+use crate::plan::Fault;
 
 /// One operator action during an upgrade.
 #[derive(Clone, Copy, Debug)]
@@ -22,4 +27,14 @@ pub(super) enum IsrLossStep {
     Partition(i32, i32),
     /// Kills the leader and heals the partitions to its followers.
     Kill(i32, Vec<i32>),
+}
+
+/// One step towards the cancellation of a stuck move.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum StuckMoveStep {
+    /// Kills the last original follower, for this long.
+    Kill(i32, Duration),
+    Cancel(PartitionId, Fault),
+    /// Cuts the power of this broker, if the guarantee allows it.
+    LosePower(i32, Fault),
 }

@@ -94,5 +94,7 @@ fn is_exercised(extension: Extension, plan: &Plan, outcome: &RunOutcome) -> bool
         Extension::LateSyncs => plan.has_late_syncs && has_records,
         Extension::Balancer => reached(Mark::BalancerMoveEnded),
         Extension::FastFencing => plan.has_fast_fencing && reached(Mark::FencedForClosedPort),
+        Extension::Librdkafka => plan.has_librdkafka && plan.idempotent > 0 && has_records,
+        Extension::ExcessPowerLoss => injected(FaultKind::ExcessPowerLoss),
     }
 }

@@ -60,7 +60,7 @@ pub fn upgrade_and_downgrade() -> Result<String> {
     )?;
     cli.wait_for_output(
         "features upgrade --dry-run",
-        "millrace.version would go from 0 to 15",
+        "millrace.version would go from 0 to 16",
     )?;
     cli.wait_for_output(
         WHAT_IF,

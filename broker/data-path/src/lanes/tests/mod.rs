@@ -8,3 +8,4 @@ mod inline_append;
 mod lag;
 mod missed_marker;
 mod power_loss;
+mod reports;

@@ -136,6 +136,7 @@ impl Cluster {
                 self.expand_isr(partition, state, broker);
             }
         }
+        self.fixture.report_syncs();
     }
 
     pub fn replicas(&self, partition: usize) -> Vec<i32> {

@@ -85,6 +85,11 @@ fn a_broker_that_returns_further_along_keeps_its_replica_and_its_position() {
 #[test]
 fn a_target_that_has_become_the_only_in_sync_replica_is_kept() {
     let mut cluster = repairing();
+    let report_syncs = |cluster: &mut Cluster, is_on| {
+        let target = cluster.fixture.brokers.get_mut(&ids::BrokerId(4));
+        target.unwrap().reports_syncs = is_on;
+    };
+    report_syncs(&mut cluster, false);
     cluster.set("unclean.leader.election.enable", "true");
     cluster.stop(2);
     cluster.stop(3);
@@ -94,6 +99,7 @@ fn a_target_that_has_become_the_only_in_sync_replica_is_kept() {
     cluster.fixture.start(&[1]);
     cluster.run(2);
     assert_eq!(cluster.led_by(4), 1);
+    report_syncs(&mut cluster, true);
     cluster.catch_up(1);
     assert_eq!(cluster.replicas(0), [4, 2, 3]);
 }

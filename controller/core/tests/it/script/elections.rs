@@ -31,8 +31,9 @@ impl ScriptRunner {
         self.call(Command::PreviewElection(name(line.words[0])))
     }
 
-    /// Runs `log BROKER PARTITION end=N [epoch=N] [committed=N] [since=N [previous=N]]`, which sets the log report in the
-    /// broker's heartbeats. `since` is the offset at which the last epoch starts, and `previous` the epoch before it.
+    /// Runs `log BROKER PARTITION end=N [epoch=N] [committed=N [missing=N]] [since=N [previous=N]]`, which sets the log report in the
+    /// broker's heartbeats. `since` is the offset at which the last epoch starts, and `previous` the epoch before it. `missing` is
+    /// the epoch of the last committed record, which the log has lost.
     pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
         let number = |key: &str| line.pairs.get(key).map(|text| text.parse::<i32>().unwrap());
         let log_end = LogEndPosition {
@@ -49,6 +50,7 @@ impl ScriptRunner {
                 end_offset: offset.into(),
             }),
             committed_end: number("committed").unwrap_or(0).into(),
+            missing_epoch: number("missing").map(LeaderEpoch),
         };
         logs.insert(id, report);
         None

@@ -1,8 +1,8 @@
-//! Script commands for unacknowledged losses.
+//! Script commands for unacknowledged losses, and for the syncs that prevent them.
 
 use controller_core::command::{AcknowledgeLosses, Command};
-use ids::MetadataOffset;
-use metadata::loss::{Loss, LossScope};
+use ids::{BrokerId, MetadataOffset};
+use metadata::loss::{Loss, LossEvidence, LossReport, LossScope};
 
 use super::{Line, ScriptRunner};
 
@@ -17,6 +17,29 @@ impl ScriptRunner {
             names: line.words.iter().map(|name| (*name).to_owned()).collect(),
             seen_end,
         }))
+    }
+
+    /// Runs `lost BROKER PARTITION from=OFFSET to=OFFSET [truncated]`: the broker reports a loss in a heartbeat.
+    pub(super) fn report_loss(&mut self, line: &Line<'_>) -> Option<String> {
+        let evidence = if line.has_word("truncated") {
+            LossEvidence::Truncation
+        } else {
+            LossEvidence::ShortLog
+        };
+        let offsets = line.pairs["from"].parse().unwrap()..line.pairs["to"].parse().unwrap();
+        let mut heartbeat = self.fixture.heartbeat(line.broker());
+        heartbeat.losses = vec![(self.partition_id(line.words[1]), LossReport { evidence, offsets })];
+        self.fixture.send_heartbeat(heartbeat).unwrap();
+        None
+    }
+
+    /// Runs `synced BROKER…`: each broker reports the syncs that the metadata asks of it.
+    pub(super) fn report_syncs(&mut self, line: &Line<'_>) -> Option<String> {
+        for id in &line.words {
+            let heartbeat = self.fixture.heartbeat(BrokerId(id.parse().unwrap()));
+            self.fixture.send_heartbeat(heartbeat).unwrap();
+        }
+        None
     }
 
     pub(super) fn show_losses(&self) -> String {

@@ -200,6 +200,8 @@ impl ScriptRunner {
             "finalise" => self.update_features(line),
             "acknowledge" => self.acknowledge_losses(line),
             "losses" => Some(self.show_losses()),
+            "lost" => self.report_loss(line),
+            "synced" => self.report_syncs(line),
             "elect-preferred" => self.call(Command::ElectPreferredLeaders),
             "silence" => {
                 self.fixture
@@ -576,6 +578,7 @@ impl ScriptRunner {
             }
             Record::PartitionChanged(it) => format!("PartitionChanged {}", self.changed(it)),
             Record::ConfigChanged { key, value, .. } => format!("ConfigChanged {key}={value:?}"),
+            Record::MinIsrRetained { lowered_to, .. } => format!("MinIsrRetained above {lowered_to}"),
             Record::EligibleReplicasCleared { topic } => {
                 let name = topic.map(|topic| {
                     self.named(PartitionId {
@@ -620,6 +623,9 @@ impl ScriptRunner {
         }
         if let Some(known) = it.last_known_leader {
             write!(text, " last-known={}", format_broker(known)).unwrap();
+        }
+        if it.releases_min_isr {
+            text.push_str(" releases-min-isr");
         }
         if let Some(recovery) = it.recovery {
             write!(text, " {recovery:?}").unwrap();

@@ -224,6 +224,14 @@ impl ClusterState {
         self.brokers.get(&broker)?.conn_config.as_ref()
     }
 
+    /// Returns true if the partition is being reassigned to a broker that does not respond. The controller may then neither
+    /// complete nor cancel the reassignment, so it needs another target.
+    pub fn is_stuck(&self, name: &PartitionKey) -> bool {
+        self.partitions.get(name).is_some_and(|placement| {
+            placement.is_reassigning() && placement.target.iter().any(|id| self.conn_config(*id).is_none())
+        })
+    }
+
     /// Returns true if the broker is registered or has a replica.
     pub fn is_member(&self, broker: i32) -> bool {
         self.brokers.contains_key(&broker)

@@ -243,7 +243,9 @@ impl Drain<'_> {
             ));
             return Ok(false);
         }
-        plan.targets.retain(|name, _| !state.is_reassigning(name));
+        plan.targets.retain(|name, target| {
+            !state.is_reassigning(name) || (state.is_stuck(name) && *target != state.partitions[name].target)
+        });
         let step = self.executor.step(client, state, plan.targets, |_, placement| {
             placement.has_replica_on(self.leaving)
         });

@@ -133,7 +133,9 @@ impl ReassignmentExecutor {
         };
         let (copied, reordered): (TargetAssignments, TargetAssignments) =
             pending.into_iter().partition(needs_copy);
-        let free = usize::from(self.limits.at_once).saturating_sub(running.len());
+        // A reassignment that gets another target must not wait for its own end.
+        let others = running.keys().filter(|name| !copied.contains_key(*name));
+        let free = usize::from(self.limits.at_once).saturating_sub(others.count());
         let batch: TargetAssignments = copied.into_iter().take(free).chain(reordered).collect();
         let active: TargetAssignments = running.into_iter().chain(batch.clone()).collect();
         let is_finished = |name: &PartitionKey| {

@@ -159,8 +159,8 @@ impl FixedPlan {
             else {
                 continue;
             };
-            let is_unchanged =
-                !placement.is_reassigning() && placement.target == self.before.partitions[name].target;
+            let may_start = !placement.is_reassigning() || self.before.is_stuck(name);
+            let is_unchanged = may_start && placement.target == self.before.partitions[name].target;
             let was_started = executor.moved.get(name) == Some(target);
             if was_started || (!is_unchanged && self.scope == PlanScope::Targets) {
                 return Err(name.clone());

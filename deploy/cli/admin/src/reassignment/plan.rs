@@ -73,7 +73,9 @@ pub fn move_partition(
         ));
     }
     if placement.target != target && !placement.is_diskless {
-        require_idle(name, placement)?;
+        if !state.is_stuck(name) {
+            require_idle(name, placement)?;
+        }
         require_leader(name, placement)?;
     }
     if placement.target.len() != target.len() {

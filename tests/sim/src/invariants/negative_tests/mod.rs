@@ -5,6 +5,7 @@ mod balancer;
 mod consumer_groups;
 mod coordinators;
 mod diskless;
+mod losses;
 mod mirrors;
 mod outdated_brokers;
 mod restarts;
@@ -64,6 +65,7 @@ fn state(change: impl FnOnce(&mut Partition)) -> Partition {
         last_known_leader: None,
         last_known_elr: Vec::new(),
         last_unclean_epoch: None,
+        retained_min_isr: None,
         adding_replicas: Vec::new(),
         removing_replicas: Vec::new(),
         leader: Some(BrokerId(1)),

@@ -1,0 +1,165 @@
+//! The ways to lose a record: each is either prevented or listed.
+
+use std::fs::{self, File};
+use std::time::Duration;
+
+use tests::clients::millrace;
+use tests::cluster::{Cluster, broker};
+use tests::raw::Connection;
+use tests::raw::admin::{ConfigOp, resource};
+use tests::raw::batch::Batch;
+use tests::raw::requests::{NewTopic, code};
+use tests::scenarios::versions::Cli;
+use tests::{queries, wait};
+
+const SEGMENT: &str = "orders-0/00000000000000000000.log";
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Writes a record, and returns its offset.
+fn produce(cluster: &Cluster) -> i64 {
+    wait::until("a write", TIMEOUT, || {
+        let mut leader = queries::leader(&cluster.bootstrap(), "orders", 0)?;
+        let produced = leader.produce("orders", 0, -1, &Batch::new(&[b"a"]).bytes())?;
+        anyhow::ensure!(produced.error == code::NONE, "{produced:?}");
+        Ok(produced.base_offset)
+    })
+    .unwrap()
+}
+
+/// Returns a cluster whose only broker has written three records and stopped.
+fn stopped_with_three_records() -> Cluster {
+    let mut cluster = Cluster::builder().start().unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    assert_eq!([(); 3].map(|()| produce(&cluster)), [0, 1, 2]);
+    assert!(cluster.terminate(broker(1)).unwrap().success());
+    cluster
+}
+
+fn assert_three_records_are_listed(cluster: &Cluster) {
+    let cli = Cli::for_cluster(cluster).unwrap();
+    let listed = cli.wait_for_output("loss list", "orders-0 has lost at least 3 committed records");
+    assert!(listed.unwrap().contains("within offsets 0 to 2"));
+    let loss = &cli.json("loss list").unwrap()[0];
+    assert_eq!(
+        (&loss["first_offset"], &loss["last_offset"]),
+        (&0.into(), &2.into())
+    );
+}
+
+#[test]
+fn a_log_that_ends_below_its_high_watermark_is_listed() {
+    let mut cluster = stopped_with_three_records();
+    File::create(cluster.data_dir(broker(1)).unwrap().join(SEGMENT)).unwrap();
+
+    cluster.start_all().unwrap();
+
+    assert_eq!(produce(&cluster), 0);
+    assert_three_records_are_listed(&cluster);
+    let log = cluster.log(broker(1)).unwrap();
+    assert!(log.contains("the log ends below its checkpointed high watermark"));
+}
+
+#[test]
+fn a_log_whose_directory_is_gone_is_listed_and_a_damaged_checkpoint_is_logged() {
+    let mut cluster = stopped_with_three_records();
+    let dir = cluster.data_dir(broker(1)).unwrap();
+    fs::remove_dir_all(dir.join("orders-0")).unwrap();
+    fs::write(dir.join("empty-log-checkpoint"), "damage").unwrap();
+
+    cluster.start_all().unwrap();
+
+    assert_three_records_are_listed(&cluster);
+    let log = cluster.log(broker(1)).unwrap();
+    let mut lines = log.lines();
+    assert!(
+        lines.any(|line| line.contains("a checkpoint is damaged") && line.contains("empty-log-checkpoint"))
+    );
+}
+
+#[test]
+fn the_checkpoint_of_a_deleted_topic_says_nothing_about_a_later_one_with_its_name() {
+    let mut cluster = stopped_with_three_records();
+    let dir = cluster.data_dir(broker(1)).unwrap();
+    let checkpoints = ["replication-offset-checkpoint", "committed-epoch-checkpoint"]
+        .map(|name| (dir.join(name), fs::read(dir.join(name)).unwrap()));
+    cluster.start_all().unwrap();
+    let cli = Cli::for_cluster(&cluster).unwrap();
+    millrace(&cluster.bootstrap(), "topic delete orders").unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    assert_eq!(produce(&cluster), 0);
+    assert!(cluster.terminate(broker(1)).unwrap().success());
+    // As after a crash before the next checkpoint.
+    for (path, content) in checkpoints {
+        fs::write(path, content).unwrap();
+    }
+
+    cluster.start_all().unwrap();
+
+    assert_eq!(produce(&cluster), 1);
+    assert!(!cluster.log(broker(1)).unwrap().contains("the log ends below"));
+    assert_eq!(cli.json("loss list").unwrap(), serde_json::json!([]));
+}
+
+#[test]
+fn a_batch_does_not_overtake_one_that_was_rejected_before_its_topic_existed() {
+    let cluster = Cluster::builder().start().unwrap();
+    let (id, epoch) = queries::producer_id(&cluster.bootstrap()).unwrap();
+    let mut connection = Connection::open(&cluster.bootstrap()).unwrap();
+    let mut send = |sequence| {
+        let batch = Batch::new(&[b"a"]).with_producer(id, epoch, sequence);
+        let produced = connection.produce("orders", 0, -1, &batch.bytes()).unwrap();
+        (produced.error, produced.base_offset)
+    };
+    assert_eq!(send(0), (code::UNKNOWN_TOPIC_OR_PARTITION, -1));
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    assert_eq!(produce(&cluster), 0);
+
+    assert_eq!(send(1), (code::NOT_LEADER_OR_FOLLOWER, -1));
+
+    assert_eq!([0, 1].map(send), [(code::NONE, 1), (code::NONE, 2)]);
+}
+
+#[test]
+fn a_retry_does_not_overtake_a_batch_that_is_rejected_before_it_reaches_the_log() {
+    let cluster = Cluster::builder().start().unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
+    assert_eq!(produce(&cluster), 0);
+    let (id, epoch) = queries::producer_id(&cluster.bootstrap()).unwrap();
+    let mut connection = Connection::open(&cluster.bootstrap()).unwrap();
+    let mut send = |sequence, acks| {
+        let batch = Batch::new(&[b"a"]).with_producer(id, epoch, sequence);
+        connection
+            .produce("orders", 0, acks, &batch.bytes())
+            .unwrap()
+            .error
+    };
+    assert_eq!(send(8, -1), code::NOT_LEADER_OR_FOLLOWER);
+    assert_ne!(send(7, 5), code::NONE);
+
+    assert_ne!(send(8, -1), code::NONE);
+
+    assert_eq!([send(7, -1), send(8, -1)], [code::NONE; 2]);
+}
+
+#[test]
+fn writes_resume_when_min_insync_replicas_is_lowered_in_an_outage() {
+    let mut cluster = Cluster::builder()
+        .brokers(2)
+        .set("restart.lease.wait.ms", 0)
+        .start()
+        .unwrap();
+    let topic = NewTopic::new("orders", 1, 2).assigned(&[(0, &[1, 2])]);
+    queries::create_topic(&cluster.bootstrap(), topic.with("min.insync.replicas", "2")).unwrap();
+    assert_eq!(produce(&cluster), 0);
+    cluster.terminate(broker(2)).unwrap();
+
+    let mut connection = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
+    let lowered = connection.alter_config(
+        resource::TOPIC,
+        "orders",
+        &[("min.insync.replicas", ConfigOp::Set("1"))],
+    );
+
+    assert_eq!(lowered.unwrap(), code::NONE);
+    assert_eq!(produce(&cluster), 1);
+}
