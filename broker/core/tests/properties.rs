@@ -4,7 +4,8 @@ mod model;
 
 use broker_core::fetch::diverging_epoch;
 use broker_core::replica_fetcher::truncation_offset;
-use ids::LeaderEpoch;
+use broker_core::truncation_loss::LogBeforeTruncation;
+use ids::{LeaderEpoch, Offset};
 use model::log::{Log, Record};
 use model::{World, actions, connection};
 use proptest::prelude::*;
@@ -119,5 +120,24 @@ proptest! {
     #[test]
     fn a_connection_keeps_its_order(script in connection::script(120)) {
         connection::check(&script).map_err(TestCaseError::fail)?;
+    }
+}
+
+#[test]
+fn a_truncation_reports_exactly_the_committed_records_that_it_removes() {
+    let log = LogBeforeTruncation {
+        high_watermark: Offset(6),
+        log_end: Offset(9),
+        last_epoch: Some(LeaderEpoch(1)),
+        recovered_end: None,
+        opened_end: None,
+    };
+    for new_end in 0..=9 {
+        let expected = (new_end < 6).then_some(Offset(new_end)..Offset(6));
+        assert_eq!(
+            log.lost_offsets(Offset(new_end)),
+            expected,
+            "the reported offsets"
+        );
     }
 }

@@ -2,6 +2,7 @@
 
 mod bench;
 mod groups;
+mod journal;
 mod mutants;
 mod rolling_restart;
 mod scale;
@@ -20,5 +21,6 @@ pub fn run_suite(report: &mut Report) {
     tools::checks(report);
     data_path::conformance::checks(report);
     scenarios::checks(report);
+    journal::checks(report);
     bench::checks(report);
 }

@@ -450,7 +450,7 @@ pub const ALL: &[Mutant] = &[
     by_sim_with(
         "unknown_producer_overtakes",
         "--librdkafka --only isolate,cut-brokers,crash --topology 1+3 --without groups",
-        "the oracle",
+        "no producer sequence gap",
     ),
     by_sim_with(
         "replica_removed_before_sync",
@@ -464,7 +464,8 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "min_isr_lowered_at_once",
-        "--only crash-all,alter-configs --topology 1+3 --without groups",
+        "--topology 1+3 --without groups,upgrades --script crash@4000+9000/102,crash@4100+9000/103,\
+         power-loss@7000+500/101,alter-configs@9000+0,alter-configs@9500+0,alter-configs@10000+0",
         "leaders have all acknowledged records",
     ),
     by_sim_with(
@@ -472,10 +473,11 @@ pub const ALL: &[Mutant] = &[
         "--only excess-power-loss",
         "every known loss is listed",
     ),
-    by_sim_with(
+    by_test(
         "truncation_not_reported",
-        "--only excess-power-loss",
-        "every known loss is listed",
+        FOLLOWER,
+        "a_truncation_reports_exactly_the_committed_records_that_it_removes",
+        "the reported offsets",
     ),
     by_sim_with(
         "truncated_records_not_kept",
