@@ -77,6 +77,22 @@ fn a_log_whose_directory_is_gone_is_listed_and_a_damaged_checkpoint_is_logged() 
 }
 
 #[test]
+fn records_that_were_deleted_are_not_listed_as_lost() {
+    let mut cluster = stopped_with_three_records();
+    cluster.start_all().unwrap();
+    let cli = Cli::for_cluster(&cluster).unwrap();
+    assert_eq!(produce(&cluster), 3);
+    millrace(&cluster.bootstrap(), "topic delete-records orders --before 2").unwrap();
+    assert!(cluster.terminate(broker(1)).unwrap().success());
+    fs::remove_dir_all(cluster.data_dir(broker(1)).unwrap().join("orders-0")).unwrap();
+
+    cluster.start_all().unwrap();
+
+    let listed = cli.wait_for_output("loss list", "orders-0 has lost at least 2 committed records");
+    assert!(listed.unwrap().contains("within offsets 2 to 3"));
+}
+
+#[test]
 fn the_checkpoint_of_a_deleted_topic_says_nothing_about_a_later_one_with_its_name() {
     let mut cluster = stopped_with_three_records();
     let dir = cluster.data_dir(broker(1)).unwrap();

@@ -18,6 +18,8 @@ pub struct EarlierEnds {
     pub committed_epoch: Option<LeaderEpoch>,
     /// The topic that was stored with that epoch.
     pub topic: Option<TopicId>,
+    /// The records below this offset were deleted on purpose.
+    pub log_start: Offset,
     /// The end of the last intact journal entry. Its records were synced, but may not have been committed.
     pub journaled: Offset,
 }
@@ -36,6 +38,8 @@ pub enum MissingRecords {
     /// Another replica may have them.
     Undecided,
     Copied,
+    /// They had been deleted on purpose.
+    Deleted,
     Lost(Range<Offset>),
 }
 
@@ -71,7 +75,10 @@ impl ShortLog {
     ) -> MissingRecords {
         let end = self.earlier_end();
         match next_epoch_start.or(end_in_isr) {
-            Some(start) if start < end => MissingRecords::Lost(start..end),
+            Some(start) if start < end && self.earlier.log_start < end => {
+                MissingRecords::Lost(start.max(self.earlier.log_start)..end)
+            }
+            Some(start) if start < end => MissingRecords::Deleted,
             _ if end <= log_end => MissingRecords::Copied,
             _ => MissingRecords::Undecided,
         }
@@ -86,6 +93,7 @@ mod tests {
         committed: Offset(30),
         committed_epoch: Some(LeaderEpoch(2)),
         topic: None,
+        log_start: Offset(0),
         journaled: Offset(0),
     };
 
@@ -123,6 +131,21 @@ mod tests {
             short_log().missing_records(Offset(12), None, Some(Offset(12))),
             MissingRecords::Lost(Offset(12)..Offset(30))
         );
+    }
+
+    #[test]
+    fn records_that_were_deleted_on_purpose_are_not_lost() {
+        let emptied = |log_start| {
+            let earlier = EarlierEnds {
+                log_start,
+                ..COMMITTED_TO_30
+            };
+            let log = ShortLog::new(earlier, Offset(0), LeaderEpoch(4)).unwrap();
+            log.missing_records(Offset(0), None, Some(Offset(0)))
+        };
+
+        assert_eq!(emptied(Offset(20)), MissingRecords::Lost(Offset(20)..Offset(30)));
+        assert_eq!(emptied(Offset(30)), MissingRecords::Deleted);
     }
 
     #[test]

@@ -32,28 +32,38 @@ pub(crate) fn parse_offsets(text: &str) -> Option<BTreeMap<TopicPartition, Offse
     })
 }
 
-/// The leader epoch of a log's last committed record, and the topic of that log, whose name a later topic may get.
+/// What a log knew of its committed records, besides their end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommittedEpoch {
+    /// A later topic may get the log's name.
     pub topic: TopicId,
-    pub epoch: LeaderEpoch,
+    /// The leader epoch of the last committed record, unless all were deleted.
+    pub epoch: Option<LeaderEpoch>,
+    pub log_start: Offset,
 }
 
-/// Formats `topic partition topicId:epoch` on each line. Kafka has no such file.
+/// Formats `topic partition topicId:epoch:logStartOffset` on each line, with -1 for no epoch. Kafka has no such file.
 pub(crate) fn format_committed_epochs(epochs: &BTreeMap<TopicPartition, CommittedEpoch>) -> String {
-    let values = epochs
-        .iter()
-        .map(|(partition, value)| (partition.clone(), format!("{}:{}", value.topic, value.epoch)));
+    let values = epochs.iter().map(|(partition, value)| {
+        let epoch = value.epoch.map_or(-1, |epoch| epoch.0);
+        (
+            partition.clone(),
+            format!("{}:{epoch}:{}", value.topic, value.log_start),
+        )
+    });
     format_partitions(&values.collect::<BTreeMap<_, _>>())
 }
 
 /// Reads what [`format_committed_epochs`] writes.
 pub(crate) fn parse_committed_epochs(text: &str) -> Option<BTreeMap<TopicPartition, CommittedEpoch>> {
     parse_partitions(text, |value| {
-        let (topic, epoch) = value.split_once(':')?;
+        let (topic, rest) = value.split_once(':')?;
+        let (epoch, log_start) = rest.split_once(':')?;
+        let epoch: i32 = epoch.parse().ok()?;
         Some(CommittedEpoch {
             topic: topic.parse().ok()?,
-            epoch: LeaderEpoch(epoch.parse().ok()?),
+            epoch: (epoch >= 0).then_some(LeaderEpoch(epoch)),
+            log_start: Offset(log_start.parse().ok()?),
         })
     })
 }
@@ -209,6 +219,24 @@ mod tests {
         assert_eq!(parse_offsets("0\n1\na 0 -5\n"), None);
         assert_eq!(parse_offsets("0\n0\n"), Some(BTreeMap::new()));
         assert_eq!(parse_epochs("0\n1\n\0\0\0\n"), None);
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn committed_epochs_are_read_back_unless_they_are_torn(epoch in -1..9_i32, log_start in 0..i64::MAX) {
+            let value = CommittedEpoch {
+                topic: "ASNFZ4mrze_-3LqYdlQyEA".parse().unwrap(),
+                epoch: (epoch >= 0).then_some(LeaderEpoch(epoch)),
+                log_start: Offset(log_start),
+            };
+            let epochs = BTreeMap::from([(partition("a", 1), value)]);
+            let text = format_committed_epochs(&epochs);
+
+            assert_eq!(parse_committed_epochs(&text), Some(epochs));
+            for cut in 0..text.len() {
+                assert_eq!(parse_committed_epochs(&text[..cut]), None);
+            }
+        }
     }
 
     #[test]

@@ -16,7 +16,7 @@ pub struct CheckpointOffsets {
     pub recovery_point: Offset,
     pub log_start: Offset,
     pub high_watermark: Offset,
-    /// The leader epoch of the record before the high watermark, if the log knows it.
+    /// `None` if no record was ever committed.
     pub committed_epoch: Option<CommittedEpoch>,
     /// All records below this offset are compacted.
     pub cleaned_upto: Offset,

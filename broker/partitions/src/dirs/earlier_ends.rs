@@ -76,7 +76,8 @@ fn stored_ends(log_dir: &LogDir, partition: &TopicPartition) -> EarlierEnds {
     let committed_epoch = log_dir.committed_epoch(partition);
     EarlierEnds {
         committed: log_dir.high_watermark(partition).unwrap_or_default(),
-        committed_epoch: committed_epoch.map(|stored| stored.epoch),
+        committed_epoch: committed_epoch.and_then(|stored| stored.epoch),
+        log_start: committed_epoch.map_or(Offset::ZERO, |stored| stored.log_start),
         topic: committed_epoch.map(|stored| stored.topic),
         journaled: log_dir.journaled_end(partition).unwrap_or_default(),
     }

@@ -1,22 +1,11 @@
 //! The sync that the controller waits for before it removes other replicas or applies a lower `min.insync.replicas`.
 
 use broker_core::replica::ReplicaAssignment;
-use ids::{Offset, PartitionEpoch};
+use ids::PartitionEpoch;
 
 use super::LocalPartition;
+use super::unsynced::AwaitedSync;
 use crate::shared::LaneContext;
-
-/// The progress of the sync for one partition epoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum AwaitedSync {
-    None,
-    /// The records below `end` are not durable yet.
-    Running {
-        epoch: PartitionEpoch,
-        end: Offset,
-    },
-    Reported(PartitionEpoch),
-}
 
 /// Returns the partition epoch, if the controller waits for a sync of this replica.
 pub(super) fn awaited_epoch(assignment: &ReplicaAssignment) -> Option<PartitionEpoch> {

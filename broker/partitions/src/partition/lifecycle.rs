@@ -13,8 +13,9 @@ use metadata::internal_topics::INTERNAL_TOPICS;
 use tracing::{info, warn};
 
 use super::LocalPartition;
-use super::awaited_sync::{AwaitedSync, awaited_epoch};
+use super::awaited_sync::awaited_epoch;
 use super::tiering::defer_leadership;
+use super::unsynced::AwaitedSync;
 use crate::convert;
 use crate::delayed_fetch::DelayedFetches;
 use crate::deleted_logs::RemovedLog;

@@ -59,6 +59,7 @@ impl LocalPartition {
         let end_in_isr = assignment.state.isr.contains(&assignment.me).then_some(log_end);
         match short_log.missing_records(log_end, next_epoch.map(|entry| entry.start), end_in_isr) {
             MissingRecords::Undecided => return,
+            MissingRecords::Deleted => {}
             MissingRecords::Copied => {
                 info!(partition = %self.handle.name, "the log has the records again that it lacked at startup");
             }

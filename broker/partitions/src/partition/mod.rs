@@ -36,9 +36,8 @@ use local_log::{Log, LogFault, ReadError};
 use tracing::{error, info};
 
 pub use self::append_cost::AppendCost;
-use self::awaited_sync::AwaitedSync;
 pub use self::lifecycle::OpenFailure;
-use self::unsynced::Unsynced;
+use self::unsynced::{AwaitedSync, Unsynced};
 use crate::dirs::DirIndex;
 use crate::fetcher_command::FetcherCommand;
 use crate::observer::Change;

@@ -288,9 +288,10 @@ impl LocalPartition {
             recovery_point: self.log.recovery_point(),
             log_start: self.log.log_start(),
             high_watermark,
-            committed_epoch: committed_epoch.map(|epoch| CommittedEpoch {
+            committed_epoch: (ids::Offset::ZERO < high_watermark).then_some(CommittedEpoch {
                 topic: self.handle.id.topic,
-                epoch,
+                epoch: committed_epoch,
+                log_start: self.log.log_start(),
             }),
             cleaned_upto: self.log.first_dirty_offset(),
             truncations,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use broker_core::produce::Acks;
 use broker_core::replica_fetcher::LogWriteOutcome;
-use ids::{Moment, Offset};
+use ids::{Moment, Offset, PartitionEpoch};
 use local_log::AppendInfo;
 use tokio::sync::oneshot;
 
@@ -28,4 +28,16 @@ pub(super) struct Unsynced {
     pub is_syncing: bool,
     /// The end of the appends that have failed for lack of a sync, and that the replica does not know yet.
     pub failed_end: Option<Offset>,
+}
+
+/// The progress of the sync that the controller waits for in one partition epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AwaitedSync {
+    None,
+    /// The records below `end` are not durable yet.
+    Running {
+        epoch: PartitionEpoch,
+        end: Offset,
+    },
+    Reported(PartitionEpoch),
 }

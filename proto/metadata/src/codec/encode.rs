@@ -40,10 +40,7 @@ pub(super) fn record(record: &Record) -> (RecordType, Bytes) {
             broker,
             broker_epoch,
             next,
-        } => typed(
-            Type::ProducerIdsAllocated,
-            &producer_ids_allocated(*broker, *broker_epoch, *next),
-        ),
+        } => producer_ids_allocated(*broker, *broker_epoch, *next),
         Record::EligibleReplicasCleared { topic } => elr_cleared(*topic),
         Record::MinIsrRetained { topic, lowered_to } => min_isr_retained(*topic, *lowered_to),
         Record::AclAdded(acl) => typed(Type::AclAdded, &security::encode_acl(acl)),
@@ -115,12 +112,13 @@ fn producer_ids_allocated(
     broker: BrokerId,
     epoch: BrokerEpoch,
     next: ids::ProducerId,
-) -> messages::ProducerIdsAllocated {
-    messages::ProducerIdsAllocated {
+) -> (RecordType, Bytes) {
+    let message = messages::ProducerIdsAllocated {
         broker: broker.0,
         broker_epoch: epoch.0,
         next: next.0,
-    }
+    };
+    typed(RecordType::ProducerIdsAllocated, &message)
 }
 
 fn directories_cordoned(broker: BrokerId, ids: &[DirectoryId]) -> messages::DirectoriesCordoned {

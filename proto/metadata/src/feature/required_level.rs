@@ -69,7 +69,7 @@ const BALANCER: RequiredLevel = required_level(
 const TOKENS: RequiredLevel = required_level("delegation tokens", MILLRACE_VERSION, 15);
 const POLICIES: RequiredLevel = required_level("policies", MILLRACE_VERSION, 15);
 const AWAITED_SYNCS: RequiredLevel = required_level(
-    "partitions that retain their previous min.insync.replicas",
+    "the previous min.insync.replicas of partitions that have no leader yet",
     MILLRACE_VERSION,
     16,
 );

@@ -15,14 +15,15 @@ const OTHER_FAULTS: [FaultKind; 6] = [
     FaultKind::RefuseProposals,
 ];
 
-pub(super) fn is_selected(seed: u64, limits: &Constraints) -> bool {
-    let is_allowed = (seed >= FIRST_LIBRDKAFKA_SEED && !limits.benign_faults) || limits.only.is_some();
-    let wants_other_workload =
-        limits.tiered || limits.diskless || limits.mirror || limits.compacted_mirror || limits.balancer;
-    is_allowed && !wants_other_workload && is_enabled(seed, limits, FaultKind::ExcessPowerLoss, 60)
-}
-
 impl Plan {
+    pub(super) fn exceeds_guarantee(&self, limits: &Constraints) -> bool {
+        let is_allowed =
+            (self.seed >= FIRST_LIBRDKAFKA_SEED && !limits.benign_faults) || limits.only.is_some();
+        let wants_other_workload =
+            limits.tiered || limits.diskless || limits.mirror || limits.compacted_mirror || limits.balancer;
+        is_allowed && !wants_other_workload && is_enabled(self.seed, limits, FaultKind::ExcessPowerLoss, 60)
+    }
+
     /// Allows unclean elections, with short timeouts.
     pub(super) fn allow_unclean(&mut self) {
         self.keep_only_clients_that_tolerate_losses();

@@ -319,7 +319,7 @@ impl Plan {
     fn add_faults(&mut self, limits: &Constraints) {
         if limits.benign_faults {
             self.generate_benign_faults(limits);
-        } else if excess_power_loss::is_selected(self.seed, limits) {
+        } else if self.exceeds_guarantee(limits) {
             self.generate_excess_power_loss();
         } else {
             self.generate_faults(self.seed, limits);
@@ -329,7 +329,7 @@ impl Plan {
 
     /// Adds the workloads that change the ones before them.
     fn add_workloads(&mut self, limits: &Constraints) {
-        if excess_power_loss::is_selected(self.seed, limits) {
+        if self.exceeds_guarantee(limits) {
             return self.prepare_excess_power_loss();
         }
         if self.seed >= FIRST_LAZY_LOGS_SEED {

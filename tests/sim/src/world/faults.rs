@@ -52,11 +52,7 @@ impl World {
                 self.pause(node, self.now + fault.duration);
                 Some(format!("{node:?} is paused for {:?}", fault.duration))
             }
-            FaultKind::ClockJump => {
-                let jump = i64::try_from(fault.entropy % 2_400_000).ok()? - 1_200_000;
-                self.jump_clock(node, jump);
-                Some(format!("the wall clock of {node:?} jumps by {jump} ms"))
-            }
+            FaultKind::ClockJump => self.jump_clock_at_random(node, fault),
             FaultKind::PartitionOneWay
             | FaultKind::Isolate
             | FaultKind::PartitionControllers
@@ -107,6 +103,12 @@ impl World {
             FaultKind::LongOutage => unreachable!("the plan replaces this kind"),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
+    }
+
+    fn jump_clock_at_random(&mut self, node: NodeId, fault: Fault) -> Option<String> {
+        let jump = i64::try_from(fault.entropy % 2_400_000).ok()? - 1_200_000;
+        self.jump_clock(node, jump);
+        Some(format!("the wall clock of {node:?} jumps by {jump} ms"))
     }
 
     fn block_links(&mut self, fault: Fault) -> Option<String> {
