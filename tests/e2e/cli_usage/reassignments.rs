@@ -8,6 +8,8 @@ use tests::fixtures::session::{RunningCommand, brokers, run, run_with_input};
 use tests::raw::Connection;
 use tests::raw::requests::NewTopic;
 use tests::{queries, wait};
+use wire::messages::AlterPartitionReassignmentsRequest;
+use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -42,6 +44,23 @@ fn start_slowly(cluster: &Cluster, line: &str) -> RunningCommand {
     let command = RunningCommand::spawn(&cluster.bootstrap(), &format!("{line} --throttle 1"));
     expect_replicas(cluster, "logs", &[2, 1]);
     command
+}
+
+/// Reassigns `logs` without the checks of `partition move`.
+fn request_reassignment(cluster: &Cluster, replicas: &[i32]) {
+    let partition = ReassignablePartition {
+        partition_index: 0,
+        replicas: Some(replicas.to_vec()),
+    };
+    let request = AlterPartitionReassignmentsRequest {
+        topics: vec![ReassignableTopic {
+            name: "logs".to_owned(),
+            partitions: vec![partition],
+        }],
+        ..Default::default()
+    };
+    let mut connection = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
+    connection.call(0, &request).unwrap();
 }
 
 fn configs(cluster: &Cluster) -> String {
@@ -147,6 +166,35 @@ fn a_move_to_a_broker_that_is_gone_gets_another_target() {
     run(&cluster, "partition move logs-0 --to 3 --throttle 1GB").success();
 
     expect_replicas(&cluster, "logs", &[3]);
+}
+
+#[test]
+fn a_drain_redirects_a_move_that_cannot_be_cancelled() {
+    let mut cluster = brokers(5).start().unwrap();
+    create_topic(&cluster, "logs", &[1, 2]);
+    run(&cluster, "config set topic:logs min.insync.replicas=2").success();
+    let expect_isr = |cluster: &Cluster, expected: &[i32]| {
+        wait::until_equal("the ISR", TIMEOUT, expected.to_vec(), || {
+            let mut isr = queries::partitions(&cluster.bootstrap(), "logs")?.remove(0).isr;
+            isr.sort_unstable();
+            Ok(isr)
+        })
+        .unwrap();
+    };
+    cluster.kill(broker(4)).unwrap();
+    request_reassignment(&cluster, &[3, 4]);
+    expect_isr(&cluster, &[1, 2, 3]);
+    cluster.kill(broker(2)).unwrap();
+    expect_isr(&cluster, &[1, 3]);
+    run(&cluster, "partition cancel logs-0").expect_exit(1, "cannot cancel the reassignment");
+
+    run(&cluster, "broker drain 4").success();
+
+    let replicas = queries::partitions(&cluster.bootstrap(), "logs")
+        .unwrap()
+        .remove(0)
+        .replicas;
+    assert!(replicas.contains(&3) && !replicas.contains(&4), "{replicas:?}");
 }
 
 #[test]

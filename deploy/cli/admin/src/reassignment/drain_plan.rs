@@ -2,7 +2,7 @@
 
 use cli_io::error::CliError;
 
-use super::cluster_state::{ClusterState, PartitionKey};
+use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::plan::{self, TargetAssignments};
 
 /// The remaining steps of a drain.
@@ -38,6 +38,10 @@ impl DrainPlan {
         let mut cancellations = Vec::new();
         for (name, placement) in &mut state.partitions {
             let adds = |brokers: &[i32]| placement.adding_replicas.iter().any(|id| brokers.contains(id));
+            // The controller may reject its cancellation, so it gets another target instead.
+            if adds(leaving) && current.is_stuck(name) && may_need_added_replica(placement, leaving) {
+                continue;
+            }
             if adds(leaving) || (adds(lost) && placement.has_replica_on(leaving)) {
                 placement.target = placement.original_replicas();
                 placement.adding_replicas.clear();
@@ -67,4 +71,11 @@ impl DrainPlan {
             targets,
         })
     }
+}
+
+/// Returns true if a new replica that stays may have records that an original replica lacks.
+fn may_need_added_replica(placement: &Placement, leaving: &[i32]) -> bool {
+    let originals = placement.original_replicas();
+    placement.adding_replicas.iter().any(|id| !leaving.contains(id))
+        && originals.iter().any(|id| !placement.isr.contains(id))
 }
