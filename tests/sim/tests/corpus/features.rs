@@ -11,7 +11,7 @@ use sim::run::RunOutcome;
 /// Features are enabled from certain seeds on, so a new one usually needs a higher seed here.
 const SEEDS: &[&str] = &[
     "20226000", "20226047", "20226116", "20226211", "20226270", "20226530", "20226847", "20226908",
-    "20227025", "20227186", "20300000", "20300003", "20300045",
+    "20227025", "20227186", "20300000", "20300003", "20300012", "20300045",
 ];
 
 #[derive(Debug)]
