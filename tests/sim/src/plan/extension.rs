@@ -71,7 +71,7 @@ named_enum! {
         Balancer = "balancer",
         /// No grace period for a broker whose port has closed.
         FastFencing = "fast-fencing",
-        /// A producer that counts a batch as written when a later one is acknowledged, and often starts anew.
+        /// A producer that counts a batch as written when a later one is acknowledged, and often restarts.
         Librdkafka = "librdkafka",
         /// A power loss beyond the guarantee of `acks=all`.
         ExcessPowerLoss = "excess-power-loss",
