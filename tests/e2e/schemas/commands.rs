@@ -263,6 +263,6 @@ fn a_cluster_file_declares_subjects_and_leaves_the_registrys_topic_alone() {
     registry.millrace("schema mode --reset").unwrap();
     assert_eq!(
         apply("subjects: []").unwrap(),
-        "- subject orders-value\n- subject price\n2 changes made\n"
+        "- subject orders-value, with compatibility=FULL\n- subject price\n2 changes made\n"
     );
 }

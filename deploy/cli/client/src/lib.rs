@@ -51,6 +51,7 @@ pub mod quotas;
 pub mod recovery;
 pub mod restart_lease;
 pub mod retry;
+pub mod schema_versions;
 pub mod schemas;
 pub mod security_settings;
 pub mod share_groups;

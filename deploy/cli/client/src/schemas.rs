@@ -195,6 +195,17 @@ impl Registry<'_> {
             .transpose()
     }
 
+    /// Like [`Self::find`], with `None` also for what the client may not read.
+    ///
+    /// # Errors
+    /// As for [`Self::send`].
+    pub async fn find_readable<T: DeserializeOwned>(&mut self, target: &str) -> Result<Option<T>, CliError> {
+        let response = self.exchange("GET", target, Bytes::new()).await?;
+        (!matches!(response.status, 403 | 404))
+            .then(|| parse_response(&response))
+            .transpose()
+    }
+
     /// Lists the subjects that the client may read.
     ///
     /// # Errors

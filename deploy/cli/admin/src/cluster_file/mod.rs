@@ -74,7 +74,7 @@ async fn export_file(at: &BootstrapArgs, style: Style) -> Result<(), CliError> {
     let mut client = Client::connect(&at.conn_config()?).await?;
     let mut state = requests::read_state(&mut client, None).await?;
     take_registry_topic(&mut state);
-    state.subjects = subjects::read_state(&mut client).await?;
+    state.subjects = subjects::export(&mut client).await?;
     let text = write(&state);
     match style {
         Style::Text => text.lines().for_each(print),
@@ -120,9 +120,10 @@ async fn apply_file(args: &ApplyArgs, style: Style) -> Result<(), CliError> {
     };
     let [mut lines, mut kept] =
         [&changes, &kept].map(|list| list.iter().flat_map(Change::lines).collect::<Vec<_>>());
-    lines.splice(..0, subjects.changes.iter().map(|(_, line)| line.clone()));
+    lines.splice(..0, subjects.lines.iter().cloned());
     kept.extend(subjects.kept.iter().cloned());
     let mut effects = effects::deletion_lines(client.conn_config(), &changes).await;
+    effects.extend(subjects.effects.iter().cloned());
     effects.extend(policies::existing_violations(&mut client, &changes).await?);
     if style == Style::Json && !args.dry_run {
         effects

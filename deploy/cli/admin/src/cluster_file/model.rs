@@ -9,6 +9,7 @@ use cli_client::users::Credentials;
 use metadata::security::{Acl, QuotaEntity};
 use metadata::topic_policy::Policy;
 use schema_formats::SchemaType;
+use schema_formats::json::Json;
 
 /// A section is `None` if the file omits it. Such a section is neither read from the cluster nor pruned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -33,10 +34,29 @@ pub struct TopicSpec {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SubjectSpec {
     pub compatibility: Option<String>,
+    pub latest: SchemaSpec,
+    /// By the numbers that the file's references use for them. The registry may give them others.
+    pub earlier: BTreeMap<i32, SchemaSpec>,
+}
+
+impl SubjectSpec {
+    /// Returns the schemas, oldest first, each with the version by which a reference names it.
+    pub fn schemas(&self) -> impl Iterator<Item = (i32, &SchemaSpec)> {
+        let earlier = self.earlier.iter().map(|(version, spec)| (*version, spec));
+        earlier.chain([(Reference::LATEST, &self.latest)])
+    }
+}
+
+/// One version of a subject.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SchemaSpec {
     /// If it is not given, the schema shows it.
     pub schema_type: Option<SchemaType>,
     pub source: SchemaSource,
     pub references: Vec<Reference>,
+    /// Without these, a new version keeps those of the previous one.
+    pub metadata: Option<Json>,
+    pub rule_set: Option<Json>,
 }
 
 /// The place where a schema is kept.

@@ -3,20 +3,18 @@
 use std::collections::BTreeMap;
 
 use cli_client::quotas::Limits;
-use cli_client::schemas::Reference;
 use cli_client::users::Credentials;
 use cli_io::quantity::{Unit, parse_integer};
 use config::{Scope, ValueType, catalogue};
 use metadata::security::{ITERATIONS_MAX, ITERATIONS_MIN, QuotaEntity, QuotaKey};
 
 use super::fields::{Fields, comma_list, integer, parse_boolean};
-use super::model::{ClusterSpec, PasswordSource, SchemaSource, SubjectSpec, TopicSpec, UserSpec};
+use super::model::{ClusterSpec, PasswordSource, TopicSpec, UserSpec};
 use super::policies::read_policy;
 use super::read_acls::read_acls;
+use super::subjects::read_subject;
 use super::yaml::{Mistake, Node, Value, parse_documents};
 use crate::quota::{EntityArgs, parse_rate};
-use crate::schema::settings::constant_name;
-use crate::schema::source::parse_version;
 use crate::user::{parse_mechanism, parse_name};
 
 const TOPIC_NAME_BYTES_MAX: usize = 249;
@@ -126,49 +124,6 @@ fn read_topic(entry: &Node) -> Result<(String, TopicSpec), Mistake> {
         configs: configs.collect::<Result<_, _>>()?,
     };
     Ok((name, topic))
-}
-
-fn read_subject(entry: &Node) -> Result<(String, SubjectSpec), Mistake> {
-    let fields = Fields::read(
-        entry,
-        &[
-            "name",
-            "compatibility",
-            "type",
-            "schema",
-            "schema-file",
-            "references",
-        ],
-    )?;
-    let source = match (fields.text("schema")?, fields.text("schema-file")?) {
-        (Some(text), None) => SchemaSource::Text(text),
-        (None, Some(path)) => SchemaSource::File(path.into()),
-        _ => return Err(entry.mistake("a subject needs either schema or schema-file")),
-    };
-    let references = fields.get("references").map(Node::items).unwrap_or_default();
-    let subject = SubjectSpec {
-        compatibility: fields.text("compatibility")?.as_deref().map(constant_name),
-        schema_type: fields
-            .get("type")
-            .map(|node| node.parse(str::parse))
-            .transpose()?,
-        source,
-        references: references.iter().map(read_reference).collect::<Result<_, _>>()?,
-    };
-    Ok((fields.require("name")?.text()?, subject))
-}
-
-fn read_reference(entry: &Node) -> Result<Reference, Mistake> {
-    let fields = Fields::read(entry, &["name", "subject", "version"])?;
-    let version = fields
-        .get("version")
-        .map(|node| node.parse(parse_version))
-        .transpose()?;
-    Ok(Reference {
-        name: fields.require("name")?.text()?,
-        subject: fields.require("subject")?.text()?,
-        version: version.unwrap_or_default().0.unwrap_or(Reference::LATEST),
-    })
 }
 
 fn parse_topic_name(name: &str) -> Result<String, String> {

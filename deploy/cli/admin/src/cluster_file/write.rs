@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use cli_client::quotas::{Limits, components};
-use cli_client::schemas::Reference;
 use metadata::security::{ITERATIONS_MIN, Operation, QuotaEntity, ResourceType, WILDCARD};
 
-use super::model::{ClusterSpec, SchemaSource, SubjectSpec, TopicSpec, UserSpec};
+use super::model::{ClusterSpec, TopicSpec, UserSpec};
 use super::policies::write_policy;
+use super::subjects::write_subject;
 use super::yaml::scalar;
 use crate::acl::args::format_operations;
 use crate::acl::format::{AclGroupKey, group_operations, permission_name};
@@ -26,7 +26,7 @@ pub fn write(spec: &ClusterSpec) -> String {
         spec.subjects
             .as_ref()
             .filter(|all| !all.is_empty())
-            .map(|all| section("subjects", all.iter().map(subject))),
+            .map(|all| section("subjects", all.iter().map(write_subject))),
         spec.users
             .as_ref()
             .map(|all| section("users", all.iter().map(user))),
@@ -65,52 +65,6 @@ fn topic((name, topic): (&String, &TopicSpec)) -> Vec<String> {
             .map(|(key, value)| format!("  {key}: {}", scalar(value))),
     );
     lines
-}
-
-fn subject((name, subject): (&String, &SubjectSpec)) -> Vec<String> {
-    let mut lines = vec![format!("name: {}", scalar(name))];
-    lines.extend(
-        subject
-            .compatibility
-            .as_ref()
-            .map(|level| format!("compatibility: {}", scalar(level))),
-    );
-    lines.extend(
-        subject
-            .schema_type
-            .map(|schema_type| format!("type: {schema_type}")),
-    );
-    lines.extend((!subject.references.is_empty()).then(|| "references:".to_owned()));
-    for reference in &subject.references {
-        let version = if reference.version == Reference::LATEST {
-            String::new()
-        } else {
-            format!(", version: {}", reference.version)
-        };
-        lines.push(format!(
-            "  - {{name: {}, subject: {}{version}}}",
-            scalar(&reference.name),
-            scalar(&reference.subject)
-        ));
-    }
-    match &subject.source {
-        SchemaSource::File(path) => lines.push(format!("schema-file: {}", scalar(&path.to_string_lossy()))),
-        SchemaSource::Text(text) if is_plain_block(text) => {
-            let indicator = if text.ends_with('\n') { "|" } else { "|-" };
-            lines.push(format!("schema: {indicator}"));
-            lines.extend(text.lines().map(|line| format!("  {line}")));
-        }
-        SchemaSource::Text(text) => lines.push(format!("schema: {}", scalar(text))),
-    }
-    lines
-}
-
-/// Returns true if a block without escapes gives back this text.
-fn is_plain_block(text: &str) -> bool {
-    let is_plain = |ch: char| ch == '\n' || (' '..='~').contains(&ch) || ch.is_alphanumeric();
-    text.starts_with(|ch: char| !ch.is_whitespace())
-        && text.trim_end().len() + usize::from(text.ends_with('\n')) == text.len()
-        && text.chars().all(is_plain)
 }
 
 fn user((name, user): (&String, &UserSpec)) -> Vec<String> {
