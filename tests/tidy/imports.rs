@@ -264,7 +264,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "cli-client",
         ],
     ),
-    // `millrace log dump` reads segments without a broker and reuses its reader.
+    // `millrace log dump` reads segments without a broker and reuses its reader. `mirror plan` does so for `_schemas`.
     (
         "deploy/cli/admin",
         "cli-admin",
@@ -279,6 +279,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "planner",
             "wire",
             "schema-formats",
+            "schema-registry",
             "local-log",
             "remote-log",
             "mirror",

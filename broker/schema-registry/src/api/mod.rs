@@ -11,6 +11,7 @@ mod request;
 mod settings;
 mod subjects;
 mod transfer;
+mod unusable;
 
 use schema_formats::{Budget, SchemaType};
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,7 @@ use serde_json::json;
 
 use self::context::Call;
 pub use self::request::{Reply, Request};
+pub use self::unusable::unusable;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions::Permissions;
 use crate::state::Registry;

@@ -240,6 +240,9 @@ pub struct CopyBackArgs {
     /// Write even if the source has got other records since the promotion. The copies follow them, and replace their keys.
     #[arg(long)]
     pub force: bool,
+    /// Leave out _schemas, and copy records even if the source lacks their schemas or has others under their IDs.
+    #[arg(long)]
+    pub skip_schemas: bool,
 }
 
 /// Options of `mirror promote`.

@@ -8,7 +8,7 @@ use cli_io::terminal::{Style, eprint, print, print_json};
 use metadata::mirror::{MirrorAction, MirrorSettings};
 
 use super::args::{ChangeArgs, MirrorArgs, SettingsArgs, UpdateArgs, connect};
-use super::dry_run;
+use super::{dry_run, schemas};
 
 /// The mirror is running either way, so `create` does not wait for a slow source.
 const FIRST_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
@@ -30,14 +30,19 @@ pub(super) fn new_settings(args: &SettingsArgs) -> Result<MirrorSettings, CliErr
 
 pub(super) async fn create(change: &ChangeArgs, args: &SettingsArgs, style: Style) -> Result<(), CliError> {
     let mirror = &change.mirror;
-    let action = MirrorAction::Create(new_settings(args)?);
+    let settings = new_settings(args)?;
+    let action = MirrorAction::Create(settings.clone());
+    let warn_about_schemas = schemas::warn(&mirror.bootstrap, &args.source, &settings, "");
     if change.dry_run {
-        return dry_run::run(mirror, &action, Some(&args.source), style).await;
+        dry_run::run(mirror, &action, Some(&args.source), style).await?;
+        warn_about_schemas.await;
+        return Ok(());
     }
     apply(change, action, "running", style).await?;
     if let Ok(true) = tokio::time::timeout(FIRST_SYNC_TIMEOUT, selects_nothing(mirror)).await {
         eprint(&format!("warning: {EMPTY_SELECTION}"));
     }
+    warn_about_schemas.await;
     if style == Style::Text {
         print(&format!(
             "`millrace mirror status {}` shows its progress",
@@ -88,11 +93,17 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
             )]));
         }
     }
-    let action = MirrorAction::Update(settings);
+    let action = MirrorAction::Update(settings.clone());
     if args.change.dry_run {
-        return dry_run::run(mirror, &action, Some(source), style).await;
+        dry_run::run(mirror, &action, Some(source), style).await?;
+    } else {
+        apply(&args.change, action, current.state, style).await?;
     }
-    apply(&args.change, action, current.state, style).await
+    let given = &args.settings;
+    if !given.topic.is_empty() || given.include.is_some() || given.exclude.is_some() {
+        schemas::warn(&mirror.bootstrap, source, &settings, &current.source).await;
+    }
+    Ok(())
 }
 
 /// Sends an action, and prints the state that the mirror has afterwards.

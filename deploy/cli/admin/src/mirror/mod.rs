@@ -9,6 +9,7 @@ mod effective_configs;
 mod plan;
 mod promote;
 mod recopy;
+mod schemas;
 mod source;
 mod status;
 mod verify;

@@ -16,6 +16,7 @@ use cli_io::terminal::{Style, print_json, print_lines};
 use metadata::feature::RequiredLevel;
 use metadata::mirror::MirrorSettings;
 use metadata::remote_log::REMOTE_STORAGE_ENABLE;
+use metadata::schema_registry::SCHEMAS_TOPIC;
 use metadata::security::AclFilter;
 use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
 use serde::Serialize;
@@ -29,6 +30,7 @@ use super::args::{SettingsArgs, connect};
 use super::change::new_settings;
 use super::differences::{self, Difference, summarize};
 use super::effective_configs::{Configs, describe_topics};
+use super::schemas;
 use super::source::at_source;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
@@ -69,7 +71,8 @@ pub(super) async fn run(
 ) -> Result<(), CliError> {
     let settings = new_settings(args)?;
     let mut local = connect(bootstrap).await?;
-    let mut source = BrokerFanOut::connect(&args.source.conn_config("")?, REQUEST_TIMEOUT)
+    let config = args.source.conn_config("")?;
+    let mut source = BrokerFanOut::connect(&config, REQUEST_TIMEOUT)
         .await
         .map_err(at_source)?;
     let mut plan = Plan::default();
@@ -90,6 +93,11 @@ pub(super) async fn run(
         .map_err(at_source)?;
     plan.warnings
         .extend(plan.differences.iter().map(Difference::render));
+    if topics.iter().any(|topic| topic.name == SCHEMAS_TOPIC) {
+        plan.warnings.extend(schemas::unusable(&mut source.cluster).await);
+    }
+    plan.warnings
+        .extend(schemas::warnings((&mut local, &mut source.cluster), &settings, &config).await);
     plan.check_this_cluster(&mut local.cluster, &topics, &settings)
         .await?;
     match style {

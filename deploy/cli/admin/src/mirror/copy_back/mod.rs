@@ -6,6 +6,7 @@
 mod groups;
 mod partition;
 mod records;
+mod schemas;
 mod writer;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,16 +14,18 @@ use std::time::Duration;
 
 use cli_client::Cluster;
 use cli_client::fan_out::BrokerFanOut;
-use cli_client::mirrors::{self, MirrorView};
+use cli_client::mirrors::{self, MirrorView, MirroredPartition};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{pluralize, table};
 use cli_io::terminal::{Style, print_json, print_lines};
 use metadata::mirror::MirrorState;
+use metadata::schema_registry::SCHEMAS_TOPIC;
 use serde::Serialize;
 
 use self::groups::{GroupOffsets, OffsetChange};
 use self::partition::PartitionCopy;
+use self::schemas::{Route, SchemaCopy};
 use super::args::{CopyBackArgs, connect};
 use super::source::{at_source, check_cluster_id};
 
@@ -38,6 +41,10 @@ struct CopiedBack {
     executed: bool,
     partitions: Vec<PartitionCopy>,
     offsets: Vec<OffsetChange>,
+    /// The versions that the source's registry imports.
+    schema_versions: usize,
+    /// What is left out, and why.
+    blockers: Vec<String>,
 }
 
 pub(super) async fn run(args: &CopyBackArgs, style: Style) -> Result<(), CliError> {
@@ -54,15 +61,13 @@ pub(super) async fn run(args: &CopyBackArgs, style: Style) -> Result<(), CliErro
     check_partitions(&mut source.cluster, &view).await?;
     let groups = groups::fetch(&mut local, &view).await?;
     let mut progress = WaitReporter::start();
-    let mut partitions = survey(
-        (&mut local.cluster, &mut source.cluster),
-        &view,
-        &groups,
-        &mut progress,
-    )
-    .await?;
-    if args.execute && !args.force {
-        check_no_other_records(&partitions)?;
+    let clusters = (&mut local.cluster, &mut source.cluster);
+    let (mut partitions, schemas) = plan(clusters, args, &view, &groups, &mut progress).await?;
+    if args.execute {
+        if !args.force {
+            check_no_other_records(&partitions)?;
+        }
+        schemas.execute(&mut source.cluster).await?;
     }
     for copy in &mut partitions {
         let copied = copy
@@ -93,18 +98,59 @@ pub(super) async fn run(args: &CopyBackArgs, style: Style) -> Result<(), CliErro
         executed: args.execute,
         partitions,
         offsets,
+        schema_versions: schemas.imports.len(),
+        blockers: schemas.blockers,
     };
     match style {
         Style::Json => print_json(&result),
         Style::Text => print_lines(result.render()),
     }
+    if result.executed && !result.blockers.is_empty() {
+        return Err(CliError::Failed(
+            "the source has got everything except what the blockers name".to_owned(),
+        ));
+    }
     Ok(())
+}
+
+/// Returns the partitions and the schemas that can be copied.
+async fn plan(
+    (local, source): (&mut Cluster, &mut Cluster),
+    args: &CopyBackArgs,
+    view: &MirrorView,
+    groups: &GroupOffsets,
+    progress: &mut WaitReporter,
+) -> Result<(Vec<PartitionCopy>, SchemaCopy), CliError> {
+    let mut route = None;
+    if !args.skip_schemas {
+        route = Some(Route::find(source, view).await.map_err(at_source)?);
+    }
+    let is_copied = |partition: &&MirroredPartition| {
+        partition.topic != SCHEMAS_TOPIC || matches!(route, Some(Route::Topic))
+    };
+    let copied = Vec::from_iter(view.partitions.iter().filter(is_copied));
+    let mut partitions = survey((local, source), &copied, groups, progress).await?;
+    let Some(mut route) = route else {
+        return Ok((partitions, SchemaCopy::default()));
+    };
+    // Another registry writes to its topic whenever it starts, which must not stop the other topics.
+    if !args.force
+        && partitions
+            .iter()
+            .any(|copy| copy.topic == SCHEMAS_TOPIC && copy.only_at_source > 0)
+    {
+        route = Route::Closed(format!(
+            "the source's {SCHEMAS_TOPIC} has got other records since the promotion; --force adds the copies after them"
+        ));
+    }
+    let schemas = SchemaCopy::plan((local, source), view, route, &mut partitions).await?;
+    Ok((partitions, schemas))
 }
 
 /// Reads every partition of the source before anything is written.
 async fn survey(
     (local, source): (&mut Cluster, &mut Cluster),
-    view: &MirrorView,
+    partitions: &[&MirroredPartition],
     groups: &GroupOffsets,
     progress: &mut WaitReporter,
 ) -> Result<Vec<PartitionCopy>, CliError> {
@@ -116,7 +162,7 @@ async fn survey(
             .insert(committed.offset);
     }
     let mut copies = Vec::new();
-    for partition in &view.partitions {
+    for partition in partitions {
         progress.maybe_report(&format!("reading {} at the source", partition.name()));
         let positions = positions
             .remove(&(&partition.topic, partition.partition))
@@ -223,10 +269,17 @@ impl CopiedBack {
                     .to_owned(),
             );
         }
-        let records = pluralize(
+        lines.extend(self.blockers.iter().map(|blocker| format!("blocker: {blocker}")));
+        let mut records = pluralize(
             self.partitions.iter().map(|copy| copy.records).sum::<u64>(),
             "record",
         );
+        if self.schema_versions > 0 {
+            records = format!(
+                "{} and {records}",
+                pluralize(self.schema_versions, "schema version")
+            );
+        }
         let offsets = pluralize(self.offsets.len(), "committed offset");
         lines.push(if self.executed {
             format!("wrote {records} to the source, and changed {offsets} there")

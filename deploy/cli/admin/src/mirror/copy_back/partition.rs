@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::Cluster;
-use cli_client::mirrors::MirroredPartition;
+use cli_client::mirrors::{MirrorView, MirroredPartition};
 use cli_client::offsets::bounds;
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_records::range::records::RecordReader;
+use schema_formats::framing::SchemaId;
 use serde::Serialize;
 
 use super::records::{marked_copy, origin_in};
 use super::writer::Writer;
+use crate::mirror::schemas::schema_ids;
 use crate::mirror::source::at_source;
 
 /// Progress is offered to the reporter once in this many records.
@@ -89,6 +91,23 @@ impl PartitionCopy {
         Ok(copy)
     }
 
+    /// Returns the schema IDs in the remaining records that `is_known` selects. Other bytes can look like any ID.
+    pub async fn schema_ids(
+        &self,
+        local: &mut Cluster,
+        is_known: impl Fn(SchemaId) -> bool,
+    ) -> Result<BTreeSet<SchemaId>, CliError> {
+        let mut topic = local.topic(&self.topic).await?;
+        let ours = bounds(local, &topic, self.partition).await?;
+        let offsets = self.resume_at.max(ours.start)..ours.readable_end;
+        let mut records = RecordReader::new(local, &mut topic, self.partition, offsets);
+        let mut ids = BTreeSet::new();
+        while let Some(record) = records.next().await? {
+            ids.extend(schema_ids(&record).filter(|id| is_known(*id)));
+        }
+        Ok(ids)
+    }
+
     /// Copies the remaining records. Without `executes`, it only counts them.
     pub async fn copy(
         &mut self,
@@ -131,6 +150,15 @@ impl PartitionCopy {
         }
         self.convert(i64::MAX, self.source_end);
         Ok(())
+    }
+
+    /// Returns true if the partition has offsets that are not copied yet.
+    pub fn has_remaining(&self, view: &MirrorView) -> bool {
+        let ours = view
+            .partitions
+            .iter()
+            .find(|partition| partition.name() == self.name());
+        ours.is_some_and(|partition| Some(self.resume_at) < partition.high_watermark)
     }
 
     /// Returns `TOPIC-PARTITION`.
