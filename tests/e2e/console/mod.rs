@@ -6,3 +6,4 @@ mod guard;
 mod outages;
 mod pages;
 mod records;
+mod schemas;

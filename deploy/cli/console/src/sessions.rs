@@ -9,6 +9,7 @@ use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_io::error::{CliError, ClientError};
+use cli_records::produce::single::EncodedRecord;
 use config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use host::{Clock as _, OsClock};
 use ids::Moment;
@@ -109,6 +110,8 @@ pub struct Preview {
     pub line: CommandLine,
     /// The name and the ID of the topic that the dry run was about.
     pub topic: Option<(String, String)>,
+    /// The bytes that a schema has given the record of the dry run.
+    pub encoded: Option<EncodedRecord>,
 }
 
 /// The last few items of a session, by a random ID.

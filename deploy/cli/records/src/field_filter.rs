@@ -1,9 +1,13 @@
 //! Matches JSON documents by the value of one field, without building them in memory.
 
-use std::fmt;
+use std::borrow::Cow;
 use std::str::FromStr;
 
-use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use crate::decimal::Decimal;
+use crate::raw_json;
+
+/// Each level reads its part of the text again, and takes a frame of the stack.
+const LEVELS_MAX: usize = 128;
 
 /// A condition such as `customer.id=42`. A path without a value matches if the field exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -13,6 +17,8 @@ pub struct FieldFilter {
     value: Option<String>,
     /// A quoted value matches only a string.
     is_quoted: bool,
+    /// The value, if it is a number.
+    number: Option<Decimal>,
 }
 
 impl FromStr for FieldFilter {
@@ -38,6 +44,7 @@ impl FromStr for FieldFilter {
         Ok(Self {
             path: path.to_owned(),
             is_quoted: unquoted.is_some(),
+            number: value.and_then(Decimal::parse),
             value: unquoted.or(value.map(str::to_owned)),
         })
     }
@@ -53,122 +60,68 @@ fn unquote(text: &str) -> Option<String> {
 impl FieldFilter {
     /// Returns true if the bytes are JSON with a matching field.
     pub fn matches(&self, json: &[u8]) -> bool {
-        let json = json.strip_prefix("\u{feff}".as_bytes()).unwrap_or(json);
-        let matcher = Matcher {
-            filter: self,
-            path: &self.path,
+        let Ok(json) = str::from_utf8(json) else {
+            return false;
         };
-        matcher
-            .deserialize(&mut serde_json::Deserializer::from_slice(json))
-            .unwrap_or(false)
+        let json = json.trim_start_matches('\u{feff}').trim_ascii();
+        self.matches_at(json, &self.path, 0) && raw_json::check(json).is_ok()
     }
-}
 
-/// Checks one JSON value against the rest of the path.
-#[derive(Clone, Copy)]
-struct Matcher<'a> {
-    filter: &'a FieldFilter,
-    path: &'a str,
-}
-
-impl<'a> Matcher<'a> {
-    /// Returns the text that a number, a boolean or null must equal here.
-    fn literal(self) -> Option<&'a str> {
-        if self.path.is_empty() && !self.filter.is_quoted {
-            self.filter.value.as_deref()
-        } else {
-            None
+    /// Checks one JSON value against the rest of the path.
+    fn matches_at(&self, json: &str, path: &str, level: usize) -> bool {
+        if path.is_empty() && self.value.is_none() {
+            return true;
         }
-    }
-
-    fn equals_integer(self, number: i128) -> bool {
-        // A float would make large IDs equal to their neighbours.
-        self.literal().is_some_and(|text| match text.parse::<i128>() {
-            Ok(expected) => expected == number,
-            Err(_) => text.parse() == Ok(number as f64),
-        })
-    }
-}
-
-impl<'de> DeserializeSeed<'de> for Matcher<'_> {
-    type Value = bool;
-
-    fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<bool, D::Error> {
-        if self.path.is_empty() && self.filter.value.is_none() {
-            return json.deserialize_ignored_any(IgnoredAny).map(|_| true);
+        if level == LEVELS_MAX {
+            return false;
         }
-        json.deserialize_any(self)
-    }
-}
-
-impl<'de> Visitor<'de> for Matcher<'_> {
-    type Value = bool;
-
-    fn expecting(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str("JSON")
-    }
-
-    fn visit_unit<E>(self) -> Result<bool, E> {
-        Ok(self.literal() == Some("null"))
-    }
-
-    fn visit_bool<E>(self, value: bool) -> Result<bool, E> {
-        Ok(self.literal().is_some_and(|text| text.parse() == Ok(value)))
-    }
-
-    fn visit_i64<E>(self, number: i64) -> Result<bool, E> {
-        Ok(self.equals_integer(number.into()))
-    }
-
-    fn visit_u64<E>(self, number: u64) -> Result<bool, E> {
-        Ok(self.equals_integer(number.into()))
-    }
-
-    fn visit_f64<E>(self, number: f64) -> Result<bool, E> {
-        Ok(self.literal().is_some_and(|text| text.parse() == Ok(number)))
-    }
-
-    fn visit_str<E>(self, text: &str) -> Result<bool, E> {
-        Ok(self.path.is_empty() && self.filter.value.as_deref() == Some(text))
-    }
-
-    /// Without an index in the path, any element may match.
-    fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<bool, A::Error> {
-        let (first, rest) = self.path.split_once('.').unwrap_or((self.path, ""));
-        let only_index = first.parse::<usize>().ok();
-        let path = if only_index.is_some() { rest } else { self.path };
-        let mut index = 0;
-        let mut is_found = false;
-        while let Some(is_match) = elements.next_element_seed(Self { path, ..self })? {
-            is_found |= is_match && only_index.is_none_or(|only| only == index);
-            index += 1;
-        }
-        Ok(is_found)
-    }
-
-    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<bool, A::Error> {
-        let mut is_found = false;
-        while let Some(FieldName(name)) = fields.next_key()? {
-            // A name may itself contain dots.
-            let rest = self.path.strip_prefix(name.as_ref());
-            let rest = if rest == Some("") {
-                rest
-            } else {
-                rest.and_then(|rest| rest.strip_prefix('.'))
+        if let Some(mut items) = raw_json::items(json) {
+            let (first, rest) = path.split_once('.').unwrap_or((path, ""));
+            // Without an index in the path, any item may match.
+            return match first.parse() {
+                Ok(index) => items
+                    .nth(index)
+                    .is_some_and(|item| self.matches_at(item, rest, level + 1)),
+                Err(_) => items.any(|item| self.matches_at(item, path, level + 1)),
             };
-            if let Some(path) = rest {
-                is_found |= fields.next_value_seed(Self { path, ..self })?;
-            } else {
-                fields.next_value::<IgnoredAny>()?;
-            }
         }
-        Ok(is_found)
+        if let Some(mut members) = raw_json::members(json) {
+            return members.any(|(name, value)| {
+                path_after(path, name).is_some_and(|rest| self.matches_at(value, rest, level + 1))
+            });
+        }
+        path.is_empty() && self.equals(json)
+    }
+
+    fn equals(&self, scalar: &str) -> bool {
+        if scalar.starts_with('"') {
+            return content(scalar).as_deref() == self.value.as_deref();
+        }
+        match &self.number {
+            Some(number) => Decimal::parse(scalar).as_ref() == Some(number),
+            None => !self.is_quoted && self.value.as_deref() == Some(scalar),
+        }
     }
 }
 
-/// A name that is copied only if it has escapes.
-#[derive(serde::Deserialize)]
-struct FieldName<'a>(#[serde(borrow)] std::borrow::Cow<'a, str>);
+/// Returns the rest of a path that starts with a member's name, which may itself contain dots.
+fn path_after<'a>(path: &'a str, quoted_name: &str) -> Option<&'a str> {
+    let rest = path.strip_prefix(content(quoted_name)?.as_ref())?;
+    if rest.is_empty() {
+        Some(rest)
+    } else {
+        rest.strip_prefix('.')
+    }
+}
+
+/// Returns the content of a JSON string, which is copied only if it has escapes.
+fn content(quoted: &str) -> Option<Cow<'_, str>> {
+    if quoted.contains('\\') {
+        raw_json::string(quoted).map(Cow::Owned)
+    } else {
+        quoted.strip_prefix('"')?.strip_suffix('"').map(Cow::Borrowed)
+    }
+}
 
 #[cfg(test)]
 mod tests {
@@ -208,6 +161,27 @@ mod tests {
             assert!(!matches(filter, json), "{filter}");
         }
         assert!(!matches("id", &"[".repeat(100_000)));
+    }
+
+    #[test]
+    fn numbers_are_compared_with_all_their_digits() {
+        let json = r#"{"id":123456789012345678901234,"n":9007199254740993,"rate":0.10000000000000000001,"far":1e400}"#;
+        for filter in [
+            "id=123456789012345678901234",
+            "n=9007199254740993.0",
+            "rate=1.0000000000000000001e-1",
+            "far=10e399",
+        ] {
+            assert!(matches(filter, json), "{filter}");
+        }
+        for filter in [
+            "id=123456789012345678901235",
+            "n=9007199254740992.0",
+            "rate=0.1",
+            "far=1e401",
+        ] {
+            assert!(!matches(filter, json), "{filter}");
+        }
     }
 
     #[test]

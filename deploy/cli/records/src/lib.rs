@@ -2,10 +2,14 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod consume;
+mod decimal;
 pub mod field_filter;
 pub mod produce;
 pub mod producer;
 pub mod range;
+mod raw_json;
 pub mod replay;
 pub mod schema_cache;
+mod schema_lookup;
+pub mod subjects;
 pub mod text;

@@ -34,6 +34,8 @@ const NOTICES_MAX: usize = 3;
 #[template(path = "records.html")]
 struct RecordList<'a> {
     topic: &'a str,
+    /// Empty unless the user has chosen one.
+    schema_context: &'a str,
     records: Vec<&'a SelectedRecord>,
     zone: &'a TimeZone,
     is_writable: bool,
@@ -59,6 +61,18 @@ impl RecordList<'_> {
 
     fn href(&self, path: &str, record: &SelectedRecord) -> Href {
         Href::record(path, self.topic, record.partition, record.offset)
+    }
+
+    fn in_context(&self, href: Href) -> Href {
+        href.with("context", self.schema_context)
+    }
+
+    /// The key is text that was not decoded, so the form must not encode it.
+    fn tombstone_href(&self, record: &SelectedRecord, key: &str) -> Href {
+        self.href("/change/record", record)
+            .with("kind", "tombstone")
+            .with("key", key)
+            .with("key_format", "text")
     }
 
     fn payload_note(payload: &Payload) -> String {
@@ -144,6 +158,9 @@ fn form(params: &Params, zone: &str) -> Markup {
         params
             .field("header", "Header contains")
             .placeholder("text or name=text"),
+        params
+            .field("context", "Schema context")
+            .placeholder("that of the topic"),
     ];
     filter_form("/records", fields, "Show")
 }
@@ -172,6 +189,7 @@ pub fn parse_query(params: &Params, zone: &TimeZone) -> Result<RecordQuery, Page
             header: part("header"),
             field,
         },
+        schema_context: Some(params.get("context").trim().to_owned()).filter(|name| !name.is_empty()),
         count: params
             .number("count")?
             .unwrap_or(DEFAULT_COUNT)
@@ -204,6 +222,7 @@ fn with_results(
     } else {
         Markup::of(&RecordList {
             topic: &query.topic,
+            schema_context: query.schema_context.as_deref().unwrap_or_default(),
             records,
             zone,
             is_writable: !request.console.settings.is_read_only,

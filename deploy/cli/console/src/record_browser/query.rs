@@ -122,6 +122,8 @@ pub struct RecordQuery {
     pub partition: Option<i32>,
     pub mode: ScanMode,
     pub filter: RecordFilter,
+    /// The context of the schema IDs. With `None`, the topic's subjects decide.
+    pub schema_context: Option<String>,
     pub count: usize,
     /// The offsets at which the previous page ended. They take the place of the position.
     pub resume: BTreeMap<i32, i64>,

@@ -16,7 +16,7 @@ use cli_client::unavailable::no_leader_message;
 use cli_io::error::CliError;
 use cli_records::consume::aborted::AbortedTransactions;
 use cli_records::consume::record::record_timestamp;
-use cli_records::schema_cache::SchemaCache;
+use cli_records::schema_cache::{SchemaCache, TopicPart};
 use host::{Clock as _, OsClock};
 use ids::Moment;
 use schema_formats::framing::{Framed, RecordPart, SchemaId};
@@ -92,7 +92,10 @@ impl Scan {
             blocked: BTreeMap::new(),
             skipped: 0,
             export,
-            schemas: SchemaCache::default(),
+            schemas: SchemaCache::new(
+                query.schema_context.as_deref(),
+                "name the context in the field Schema context",
+            ),
             schema_problem: None,
             query,
             brokers,
@@ -264,6 +267,7 @@ impl Scan {
     }
 
     async fn fetch(&mut self, isolation: IsolationLevel) {
+        self.schemas.forget_contexts();
         let wants_blocked = isolation == IsolationLevel::ReadUncommitted;
         let mut by_leader: BTreeMap<Option<i32>, BTreeMap<i32, i64>> = BTreeMap::new();
         for (partition, cursor) in self.readable() {
@@ -426,23 +430,35 @@ impl Scan {
     async fn decode(&mut self, record: &Record<'_>, part: RecordPart) -> Option<(SchemaId, String)> {
         let headers = record.headers.map(|header| (header.key, header.value));
         let framed = Framed::find(part, part.select(record.key, record.value)?, headers)?;
-        if self.schemas.lacks(framed.id) {
-            Box::pin(self.load_schema(framed.id)).await;
+        let place = TopicPart {
+            topic: &self.topic.name,
+            part,
+        };
+        if self.schemas.lacks(place, framed.id) {
+            Box::pin(self.load_schema(part, framed.id)).await;
         }
-        Some((framed.id, self.schemas.decode(framed).ok()?))
+        let place = TopicPart {
+            topic: &self.topic.name,
+            part,
+        };
+        Some((framed.id, self.schemas.decode(place, framed).ok()?))
     }
 
-    async fn load_schema(&mut self, id: SchemaId) {
-        if let Err(error) = self
-            .schemas
-            .load(&mut Registry(self.brokers.cluster.any()), id)
-            .await
-        {
-            let reason = error.to_string();
-            if !matches!(error, CliError::NoSchemaRegistry) {
-                self.schema_problem = Some(format!("Records with schema {id} are not decoded: {reason}"));
+    async fn load_schema(&mut self, part: RecordPart, id: SchemaId) {
+        let place = TopicPart {
+            topic: &self.topic.name,
+            part,
+        };
+        let mut registry = Registry(self.brokers.cluster.any());
+        let problem = match self.schemas.load(&mut registry, place, id).await {
+            Ok(ambiguity) => ambiguity,
+            Err(error) => {
+                self.schemas.give_up(place, id, error.to_string());
+                (!matches!(error, CliError::NoSchemaRegistry)).then(|| error.to_string())
             }
-            self.schemas.give_up(id, reason);
+        };
+        if let Some(reason) = problem {
+            self.schema_problem = Some(format!("Records with schema {id} are not decoded: {reason}"));
         }
     }
 

@@ -84,6 +84,9 @@ pub struct ConsumeArgs {
     /// Print the keys and values that have the ID of a registered schema as JSON. Others are printed unchanged.
     #[arg(long)]
     pub decode: bool,
+    /// The context of the records' schema IDs, or a dot for the default context. By default, the topic's subjects decide.
+    #[arg(long, value_name = "CONTEXT", requires = "decode", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    pub schema_context: Option<String>,
 }
 
 impl ConsumeArgs {

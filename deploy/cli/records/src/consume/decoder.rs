@@ -10,7 +10,7 @@ use cli_io::terminal::eprint;
 use schema_formats::framing::{Framed, RecordPart, SchemaId};
 
 use super::record::ConsumerRecord;
-use crate::schema_cache::SchemaCache;
+use crate::schema_cache::{SchemaCache, TopicPart};
 
 const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
 const WARNINGS_MAX: usize = 10;
@@ -26,7 +26,7 @@ pub struct Decoded {
 pub struct Decoder {
     conn_config: ConnectionConfig,
     schemas: SchemaCache,
-    warned: BTreeSet<SchemaId>,
+    warned: BTreeSet<(String, SchemaId)>,
 }
 
 impl Decoder {
@@ -34,7 +34,7 @@ impl Decoder {
     ///
     /// # Errors
     /// It has none, or does not respond.
-    pub async fn connect(conn_config: ConnectionConfig) -> Result<Self, CliError> {
+    pub async fn connect(conn_config: ConnectionConfig, context: Option<&str>) -> Result<Self, CliError> {
         if !Registry(&mut Client::connect(&conn_config).await?)
             .is_enabled()
             .await?
@@ -43,7 +43,7 @@ impl Decoder {
         }
         Ok(Self {
             conn_config,
-            schemas: SchemaCache::default(),
+            schemas: SchemaCache::new(context, "name the context with --schema-context"),
             warned: BTreeSet::new(),
         })
     }
@@ -53,39 +53,56 @@ impl Decoder {
     /// # Errors
     /// The registry is unavailable, or denies access.
     pub async fn load_schemas(&mut self, records: &[ConsumerRecord]) -> Result<(), CliError> {
-        for framed in records
-            .iter()
-            .flat_map(|record| PARTS.map(|part| frame(record, part)))
-            .flatten()
-        {
-            if self.schemas.lacks(framed.id) {
-                // New schemas are rare, and the broker of an older connection may have restarted since.
-                let mut client = Client::connect(&self.conn_config).await?;
-                self.schemas.load(&mut Registry(&mut client), framed.id).await?;
+        self.schemas.forget_contexts();
+        // New schemas are rare, and the broker of an older connection may have restarted since.
+        let mut connection = None;
+        for record in records {
+            for part in PARTS {
+                let place = TopicPart {
+                    topic: &record.topic,
+                    part,
+                };
+                if let Some(framed) = frame(record, part)
+                    && self.schemas.lacks(place, framed.id)
+                {
+                    let client = match &mut connection {
+                        Some(client) => client,
+                        None => connection.insert(Client::connect(&self.conn_config).await?),
+                    };
+                    Box::pin(self.schemas.load(&mut Registry(client), place, framed.id)).await?;
+                }
             }
         }
         Ok(())
     }
 
-    /// Returns the parts that can be decoded. It warns once for each ID that fails.
+    /// Returns the parts that can be decoded. It warns once for each ID that fails in a topic.
     pub fn decode(&mut self, record: &ConsumerRecord) -> Vec<Decoded> {
         let mut decoded = Vec::new();
         for part in PARTS {
             let Some(framed) = frame(record, part) else {
                 continue;
             };
-            match self.schemas.decode(framed) {
+            let place = TopicPart {
+                topic: &record.topic,
+                part,
+            };
+            match self.schemas.decode(place, framed) {
                 Ok(json) => decoded.push(Decoded {
                     part,
                     id: framed.id,
                     json,
                 }),
-                Err(reason) if self.warned.len() < WARNINGS_MAX && self.warned.insert(framed.id) => {
+                Err(reason)
+                    if self.warned.len() < WARNINGS_MAX
+                        && self.warned.insert((record.topic.clone(), framed.id)) =>
+                {
                     eprint(&format!(
-                        "warning: the {} at offset {} of partition {} is printed unchanged, because schema {} does not decode it: {reason}",
+                        "warning: the {} at offset {} of partition {} of {} is printed unchanged, because schema {} does not decode it: {reason}",
                         part.name(),
                         record.offset,
                         record.partition,
+                        record.topic,
                         framed.id
                     ))
                 }

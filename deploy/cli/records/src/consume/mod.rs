@@ -64,8 +64,8 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     let read_timeout = Rc::new(ReadTimeout::new(args.timeout));
     let mut printer = Printer::new(args, style, Rc::clone(&read_timeout));
     if args.decode {
-        let connecting = read_timeout.run(&mut interrupt, Decoder::connect(args.at.conn_config()?));
-        let Some(decoder) = connecting.await? else {
+        let connecting = Decoder::connect(args.at.conn_config()?, args.schema_context.as_deref());
+        let Some(decoder) = read_timeout.run(&mut interrupt, connecting).await? else {
             return Ok(());
         };
         printer.decoder = Some(decoder);

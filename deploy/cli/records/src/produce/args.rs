@@ -114,6 +114,9 @@ pub struct ProduceArgs {
     /// Encode the keys with this subject instead.
     #[arg(long, value_name = "SUBJECT", requires = "encode_key")]
     pub key_subject: Option<String>,
+    /// Encode the keys with this version instead of the latest.
+    #[arg(long, value_name = "N", requires = "encode_key", value_parser = clap::value_parser!(i32).range(1..))]
+    pub key_schema_version: Option<i32>,
 }
 
 impl ProduceArgs {

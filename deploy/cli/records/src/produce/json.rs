@@ -1,14 +1,20 @@
 //! `millrace produce --from-json`: reads the lines that `consume --json` prints.
 
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use serde_json::{Map, Value};
 
 use super::args::ProduceArgs;
 use crate::producer::ProducerRecord;
+use crate::raw_json;
 
-type Object = Map<String, Value>;
+/// The JSON text of each field. It goes to the encoder as it is, so that no number is rounded.
+type Object<'a> = BTreeMap<String, &'a str>;
+
+const NULL: &str = "null";
 
 /// The names of the fields for a key or a value.
 struct Fields {
@@ -36,14 +42,14 @@ const VALUE: Fields = Fields {
 /// # Errors
 /// The reason why the line is not a record.
 pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Result<(), String> {
-    let mut object: Object = serde_json::from_slice(line).map_err(|error| {
-        format!(
-            "column {}: expected one JSON object per line, as `millrace consume --json` prints",
-            error.column()
-        )
-    })?;
+    let no_object = |column: usize| {
+        format!("column {column}: expected one JSON object per line, as `millrace consume --json` prints")
+    };
+    let line = str::from_utf8(line).map_err(|error| no_object(error.valid_up_to() + 1))?;
+    raw_json::check(line).map_err(|error| no_object(error.column()))?;
+    let mut object = read_object(line).ok_or_else(|| no_object(1))?;
     // A mistake must not delete a key.
-    if !object.contains_key(VALUE.text) && object.get(VALUE.base64).is_none_or(Value::is_null) {
+    if !object.contains_key(VALUE.text) && object.get(VALUE.base64).is_none_or(|base64| *base64 == NULL) {
         return Err("the field `value` is missing; a tombstone has \"value\":null".to_owned());
     }
     for (fields, is_encoded, part) in [
@@ -56,10 +62,11 @@ pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Res
             take_bytes(&mut object, fields)?
         };
     }
-    let headers: Option<Vec<Object>> =
-        serde_json::from_value(object.remove("headers").unwrap_or_default())
-            .map_err(|_| "`headers` must be a list of objects with `key` and `value`")?;
-    for mut header in headers.unwrap_or_default() {
+    let headers: Option<Vec<Object<'_>>> = match object.remove("headers") {
+        None | Some(NULL) => Some(Vec::new()),
+        Some(list) => raw_json::items(list).and_then(|items| items.map(read_object).collect()),
+    };
+    for mut header in headers.ok_or("`headers` must be a list of objects with `key` and `value`")? {
         let name = take_bytes(&mut header, &KEY)?.ok_or("a header has no `key`")?;
         let value = take_bytes(&mut header, &VALUE)?;
         check_rest(&header, &[])?;
@@ -79,12 +86,17 @@ pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Res
     check_rest(&object, &["topic", "partition", "offset", "timestamp"])
 }
 
+fn read_object(json: &str) -> Option<Object<'_>> {
+    raw_json::members(json)?
+        .map(|(name, value)| Some((raw_json::string(name)?, value)))
+        .collect()
+}
+
 /// Removes a key or a value, and returns the JSON to encode by a schema.
-fn take_json(object: &mut Object, fields: &Fields) -> Result<Option<Bytes>, String> {
-    let is_text = matches!(
-        object.get(fields.text),
-        None | Some(Value::Null | Value::String(_))
-    );
+fn take_json(object: &mut Object<'_>, fields: &Fields) -> Result<Option<Bytes>, String> {
+    let is_text = object
+        .get(fields.text)
+        .is_none_or(|json| *json == NULL || json.starts_with('"'));
     if is_text && !object.contains_key(fields.schema) {
         return take_bytes(object, fields);
     }
@@ -93,32 +105,36 @@ fn take_json(object: &mut Object, fields: &Fields) -> Result<Option<Bytes>, Stri
     let json = object
         .remove(fields.text)
         .ok_or_else(|| format!("the field `{}` is missing", fields.text))?;
-    Ok(Some(json.to_string().into()))
+    Ok(Some(json.to_owned().into()))
 }
 
 /// Removes a key or a value, and returns its bytes.
-fn take_bytes(object: &mut Object, fields: &Fields) -> Result<Option<Bytes>, String> {
+fn take_bytes(object: &mut Object<'_>, fields: &Fields) -> Result<Option<Bytes>, String> {
     let Fields {
         text: text_name,
         base64: base64_name,
         encode_option,
         ..
     } = *fields;
-    let is_decoded = object.remove(fields.schema).is_some_and(|id| !id.is_null());
+    let is_decoded = object.remove(fields.schema).is_some_and(|id| id != NULL);
     let text = object.remove(text_name);
-    let Some(base64) = object.remove(base64_name).filter(|base64| !base64.is_null()) else {
+    let Some(base64) = object.remove(base64_name).filter(|base64| *base64 != NULL) else {
         return match text {
             _ if is_decoded => Err(format!(
                 "`{text_name}` was decoded by a schema; use {encode_option}"
             )),
-            None | Some(Value::Null) => Ok(None),
-            Some(Value::String(text)) => Ok(Some(text.into())),
-            Some(_) => Err(format!("`{text_name}` must be a string or null")),
+            None | Some(NULL) => Ok(None),
+            Some(json) => raw_json::string(json)
+                .map(|text| Some(text.into()))
+                .ok_or_else(|| format!("`{text_name}` must be a string or null")),
         };
     };
-    let bytes = base64.as_str().and_then(|base64| STANDARD.decode(base64).ok());
+    let bytes = raw_json::string(base64).and_then(|base64| STANDARD.decode(base64).ok());
     let bytes = bytes.ok_or_else(|| format!("`{base64_name}` is not Base64"))?;
-    if !is_decoded && text.is_some_and(|text| text != *String::from_utf8_lossy(&bytes)) {
+    if !is_decoded
+        && text
+            .is_some_and(|json| raw_json::string(json).as_deref() != Some(&String::from_utf8_lossy(&bytes)))
+    {
         return Err(format!(
             "`{text_name}` and `{base64_name}` differ; remove one of them"
         ));
@@ -126,15 +142,13 @@ fn take_bytes(object: &mut Object, fields: &Fields) -> Result<Option<Bytes>, Str
     Ok(Some(bytes.into()))
 }
 
-fn number<T: TryFrom<i64>>(object: &Object, name: &str) -> Result<T, String> {
-    let number = object
-        .get(name)
-        .and_then(|number| number.as_i64()?.try_into().ok());
+fn number<T: FromStr>(object: &Object<'_>, name: &str) -> Result<T, String> {
+    let number = object.get(name).and_then(|number| number.parse().ok());
     number.ok_or_else(|| format!("--keep-{name} needs a whole number in the field `{name}`"))
 }
 
 /// A misspelt field would otherwise be lost without a word.
-fn check_rest(object: &Object, allowed: &[&str]) -> Result<(), String> {
+fn check_rest(object: &Object<'_>, allowed: &[&str]) -> Result<(), String> {
     match object.keys().find(|name| !allowed.contains(&name.as_str())) {
         Some(name) => Err(format!("the field {name:?} is unknown")),
         None => Ok(()),
@@ -180,6 +194,12 @@ mod tests {
             (r#"{"value_base64":null}"#, "`value` is missing"),
             (r#"{"Key":"k","value":""}"#, "\"Key\" is unknown"),
             (r#"{"value":{}}"#, "must be a string"),
+            (r#"{"value":"","key":1e400}"#, "must be a string"),
+            (
+                r#"{"value":"","headers":[{"key":"a","value":1}]}"#,
+                "must be a string",
+            ),
+            (r#"{"value":""} {}"#, "one JSON object per line"),
             (r#"{"value":"a","value_schema":1}"#, "use --encode"),
             (r#"{"value":"edited","value_base64":"gA=="}"#, "differ"),
             (r#"{"value_base64":"!"}"#, "not Base64"),
@@ -199,6 +219,17 @@ mod tests {
         let encoded = parse(line, &["--encode"]).unwrap();
         assert_eq!((kept.value, kept.headers.len()), (Some("a".into()), 1));
         assert_eq!((encoded.value, encoded.headers.len()), (Some("null".into()), 0));
+    }
+
+    #[test]
+    fn json_to_encode_keeps_its_digits_and_its_order() {
+        let line = br#"{"key":123456789012345678901234,"value":{"z":0.10000000000000000001,"a":[1e400,-0]}}"#;
+        let record = parse(line, &["--encode", "--encode-key"]).unwrap();
+        assert_eq!(record.key.unwrap(), "123456789012345678901234");
+        assert_eq!(
+            record.value.unwrap(),
+            r#"{"z":0.10000000000000000001,"a":[1e400,-0]}"#
+        );
     }
 
     proptest! {

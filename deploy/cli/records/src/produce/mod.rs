@@ -2,11 +2,13 @@
 
 pub mod args;
 mod connect;
+mod constraints;
 mod encoder;
 mod input;
 mod json;
 mod lines;
 pub mod single;
+mod stand_ins;
 
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -22,6 +24,7 @@ use tokio::sync::mpsc;
 use crate::producer::PartitionWritten;
 use args::ProduceArgs;
 use encoder::Encoders;
+pub use encoder::UsedSchema;
 use input::InputFormat;
 use lines::LineParser;
 
@@ -53,7 +56,7 @@ async fn execute(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     if !args.has_single_record() {
         return send_stdin(args, style).await;
     }
-    let record = single::produce(&args.at.conn_config()?, args).await?;
+    let record = single::produce(&args.at.conn_config()?, args, None, &mut print_warning).await?;
     match style {
         Style::Json => print_json(&record),
         Style::Text => print(&record.line()),
@@ -67,7 +70,7 @@ async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     let (mut cluster, mut producer) = connect::connect(&args.at.conn_config()?, args).await?;
     let mut parser = LineParser {
         args,
-        encoders: Encoders::fetch(cluster.any(), args).await?,
+        encoders: Encoders::fetch(cluster.any(), args, &mut print_warning).await?,
         line_count: 0,
     };
     let (mut lines, reading) = start_stdin_reader(args)?;
@@ -113,6 +116,10 @@ async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
     };
     print_summary(&summary, style);
     Ok(())
+}
+
+fn print_warning(warning: &str) {
+    eprint(&format!("warning: {warning}"));
 }
 
 fn print_summary(summary: &ProduceSummary, style: Style) {

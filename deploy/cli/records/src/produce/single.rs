@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::args::ProduceArgs;
 use super::connect::connect;
-use super::encoder::Encoders;
+use super::encoder::{Encoders, UsedSchema};
 use crate::producer::{Origin, ProducerRecord};
 use crate::range::lookup::RecordLookup;
 
@@ -26,6 +26,17 @@ pub struct ProducedRecord {
     bytes: u64,
     tombstone: bool,
     written: bool,
+    /// `None` unless a schema was used.
+    #[serde(skip)]
+    pub encoded: Option<EncodedRecord>,
+}
+
+/// The key and the value of a record, of which at least one was encoded.
+#[derive(Clone, Debug)]
+pub struct EncodedRecord {
+    pub schemas: Vec<UsedSchema>,
+    key: Option<Bytes>,
+    value: Option<Bytes>,
 }
 
 impl ProducedRecord {
@@ -44,11 +55,17 @@ impl ProducedRecord {
     }
 }
 
-/// Writes the record or, with `--dry-run`, checks it.
+/// Writes the record or, with `--dry-run`, checks it. With the `encoded` of a dry run, it writes those bytes, whatever the
+/// registry has by now.
 ///
 /// # Errors
 /// Fails if the record is rejected, or would be.
-pub async fn produce(conn_config: &ConnectionConfig, args: &ProduceArgs) -> Result<ProducedRecord, CliError> {
+pub async fn produce(
+    conn_config: &ConnectionConfig,
+    args: &ProduceArgs,
+    mut encoded: Option<EncodedRecord>,
+    warn: &mut dyn FnMut(&str),
+) -> Result<ProducedRecord, CliError> {
     if !args.has_single_record() {
         return Err(CliError::Usage(vec![
             "a record needs --value, --copy-of, or --tombstone with --key".to_owned(),
@@ -57,8 +74,18 @@ pub async fn produce(conn_config: &ConnectionConfig, args: &ProduceArgs) -> Resu
     let (mut cluster, mut producer) = connect(conn_config, args).await?;
     let mut record = initial_record(&mut cluster, args).await?;
     args.apply_to(&mut record);
-    let encoders = Encoders::fetch(cluster.any(), args).await?;
-    encoders.encode(&mut record).map_err(CliError::Failed)?;
+    if let Some(encoded) = &encoded {
+        record.key.clone_from(&encoded.key);
+        record.value.clone_from(&encoded.value);
+    } else if args.encode || args.encode_key {
+        let encoders = Encoders::fetch(cluster.any(), args, warn).await?;
+        encoders.encode(&mut record).map_err(CliError::Failed)?;
+        encoded = Some(EncodedRecord {
+            schemas: encoders.used(),
+            key: record.key.clone(),
+            value: record.value.clone(),
+        });
+    }
     // A record without a key goes to the first partition that has a leader, so that a dry run can predict it.
     let first_led = producer
         .topic
@@ -77,6 +104,7 @@ pub async fn produce(conn_config: &ConnectionConfig, args: &ProduceArgs) -> Resu
         bytes: producer.written.bytes,
         tombstone,
         written: !args.dry_run,
+        encoded,
     })
 }
 

@@ -10,9 +10,10 @@ use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_io::error::CliError;
-use cli_records::produce::single;
+use cli_records::produce::single::{self, EncodedRecord};
 use cli_records::replay::replay;
 
+use super::encoding;
 use crate::command_line::FormCommand;
 use crate::ui::href::Href;
 use crate::ui::markup::{Link, Markup, Tone, prose, text};
@@ -27,13 +28,19 @@ pub struct Outcome {
     pub blocks: Vec<Markup>,
     /// The page that shows what was changed.
     pub subject: Link,
+    /// The record, if a schema has encoded it.
+    pub encoded: Option<EncodedRecord>,
 }
 
-/// Runs a command that a form has built.
+/// Runs a command that a form has built. `encoded` is from the outcome of its dry run.
 ///
 /// # Errors
 /// The command's error.
-pub async fn execute(conn_config: &ConnectionConfig, command: FormCommand) -> Result<Outcome, CliError> {
+pub async fn execute(
+    conn_config: &ConnectionConfig,
+    command: FormCommand,
+    mut encoded: Option<EncodedRecord>,
+) -> Result<Outcome, CliError> {
     let mut blocks = Vec::new();
     let mut warn =
         |warning: &str| blocks.extend((blocks.len() < WARNINGS_MAX).then(|| notice(Tone::Warning, warning)));
@@ -70,7 +77,8 @@ pub async fn execute(conn_config: &ConnectionConfig, command: FormCommand) -> Re
             )
         }
         FormCommand::Produce(args) => {
-            let record = single::produce(conn_config, &args).await?;
+            let record = single::produce(conn_config, &args, encoded, &mut warn).await?;
+            encoded = record.encoded.clone();
             let at = |offset| Href::records_at(&record.topic, record.partition, offset).with("count", 1);
             (
                 paragraphs([record.line()]),
@@ -84,7 +92,12 @@ pub async fn execute(conn_config: &ConnectionConfig, command: FormCommand) -> Re
         _ => unreachable!("no form builds another command"),
     };
     blocks.push(result);
-    Ok(Outcome { blocks, subject })
+    blocks.extend(encoded.iter().flat_map(encoding::describe));
+    Ok(Outcome {
+        blocks,
+        subject,
+        encoded,
+    })
 }
 
 async fn change_topic(

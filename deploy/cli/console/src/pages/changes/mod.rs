@@ -2,6 +2,7 @@
 
 mod acls;
 mod configs;
+mod encoding;
 mod execute;
 mod form;
 mod groups;
@@ -84,7 +85,11 @@ pub async fn preview(request: &PageRequest) -> Result<Page, PageError> {
 
 /// The page has no field to edit, because a confirmation would ignore the edit.
 async fn dry_run(request: &PageRequest, form: &ChangeForm) -> Result<Page, PageError> {
-    let line = (form.command)(&request.params)?;
+    let mut line = (form.command)(&request.params)?;
+    let mut warnings = Vec::new();
+    if form.path == records::PRODUCE.path {
+        (line, warnings) = encoding::add_options(request, line).await?;
+    }
     let command = line.clone().flag("dry-run").parse()?;
     let line = if let FormCommand::Group(GroupCommand::ResetOffsets(_)) = command {
         line.flag("execute")
@@ -92,9 +97,11 @@ async fn dry_run(request: &PageRequest, form: &ChangeForm) -> Result<Page, PageE
         line
     };
     let topic = subject_topic(request);
-    let outcome = within(DRY_RUN_TIMEOUT, execute(&request.conn_config(), command)).await?;
+    let outcome = within(DRY_RUN_TIMEOUT, execute(&request.conn_config(), command, None)).await?;
+    let encoded = outcome.encoded;
+    let line = encoded.iter().fold(line, encoding::pin_versions);
     let shown = terminal_equivalent(request, &line);
-    let id = request.session.previews.add(Preview { line, topic });
+    let id = request.session.previews.add(Preview { line, topic, encoded });
     let csrf_token = &request.session.csrf_token;
     let confirm = post_form(
         "/confirm",
@@ -111,9 +118,9 @@ async fn dry_run(request: &PageRequest, form: &ChangeForm) -> Result<Page, PageE
     let card = Card::new("dry-run", "Dry run")
         .note("nothing has changed yet")
         .around(
-            outcome
-                .blocks
+            warnings
                 .into_iter()
+                .chain(outcome.blocks)
                 .chain([shown, buttons([confirm, edit])]),
         );
     Ok(Page {
@@ -145,7 +152,7 @@ pub fn result(request: &PageRequest) -> Result<Page, PageError> {
 /// Makes a change whose dry run the user has seen.
 pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
     check_writable(request)?;
-    let Preview { line, topic } = request
+    let Preview { line, topic, encoded } = request
         .session
         .previews
         .take(request.params.get("preview"))
@@ -171,7 +178,7 @@ pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
         CHANGE_TIMEOUT
     };
     let audited = audit_events::change(request, &line);
-    match within(timeout, execute(&request.conn_config(), command)).await {
+    match within(timeout, execute(&request.conn_config(), command, encoded)).await {
         Ok(outcome) => {
             audited.finish_with(None);
             let subject = paragraph(link(outcome.subject.label, outcome.subject.href));

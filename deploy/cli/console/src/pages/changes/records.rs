@@ -1,5 +1,6 @@
 //! The forms that write records.
 
+use super::encoding;
 use super::form::{ChangeForm, lines};
 use crate::command_line::CommandLine;
 use crate::request::Params;
@@ -16,7 +17,7 @@ pub const PRODUCE: ChangeForm = ChangeForm {
 };
 
 fn record_fields(params: &Params) -> Vec<Field> {
-    vec![
+    [
         params.field("topic", "Topic").required(),
         params
             .field("partition", "Partition")
@@ -36,6 +37,9 @@ fn record_fields(params: &Params) -> Vec<Field> {
             .control(Control::Lines)
             .hint("One NAME=VALUE on each line."),
     ]
+    .into_iter()
+    .chain(encoding::fields(params))
+    .collect()
 }
 
 fn record_command(params: &Params) -> Result<CommandLine, PageError> {
