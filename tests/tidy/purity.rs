@@ -96,8 +96,9 @@ const IMPURE: &[&str] = &[
 /// differ between nodes. Schemas and their data have floats too, which are only converted and compared.
 const FLOATS_ALLOWED: &[&str] = &[
     "broker/schema-formats/src/avro/decode.rs",
-    "broker/schema-formats/src/avro/encode.rs",
-    "broker/schema-formats/src/json.rs",
+    "broker/schema-formats/src/avro/float.rs",
+    "broker/schema-formats/src/json/number.rs",
+    "broker/schema-formats/src/json/read.rs",
     "proto/metadata/src/security/quota.rs",
     "proto/metadata/src/codec/messages.rs",
     "controller/core/src/security/alter_client_quotas.rs",

@@ -5,6 +5,7 @@
 
 mod avro;
 mod comments;
+mod decimal;
 pub mod framing;
 mod incompatibility;
 pub mod json;

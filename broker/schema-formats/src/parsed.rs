@@ -31,6 +31,11 @@ impl ParsedSchema {
         imports: &[Import<'_>],
         budget: &mut Budget,
     ) -> Result<Self, SchemaError> {
+        let text = without_byte_order_mark(text);
+        let imports = &Vec::from_iter(imports.iter().map(|import| Import {
+            name: import.name,
+            text: without_byte_order_mark(import.text),
+        }));
         budget.spend_on_parsing(text)?;
         for import in imports {
             budget.spend_on_parsing(import.text)?;
@@ -45,10 +50,23 @@ impl ParsedSchema {
     /// Makes the checks that a new schema must pass. Other registries have stored schemas that fail them.
     ///
     /// # Errors
-    /// An Avro name or default is invalid.
+    /// An Avro name is invalid, the default of an enum type is not one of its symbols, or the printed text is nested too
+    /// deeply.
     pub fn check_new(&self, budget: &mut Budget) -> Result<(), SchemaError> {
         match &self.0 {
-            Parsed::Avro(schema) => avro::check_names_and_defaults(schema, budget),
+            Parsed::Avro(schema) => avro::check_new(schema, budget),
+            Parsed::Json(_) | Parsed::Protobuf(_) => Ok(()),
+        }
+    }
+
+    /// Checks the defaults of Avro fields. Confluent's registry does so only for a new schema that it normalizes, unless it is
+    /// configured otherwise.
+    ///
+    /// # Errors
+    /// A default is not a value of its field's type.
+    pub fn check_defaults(&self, budget: &mut Budget) -> Result<(), SchemaError> {
+        match &self.0 {
+            Parsed::Avro(schema) => avro::check_defaults(schema, budget),
             Parsed::Json(_) | Parsed::Protobuf(_) => Ok(()),
         }
     }
@@ -60,6 +78,15 @@ impl ParsedSchema {
             (Parsed::Json(schema), Normalization::Off) => schema.source.to_string(),
             (Parsed::Json(schema), Normalization::On) => schema.source.sorted().to_string(),
             (Parsed::Protobuf(schema), _) => protobuf::print(schema, normalization),
+        }
+    }
+
+    /// Returns an Avro schema with the definitions of the referenced types in it, as `print` returns one that was written so.
+    /// There is none for the other types, or if the text would have more levels than a schema may have.
+    pub fn print_resolved(&self, normalization: Normalization) -> Option<String> {
+        match &self.0 {
+            Parsed::Avro(schema) => avro::print_resolved(schema, normalization),
+            Parsed::Json(_) | Parsed::Protobuf(_) => None,
         }
     }
 
@@ -103,7 +130,7 @@ impl ParsedSchema {
             Parsed::Protobuf(schema) => protobuf::decode(schema, framed),
             Parsed::Json(_) => {
                 let text = str::from_utf8(framed.data).map_err(|error| error.to_string())?;
-                serde_json::from_str::<serde::de::IgnoredAny>(text).map_err(|error| error.to_string())?;
+                check_syntax(text)?;
                 // Valid JSON has line breaks only between tokens. Serializing it again would round large numbers.
                 Ok(text.replace(['\n', '\r'], " "))
             }
@@ -116,15 +143,27 @@ impl ParsedSchema {
     /// # Errors
     /// The text does not match the schema.
     pub fn encode(&self, text: &str, message: Option<&str>, out: &mut Vec<u8>) -> Result<(), String> {
-        let value = Json::parse(text)?;
+        check_syntax(text)?;
         match (&self.0, message) {
             (Parsed::Protobuf(schema), _) => protobuf::encode(schema, message, text, out),
             (_, Some(_)) => Err("only a Protobuf schema has messages to choose from".to_owned()),
-            (Parsed::Avro(schema), None) => avro::encode(schema, &value, out),
+            (Parsed::Avro(schema), None) => avro::encode(schema, &Json::parse(text)?, out),
             (Parsed::Json(_), None) => {
                 out.extend_from_slice(text.trim().as_bytes());
                 Ok(())
             }
         }
     }
+}
+
+/// Editors on Windows start a file with one.
+fn without_byte_order_mark(text: &str) -> &str {
+    text.strip_prefix('\u{feff}').unwrap_or(text)
+}
+
+fn check_syntax(text: &str) -> Result<(), String> {
+    let checked = serde_json::from_str::<serde::de::IgnoredAny>(text);
+    checked
+        .map(drop)
+        .map_err(|error| format!("invalid JSON: {error}"))
 }

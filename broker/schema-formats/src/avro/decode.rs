@@ -1,8 +1,6 @@
 //! Converts Avro data to JSON. Bytes appear as the characters U+0000 to U+00FF.
 
-use serde_json::Number;
-
-use super::decimal;
+use super::float::Float;
 use super::types::{AvroSchema, Kind, Primitive, Type, TypeId};
 use crate::framing::read_zigzag;
 use crate::json::Json;
@@ -18,6 +16,9 @@ pub fn decode(schema: &AvroSchema, data: &[u8]) -> Result<Json, String> {
         input: data,
         budget: Budget::default(),
     };
+    if schema.is_plain_bytes() {
+        return decoder.bytes_value(data, &schema.types[schema.root]);
+    }
     let value = decoder.value(schema.root, 0)?;
     match decoder.input.len() {
         0 => Ok(value),
@@ -40,7 +41,10 @@ impl<'a> Decoder<'a> {
         let of = &self.schema.types[id];
         Ok(match &of.kind {
             Kind::Primitive(primitive) => self.primitive(*primitive, of)?,
-            Kind::Fixed { size, .. } => bytes_value(self.take(*size)?, of),
+            Kind::Fixed { size, .. } => {
+                let bytes = self.take(*size)?;
+                self.bytes_value(bytes, of)?
+            }
             Kind::Enum { symbols, .. } => {
                 let symbol = self.choose(symbols)?;
                 Json::String(self.copy_name(symbol))
@@ -68,7 +72,7 @@ impl<'a> Decoder<'a> {
         let types = &self.schema.types;
         let is_ambiguous = branches.iter().any(|branch| {
             let kind = &types[*branch].kind;
-            (*branch != chosen && may_take(kind, &value))
+            (*branch != chosen && may_take(&types[*branch], &value))
                 || matches!(value.members(), [(name, _)] if name == kind.label())
         });
         if is_ambiguous {
@@ -85,15 +89,21 @@ impl<'a> Decoder<'a> {
             Primitive::Null => Json::Null,
             Primitive::Boolean => Json::Bool(self.take_array()? != [0]),
             Primitive::Int | Primitive::Long => Json::Number(read_zigzag(&mut self.input)?.into()),
-            Primitive::Float => {
-                // Widening the bits would turn 0.1 into 0.10000000149011612.
-                let shortest = f32::from_le_bytes(self.take_array()?).to_string();
-                float_value(shortest.parse().unwrap_or(f64::NAN))
+            Primitive::Float => Float::Single(f32::from_le_bytes(self.take_array()?)).to_json(),
+            Primitive::Double => Float::Double(f64::from_le_bytes(self.take_array()?)).to_json(),
+            Primitive::Bytes => {
+                let bytes = self.sized()?;
+                self.bytes_value(bytes, of)?
             }
-            Primitive::Double => float_value(f64::from_le_bytes(self.take_array()?)),
-            Primitive::Bytes => bytes_value(self.sized()?, of),
             Primitive::String => Json::String(self.text()?),
         })
+    }
+
+    fn bytes_value(&mut self, bytes: &[u8], of: &Type) -> Result<Json, String> {
+        Ok(Json::String(match of.decimal {
+            Some(decimal) => decimal.format(bytes, &mut self.budget)?,
+            None => bytes.iter().copied().map(char::from).collect(),
+        }))
     }
 
     fn copy_name(&mut self, name: &str) -> String {
@@ -154,8 +164,8 @@ impl<'a> Decoder<'a> {
 }
 
 /// Returns true if a type may take a value of this JSON type.
-fn may_take(kind: &Kind, value: &Json) -> bool {
-    match (kind, value) {
+fn may_take(of: &Type, value: &Json) -> bool {
+    match (&of.kind, value) {
         (Kind::Record { .. } | Kind::Map(_), Json::Object(_))
         | (
             Kind::Primitive(Primitive::Int | Primitive::Long | Primitive::Float | Primitive::Double),
@@ -168,18 +178,7 @@ fn may_take(kind: &Kind, value: &Json) -> bool {
         (Kind::Primitive(Primitive::Float | Primitive::Double), Json::String(text)) => {
             text.parse::<f64>().is_ok()
         }
+        (_, Json::Number(_)) => of.decimal.is_some(),
         _ => false,
     }
-}
-
-fn float_value(value: f64) -> Json {
-    Number::from_f64(value).map_or_else(
-        || Json::String(value.to_string().replace("inf", "Infinity")),
-        Json::Number,
-    )
-}
-
-fn bytes_value(bytes: &[u8], of: &Type) -> Json {
-    let digits = decimal::scale_of(of).and_then(|scale| decimal::format(bytes, scale));
-    Json::String(digits.unwrap_or_else(|| bytes.iter().copied().map(char::from).collect()))
 }

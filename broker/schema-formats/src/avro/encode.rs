@@ -1,10 +1,11 @@
 //! Converts JSON to Avro data. A union's value may be plain, or in an object that names its branch.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use super::decimal;
+use super::float::{Float, names_no_number};
 use super::types::{AvroSchema, Field, Kind, Primitive, Type, TypeId};
-use crate::framing::write_zigzag;
+use crate::framing::{read_zigzag, write_zigzag};
 use crate::incompatibility::{Comparison, incompatible, within};
 use crate::json::Json;
 use crate::limits::Budget;
@@ -23,9 +24,10 @@ enum Origin {
 /// Appends the data for a value.
 pub fn encode(schema: &AvroSchema, value: &Json, out: &mut Vec<u8>) -> Result<(), String> {
     let mut budget = Budget::default();
+    let mut data = Vec::new();
     let mut encoder = Encoder {
         schema,
-        out,
+        out: &mut data,
         budget: &mut budget,
         origin: Origin::User,
         writes_data: true,
@@ -34,7 +36,13 @@ pub fn encode(schema: &AvroSchema, value: &Json, out: &mut Vec<u8>) -> Result<()
     budget
         .spend(0)
         .map_err(|_| "the record has too many values or levels")?;
-    encoded.map_err(|mismatch| mismatch.to_string())
+    encoded.map_err(|mismatch| mismatch.to_string())?;
+    let mut data = data.as_slice();
+    if schema.is_plain_bytes() {
+        read_zigzag(&mut data)?;
+    }
+    out.extend_from_slice(data);
+    Ok(())
 }
 
 /// Checks that a default is a value of its type.
@@ -59,8 +67,8 @@ struct Encoder<'a> {
     out: &'a mut Vec<u8>,
     budget: &'a mut Budget,
     origin: Origin,
-    /// Java checks neither the size of a fixed default nor the symbol of an enum's, so schemas with wrong ones are common. They
-    /// are accepted as long as no data is written.
+    /// Java checks neither the size of a fixed default, the symbol of an enum's nor the range of a float's, so schemas with
+    /// wrong ones are common. They are accepted as long as no data is written.
     writes_data: bool,
 }
 
@@ -83,11 +91,11 @@ impl Encoder<'_> {
             _ => {
                 let size_before = self.out.len();
                 if self.scalar(of, value).is_none() {
-                    return incompatible(format!(
-                        "{} is not a value of the type {}",
-                        describe(value),
-                        of.kind.label()
-                    ));
+                    let label = match of.decimal {
+                        Some(decimal) if self.origin == Origin::User => &decimal.to_string(),
+                        _ => of.kind.label(),
+                    };
+                    return incompatible(format!("{} is not a value of the type {label}", describe(value)));
                 }
                 Ok(self.budget.spend((self.out.len() - size_before) / 64)?)
             }
@@ -104,16 +112,16 @@ impl Encoder<'_> {
             }
             (Kind::Primitive(Primitive::Long), _) => write_zigzag(integer()?, self.out),
             (Kind::Primitive(Primitive::Float), _) => {
-                let wide = self.float(value)?;
-                let narrow = wide as f32;
-                if narrow.is_infinite() && wide.is_finite() && self.origin == Origin::User {
-                    return None;
-                }
-                self.out.extend(narrow.to_le_bytes());
+                self.float(value, |text| text.parse().ok().map(Float::Single))?
             }
-            (Kind::Primitive(Primitive::Double), _) => self.out.extend(self.float(value)?.to_le_bytes()),
+            (Kind::Primitive(Primitive::Double), _) => {
+                self.float(value, |text| text.parse().ok().map(Float::Double))?
+            }
             (Kind::Primitive(Primitive::String), Json::String(text)) => self.sized(text.as_bytes()),
-            (Kind::Primitive(Primitive::Bytes), _) => self.sized(&self.bytes(of, value, None)?),
+            (Kind::Primitive(Primitive::Bytes), _) => {
+                let bytes = self.bytes(of, value, None)?;
+                self.sized(&bytes);
+            }
             (Kind::Fixed { size, .. }, _) => {
                 let bytes = self.bytes(of, value, Some(*size))?;
                 if bytes.len() != *size && self.writes_data {
@@ -131,30 +139,29 @@ impl Encoder<'_> {
         Some(())
     }
 
-    fn float(&self, value: &Json) -> Option<f64> {
-        match value {
-            Json::String(text) => text
-                .parse()
-                .ok()
-                .filter(|number: &f64| self.origin == Origin::Default || !number.is_finite()),
-            _ => value.as_number()?.as_f64(),
-        }
+    fn float(&mut self, value: &Json, parse: fn(&str) -> Option<Float>) -> Option<()> {
+        let text = number_text(value)?;
+        self.budget.spend(text.len() / 64).ok()?;
+        let float = parse(&text)?;
+        let is_valid = match self.origin {
+            Origin::User => {
+                (value.as_number().is_some() || names_no_number(&text))
+                    && float.is_in_range(&text)
+                    && float.keeps_integer_part(&text)
+            }
+            // Every reader rounds a default in the same way.
+            Origin::Default => !self.writes_data || float.is_in_range(&text),
+        };
+        is_valid.then(|| self.out.extend(float.to_bytes()))
     }
 
-    fn bytes(&self, of: &Type, value: &Json, size: Option<usize>) -> Option<Vec<u8>> {
-        if self.origin == Origin::User
-            && let Some(scale) = decimal::scale_of(of)
-        {
-            let digits = match value {
-                Json::Number(number) => &number.to_string(),
-                _ => value.as_str()?,
-            };
-            if !decimal::fits_precision(digits, scale, of) {
-                return None;
+    fn bytes(&mut self, of: &Type, value: &Json, size: Option<usize>) -> Option<Vec<u8>> {
+        match of.decimal {
+            Some(decimal) if self.origin == Origin::User => {
+                decimal.parse(&number_text(value)?, size, self.budget)
             }
-            return decimal::parse(digits, scale, size);
+            _ => value.as_str()?.chars().map(|ch| u8::try_from(ch).ok()).collect(),
         }
-        value.as_str()?.chars().map(|ch| u8::try_from(ch).ok()).collect()
     }
 
     fn sized(&mut self, bytes: &[u8]) {
@@ -211,7 +218,10 @@ impl Encoder<'_> {
             _ => None,
         };
         let mut plain: Vec<usize> = (0..branches.len()).collect();
+        // As in Java, a number that is a default has the first type that takes it.
+        let keeps_order = self.origin == Origin::Default && value.as_number().is_some();
         plain.sort_by_key(|index| match kind(index) {
+            _ if keeps_order => 0,
             Kind::Primitive(Primitive::Double) => 1,
             Kind::Primitive(Primitive::Float) => 2,
             _ => 0,
@@ -259,12 +269,20 @@ impl Encoder<'_> {
     }
 }
 
+fn number_text(value: &Json) -> Option<Cow<'_, str>> {
+    match value {
+        Json::Number(number) => Some(number.text()),
+        _ => value.as_str().map(Cow::Borrowed),
+    }
+}
+
 /// Names a value without printing a large one, because each branch of a union that it does not fit asks for this.
 fn describe(value: &Json) -> String {
     match value {
         Json::Array(_) => "an array".to_owned(),
         Json::Object(_) => "an object".to_owned(),
         Json::String(text) if text.len() > 60 => "a string".to_owned(),
+        Json::Number(number) if number.text().len() > 60 => "a long number".to_owned(),
         scalar => scalar.to_string(),
     }
 }

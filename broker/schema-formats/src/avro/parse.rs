@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::decimal::DecimalType;
 use super::types::{AvroSchema, Field, Kind, Name, Primitive, Type, TypeId, split_name};
 use crate::comments::blank_comments;
 use crate::json::{Json, Members};
@@ -24,7 +25,7 @@ const FIELD_MEMBERS: [&str; 6] = ["aliases", "default", "doc", "name", "order", 
 /// Every name repeats its namespace, so a long one would multiply the size of the schema.
 const NAME_BYTES_MAX: usize = 1024;
 /// Uses before their definitions can nest types deeper than the JSON text does.
-const DEPTH_MAX: usize = 200;
+pub const DEPTH_MAX: usize = 200;
 
 /// Parses a schema after the schemas that define the names which it uses.
 pub fn parse(text: &str, imports: &[Import<'_>]) -> Result<AvroSchema, SchemaError> {
@@ -221,7 +222,12 @@ impl<'a> Parser<'a> {
         if matches!(kind, Kind::Enum { .. }) {
             properties.retain(|(name, _)| name != "default");
         }
-        self.types.push(Type { kind, properties });
+        let decimal = DecimalType::of(&kind, &properties);
+        self.types.push(Type {
+            kind,
+            properties,
+            decimal,
+        });
         id
     }
 

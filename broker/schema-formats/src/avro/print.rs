@@ -2,34 +2,80 @@
 
 use std::collections::BTreeSet;
 
+use super::parse::DEPTH_MAX;
 use super::types::{AvroSchema, Field, Kind, Name, Primitive, Type, TypeId, split_name};
 use crate::json::{Json, Members};
 use crate::source::Normalization;
 
 /// Returns one line of JSON. Referenced types appear by name.
 pub fn print(schema: &AvroSchema, normalization: Normalization) -> String {
-    let mut printer = Printer {
-        schema,
-        normalization,
-        defined: BTreeSet::new(),
-    };
+    let mut printer = Printer::new(schema, normalization, schema.first_own);
     printer.any_type(schema.root, "").to_string()
+}
+
+/// Returns one line of JSON that defines each referenced type at its first use, unless that is nested too deeply.
+pub fn print_resolved(schema: &AvroSchema, normalization: Normalization) -> Option<String> {
+    let mut printer = Printer::new(schema, normalization, 0);
+    let json = printer.any_type(schema.root, "");
+    (!printer.is_too_deep).then(|| json.to_string())
 }
 
 struct Printer<'a> {
     schema: &'a AvroSchema,
     normalization: Normalization,
-    defined: BTreeSet<TypeId>,
+    /// The named types before this one appear only by name.
+    first_defined: TypeId,
+    /// Full names, because several references may each have a copy of one type.
+    defined: BTreeSet<&'a str>,
+    all_names: BTreeSet<&'a str>,
+    depth: usize,
+    /// Only a chain of references can cause this, since the parser limits the depth of each schema.
+    is_too_deep: bool,
 }
 
-impl Printer<'_> {
-    fn any_type(&mut self, id: TypeId, namespace: &str) -> Json {
-        let Type { kind, properties } = &self.schema.types[id];
-        if let Some(name) = kind.name()
-            && (id < self.schema.first_own || !self.defined.insert(id))
-        {
-            return relative_name(&name.full, namespace).into();
+impl<'a> Printer<'a> {
+    fn new(schema: &'a AvroSchema, normalization: Normalization, first_defined: TypeId) -> Self {
+        Self {
+            schema,
+            normalization,
+            first_defined,
+            defined: BTreeSet::new(),
+            all_names: schema
+                .types
+                .iter()
+                .filter_map(|of| Some(of.kind.name()?.full.as_str()))
+                .collect(),
+            depth: 0,
+            is_too_deep: false,
         }
+    }
+
+    fn any_type(&mut self, id: TypeId, namespace: &str) -> Json {
+        if let Some(name) = self.schema.types[id].kind.name()
+            && (id < self.first_defined || !self.defined.insert(&name.full))
+        {
+            return self.reference(&name.full, namespace);
+        }
+        if self.depth >= DEPTH_MAX {
+            self.is_too_deep = true;
+            return Json::Null;
+        }
+        self.depth += 1;
+        let json = self.definition(id, namespace);
+        self.depth -= 1;
+        json
+    }
+
+    /// A name without a namespace needs a leading dot where it would be taken for another type.
+    fn reference(&self, full: &str, namespace: &str) -> Json {
+        if !full.contains('.') && self.all_names.contains(format!("{namespace}.{full}").as_str()) {
+            return Json::String(format!(".{full}"));
+        }
+        relative_name(full, namespace).into()
+    }
+
+    fn definition(&mut self, id: TypeId, namespace: &str) -> Json {
+        let Type { kind, properties, .. } = &self.schema.types[id];
         let mut members = match kind {
             Kind::Primitive(primitive) if properties.is_empty() => return primitive.name().into(),
             Kind::Union(branches) => {

@@ -1,5 +1,6 @@
 //! The types of an Avro schema.
 
+use super::decimal::DecimalType;
 use crate::json::{Json, Members};
 
 /// The index of a type in its schema. Types refer to each other by it, because they may be recursive.
@@ -20,6 +21,8 @@ pub struct Type {
     pub kind: Kind,
     /// The members that Avro does not define, such as `logicalType`.
     pub properties: Members,
+    /// What `properties` say, so that they are not searched for each value.
+    pub decimal: Option<DecimalType>,
 }
 
 /// What a type consists of.
@@ -78,6 +81,13 @@ pub struct Field {
     pub order: Option<String>,
     pub aliases: Vec<String>,
     pub properties: Members,
+}
+
+impl AvroSchema {
+    /// Returns true if the schema is the type `bytes`, with any properties. Confluent's serializers then write no length.
+    pub(super) fn is_plain_bytes(&self) -> bool {
+        matches!(self.types[self.root].kind, Kind::Primitive(Primitive::Bytes))
+    }
 }
 
 impl Primitive {

@@ -1,11 +1,51 @@
 //! The rules for the names and defaults of a new Avro schema.
 
 use super::encode::check_default;
+use super::print::print;
 use super::types::{AvroSchema, Kind, split_name};
+use crate::json::Json;
 use crate::limits::{Budget, SchemaError, invalid};
+use crate::source::Normalization;
+
+/// Checks all but the defaults of fields.
+pub fn check_new(schema: &AvroSchema, budget: &mut Budget) -> Result<(), SchemaError> {
+    budget.spend(schema.types.len() - schema.first_own)?;
+    check_names(schema)?;
+    // The registry must be able to parse what it stores.
+    Json::parse(&print(schema, Normalization::Off))
+        .map(drop)
+        .or_else(|reason| {
+            invalid(format!(
+                "with each type defined at its first use, the schema is {reason}"
+            ))
+        })
+}
+
+/// Checks the defaults of the fields in the schema's own types.
+pub fn check_defaults(schema: &AvroSchema, budget: &mut Budget) -> Result<(), SchemaError> {
+    for own in &schema.types[schema.first_own..] {
+        let Kind::Record { name, fields, .. } = &own.kind else {
+            continue;
+        };
+        for field in fields {
+            let Some(default) = &field.default else {
+                continue;
+            };
+            let checked = check_default(schema, field.type_id, default, budget);
+            budget.spend(0)?;
+            if let Err(reason) = checked {
+                return invalid(format!(
+                    "the default of the field {}.{} is invalid: {reason}",
+                    name.full, field.name
+                ));
+            }
+        }
+    }
+    Ok(())
+}
 
 /// Checks the schema's own types. Namespaces are not checked, because connectors build them from any table's name.
-pub fn check_names_and_defaults(schema: &AvroSchema, budget: &mut Budget) -> Result<(), SchemaError> {
+fn check_names(schema: &AvroSchema) -> Result<(), SchemaError> {
     for own in &schema.types[schema.first_own..] {
         if let Some(name) = own.kind.name() {
             check_name(split_name(&name.full).1)?;
@@ -24,22 +64,7 @@ pub fn check_names_and_defaults(schema: &AvroSchema, budget: &mut Budget) -> Res
                     ));
                 }
             }
-            Kind::Record { name, fields, .. } => {
-                for field in fields {
-                    check_name(&field.name)?;
-                    let checked = field
-                        .default
-                        .as_ref()
-                        .map(|default| check_default(schema, field.type_id, default, budget));
-                    budget.spend(0)?;
-                    if let Some(Err(reason)) = checked {
-                        return invalid(format!(
-                            "the default of the field {}.{} is invalid: {reason}",
-                            name.full, field.name
-                        ));
-                    }
-                }
-            }
+            Kind::Record { fields, .. } => fields.iter().try_for_each(|field| check_name(&field.name))?,
             _ => {}
         }
     }

@@ -114,7 +114,7 @@ impl Prover<'_> {
 
     fn compare_keywords(&mut self, id: NodeId, case: &Case<'_>) -> Comparison {
         let reader = &self.reader.nodes[id];
-        scalars::compare(reader, case)?;
+        scalars::compare(reader, case, self.budget)?;
         reader
             .conjuncts()
             .try_for_each(|conjunct| self.accepts_case(conjunct, case))?;

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::{JsonSchema, Keyword, NodeId};
+use crate::json::Json;
 use crate::limits::Budget;
 
 /// The subschemas of a reader and of a writer that have been compared.
@@ -103,6 +104,10 @@ fn have_same_shape(one: &Keyword, other: &Keyword, children: &mut Vec<(NodeId, N
         (Keyword::Map(one), Keyword::Map(other)) if one.keys().eq(other.keys()) => {
             children.extend(one.values().copied().zip(other.values().copied()));
         }
+        (Keyword::Value(Json::Number(one)), Keyword::Value(Json::Number(other))) => {
+            return one.value() == other.value();
+        }
+        (Keyword::Values(one), Keyword::Values(other)) => return one.keys().eq(other.keys()),
         _ => return one == other,
     }
     true

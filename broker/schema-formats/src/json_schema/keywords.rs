@@ -93,6 +93,12 @@ impl Draft {
         self.0.is_some_and(|draft| draft <= 7)
     }
 
+    /// Returns true if a keyword may be meant as an annotation. Confluent's registry reads a schema that names no draft as
+    /// draft 7, and so has stored any value for a later keyword, and for one beside a `$ref`.
+    pub fn may_ignore(self, name: &str, subschema: &Json) -> bool {
+        self.0.is_none() && (Self(Some(7)).keyword(name).is_none() || subschema.get("$ref").is_some())
+    }
+
     /// Returns a keyword of this draft.
     pub fn keyword(self, name: &str) -> Option<(&'static str, Shape)> {
         let (name, shape, drafts) = KEYWORDS.into_iter().find(|(known, ..)| *known == name)?;

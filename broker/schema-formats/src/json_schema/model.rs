@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Number;
-
-use crate::json::Json;
+use crate::json::{Json, Number};
 
 /// The index of a subschema. Subschemas refer to each other by it, because they may be recursive.
 pub type NodeId = usize;
@@ -66,10 +64,8 @@ impl ValueKind {
         match value {
             Json::Null => Self::Null,
             Json::Bool(_) => Self::Boolean,
-            Json::Number(number) if number.as_f64().is_some_and(|number| number.fract() != 0.0) => {
-                Self::Fraction
-            }
-            Json::Number(_) => Self::Integer,
+            Json::Number(number) if number.value().is_integer() => Self::Integer,
+            Json::Number(_) => Self::Fraction,
             Json::String(_) => Self::String,
             Json::Array(_) => Self::Array,
             Json::Object(_) => Self::Object,
@@ -181,7 +177,7 @@ impl Subschema {
 /// Returns a text that is the same for values that JSON Schema calls equal, such as 1 and 1.0.
 pub fn canonical_text(value: &Json) -> String {
     match value {
-        Json::Number(number) if number.is_f64() => (number.as_f64().unwrap_or_default() + 0.0).to_string(),
+        Json::Number(number) => number.value().to_string(),
         Json::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(canonical_text)).join(",")),
         Json::Object(members) => {
             let sorted: BTreeSet<String> = members

@@ -35,6 +35,9 @@ pub fn parse(text: &str, imports: &[Import<'_>], budget: &mut Budget) -> Result<
     for (import, document) in imports.iter().zip(&documents) {
         resources.add_document(import.name, document)?;
     }
+    for import in imports {
+        resources.add_name_relative_to(start, import.name);
+    }
     let mut parser = Parser {
         resources,
         budget,
@@ -109,9 +112,17 @@ impl<'a> Parser<'a, '_> {
                 continue;
             };
             let Some(keyword) = self.keyword(at, name, shape, value) else {
+                if draft.may_ignore(name, at.json) {
+                    continue;
+                }
                 return invalid(format!("{name:?} cannot have the value {}", value.excerpt()));
             };
             keywords.insert(name, keyword);
+        }
+        let is_empty =
+            |name: &str| matches!(keywords.get(name), Some(Keyword::List(branches)) if branches.is_empty());
+        if is_empty("anyOf") || is_empty("oneOf") {
+            keywords.insert("type", Keyword::Names(BTreeSet::new()));
         }
         unify_drafts(&mut keywords);
         Ok(Subschema(keywords))
@@ -138,9 +149,7 @@ impl<'a> Parser<'a, '_> {
             (Shape::Values, _) if name == "const" => Keyword::Values(by_text(std::slice::from_ref(value))),
             (Shape::Values, Json::Array(items)) => Keyword::Values(by_text(items)),
             (Shape::One, Json::Object(_) | Json::Bool(_)) => Keyword::One(self.child(at, value)),
-            (Shape::One | Shape::List, Json::Array(items))
-                if name == "items" || (shape == Shape::List && !items.is_empty()) =>
-            {
+            (Shape::One | Shape::List, Json::Array(items)) if name == "items" || shape == Shape::List => {
                 Keyword::List(items.iter().map(|item| self.child(at, item)).collect())
             }
             (Shape::Map, Json::Object(members)) => {

@@ -11,6 +11,9 @@ use crate::limits::{Budget, SchemaError, invalid};
 /// Every nested `$id` repeats the URI of its parent.
 const URI_BYTES_MAX: usize = 2048;
 
+/// The keywords whose members have any names, even those of other keywords.
+const SUBSCHEMAS_BY_NAME: [&str; 4] = ["$defs", "definitions", "patternProperties", "properties"];
+
 /// A value in a document.
 #[derive(Clone, Copy, Debug)]
 pub struct Location<'a> {
@@ -24,6 +27,8 @@ struct Resource<'a> {
     json: &'a Json,
     uri: String,
     draft: Draft,
+    /// The resource that is the whole document.
+    document: usize,
     anchors: BTreeMap<&'a str, &'a Json>,
 }
 
@@ -39,14 +44,28 @@ pub struct Resources<'a> {
 impl<'a> Resources<'a> {
     /// Adds a document under the name of its reference, and returns its root.
     pub fn add_document(&mut self, name: &str, json: &'a Json) -> Result<Location<'a>, SchemaError> {
-        let resource =
-            self.add_resource(json, join(name, id_of(json).unwrap_or_default()), Draft::of(json))?;
+        let uri = join(name, id_of(json).unwrap_or_default());
+        let resource = self.add_resource(json, uri, Draft::of(json), self.all.len())?;
         self.by_uri.insert(name.to_owned(), resource);
         self.index(json, resource)?;
         Ok(Location { json, resource })
     }
 
-    fn add_resource(&mut self, json: &'a Json, uri: String, draft: Draft) -> Result<usize, SchemaError> {
+    /// Makes a document known by its name as the root would resolve it, unless that URI has a meaning.
+    pub fn add_name_relative_to(&mut self, root: Location<'a>, name: &str) {
+        if let Some(resource) = self.by_uri.get(name).copied() {
+            let uri = join(&self.all[root.resource].uri, name);
+            self.by_uri.entry(uri).or_insert(resource);
+        }
+    }
+
+    fn add_resource(
+        &mut self,
+        json: &'a Json,
+        uri: String,
+        draft: Draft,
+        document: usize,
+    ) -> Result<usize, SchemaError> {
         if uri.len() > URI_BYTES_MAX {
             return invalid(format!("an $id has more than {URI_BYTES_MAX} bytes"));
         }
@@ -57,6 +76,7 @@ impl<'a> Resources<'a> {
             json,
             uri,
             draft,
+            document,
             anchors: BTreeMap::new(),
         });
         Ok(resource)
@@ -66,7 +86,7 @@ impl<'a> Resources<'a> {
         let id = id_of(json).unwrap_or_default();
         if !id.is_empty() && !id.starts_with('#') && !self.by_value.contains_key(&std::ptr::from_ref(json)) {
             let outer = &self.all[resource];
-            resource = self.add_resource(json, join(&outer.uri, id), outer.draft)?;
+            resource = self.add_resource(json, join(&outer.uri, id), outer.draft, outer.document)?;
         }
         let anchors = ["$anchor", "$dynamicAnchor"].map(|keyword| json.get(keyword).and_then(Json::as_str));
         for anchor in anchors.into_iter().chain([id.strip_prefix('#')]).flatten() {
@@ -75,7 +95,12 @@ impl<'a> Resources<'a> {
         for (name, value) in json.members() {
             // Example data often has an "id".
             let is_data = ["const", "default", "enum", "examples"].contains(&name.as_str());
-            if !is_data {
+            if SUBSCHEMAS_BY_NAME.contains(&name.as_str()) && matches!(value, Json::Object(_)) {
+                value
+                    .members()
+                    .iter()
+                    .try_for_each(|(_, subschema)| self.index(subschema, resource))?;
+            } else if !is_data {
                 value
                     .as_array()
                     .unwrap_or(std::slice::from_ref(value))
@@ -123,25 +148,51 @@ impl<'a> Resources<'a> {
                 "$ref {reference:?} is not in the schema, and nothing is fetched; add a reference named {uri:?}"
             ));
         };
-        let missing = || SchemaError::Invalid(format!("$ref {reference:?} points to nothing"));
+        let mut found = self.find(resource, fragment, budget)?;
+        if found.is_none() {
+            // Java's validator looks in the whole document, whatever $id is in between. It also reads a plus as a blank, and
+            // ignores a last slash.
+            let scope = if uri.is_empty() {
+                self.all[resource].document
+            } else {
+                resource
+            };
+            for spelling in [fragment, fragment.replace('+', " ").trim_end_matches('/')] {
+                found = found.or(self.find(scope, spelling, budget)?);
+            }
+        }
+        found.ok_or_else(|| SchemaError::Invalid(format!("$ref {reference:?} points to nothing")))
+    }
+
+    /// Returns the target of a JSON pointer, or else of an anchor.
+    fn find(
+        &self,
+        resource: usize,
+        fragment: &str,
+        budget: &mut Budget,
+    ) -> Result<Option<Location<'a>>, SchemaError> {
         let fragment = percent_decode_str(fragment).decode_utf8_lossy();
+        let anchor = self.all[resource].anchors.get(&*fragment);
+        let anchor = anchor.map(|json| Location { json, resource });
+        if !fragment.is_empty() && !fragment.starts_with('/') {
+            return Ok(anchor);
+        }
         let mut at = Location {
             json: self.all[resource].json,
             resource,
         };
-        if !fragment.is_empty() && !fragment.starts_with('/') {
-            at.json = self.all[resource].anchors.get(&*fragment).ok_or_else(missing)?;
-            return Ok(at);
-        }
         for token in fragment.split('/').skip(1) {
             budget.spend(1 + at.json.members().len() / 64)?;
             let next = match at.json {
                 Json::Array(items) => token.parse().ok().and_then(|index: usize| items.get(index)),
                 object => object.get(&token.replace("~1", "/").replace("~0", "~")),
             };
-            at = self.inside(at, next.ok_or_else(missing)?);
+            let Some(next) = next else {
+                return Ok(anchor);
+            };
+            at = self.inside(at, next);
         }
-        Ok(at)
+        Ok(Some(at))
     }
 }
 

@@ -2,15 +2,15 @@
 
 use std::cmp::Ordering;
 
-use serde_json::Number;
-
 use super::alternatives::Case;
 use super::model::{Subschema, ValueKind};
+use crate::decimal::conversion_steps;
 use crate::incompatibility::{Comparison, incompatible};
-use crate::json::Json;
+use crate::json::{Json, Number};
+use crate::limits::Budget;
 
 /// Checks that the reader's keywords allow every value of the case.
-pub fn compare(reader: &Subschema, case: &Case<'_>) -> Comparison {
+pub fn compare(reader: &Subschema, case: &Case<'_>, budget: &mut Budget) -> Comparison {
     if !reader.allows(case.kind) {
         return incompatible(format!(
             "the writer allows the type {}, and the reader does not",
@@ -46,7 +46,7 @@ pub fn compare(reader: &Subschema, case: &Case<'_>) -> Comparison {
     };
     for keyword in keywords {
         if let Some(wanted) = reader.value(keyword)
-            && !is_guaranteed(keyword, wanted, case)
+            && !is_guaranteed(keyword, wanted, case, budget)
         {
             return incompatible(format!(
                 "the reader has {keyword} {}, which the writer does not guarantee",
@@ -57,7 +57,7 @@ pub fn compare(reader: &Subschema, case: &Case<'_>) -> Comparison {
     Ok(())
 }
 
-fn is_guaranteed(keyword: &str, wanted: &Json, case: &Case<'_>) -> bool {
+fn is_guaranteed(keyword: &str, wanted: &Json, case: &Case<'_>, budget: &mut Budget) -> bool {
     let Json::Number(wanted) = wanted else {
         return *wanted == Json::Bool(false)
             || case
@@ -69,7 +69,7 @@ fn is_guaranteed(keyword: &str, wanted: &Json, case: &Case<'_>) -> bool {
     let is_bounded = |keyword, holds: fn(Ordering) -> bool| {
         written(keyword)
             .chain(&exact)
-            .any(|bound| order(bound, wanted).is_some_and(holds))
+            .any(|bound| holds(order(bound, wanted)))
     };
     match keyword {
         "multipleOf" => {
@@ -77,7 +77,7 @@ fn is_guaranteed(keyword: &str, wanted: &Json, case: &Case<'_>) -> bool {
             written(keyword)
                 .chain(&exact)
                 .chain(&one)
-                .any(|factor| factor == wanted || is_multiple(factor, wanted))
+                .any(|factor| order(factor, wanted).is_eq() || is_multiple(factor, wanted, budget))
         }
         "minimum" => {
             is_bounded("minimum", Ordering::is_ge) || is_bounded("exclusiveMinimum", Ordering::is_ge)
@@ -87,11 +87,11 @@ fn is_guaranteed(keyword: &str, wanted: &Json, case: &Case<'_>) -> bool {
         }
         "exclusiveMinimum" => {
             is_bounded("minimum", Ordering::is_gt)
-                || written(keyword).any(|bound| order(bound, wanted).is_some_and(Ordering::is_ge))
+                || written(keyword).any(|bound| order(bound, wanted).is_ge())
         }
         "exclusiveMaximum" => {
             is_bounded("maximum", Ordering::is_lt)
-                || written(keyword).any(|bound| order(bound, wanted).is_some_and(Ordering::is_le))
+                || written(keyword).any(|bound| order(bound, wanted).is_le())
         }
         _ if keyword.starts_with("min") => wanted.as_u64() == Some(0) || is_bounded(keyword, Ordering::is_ge),
         _ => is_bounded(keyword, Ordering::is_le),
@@ -109,17 +109,17 @@ fn magnitude(value: &Json) -> Option<Number> {
     }
 }
 
-fn order(one: &Number, other: &Number) -> Option<Ordering> {
-    match one.as_i128().zip(other.as_i128()) {
-        Some((one, other)) => Some(one.cmp(&other)),
-        None => one.as_f64()?.partial_cmp(&other.as_f64()?),
+fn order(one: &Number, other: &Number) -> Ordering {
+    match one.as_i64().zip(other.as_i64()) {
+        Some((one, other)) => one.cmp(&other),
+        None => one.value().cmp(&other.value()),
     }
 }
 
 /// Only integers count, because validators disagree about the multiples of a fraction.
-fn is_multiple(number: &Number, of: &Number) -> bool {
-    number
-        .as_i128()
-        .zip(of.as_i128())
-        .is_some_and(|(number, of)| number.checked_rem(of) == Some(0))
+fn is_multiple(number: &Number, of: &Number, budget: &mut Budget) -> bool {
+    let number = number.value();
+    let of = of.value();
+    let digits = number.significant_digits() + 4 * of.significant_digits();
+    of.is_integer() && budget.spend(conversion_steps(digits)).is_ok() && number.is_multiple_of(&of)
 }

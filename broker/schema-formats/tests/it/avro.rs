@@ -86,10 +86,10 @@ fn fields_resolve_by_name_alias_and_default() {
 }
 
 #[test]
-fn an_invalid_default_parses_but_is_not_allowed_in_a_new_schema() {
+fn defaults_are_checked_apart_from_names() {
     let check = |field| {
         record(field)
-            .check_new(&mut Budget::default())
+            .check_defaults(&mut Budget::default())
             .map_err(|error| error.to_string())
     };
     assert_eq!(check(r#"{"name":"a","type":["null","int"],"default":1}"#), Ok(()));
@@ -97,7 +97,65 @@ fn an_invalid_default_parses_but_is_not_allowed_in_a_new_schema() {
         check(r#"{"name":"a","type":"string","default":null}"#).unwrap_err(),
         "the default of the field R.a is invalid: null is not a value of the type string"
     );
-    assert!(check(r#"{"name":"a-b","type":"int"}"#).is_err());
+    let check_new = |field| record(field).check_new(&mut Budget::default());
+    assert!(check_new(r#"{"name":"a-b","type":"int"}"#).is_err());
+    assert!(check_new(r#"{"name":"a","type":"string","default":null}"#).is_ok());
+}
+
+#[test]
+fn an_invalid_default_is_printed_and_compared_but_never_written() {
+    for field in [
+        r#"{"name":"a","type":["null","int"],"default":"null"}"#,
+        r#"{"name":"a","type":"string","default":null}"#,
+        r#"{"name":"a","type":"boolean","default":"false"}"#,
+        r#"{"name":"a","type":"int","default":1.5}"#,
+        r#"{"name":"a","type":{"type":"array","items":"int"},"default":"[]"}"#,
+    ] {
+        let schema = record(field);
+        assert!(schema.print(Normalization::On).contains(field));
+        assert_eq!(verdict(&schema, &schema), "");
+        assert_eq!(verdict(&schema, &record("")), "");
+        assert!(encode(&schema, "{}", None).is_err(), "{field}");
+    }
+}
+
+#[test]
+fn a_resolved_schema_is_printed_like_one_that_was_written_inline() {
+    let unit = r#"{"type":"enum","name":"base.Unit","symbols":["EUR"],"z":1,"a":2}"#;
+    let holder = |name: &str, first: &str, second: &str| {
+        format!(
+            r#"{{"type":"record","name":"{name}","fields":[{{"name":"a","type":{first}}},{{"name":"b","type":{second}}}]}}"#
+        )
+    };
+    let by_name = r#""base.Unit""#;
+    let (price, tax) = (
+        holder("shop.Price", unit, by_name),
+        holder("shop.Tax", unit, by_name),
+    );
+    let order = holder("shop.Order", r#""Tax""#, r#"["null","Price"]"#);
+    let referring = parse_with(SchemaType::Avro, &order, &[("price", &price), ("tax", &tax)]).unwrap();
+    let inline = parse(&holder("shop.Order", &tax, &format!(r#"["null",{price}]"#)));
+    for normalization in [Normalization::Off, Normalization::On] {
+        assert_eq!(
+            referring.print_resolved(normalization),
+            Some(inline.print(normalization))
+        );
+    }
+}
+
+#[test]
+fn a_long_chain_of_references_has_no_resolved_text() {
+    let link = |index: usize| {
+        format!(
+            r#"{{"type":"record","name":"R{}","fields":[{{"name":"a","type":"R{index}"}}]}}"#,
+            index + 1
+        )
+    };
+    let mut texts = vec![r#"{"type":"fixed","name":"R0","size":1}"#.to_owned()];
+    texts.extend((0..5000).map(link));
+    let imports = Vec::from_iter(texts.iter().map(|text| ("link", text.as_str())));
+    let schema = parse_with(SchemaType::Avro, r#""R5000""#, &imports).unwrap();
+    assert_eq!(schema.print_resolved(Normalization::Off), None);
 }
 
 #[test]
@@ -246,7 +304,82 @@ fn a_wrong_default_that_java_accepts_is_never_written() {
         r#"{"type":"fixed","name":"F","size":2}"#,
     ] {
         let schema = record(&format!(r#"{{"name":"a","type":{field_type},"default":"x"}}"#));
-        assert!(schema.check_new(&mut Budget::default()).is_ok());
+        assert!(schema.check_defaults(&mut Budget::default()).is_ok());
         assert!(encode(&schema, "{}", None).is_err());
     }
+}
+
+#[test]
+fn the_default_of_a_union_has_the_first_type_that_fits() {
+    let data = |rest: &str| encode(&record(&format!(r#"{{"name":"a","type":{rest}}}"#)), "{}", None);
+    assert_eq!(data(r#"["double","long"],"default":1"#).unwrap()[0], 0);
+    assert_eq!(data(r#"["float","double"],"default":0.1"#).unwrap()[0], 0);
+    assert_eq!(
+        data(r#"["double","string"],"default":"1""#).unwrap(),
+        b"\x02\x021"
+    );
+    assert!(data(r#""float","default":1e300"#).is_err());
+    assert!(data(r#""double","default":"1e400""#).is_err());
+}
+
+#[test]
+fn bytes_have_no_length_if_they_are_the_whole_schema() {
+    for (schema, json, data) in [
+        (r#""bytes""#, r#""\u0006abc""#, &b"\x06abc"[..]),
+        (r#""bytes""#, r#""""#, b""),
+        (r#"{"type":"bytes","connect.version":1}"#, r#""hi""#, b"hi"),
+        (
+            r#"{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}"#,
+            r#""1.28""#,
+            b"\x00\x80",
+        ),
+        (r#"["bytes"]"#, r#""hi""#, b"\x00\x04hi"),
+        (r#""string""#, r#""hi""#, b"\x04hi"),
+    ] {
+        assert_eq!(encode(&parse(schema), json, None).unwrap(), data);
+        assert_eq!(decode(&parse(schema), data).unwrap(), json);
+    }
+}
+
+#[test]
+fn a_printed_name_without_a_namespace_keeps_its_type() {
+    let schema = parse(
+        r#"{"type":"record","name":"n.R","fields":[{"name":"a","type":{"type":"fixed","name":".F","size":1}},
+           {"name":"b","type":".F"},{"name":"c","type":{"type":"fixed","name":"F","size":2}},{"name":"d","type":".F"}]}"#,
+    );
+    assert_eq!(verdict(&parse(&schema.print(Normalization::Off)), &schema), "");
+}
+
+#[test]
+fn a_new_schema_is_rejected_if_its_printed_text_could_not_be_parsed() {
+    let link = |index: usize| {
+        format!(
+            r#"{{"type":"record","name":"R{index}","fields":[{{"name":"a","type":"R{}"}}]}}"#,
+            index + 1
+        )
+    };
+    let links = Vec::from_iter((0..60).map(link)).join(",");
+    let schema = parse(&format!(r#"[{links},{{"type":"fixed","name":"R60","size":1}}]"#));
+    let error = schema.check_new(&mut Budget::default()).unwrap_err();
+    assert!(error.to_string().contains("more than 127 levels"), "{error}");
+}
+
+#[test]
+fn what_connect_writes_is_printed_unchanged() {
+    let text = concat!(
+        r#"{"type":"record","name":"Value","namespace":"db-1.2024.orders","fields":["#,
+        r#"{"name":"price","type":[{"type":"bytes","scale":2,"precision":64,"connect.version":1,"#,
+        r#""connect.parameters":{"scale":"2"},"connect.default":"\u0000","logicalType":"decimal"},"null"],"default":"\u0000"},"#,
+        r#"{"name":"ratio","type":[{"type":"double","connect.default":"NaN"},"null"],"default":"NaN"},"#,
+        r#"{"name":"small","type":{"type":"int","connect.default":-1,"connect.type":"int16"},"default":-1}"#,
+        r#"],"connect.name":"db-1.2024.orders.Value"}"#
+    );
+    let schema = parse(text);
+    assert_eq!(schema.check_new(&mut Budget::default()), Ok(()));
+    assert_eq!(schema.check_defaults(&mut Budget::default()), Ok(()));
+    assert_eq!(schema.print(Normalization::Off), text);
+    assert_eq!(
+        decode(&schema, &encode(&schema, "{}", None).unwrap()).unwrap(),
+        r#"{"price":"0.00","ratio":"NaN","small":-1}"#
+    );
 }

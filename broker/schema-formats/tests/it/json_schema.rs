@@ -147,3 +147,69 @@ fn a_reference_to_a_url_or_a_file_is_rejected() {
         assert!(error.to_string().contains("nothing is fetched"), "{error}");
     }
 }
+
+/// Confluent's registry loads these with Everit's library, as draft 7 unless they name another.
+#[test]
+fn a_reference_is_found_where_java_finds_it() {
+    for reader in [
+        "{'definitions':{'a':{'type':'null'}},'items':{'id':'row','allOf':[{'$ref':'#/definitions/a'}]}}",
+        "{'definitions':{'a':{'type':'null'}},'items':{'$id':'/items','allOf':[{'$ref':'#/definitions/a'}]}}",
+        "{'properties':{'default':{'$id':'#id1','type':'null'}},'items':{'$ref':'#id1'}}",
+        "{'definitions':{'enum':{'$id':'#id1','type':'null'}},'items':{'$ref':'#id1'}}",
+        "{'definitions':{'a b':{'type':'null'}},'items':{'$ref':'#/definitions/a+b'}}",
+        "{'definitions':{'a':{'$id':'#/x/y','type':'null'}},'items':{'$ref':'#/x/y'}}",
+        "{'type':['null','array'],'items':{'$ref':'#/'}}",
+        "{'definitions':{'a':{'type':'null'}},'items':{'$ref':'#/definitions/a','required':true}}",
+    ] {
+        let writer = |item: &str| parse(&format!("{{'type':'array','items':{{'type':'{item}'}}}}"));
+        assert_eq!(verdict(&parse(reader), &writer("null")), "", "{reader}");
+        assert_ne!(verdict(&parse(reader), &writer("string")), "", "{reader}");
+    }
+}
+
+#[test]
+fn the_name_of_a_reference_is_relative_to_the_id() {
+    for (name, root) in [
+        ("./a.json", r#"{"$ref":"a.json"}"#),
+        (
+            "https://shop.example/a.json#",
+            r#"{"$ref":"https://shop.example/a.json"}"#,
+        ),
+        (
+            "a.json",
+            r#"{"$id":"https://shop.example/root.json","$ref":"https://shop.example/a.json"}"#,
+        ),
+    ] {
+        assert!(
+            parse_with(SchemaType::Json, root, &[(name, "{}")]).is_ok(),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn an_empty_list_of_branches_allows_no_value() {
+    check_verdicts(
+        parse,
+        &[
+            ("{'allOf':[]}", "{}", ""),
+            (
+                "{'anyOf':[]}",
+                "{'type':'null'}",
+                "at /, the writer allows the type null",
+            ),
+            ("false", "{'oneOf':[]}", ""),
+        ],
+    );
+}
+
+#[test]
+fn a_later_keyword_is_only_checked_if_its_draft_is_named() {
+    assert_eq!(
+        verdict(&parse("{'prefixItems':5,'minContains':'x'}"), &parse("{}")),
+        ""
+    );
+    let named = r#"{"$schema":"https://json-schema.org/draft/2020-12/schema","prefixItems":5}"#;
+    assert!(parse_with(SchemaType::Json, named, &[]).is_err());
+    assert!(parse_with(SchemaType::Json, r#"{"required":true}"#, &[]).is_err());
+}

@@ -2,8 +2,10 @@
 
 mod avro;
 mod json_schema;
+mod numbers;
 mod protobuf;
 mod robustness;
+mod round_trips;
 
 use schema_formats::framing::{Framed, prefix};
 use schema_formats::{Budget, CompatibilityPolicy, Import, ParsedSchema, SchemaError, SchemaType};

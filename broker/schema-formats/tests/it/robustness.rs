@@ -99,6 +99,33 @@ fn exponentially_many_cases_are_rejected() {
     );
 }
 
+#[test]
+fn a_byte_order_mark_is_ignored() {
+    for (schema_type, text, import) in [
+        (
+            SchemaType::Avro,
+            r#"["F"]"#,
+            r#"{"type":"fixed","name":"F","size":1}"#,
+        ),
+        (SchemaType::Json, r#"{"$ref":"f"}"#, "{}"),
+        (
+            SchemaType::Protobuf,
+            "import 'f'; message M { optional F f = 1; }",
+            "message F {}",
+        ),
+    ] {
+        let print = |mark: &str| {
+            let schema = parse_with(
+                schema_type,
+                &format!("{mark}{text}"),
+                &[("f", &format!("{mark}{import}"))],
+            );
+            schema.unwrap().print(Normalization::Off)
+        };
+        assert_eq!(print("\u{feff}"), print(""));
+    }
+}
+
 /// Returns JSON that is made of the words of Avro and JSON Schema.
 fn schema_like_json() -> impl Strategy<Value = Json> {
     let words = select(
