@@ -8,12 +8,13 @@ pub enum Region {
     Comment,
 }
 
-/// Splits a text into regions. Literals are in single or double quotes, and comments are those of C++.
+/// Splits a text into regions. Literals are in single or double quotes, and comments are those of C++. A line may
+/// end in just a carriage return.
 pub fn regions(mut text: &str) -> impl Iterator<Item = (Region, &str)> {
     std::iter::from_fn(move || {
         let (region, end) = match text.as_bytes() {
             [] => return None,
-            [b'/', b'/', ..] => (Region::Comment, text.find('\n')),
+            [b'/', b'/', ..] => (Region::Comment, text.find(['\n', '\r'])),
             [b'/', b'*', ..] => match text[2..].find("*/") {
                 Some(at) => (Region::Comment, Some(at + 4)),
                 None => (Region::Code, None),

@@ -51,11 +51,12 @@ impl ParsedSchema {
     ///
     /// # Errors
     /// An Avro name is invalid, the default of an enum type is not one of its symbols, or the printed text is nested too
-    /// deeply.
+    /// deeply. A Protobuf schema lacks an import, uses a reserved or repeated number, or has an invalid default.
     pub fn check_new(&self, budget: &mut Budget) -> Result<(), SchemaError> {
         match &self.0 {
             Parsed::Avro(schema) => avro::check_new(schema, budget),
-            Parsed::Json(_) | Parsed::Protobuf(_) => Ok(()),
+            Parsed::Protobuf(schema) => schema.check_new(),
+            Parsed::Json(_) => Ok(()),
         }
     }
 

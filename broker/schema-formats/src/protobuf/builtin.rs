@@ -1,6 +1,8 @@
 //! The files that serializers import without a reference, besides those in `google/protobuf`. They have only the names and
 //! numbers of the common types of Google's APIs and of Confluent's clients.
 
+use prost_reflect::DescriptorPool;
+
 /// Returns the text of a file.
 pub fn source(name: &str) -> Option<String> {
     let (directory, file) = name.strip_suffix(".proto")?.rsplit_once('/')?;
@@ -12,6 +14,28 @@ pub fn source(name: &str) -> Option<String> {
         "syntax = \"proto3\"; package {}; {body}",
         directory.replace('/', ".")
     ))
+}
+
+/// Returns the file that would declare a type, which is given with a dot before each part of its name.
+pub fn file_of(type_name: &str) -> Option<String> {
+    let (package, name) = type_name.strip_prefix('.')?.rsplit_once('.')?;
+    if package == "google.protobuf" {
+        let pool = DescriptorPool::global();
+        let file = match pool.get_message_by_name(type_name) {
+            Some(message) => message.parent_file(),
+            None => pool.get_enum_by_name(type_name)?.parent_file(),
+        };
+        return Some(file.name().to_owned());
+    }
+    let file = match name {
+        "CalendarPeriod" => "calendar_period",
+        "LocalizedText" => "localized_text",
+        "PhoneNumber" => "phone_number",
+        "PostalAddress" => "postal_address",
+        "TimeZone" => "datetime",
+        _ => &name.to_ascii_lowercase(),
+    };
+    Some(format!("{}/{file}.proto", package.replace('.', "/")))
 }
 
 fn google_type(file: &str) -> Option<&'static str> {

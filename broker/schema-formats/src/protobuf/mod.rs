@@ -1,13 +1,24 @@
 //! Protobuf, with the syntaxes `proto2` and `proto3`.
 
+mod assignments;
 mod builtin;
 mod compare;
-mod convert;
+mod declared;
+mod decode;
+mod defaults;
+mod encode;
+mod indexes;
+mod layout;
+mod link;
+mod numbers;
 mod options;
 mod parse;
 mod print;
+mod walk;
+mod well_known;
 
 pub use self::compare::compare;
-pub use self::convert::{decode, encode};
+pub use self::decode::decode;
+pub use self::encode::encode;
 pub use self::parse::{ProtobufSchema, parse};
 pub use self::print::print;

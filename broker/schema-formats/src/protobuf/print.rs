@@ -1,81 +1,69 @@
 //! Prints a Protobuf schema from its descriptor, with full type names and without comments.
-//!
-//! Messages keep their order, because a record names its message by position.
 
-use std::collections::{BTreeSet, VecDeque};
-
-use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
-use prost_reflect::{
-    DynamicMessage, EnumDescriptor, ExtensionDescriptor, FieldDescriptor, Kind, MessageDescriptor,
-    ServiceDescriptor, Syntax,
-};
+use prost_reflect::prost_types::{DescriptorProto, FieldDescriptorProto, ServiceDescriptorProto};
 
-use super::options::{assignments, quoted};
-use super::parse::{ProtobufSchema, declared_oneof};
+use super::declared::imports;
+use super::defaults;
+use super::layout::{Item, Layout, Planner, oneof_index};
+use super::options::quoted;
+use super::parse::ProtobufSchema;
+use super::walk::{
+    ENUM_VALUE, FILE_SERVICE, MESSAGE_EXTENSION_RANGE, MESSAGE_FIELD, MESSAGE_ONEOF, SERVICE_METHOD, Scope,
+    camel_case, child, tags,
+};
 use crate::source::Normalization;
 
 const FIELD_NUMBER_MAX: i32 = (1 << 29) - 1;
-const GROUP_DEPTH_MAX: usize = 64;
 
 /// Returns the text of the file.
 pub fn print(schema: &ProtobufSchema, normalization: Normalization) -> String {
-    let file = &schema.file;
+    let file = &schema.proto;
     let mut printer = Printer {
+        schema,
+        planner: Planner::new(schema, normalization),
+        normalization,
         text: String::new(),
         depth: 0,
-        syntax: file.syntax(),
-        normalization,
-        groups: BTreeSet::new(),
     };
-    printer.line(if file.syntax() == Syntax::Proto3 {
+    printer.line(if file.syntax() == "proto3" {
         "syntax = \"proto3\";"
     } else {
         "syntax = \"proto2\";"
     });
-    if !file.package_name().is_empty() {
-        printer.line(&format!("package {};", file.package_name()));
+    if !file.package().is_empty() {
+        printer.line(&format!("package {};", file.package()));
     }
-    let proto = file.file_descriptor_proto();
-    let imports = (0..).zip(&proto.dependency).map(|(index, name)| {
-        let public = if proto.public_dependency.contains(&index) {
-            "public "
-        } else {
-            ""
-        };
-        format!("import {public}{};", quoted(name.as_bytes()))
-    });
+    let imports = imports(file).into_iter();
+    let imports = imports.map(|(_, modifier, name)| format!("import {modifier}{};", quoted(name.as_bytes())));
     for import in printer.ordered(imports, String::clone) {
         printer.line(&import);
     }
-    printer.options(&file.options());
-    let groups: BTreeSet<String> = file
-        .extensions()
-        .filter_map(|field| group_name(field.field_descriptor_proto()))
-        .collect();
-    for message in file
-        .messages()
-        .filter(|message| !groups.contains(message.full_name()))
-    {
-        printer.message(&message);
+    printer.options(&[]);
+    printer.declarations(&Scope::of_file(file), &DescriptorProto::default());
+    for (index, service) in file.service.iter().enumerate() {
+        printer.service(service, &child(&[], FILE_SERVICE, index));
     }
-    file.enums().for_each(|values| printer.enumeration(&values));
-    file.extensions()
-        .for_each(|extension| printer.extension(&extension));
-    file.services().for_each(|service| printer.service(&service));
     printer.text
 }
 
-struct Printer {
-    text: String,
-    depth: usize,
-    syntax: Syntax,
-    normalization: Normalization,
-    /// The groups that are printed.
-    groups: BTreeSet<String>,
+/// Returns the name of a field's type, as a schema has it.
+pub fn type_name(field: &FieldDescriptorProto) -> String {
+    match field.r#type() {
+        Type::Message | Type::Enum | Type::Group => field.type_name().to_owned(),
+        scalar => scalar.as_str_name().trim_start_matches("TYPE_").to_lowercase(),
+    }
 }
 
-impl Printer {
+struct Printer<'a> {
+    schema: &'a ProtobufSchema,
+    planner: Planner<'a>,
+    normalization: Normalization,
+    text: String,
+    depth: usize,
+}
+
+impl<'a> Printer<'a> {
     fn line(&mut self, line: &str) {
         self.text.extend(std::iter::repeat_n("  ", self.depth));
         self.text.push_str(line);
@@ -101,186 +89,139 @@ impl Printer {
         items
     }
 
-    fn options(&mut self, options: &DynamicMessage) {
-        for assignment in assignments(options) {
+    fn assignments(&self, path: &[i32]) -> Vec<String> {
+        let options = self.schema.options.get(path);
+        options
+            .map(|options| options.assignments(self.normalization))
+            .unwrap_or_default()
+    }
+
+    fn options(&mut self, path: &[i32]) {
+        for assignment in self.assignments(path) {
             self.line(&format!("option {assignment};"));
         }
     }
 
-    fn message(&mut self, message: &MessageDescriptor) {
-        self.block(&format!("message {}", message.name()), |printer| {
-            printer.message_body(message)
+    fn message_body(&mut self, parent: &Scope<'a>, index: usize) {
+        let proto = &parent.messages[index];
+        let scope = parent.nested(index);
+        self.options(&scope.path);
+        let reserved = proto.reserved_range.iter();
+        let reserved = reserved.map(|range| (range.start(), range.end().saturating_sub(1), String::new()));
+        self.ranges("reserved", reserved.collect(), FIELD_NUMBER_MAX);
+        self.reserved_names(&proto.reserved_name);
+        let extensible = proto.extension_range.iter().enumerate().map(|(index, range)| {
+            let options = self.assignments(&child(&scope.path, MESSAGE_EXTENSION_RANGE, index));
+            (range.start(), range.end().saturating_sub(1), bracketed(options))
         });
+        self.ranges("extensions", extensible.collect(), FIELD_NUMBER_MAX);
+        self.declarations(&scope, proto);
     }
 
-    fn message_body(&mut self, message: &MessageDescriptor) {
-        let proto = message.descriptor_proto();
-        self.options(&message.options());
-        let reserved = proto
-            .reserved_range
-            .iter()
-            .map(|range| (range.start(), range.end().saturating_sub(1)));
-        self.ranges("reserved", reserved, FIELD_NUMBER_MAX);
-        self.reserved_names(&proto.reserved_name);
-        let extensible = proto
-            .extension_range
-            .iter()
-            .map(|range| (range.start(), range.end().saturating_sub(1)));
-        self.ranges("extensions", extensible, FIELD_NUMBER_MAX);
-        let groups: BTreeSet<String> = proto
-            .field
-            .iter()
-            .chain(&proto.extension)
-            .filter_map(group_name)
-            .collect();
-        let is_declared =
-            |nested: &MessageDescriptor| !nested.is_map_entry() && !groups.contains(nested.full_name());
-        let mut nested: VecDeque<MessageDescriptor> = message.child_messages().collect();
-        let mut oneofs = BTreeSet::new();
-        let fields = proto
-            .field
-            .iter()
-            .filter_map(|field| message.get_field_by_name(field.name()));
-        for field in self.ordered(fields, FieldDescriptor::number) {
-            // A map or a group declares a message where it stands, so the messages before that one must come first.
-            let implied = field
-                .kind()
-                .as_message()
-                .filter(|implied| !is_declared(implied))
-                .cloned();
-            let position = implied.and_then(|implied| nested.iter().position(|other| *other == implied));
-            for earlier in nested.drain(..position.unwrap_or(0)).filter(is_declared) {
-                self.message(&earlier);
-            }
-            match declared_oneof(&field) {
-                None => self.field(field.field_descriptor_proto(), &field.kind(), &field.options()),
-                Some(oneof) if oneofs.insert(oneof.name().to_owned()) => {
-                    self.block(&format!("oneof {}", oneof.name()), |printer| {
-                        printer.options(&oneof.options());
-                        for member in printer.ordered(oneof.fields(), FieldDescriptor::number) {
-                            printer.field(member.field_descriptor_proto(), &member.kind(), &member.options());
-                        }
-                    })
+    /// `message` has the oneofs of the scope.
+    fn declarations(&mut self, scope: &Scope<'a>, message: &DescriptorProto) {
+        let layout = self.planner.layout(scope);
+        for item in &layout.items {
+            match item {
+                Item::Message(index) => {
+                    let heading = format!("message {}", scope.messages[*index].name());
+                    self.block(&heading, |printer| printer.message_body(scope, *index));
                 }
-                Some(_) => {}
+                Item::Fields(members) => {
+                    let fields = |printer: &mut Self| {
+                        for index in members {
+                            let path = child(&scope.path, MESSAGE_FIELD, *index);
+                            printer.field(scope, &layout, &scope.fields[*index], &path);
+                        }
+                    };
+                    match oneof_index(&scope.fields[members[0]]) {
+                        Some(oneof) => self.block(
+                            &format!("oneof {}", message.oneof_decl[oneof].name()),
+                            |printer| {
+                                printer.options(&child(&scope.path, MESSAGE_ONEOF, oneof));
+                                fields(printer);
+                            },
+                        ),
+                        None => fields(self),
+                    }
+                }
+                Item::Enum(index) => self.enumeration(scope, *index),
+                Item::Extension(index) => {
+                    let field = &scope.extensions[*index];
+                    let path = child(&scope.path, tags(&scope.path).extension, *index);
+                    let heading = format!("extend {}", field.extendee());
+                    self.block(&heading, |printer| printer.field(scope, &layout, field, &path));
+                }
             }
         }
-        nested
-            .into_iter()
-            .filter(is_declared)
-            .for_each(|later| self.message(&later));
-        message.child_enums().for_each(|values| self.enumeration(&values));
-        message
-            .child_extensions()
-            .for_each(|extension| self.extension(&extension));
     }
 
-    fn field(&mut self, field: &FieldDescriptorProto, kind: &Kind, options: &DynamicMessage) {
+    fn field(&mut self, scope: &Scope<'a>, layout: &Layout<'_>, field: &FieldDescriptorProto, path: &[i32]) {
         let label = match field.label() {
             Label::Repeated => "repeated ",
             Label::Required => "required ",
             Label::Optional if field.proto3_optional() => "optional ",
-            Label::Optional if self.syntax == Syntax::Proto3 || field.oneof_index.is_some() => "",
+            Label::Optional if self.schema.proto.syntax() == "proto3" || field.oneof_index.is_some() => "",
             Label::Optional => "optional ",
         };
         let name = field.name();
-        let number = format!(
-            "{}{}",
-            field.number(),
-            bracketed([pseudo_options(field), assignments(options)].concat())
-        );
-        match kind.as_message() {
-            Some(entry) if entry.is_map_entry() => {
-                let [key, value] = [entry.map_entry_key_field(), entry.map_entry_value_field()]
-                    .map(|part| type_name(part.field_descriptor_proto()));
-                self.line(&format!("map<{key}, {value}> {name} = {number};"));
+        let options = bracketed([pseudo_options(field), self.assignments(path)].concat());
+        let number = format!("{}{options}", field.number());
+        match layout.implied.get(name) {
+            Some(group) if field.r#type() == Type::Group => {
+                let heading = format!("{label}group {} = {number}", scope.messages[*group].name());
+                self.block(&heading, |printer| printer.message_body(scope, *group));
             }
-            // Only a forged descriptor uses a group twice, or inside itself.
-            Some(group)
-                if field.r#type() == Type::Group
-                    && self.depth < GROUP_DEPTH_MAX
-                    && self.groups.insert(group.full_name().to_owned()) =>
-            {
-                self.block(&format!("{label}group {} = {number}", group.name()), |printer| {
-                    printer.message_body(group)
-                });
+            Some(entry) => {
+                let types: Vec<String> = scope.messages[*entry].field.iter().map(type_name).collect();
+                self.line(&format!("map<{}> {name} = {number};", types.join(", ")));
             }
-            _ => self.line(&format!("{label}{} {name} = {number};", type_name(field))),
+            None => self.line(&format!("{label}{} {name} = {number};", type_name(field))),
         }
     }
 
-    fn enumeration(&mut self, values: &EnumDescriptor) {
-        self.block(&format!("enum {}", values.name()), |printer| {
-            let proto = values.enum_descriptor_proto();
-            printer.options(&values.options());
-            printer.ranges(
-                "reserved",
-                proto
-                    .reserved_range
-                    .iter()
-                    .map(|range| (range.start(), range.end())),
-                i32::MAX,
-            );
+    fn enumeration(&mut self, scope: &Scope<'_>, index: usize) {
+        let proto = &scope.enums[index];
+        let path = child(&scope.path, tags(&scope.path).enumeration, index);
+        self.block(&format!("enum {}", proto.name()), |printer| {
+            printer.options(&path);
+            let reserved = proto.reserved_range.iter();
+            let reserved = reserved.map(|range| (range.start(), range.end(), String::new()));
+            printer.ranges("reserved", reserved.collect(), i32::MAX);
             printer.reserved_names(&proto.reserved_name);
-            let declared = proto
-                .value
-                .iter()
-                .filter_map(|value| values.get_value_by_name(value.name()));
             // The first value is the default, so it stays first.
-            for (_, value) in printer.ordered(declared.enumerate(), |(index, value)| {
-                (*index > 0, value.number())
-            }) {
-                printer.line(&format!(
-                    "{} = {}{};",
-                    value.name(),
-                    value.number(),
-                    bracketed(assignments(&value.options()))
-                ));
+            let values = proto.value.iter().enumerate();
+            for (index, value) in printer.ordered(values, |(index, value)| (*index > 0, value.number())) {
+                let options = bracketed(printer.assignments(&child(&path, ENUM_VALUE, index)));
+                printer.line(&format!("{} = {}{options};", value.name(), value.number()));
             }
         });
     }
 
-    fn extension(&mut self, extension: &ExtensionDescriptor) {
-        self.block(
-            &format!("extend .{}", extension.containing_message().full_name()),
-            |printer| {
-                printer.field(
-                    extension.field_descriptor_proto(),
-                    &extension.kind(),
-                    &extension.options(),
-                );
-            },
-        );
-    }
-
-    fn service(&mut self, service: &ServiceDescriptor) {
-        let parameter = |is_stream: bool, message: MessageDescriptor| {
-            format!(
-                "{}.{}",
-                if is_stream { "stream " } else { "" },
-                message.full_name()
-            )
-        };
+    fn service(&mut self, service: &ServiceDescriptorProto, path: &[i32]) {
         self.block(&format!("service {}", service.name()), |printer| {
-            printer.options(&service.options());
-            for method in service.methods() {
-                let input = parameter(method.is_client_streaming(), method.input());
-                let output = parameter(method.is_server_streaming(), method.output());
+            printer.options(path);
+            for (index, method) in service.method.iter().enumerate() {
+                let [input, output] = [
+                    (method.client_streaming(), method.input_type()),
+                    (method.server_streaming(), method.output_type()),
+                ]
+                .map(|(is_stream, name)| format!("{}{name}", if is_stream { "stream " } else { "" }));
                 printer.block(
                     &format!("rpc {}({input}) returns ({output})", method.name()),
-                    |printer| printer.options(&method.options()),
+                    |printer| printer.options(&child(path, SERVICE_METHOD, index)),
                 );
             }
         });
     }
 
-    /// Prints ranges that include both of their ends.
-    fn ranges(&mut self, keyword: &str, ranges: impl Iterator<Item = (i32, i32)>, max: i32) {
-        for (first, last) in self.ordered(ranges, |range| *range) {
+    /// Prints ranges that include both of their ends, each with its options.
+    fn ranges(&mut self, keyword: &str, ranges: Vec<(i32, i32, String)>, max: i32) {
+        for (first, last, options) in self.ordered(ranges.into_iter(), |(first, last, _)| (*first, *last)) {
             self.line(&match last {
-                _ if last == first => format!("{keyword} {first};"),
-                _ if last >= max => format!("{keyword} {first} to max;"),
-                _ => format!("{keyword} {first} to {last};"),
+                _ if last == first && options.is_empty() => format!("{keyword} {first};"),
+                _ if last >= max => format!("{keyword} {first} to max{options};"),
+                _ => format!("{keyword} {first} to {last}{options};"),
             });
         }
     }
@@ -292,26 +233,9 @@ impl Printer {
     }
 }
 
-fn group_name(field: &FieldDescriptorProto) -> Option<String> {
-    (field.r#type() == Type::Group).then(|| field.type_name().trim_start_matches('.').to_owned())
-}
-
-/// Returns the name of a field's type, as a schema has it.
-pub fn type_name(field: &FieldDescriptorProto) -> String {
-    match field.r#type() {
-        Type::Message | Type::Enum | Type::Group => field.type_name().to_owned(),
-        scalar => scalar.as_str_name().trim_start_matches("TYPE_").to_lowercase(),
-    }
-}
-
 /// Returns the settings that are written like options, but that a descriptor has elsewhere.
 fn pseudo_options(field: &FieldDescriptorProto) -> Vec<String> {
-    let default = field.default_value.as_ref().map(|value| match field.r#type() {
-        Type::String => format!("default = {}", quoted(value.as_bytes())),
-        // The descriptor has bytes with their escapes.
-        Type::Bytes => format!("default = \"{value}\""),
-        _ => format!("default = {value}"),
-    });
+    let default = defaults::literal(field).map(|literal| format!("default = {literal}"));
     let json_name = field
         .json_name
         .as_ref()
@@ -320,17 +244,6 @@ fn pseudo_options(field: &FieldDescriptorProto) -> Vec<String> {
         .into_iter()
         .chain(json_name.map(|name| format!("json_name = {}", quoted(name.as_bytes()))))
         .collect()
-}
-
-fn camel_case(name: &str) -> String {
-    let mut words = name.split('_');
-    let mut camel = words.next().unwrap_or_default().to_owned();
-    for word in words {
-        let mut chars = word.chars();
-        camel.extend(chars.next().map(|first| first.to_ascii_uppercase()));
-        camel.extend(chars);
-    }
-    camel
 }
 
 fn bracketed(options: Vec<String>) -> String {

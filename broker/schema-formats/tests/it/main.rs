@@ -4,6 +4,9 @@ mod avro;
 mod json_schema;
 mod numbers;
 mod protobuf;
+mod protobuf_indexes;
+mod protobuf_leniency;
+mod protobuf_records;
 mod robustness;
 mod round_trips;
 

@@ -1,6 +1,6 @@
 //! Protobuf.
 
-use schema_formats::{Normalization, ParsedSchema, SchemaType};
+use schema_formats::{Budget, Normalization, ParsedSchema, SchemaType};
 
 use super::{check_verdicts, decode, encode, parse_with};
 
@@ -60,9 +60,17 @@ fn message(body: &str) -> ParsedSchema {
 fn every_declaration_survives_printing_and_its_descriptor() {
     let schema = parse(EVERYTHING);
     assert_eq!(schema.print(Normalization::Off), EVERYTHING);
+    let submitted = parse(&schema.descriptor().unwrap());
     assert_eq!(
-        parse(&schema.descriptor().unwrap()).print(Normalization::Off),
-        EVERYTHING
+        submitted.print(Normalization::On),
+        schema.print(Normalization::On)
+    );
+    // The producer of a descriptor counts the map's entry, so the text must declare it.
+    let served = submitted.print(Normalization::Off);
+    assert!(served.contains("message ByNameEntry"));
+    assert_eq!(
+        parse(&served).print(Normalization::On),
+        schema.print(Normalization::On)
     );
 }
 
@@ -93,12 +101,8 @@ fn every_common_type_can_be_imported() {
 
 #[test]
 fn an_import_is_never_read_from_a_file() {
-    let error = parse_with(
-        SchemaType::Protobuf,
-        "syntax = 'proto3';\nimport 'Cargo.toml';",
-        &[],
-    )
-    .unwrap_err();
+    let schema = parse("syntax = 'proto3';\nimport 'Cargo.toml';");
+    let error = schema.check_new(&mut Budget::default()).unwrap_err();
     assert_eq!(
         error.to_string(),
         "line 2:1: import 'Cargo.toml' not found; add a reference with that name"
@@ -203,4 +207,11 @@ fn data_starts_with_the_position_of_its_message() {
         encode(&parse(EVERYTHING), "{}", None).unwrap_err(),
         "the required field shop.Order.id is missing"
     );
+}
+
+#[test]
+fn an_undefined_type_is_reported_with_its_line() {
+    let text = "syntax = 'proto3';\r/* a\n */ option (a) = {\n};\nmessage M { Absent a = 1; }";
+    let error = parse_with(SchemaType::Protobuf, text, &[]).unwrap_err();
+    assert_eq!(error.to_string(), "line 5:13: name 'Absent' is not defined");
 }
