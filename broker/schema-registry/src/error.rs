@@ -34,6 +34,7 @@ pub enum ErrorKind {
     IdMismatch = 42207,
     InvalidSubject = 42208,
     TooLarge = 42209,
+    ContextNotEmpty = 42211,
     Store = 50001,
     Timeout = 50002,
     Forwarding = 50003,

@@ -9,16 +9,21 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod api;
+mod contract;
 mod error;
+mod highest_ids;
+mod lost_ids;
 mod permissions;
 mod record;
 mod schema;
+mod scopes;
 mod settings;
 mod state;
 mod subject;
 mod validation;
 
 pub use error::{ApiError, ErrorKind};
+pub use highest_ids::HighestIds;
 pub use permissions::Permissions;
 pub use record::Record;
 pub use state::{Damage, Registry};

@@ -1,11 +1,14 @@
 //! The records of `_schemas`, in Confluent's format: a JSON key and a JSON value.
 //!
-//! One record is Millrace's own. It keeps the highest ID of a context after that schema has been deleted and compacted away.
-//! Its key has the type `NOOP`, which other registries skip.
+//! Two records are Millrace's own. One keeps the highest ID of a context after that schema has been deleted and compacted away, and
+//! the other has the [`Losses`]. Their keys have the type `NOOP`, which other registries skip.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
+use schema_formats::framing::Guid;
 use schema_formats::json::Json;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -16,6 +19,8 @@ use crate::subject::{Subject, SubjectVersion};
 
 /// The subject in the key of the record with the highest ID.
 const HIGHEST_ID: &str = "__millrace_highest_id";
+/// The subject in the key of the record with the losses.
+const LOSSES: &str = "__millrace_losses";
 /// The tenant of every registry outside Confluent's cloud.
 const TENANT: &str = "default";
 
@@ -38,6 +43,15 @@ pub enum Key {
     ClearSubject(Subject),
     Context(Arc<str>),
     HighestId(Arc<str>),
+    Losses,
+}
+
+/// The events that may have cost the topic records, and for which IDs have been skipped or registration waits.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Losses {
+    pub events: Vec<String>,
+    #[serde(rename = "waiting")]
+    pub is_waiting: bool,
 }
 
 /// A version's schema and state.
@@ -70,6 +84,9 @@ struct SchemaValue<S, T> {
     version: i32,
     id: i32,
     guid: Option<String>,
+    /// The GUID in base64. Confluent's registry stores it if it has encrypted a part of the metadata.
+    #[serde(skip_serializing)]
+    md5: Option<String>,
     #[serde(flatten)]
     content: T,
     #[serde(default)]
@@ -99,6 +116,7 @@ impl Key {
             ("CLEAR_SUBJECT", _) => Key::ClearSubject(subject),
             ("CONTEXT", _) => Key::Context(fields.context.unwrap_or_default().into()),
             ("NOOP", _) if &*subject.name == HIGHEST_ID => Key::HighestId(subject.context),
+            ("NOOP", _) if &*subject.name == LOSSES => Key::Losses,
             _ => return Ok(None),
         }))
     }
@@ -127,6 +145,7 @@ impl Key {
                 json!(context)
             ),
             Key::HighestId(context) => scoped("NOOP", &Subject::parse(HIGHEST_ID, context)),
+            Key::Losses => scoped("NOOP", &Subject::parse(LOSSES, &Arc::default())),
         })
     }
 }
@@ -138,18 +157,14 @@ impl Version {
     /// The reason why it is invalid.
     pub fn parse(bytes: &[u8]) -> Result<Version, String> {
         let value: SchemaValue<(), Schema> = parse_json(bytes)?;
-        let guid = value
-            .guid
-            .and_then(|guid| guid.parse().ok())
-            .unwrap_or_else(|| value.content.digest());
-        let schema = StoredSchema {
-            id: value.id,
-            guid,
-            content: value.content,
-            printed: OnceLock::new(),
+        let from_md5 = || {
+            let bytes = STANDARD.decode(value.md5.as_ref()?).ok()?;
+            Some(Guid(u128::from_be_bytes(bytes.try_into().ok()?)))
         };
+        let stored = value.guid.as_ref().and_then(|guid| guid.parse().ok());
+        let guid = stored.or_else(from_md5).unwrap_or_else(|| value.content.digest());
         Ok(Version {
-            schema: Arc::new(schema),
+            schema: StoredSchema::new(value.id, guid, value.content),
             is_deleted: value.deleted,
         })
     }
@@ -170,6 +185,7 @@ impl Record {
             version: key.version,
             id: schema.id,
             guid: Some(schema.guid.to_string()),
+            md5: None,
             content: &schema.content,
             deleted,
         };
@@ -203,6 +219,16 @@ impl Record {
     pub(crate) fn highest_id(context: &Arc<str>, id: i32) -> Record {
         Record::new(&Key::HighestId(Arc::clone(context)), &json!({ "id": id }))
     }
+
+    pub(crate) fn losses(losses: &Losses) -> Record {
+        Record::new(&Key::Losses, losses)
+    }
+}
+
+/// Returns the type of a key that [`Key::parse`] skips, unless it is one that means nothing.
+pub fn unknown_type(key: &[u8]) -> Option<String> {
+    let fields: KeyFields = parse_json(key).ok()?;
+    Some(fields.keytype).filter(|keytype| keytype != "NOOP")
 }
 
 /// Parses a key or a value.

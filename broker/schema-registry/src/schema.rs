@@ -8,6 +8,7 @@ use schema_formats::framing::Guid;
 use schema_formats::json::Json;
 use serde::{Deserialize, Deserializer, Serialize};
 
+use crate::contract;
 use crate::subject::{Subject, SubjectVersion};
 
 /// Everything that makes up the identity of a schema, with the field names of the API and of the topic.
@@ -50,23 +51,70 @@ pub struct StoredSchema {
     pub id: i32,
     pub guid: Guid,
     pub content: Schema,
-    /// The digests of the text as this registry prints it, without and with normalization. Other registries print differently.
-    pub printed: OnceLock<[Guid; 2]>,
+    /// Other registries print differently, so their texts cannot be compared as they are.
+    pub printed: OnceLock<PrintedDigests>,
+}
+
+/// The digests of a schema's text as this registry prints it.
+#[derive(Clone, Copy, Debug)]
+pub struct PrintedDigests {
+    pub plain: Guid,
+    pub normalized: Guid,
+    /// Of the normalized text with its references inlined. Only Avro has that.
+    pub resolved: Option<Guid>,
 }
 
 impl Schema {
     /// Returns the digest from which Confluent's registry derives the GUID. It only finds candidates: a collision proves nothing.
     pub fn digest(&self) -> Guid {
+        self.digest_with(contract::update_digest)
+    }
+
+    /// Returns the GUIDs under which clients may know this schema although its record has another, or none.
+    pub fn alias_guids(&self) -> Vec<Guid> {
+        if self.metadata.is_none() && self.rule_set.is_none() {
+            return Vec::new();
+        }
+        // Earlier releases derived the GUID from the JSON text of the metadata and the rules.
+        let earlier = self.digest_with(|part, md5| md5.update(part.sorted().to_string()));
+        vec![self.digest(), earlier]
+    }
+
+    /// Returns true if the two differ at most in the spelling of their metadata and rules.
+    pub fn is_same(&self, other: &Schema) -> bool {
+        let is_same_part = |one: &Option<Json>, other: &Option<Json>| {
+            one == other || one.as_ref().map(contract::canonical) == other.as_ref().map(contract::canonical)
+        };
+        self.schema_type == other.schema_type
+            && self.text == other.text
+            && self.references == other.references
+            && is_same_part(&self.metadata, &other.metadata)
+            && is_same_part(&self.rule_set, &other.rule_set)
+    }
+
+    fn digest_with(&self, add_part: impl Fn(&Json, &mut Md5)) -> Guid {
         let mut md5 = Md5::new_with_prefix(&self.text);
         for reference in &self.references {
             md5.update(&reference.name);
             md5.update(&reference.subject);
             md5.update(reference.version.to_be_bytes());
         }
-        for json in self.metadata.iter().chain(&self.rule_set) {
-            md5.update(json.sorted().to_string());
+        for part in self.metadata.iter().chain(&self.rule_set) {
+            add_part(part, &mut md5);
         }
         Guid(u128::from_be_bytes(md5.finalize().into()))
+    }
+}
+
+impl StoredSchema {
+    /// Gives a schema its ID and GUID.
+    pub fn new(id: i32, guid: Guid, content: Schema) -> Arc<StoredSchema> {
+        Arc::new(StoredSchema {
+            id,
+            guid,
+            content,
+            printed: OnceLock::new(),
+        })
     }
 }
 
@@ -86,7 +134,8 @@ fn is_avro(schema_type: &SchemaType) -> bool {
     *schema_type == SchemaType::Avro
 }
 
-fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+/// Reads null as the default value.
+pub fn null_as_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
     input: D,
 ) -> Result<T, D::Error> {
     Ok(Option::deserialize(input)?.unwrap_or_default())

@@ -11,6 +11,18 @@ pub type Config = BTreeMap<String, Json>;
 /// The key of the level in a [`Config`].
 pub const LEVEL_KEY: &str = "compatibilityLevel";
 
+/// The key of the metadata property whose value divides the versions of a subject into groups.
+pub const GROUP_KEY: &str = "compatibilityGroup";
+
+/// The keys that concern the metadata and the rules of versions.
+pub const CONTRACT_KEYS: [&str; 5] = [
+    GROUP_KEY,
+    "defaultMetadata",
+    "defaultRuleSet",
+    "overrideMetadata",
+    "overrideRuleSet",
+];
+
 /// The names of the compatibility levels.
 pub const LEVELS: [&str; 7] = [
     "NONE",
@@ -65,4 +77,13 @@ pub enum Mode {
     ReadonlyOverride,
     /// Schemas come with their IDs, and are not checked for compatibility.
     Import,
+    /// Confluent's registry sets this while an exporter writes to it. Here it has the effect of [`Self::Import`].
+    Forward,
+}
+
+impl Mode {
+    /// Returns true if schemas come with their IDs.
+    pub fn is_import(self) -> bool {
+        matches!(self, Mode::Import | Mode::Forward)
+    }
 }

@@ -7,9 +7,10 @@ use imbl::{OrdMap, OrdSet};
 use schema_formats::framing::{Guid, SchemaId};
 use schema_formats::json::Json;
 
-use crate::record::{Key, ModeValue, Numbers, Record, Version, parse_json};
-use crate::settings::{Config, LEVEL_KEY, Level, Mode};
-use crate::subject::{Subject, SubjectVersion};
+use crate::highest_ids::HighestIds;
+use crate::record::{Key, Losses, ModeValue, Numbers, Record, Version, parse_json, unknown_type};
+use crate::settings::{Config, Mode};
+use crate::subject::{GLOBAL_CONTEXT, Subject, SubjectVersion};
 
 /// A version with its key.
 pub type Entry<'a> = (&'a SubjectVersion, &'a Version);
@@ -20,12 +21,21 @@ pub struct Registry {
     pub(crate) versions: OrdMap<SubjectVersion, Version>,
     pub(crate) configs: OrdMap<Subject, Config>,
     pub(crate) modes: OrdMap<Subject, Mode>,
-    /// By context. It never decreases.
-    pub(crate) highest_ids: OrdMap<Arc<str>, i32>,
+    /// They never decrease.
+    pub highest_ids: HighestIds,
+    pub(crate) losses: Losses,
+    /// The contexts that have a record. An imported one may have only versions.
+    pub(crate) contexts: OrdSet<Arc<str>>,
+    /// The types of the records that were skipped.
+    pub(crate) unknown_types: OrdSet<String>,
     /// The number of records applied.
     pub(crate) revision: u64,
     /// The versions by ID and by GUID.
     by_id: OrdSet<(SchemaId, SubjectVersion)>,
+    /// The versions by their alias GUIDs, which count only if no version has that GUID as its own.
+    by_alias: OrdSet<(SchemaId, SubjectVersion)>,
+    /// The versions whose ID an earlier record had given to another schema, each with its offset.
+    conflicts: OrdMap<SubjectVersion, i64>,
     /// Each referenced version, with a version that references it.
     referrers: OrdSet<(SubjectVersion, SubjectVersion)>,
     /// The keys that another registry has spelled differently. Compaction removes a record only for a tombstone with its bytes.
@@ -46,7 +56,7 @@ impl Registry {
     pub fn apply(&mut self, offset: i64, key: &[u8], value: Option<&[u8]>) {
         self.revision += 1;
         self.damage.remove(key);
-        if let Err(reason) = self.try_apply(key, value)
+        if let Err(reason) = self.try_apply(offset, key, value)
             && value.is_some()
         {
             self.damage
@@ -54,18 +64,32 @@ impl Registry {
         }
     }
 
-    /// Returns an empty registry that gives out none of this one's IDs, for reading a log again that has lost records.
+    /// Returns an empty registry for reading the log again. An export in progress notices the change.
     pub fn emptied(&self) -> Registry {
         Registry {
-            highest_ids: self.highest_ids.clone(),
             revision: self.revision,
             ..Registry::default()
         }
     }
 
-    /// Returns the records that need an operator.
-    pub fn damage(&self) -> impl ExactSizeIterator<Item = &Damage> {
-        self.damage.values()
+    /// Returns the records that need an operator, in the order of their offsets.
+    pub fn damage(&self) -> Vec<Damage> {
+        let conflicts = self.conflicts.iter().filter_map(|(key, offset)| {
+            let schema = &self.versions.get(key)?.schema;
+            let (first, holder) = self.holder_of(schema.id, &key.subject.context)?;
+            let reason = format!(
+                "{key} has the ID {}, which {first} has for another schema",
+                schema.id
+            );
+            let damage = Damage {
+                offset: *offset,
+                reason,
+            };
+            Some(damage).filter(|_| !holder.schema.content.is_same(&schema.content))
+        });
+        let mut all = Vec::from_iter(self.damage.values().cloned().chain(conflicts));
+        all.sort_by_key(|damage| damage.offset);
+        all
     }
 
     /// Returns the number of versions of all subjects, with the soft-deleted ones.
@@ -73,8 +97,9 @@ impl Registry {
         self.versions.len()
     }
 
-    fn try_apply(&mut self, key_bytes: &[u8], value: Option<&[u8]>) -> Result<(), String> {
+    fn try_apply(&mut self, offset: i64, key_bytes: &[u8], value: Option<&[u8]>) -> Result<(), String> {
         let Some(key) = Key::parse(key_bytes)? else {
+            self.unknown_types.extend(value.and(unknown_type(key_bytes)));
             return Ok(());
         };
         let Some(value) = value else {
@@ -88,7 +113,7 @@ impl Registry {
                 .insert(Bytes::copy_from_slice(key_bytes));
         }
         match key {
-            Key::Schema(key) => return self.apply_schema(key, value),
+            Key::Schema(key) => return self.apply_schema(offset, key, value),
             Key::Config(scope) => {
                 let mut config: Config = parse_json(value)?;
                 config.retain(|name, value| name != "subject" && *value != Json::Null);
@@ -110,15 +135,21 @@ impl Registry {
                     self.remove_version(&key);
                 }
             }
-            Key::Context(context) => self.raise_highest_id(&context, 0),
-            Key::HighestId(context) => {
-                self.raise_highest_id(&context, parse_json::<Numbers>(value)?.id.unwrap_or(0))
+            Key::Context(context) => {
+                self.highest_ids.raise(&context, 0);
+                self.contexts.insert(context);
             }
+            Key::HighestId(context) => {
+                let id = parse_json::<Numbers>(value)?.id;
+                self.highest_ids.raise(&context, id.unwrap_or(0));
+            }
+            Key::Losses => self.losses = parse_json(value)?,
         }
         Ok(())
     }
 
-    fn apply_schema(&mut self, key: SubjectVersion, value: &[u8]) -> Result<(), String> {
+    /// An ID keeps the schema of its first record, as in Confluent's registry.
+    fn apply_schema(&mut self, offset: i64, key: SubjectVersion, value: &[u8]) -> Result<(), String> {
         let context = Arc::clone(&key.subject.context);
         let parsed = Version::parse(value);
         // Producers may use the ID of a record that cannot be read.
@@ -126,35 +157,49 @@ impl Registry {
             |_| parse_json::<Numbers>(value).ok()?.id,
             |version| Some(version.schema.id),
         );
-        self.raise_highest_id(&context, id.unwrap_or(0));
+        self.highest_ids.raise(&context, id.unwrap_or(0));
         let mut version = parsed?;
-        self.remove_version(&key);
         let id = version.schema.id;
-        let mut result = Ok(());
-        match self.with_id(SchemaId::Id(id), &context).next() {
-            Some((_, other)) if other.schema.content == version.schema.content => {
-                version.schema = Arc::clone(&other.schema)
+        let holder = self.holder_of(id, &context);
+        let is_conflict = match holder {
+            Some((_, holder)) if holder.schema.content.is_same(&version.schema.content) => {
+                if holder.schema.guid == version.schema.guid
+                    && holder.schema.content == version.schema.content
+                {
+                    version.schema = Arc::clone(&holder.schema);
+                }
+                false
             }
-            Some((other, _)) => {
-                result = Err(format!(
-                    "{key} has the ID {id}, which {other} has for another schema"
-                ))
+            Some((first, holder))
+                if *first == key && holder.schema.content.text != version.schema.content.text =>
+            {
+                return Err(format!("{key} has the ID {id} for a second schema"));
             }
-            None => {}
+            Some((first, _)) => *first != key,
+            None => false,
+        };
+        self.remove_version(&key);
+        if is_conflict {
+            self.conflicts.insert(key.clone(), offset);
         }
-        self.by_id.insert((SchemaId::Id(id), key.clone()));
-        self.by_id
-            .insert((SchemaId::Guid(version.schema.guid), key.clone()));
-        for reference in &version.schema.content.references {
-            self.referrers.insert((reference.target(&context), key.clone()));
-        }
-        self.versions.insert(key, version);
-        result
+        self.insert_version(key, version);
+        Ok(())
     }
 
-    fn raise_highest_id(&mut self, context: &Arc<str>, id: i32) {
-        let highest = self.highest_ids.entry(Arc::clone(context)).or_default();
-        *highest = id.max(*highest);
+    fn insert_version(&mut self, key: SubjectVersion, version: Version) {
+        let schema = &version.schema;
+        self.by_id.insert((SchemaId::Id(schema.id), key.clone()));
+        self.by_id.insert((SchemaId::Guid(schema.guid), key.clone()));
+        for alias in schema.content.alias_guids() {
+            if alias != schema.guid {
+                self.by_alias.insert((SchemaId::Guid(alias), key.clone()));
+            }
+        }
+        for reference in &schema.content.references {
+            self.referrers
+                .insert((reference.target(&key.subject.context), key.clone()));
+        }
+        self.versions.insert(key, version);
     }
 
     fn remove(&mut self, key: &Key) {
@@ -167,7 +212,10 @@ impl Registry {
             Key::Mode(scope) => {
                 self.modes.remove(scope);
             }
-            Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::Context(_) | Key::HighestId(_) => {}
+            Key::Context(context) => {
+                self.contexts.remove(context);
+            }
+            Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::HighestId(_) | Key::Losses => {}
         }
     }
 
@@ -177,6 +225,10 @@ impl Registry {
         };
         self.by_id.remove(&(SchemaId::Id(schema.id), key.clone()));
         self.by_id.remove(&(SchemaId::Guid(schema.guid), key.clone()));
+        for alias in schema.content.alias_guids() {
+            self.by_alias.remove(&(SchemaId::Guid(alias), key.clone()));
+        }
+        self.conflicts.remove(key);
         for reference in &schema.content.references {
             self.referrers
                 .remove(&(reference.target(&key.subject.context), key.clone()));
@@ -211,22 +263,63 @@ impl Registry {
 
     /// Returns the versions of all subjects in a scope.
     pub(crate) fn versions_in<'a>(&'a self, scope: &'a Subject) -> impl Iterator<Item = Entry<'a>> {
+        let first = if scope.is_whole_registry() {
+            SubjectVersion::default()
+        } else {
+            scope.at(0)
+        };
         self.versions
-            .range(scope.at(0)..)
+            .range(first..)
             .take_while(|(key, _)| scope.covers(&key.subject))
     }
 
+    /// Returns the contexts other than the default one.
+    pub(crate) fn named_contexts(&self) -> impl Iterator<Item = &Arc<str>> {
+        let exists = |context: &Arc<str>| {
+            let mut from_first = self.versions.range(Subject::of_context(context).at(0)..);
+            let has_versions = from_first
+                .next()
+                .is_some_and(|(key, _)| key.subject.context == *context);
+            has_versions || (self.contexts.contains(context) && &**context != GLOBAL_CONTEXT)
+        };
+        let known = self.highest_ids.iter().map(|(context, _)| context);
+        known.filter(move |context| !context.is_empty() && exists(context))
+    }
+
     /// Returns the versions that have an ID, starting with those of a subject.
-    pub(crate) fn with_id_from(
-        &self,
-        id: SchemaId,
-        first: &Subject,
-    ) -> impl Iterator<Item = Entry<'_>> + use<'_> {
-        let uses = self
-            .by_id
+    fn with_id_from(&self, id: SchemaId, first: &Subject) -> impl Iterator<Item = Entry<'_>> + use<'_> {
+        let is_alias = matches!(id, SchemaId::Guid(_)) && {
+            let mut from_first = self.by_id.range((id, SubjectVersion::default())..);
+            from_first.next().is_none_or(|(other, _)| *other != id)
+        };
+        let index = if is_alias { &self.by_alias } else { &self.by_id };
+        let uses = index
             .range((id, first.at(0))..)
             .take_while(move |(other, _)| *other == id);
         uses.filter_map(|(_, key)| self.versions.get_key_value(key))
+    }
+
+    /// Returns the versions of a subject that have an ID.
+    pub(crate) fn with_id_in(
+        &self,
+        id: SchemaId,
+        subject: &Subject,
+    ) -> impl Iterator<Item = Entry<'_>> + use<'_> {
+        let own = subject.clone();
+        self.with_id_from(id, subject)
+            .take_while(move |(key, _)| key.subject == own)
+    }
+
+    /// Returns a version with the schema that an ID stands for.
+    pub(crate) fn holder_of(&self, id: i32, context: &Arc<str>) -> Option<Entry<'_>> {
+        let uses = || self.with_id(SchemaId::Id(id), context);
+        let first = uses().find(|(key, _)| !self.is_conflict(key));
+        first.or_else(|| uses().min_by_key(|(key, _)| self.conflicts.get(*key)))
+    }
+
+    /// Returns true if the ID of a version stood for another schema when it was written.
+    pub(crate) fn is_conflict(&self, key: &SubjectVersion) -> bool {
+        self.conflicts.contains_key(key)
     }
 
     /// Returns the versions of a context that have an ID.
@@ -254,39 +347,4 @@ impl Registry {
             .take_while(move |(other, _)| other == target)
             .filter_map(|(_, key)| self.versions.get_key_value(key))
     }
-
-    /// Returns the settings that apply to a scope: its own, else its context's, else the global ones.
-    pub(crate) fn effective_config(&self, scope: &Subject) -> Config {
-        let mut config = Config::from([(LEVEL_KEY.to_owned(), Level::DEFAULT.0.into())]);
-        for layer in scopes_of(scope)
-            .iter()
-            .rev()
-            .filter_map(|scope| self.configs.get(scope))
-        {
-            config.extend(layer.clone());
-        }
-        config
-    }
-
-    /// Returns the mode that applies to a scope.
-    pub(crate) fn effective_mode(&self, scope: &Subject) -> Mode {
-        let modes: Vec<Mode> = scopes_of(scope)
-            .iter()
-            .filter_map(|scope| self.modes.get(scope).copied())
-            .collect();
-        if modes.contains(&Mode::ReadonlyOverride) {
-            Mode::ReadonlyOverride
-        } else {
-            modes.first().copied().unwrap_or_default()
-        }
-    }
-}
-
-/// Returns the scopes that cover one, narrowest first.
-fn scopes_of(scope: &Subject) -> [Subject; 3] {
-    [
-        scope.clone(),
-        Subject::of_context(&scope.context),
-        Subject::default(),
-    ]
 }

@@ -8,6 +8,8 @@ use serde::{Serialize, Serializer};
 use crate::error::{ApiError, ErrorKind};
 
 const NAME_BYTES_MAX: usize = 1024;
+/// The context without subjects, whose settings apply to all others.
+pub const GLOBAL_CONTEXT: &str = ".__GLOBAL";
 
 /// A subject in its context. With an empty name it stands for the context, and the default value for the whole registry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,6 +54,12 @@ impl Subject {
         }
     }
 
+    /// Returns the scope of a context in a path, where its dot and its colons are optional.
+    pub fn of_context_named(name: &str) -> Subject {
+        let name = name.trim_matches(':').trim_start_matches('.');
+        Subject::of_context(&Subject::parse(&format!(":.{name}:"), &Arc::default()).context)
+    }
+
     /// Returns one of its versions.
     pub fn at(&self, version: i32) -> SubjectVersion {
         SubjectVersion {
@@ -62,7 +70,12 @@ impl Subject {
 
     /// Returns true if this scope is the subject itself, its context or the whole registry.
     pub fn covers(&self, other: &Subject) -> bool {
-        self == other || (self.name.is_empty() && (self.context.is_empty() || self.context == other.context))
+        self == other || self.is_whole_registry() || (self.name.is_empty() && self.context == other.context)
+    }
+
+    /// Returns true if this scope covers all contexts.
+    pub fn is_whole_registry(&self) -> bool {
+        self.name.is_empty() && (self.context.is_empty() || &*self.context == GLOBAL_CONTEXT)
     }
 
     /// Checks a scope that is about to be stored.

@@ -50,13 +50,25 @@ impl<'a> IdCheck<'a> {
 
     fn look_up(&self, id: SchemaId) -> bool {
         if self.strategy == SubjectNameStrategy::TopicName {
-            let uses = self.registry.with_id_from(id, &self.subject);
-            return uses
-                .take_while(|(key, _)| key.subject == self.subject)
-                .any(|(_, version)| !version.is_deleted);
+            return self.has_live_version(&self.subject, id) || self.is_served_for_subject(id);
         }
         let mut uses = self.registry.with_id(id, &self.subject.context);
         uses.any(|(key, version)| !version.is_deleted && self.is_named_after_a_record(&key.subject.name))
+    }
+
+    /// Serializers get their IDs from the target of an alias, and from another context if the default one lacks the subject.
+    fn is_served_for_subject(&self, id: SchemaId) -> bool {
+        let target = self.registry.follow_alias(&self.subject);
+        if self.registry.live_versions(&target).next().is_some() {
+            return self.has_live_version(&target, id);
+        }
+        let mut namesakes = self.registry.namesakes(&target);
+        namesakes.any(|subject| self.has_live_version(&subject, id))
+    }
+
+    fn has_live_version(&self, subject: &Subject, id: SchemaId) -> bool {
+        let mut uses = self.registry.with_id_in(id, subject);
+        uses.any(|(_, version)| !version.is_deleted)
     }
 
     /// Only the form of the name is checked, because a schema is not parsed for a produced record.
@@ -73,7 +85,9 @@ impl<'a> IdCheck<'a> {
     /// Names the subjects that count, for an error message.
     pub fn subjects(&self) -> String {
         match self.strategy {
-            SubjectNameStrategy::TopicName => format!("the subject {}", self.subject),
+            SubjectNameStrategy::TopicName => {
+                format!("the subject {}", self.registry.follow_alias(&self.subject))
+            }
             SubjectNameStrategy::RecordName => "a subject that is named after a record".to_owned(),
             SubjectNameStrategy::TopicRecordName => format!("a subject {}-RECORD", self.topic),
         }

@@ -2,6 +2,7 @@
 
 mod cluster_files;
 mod commands;
+mod lost_ids;
 mod mirrors;
 mod records;
 mod security;

@@ -54,8 +54,9 @@ impl Linker {
         let mut unimported = BTreeSet::new();
         if checks == Checks::Stored {
             unimported = self.resolve_types(&mut copy, &visible)?;
+            // The library searches its files for each dependency, which is cubic for a chain of public imports.
+            visible = self.used_files(&mut copy);
         }
-        visible.extend(unimported.iter().cloned());
         copy.dependency = visible.into_iter().collect();
         let is_proto3 = copy.syntax() == "proto3";
         if is_proto3 && needs_proto2(&copy, checks) {
@@ -185,6 +186,20 @@ impl Linker {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the files in the pool whose types a resolved file uses.
+    fn used_files(&self, file: &mut FileDescriptorProto) -> BTreeSet<String> {
+        let mut used = BTreeSet::new();
+        for_each_field(file, |_, _, field| {
+            let names = field.type_name.iter().chain(&field.extendee);
+            used.extend(names.filter_map(|name| self.file_of(name)));
+        });
+        for method in file.service.iter().flat_map(|service| &service.method) {
+            let names = method.input_type.iter().chain(&method.output_type);
+            used.extend(names.filter_map(|name| self.file_of(name)));
+        }
+        used
     }
 
     fn file_of(&self, type_name: &str) -> Option<String> {

@@ -5,55 +5,120 @@ use std::collections::BTreeSet;
 use metadata::security::Operation;
 use schema_formats::framing::Guid;
 use schema_formats::json::Json;
-use schema_formats::{Normalization, ParsedSchema};
+use schema_formats::{Normalization, ParsedSchema, SchemaType};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 
 use super::context::Call;
 use crate::error::{ApiError, ErrorKind};
-use crate::permissions;
-use crate::schema::{Reference, Schema, text_digest};
-use crate::state::Entry;
+use crate::schema::{PrintedDigests, Reference, Schema, null_as_default, text_digest};
+use crate::scopes::Additions;
+use crate::state::{Entry, Registry};
 use crate::subject::Subject;
+use crate::{contract, permissions};
 
-/// The version of a reference to the latest one.
-const LATEST: i32 = -1;
+/// The number that stands for the latest version.
+pub const LATEST: i32 = -1;
 
+/// The body of a request with a schema.
 #[derive(Deserialize)]
-struct Body {
+#[serde(rename_all = "camelCase")]
+pub struct Body {
     id: Option<i32>,
     version: Option<i32>,
-    #[serde(flatten)]
-    content: Schema,
+    #[serde(default, deserialize_with = "null_as_default")]
+    schema_type: SchemaType,
+    #[serde(default, deserialize_with = "null_as_default")]
+    references: Vec<Reference>,
+    #[serde(default, deserialize_with = "null_as_default")]
+    schema: String,
+    metadata: Option<IgnoredAny>,
+    rule_set: Option<IgnoredAny>,
+    #[serde(default, deserialize_with = "null_as_default")]
+    schema_tags_to_add: Vec<IgnoredAny>,
+    #[serde(default, deserialize_with = "null_as_default")]
+    schema_tags_to_remove: Vec<IgnoredAny>,
+    #[serde(default, deserialize_with = "null_as_default")]
+    propagate_schema_tags: bool,
 }
 
 /// A valid schema that may or may not be registered.
 pub struct Candidate {
-    /// With the text as this registry prints it.
+    /// With the text as this registry prints it, and only the metadata and the rules of the request.
     pub content: Schema,
     pub submitted_text: String,
     pub parsed: ParsedSchema,
-    /// The ID and the version that the request asks for.
+    /// The ID that the request asks for.
     pub id: Option<i32>,
+    /// The version that the request asks for, which may be [`LATEST`].
     pub version: Option<i32>,
     normalization: Normalization,
     text_digest: Guid,
 }
 
-impl Candidate {
-    /// Parses the schema of a request for a subject.
-    pub fn read(call: &mut Call<'_>, subject: &Subject) -> Result<Candidate, ApiError> {
-        let Body {
-            id,
-            version,
-            mut content,
-        } = call.body()?;
-        if content.text.trim().is_empty() {
+impl Body {
+    /// Returns true if the request changes only the metadata or the rules of the latest version.
+    pub fn lacks_schema(&self) -> bool {
+        self.schema.trim().is_empty()
+    }
+
+    /// Uses the text of a stored schema.
+    pub fn take_schema_of(&mut self, stored: &Schema) {
+        self.schema_type = stored.schema_type;
+        self.references = stored.references.clone();
+        self.schema = stored.text.clone();
+    }
+
+    /// Checks that the request does not ask for the tags in the text of the latest version.
+    pub fn check_no_tags_from(&self, latest: &Schema) -> Result<(), ApiError> {
+        let has_tags = match latest.schema_type {
+            SchemaType::Avro | SchemaType::Json => latest.text.contains("confluent:tags"),
+            SchemaType::Protobuf => latest.text.contains("_meta)") && latest.text.contains("tags"),
+        };
+        if self.propagate_schema_tags && has_tags {
+            return Err(ErrorKind::NotPermitted.because(
+                "propagateSchemaTags is not supported; put the tags into the schema or its metadata",
+            ));
+        }
+        Ok(())
+    }
+
+    fn into_schema(self, call: &Call<'_>) -> Result<Schema, ApiError> {
+        if self.lacks_schema() {
             return Err(ErrorKind::InvalidSchema.because("the schema is empty"));
         }
-        // Clients send empty objects for what they do not use.
-        for optional in [&mut content.metadata, &mut content.rule_set] {
-            *optional = optional.as_ref().and_then(without_empty_members);
+        if !self.schema_tags_to_add.is_empty() || !self.schema_tags_to_remove.is_empty() {
+            return Err(ErrorKind::NotPermitted.because(
+                "schemaTagsToAdd and schemaTagsToRemove are not supported; put the tags into the schema or its metadata",
+            ));
         }
+        let body = if self.metadata.is_some() || self.rule_set.is_some() {
+            call.json_body()?
+        } else {
+            Json::Null
+        };
+        let part = |name: &str| match body.get(name) {
+            None | Some(Json::Null) => Ok(None),
+            Some(part @ Json::Object(_)) => Ok(Some(contract::tidy(part))),
+            Some(_) => Err(ErrorKind::BadRequest.because(format!("{name} must be an object"))),
+        };
+        Ok(Schema {
+            schema_type: self.schema_type,
+            references: self.references,
+            metadata: part("metadata")?,
+            rule_set: part("ruleSet")?,
+            text: self.schema.trim_start_matches('\u{feff}').to_owned(),
+        })
+    }
+}
+
+impl Candidate {
+    /// Parses the schema of a request for a subject.
+    pub fn read(call: &mut Call<'_>, subject: &Subject, body: Body) -> Result<Candidate, ApiError> {
+        // Clients send 0 for no version, and 0 or -1 for no ID.
+        let id = body.id.filter(|id| *id > 0);
+        let version = body.version.filter(|number| *number > 0 || *number == LATEST);
+        let mut content = body.into_schema(call)?;
         for reference in &mut content.references {
             resolve_reference(call, subject, reference)?;
         }
@@ -70,8 +135,6 @@ impl Candidate {
             content.references.dedup();
         }
         let submitted_text = std::mem::replace(&mut content.text, parsed.print(normalization));
-        // Clients send 0 or -1 for none.
-        let [id, version] = [id, version].map(|number| number.filter(|number| *number > 0));
         Ok(Candidate {
             text_digest: text_digest(&content.text),
             content,
@@ -83,60 +146,161 @@ impl Candidate {
         })
     }
 
-    /// Returns the first of these versions that has this schema. A request without metadata or rules matches any.
-    pub fn find_in<'a>(
+    /// Makes the checks of a new schema, unless the subject has its text. Other registries have stored schemas that fail them.
+    pub fn check_new(&self, call: &mut Call<'_>, subject: &Subject) -> Result<(), ApiError> {
+        let mut checked = self.parsed.check_new(call.budget);
+        if checked.is_ok() && self.normalization == Normalization::On {
+            checked = self.parsed.check_defaults(call.budget);
+        }
+        if checked.is_err()
+            && self
+                .find_text(call, call.registry.live_versions(subject))?
+                .is_some()
+        {
+            return Ok(());
+        }
+        Ok(checked?)
+    }
+
+    /// Returns true if a version has the metadata and the rules of the request, and the additions. A request without metadata or
+    /// rules matches any.
+    pub fn has_contract_of(
+        &self,
+        (key, version): &Entry<'_>,
+        [to_metadata, to_rules]: [Additions<'_>; 2],
+    ) -> bool {
+        let stored = &version.schema.content;
+        let agrees = |wanted: &Option<Json>, stored: &Option<Json>, additions: Additions<'_>| {
+            let expected = additions.apply(wanted.as_ref().or(stored.as_ref()));
+            contract::is_equivalent(expected.as_ref(), stored.as_ref())
+        };
+        let has_number = |wanted: &str| match contract::version(stored.metadata.as_ref()) {
+            Some(number) => number == wanted,
+            None => key.version.to_string() == wanted,
+        };
+        agrees(&self.content.metadata, &stored.metadata, to_metadata)
+            && agrees(&self.content.rule_set, &stored.rule_set, to_rules)
+            && contract::version(self.content.metadata.as_ref()).is_none_or(has_number)
+    }
+
+    /// Returns the first of these versions that has this schema, whatever its metadata and rules are.
+    pub fn find_text<'a>(
         &self,
         call: &mut Call<'_>,
         versions: impl Iterator<Item = Entry<'a>>,
     ) -> Result<Option<Entry<'a>>, ApiError> {
         let wanted = &self.content;
-        let references: BTreeSet<&Reference> = wanted.references.iter().collect();
-        let agrees = |wanted: &Option<Json>, stored: &Option<Json>| {
-            wanted.is_none() || *wanted == stored.as_ref().and_then(without_empty_members)
-        };
-        let similar: Vec<Entry<'a>> = versions
-            .filter(|(_, version)| {
-                let stored = &version.schema.content;
-                stored.schema_type == wanted.schema_type
-                    && BTreeSet::from_iter(&stored.references) == references
-                    && agrees(&wanted.metadata, &stored.metadata)
-                    && agrees(&wanted.rule_set, &stored.rule_set)
-            })
-            .collect();
+        let (similar, others): (Vec<Entry<'a>>, Vec<Entry<'a>>) = versions
+            .filter(|(_, version)| version.schema.content.schema_type == wanted.schema_type)
+            .partition(|entry| self.has_references_of(entry));
         let has_text = |(_, version): &&Entry<'a>| {
             [&wanted.text, &self.submitted_text].contains(&&version.schema.content.text)
         };
         if let Some(found) = similar.iter().find(has_text) {
             return Ok(Some(*found));
         }
-        for entry in similar {
-            if self.prints_like(call, entry)? {
-                return Ok(Some(entry));
-            }
+        let printed = |digests: PrintedDigests| match self.normalization {
+            Normalization::Off => digests.plain,
+            Normalization::On => digests.normalized,
+        };
+        if let Some(found) = find_printed(call, similar, |digests| printed(digests) == self.text_digest)? {
+            return Ok(Some(found));
         }
-        Ok(None)
+        if !wanted.references.is_empty() || others.is_empty() {
+            return Ok(None);
+        }
+        // A generated Avro class has its schema with the referenced types inlined.
+        let Some(inlined) = resolved_digest(&self.parsed) else {
+            return Ok(None);
+        };
+        find_printed(call, others, |digests| digests.resolved == Some(inlined))
     }
 
-    /// Returns true if a stored schema has this one's text once this registry has printed it.
-    pub fn prints_like(&self, call: &mut Call<'_>, entry: Entry<'_>) -> Result<bool, ApiError> {
-        let digests = printed_digests(call, entry)?;
-        let index = usize::from(self.normalization == Normalization::On);
-        Ok(digests.is_some_and(|digests| digests[index] == self.text_digest))
+    /// Returns true if the request has a Protobuf descriptor instead of a text.
+    pub fn is_descriptor(&self) -> bool {
+        self.content.schema_type == SchemaType::Protobuf && !self.submitted_text.contains([';', '{'])
+    }
+
+    /// Returns the first of these versions that equals this schema once both are normalized.
+    pub fn find_normalized<'a>(
+        &self,
+        call: &mut Call<'_>,
+        mut versions: Vec<Entry<'a>>,
+    ) -> Result<Option<Entry<'a>>, ApiError> {
+        versions.retain(|entry| self.has_references_of(entry));
+        let normalized = text_digest(&self.parsed.print(Normalization::On));
+        find_printed(call, versions, |digests| digests.normalized == normalized)
+    }
+
+    fn has_references_of(&self, (_, version): &Entry<'_>) -> bool {
+        BTreeSet::from_iter(&version.schema.content.references)
+            == BTreeSet::from_iter(&self.content.references)
+    }
+
+    /// Returns the schema that the next version of a subject would have. Without metadata or rules of its own, it keeps those of
+    /// the latest version.
+    pub fn to_version(&self, registry: &Registry, subject: &Subject, number: i32) -> Schema {
+        let latest = registry.live_versions(subject).next_back();
+        let latest = latest.map(|(_, version)| &version.schema.content);
+        let complete = |own: &Option<Json>, inherited: Option<&Json>, additions: Additions<'_>| {
+            let part = additions.apply(own.as_ref().or(inherited));
+            // An empty part is kept only where it ends an inheritance. Elsewhere the schema shares its ID with the plain one.
+            part.filter(|part| inherited.is_some() || !contract::is_empty(Some(part)))
+        };
+        let [to_metadata, to_rules] = registry.additions(subject);
+        let mut schema = self.content.clone();
+        schema.metadata = complete(
+            &schema.metadata,
+            latest.and_then(|latest| latest.metadata.as_ref()),
+            to_metadata,
+        );
+        schema.rule_set = complete(
+            &schema.rule_set,
+            latest.and_then(|latest| latest.rule_set.as_ref()),
+            to_rules,
+        );
+        if self.version.is_some() || contract::version(schema.metadata.as_ref()).is_some() {
+            schema.metadata = contract::with_version(schema.metadata.as_ref(), number);
+        }
+        schema
     }
 }
 
-/// Returns `None` for a stored schema that cannot be parsed, and so equals no valid one.
-fn printed_digests(call: &mut Call<'_>, (key, version): Entry<'_>) -> Result<Option<[Guid; 2]>, ApiError> {
-    let schema = &version.schema;
-    if schema.printed.get().is_none()
-        && let Ok(parsed) = call.parse(&schema.content, &key.subject.context)
-    {
-        schema.printed.get_or_init(|| {
-            [Normalization::Off, Normalization::On].map(|form| text_digest(&parsed.print(form)))
-        });
+fn resolved_digest(parsed: &ParsedSchema) -> Option<Guid> {
+    parsed
+        .print_resolved(Normalization::On)
+        .as_deref()
+        .map(text_digest)
+}
+
+/// A stored schema that cannot be parsed equals no valid one.
+fn find_printed<'a>(
+    call: &mut Call<'_>,
+    versions: Vec<Entry<'a>>,
+    is_wanted: impl Fn(PrintedDigests) -> bool,
+) -> Result<Option<Entry<'a>>, ApiError> {
+    for (key, version) in versions {
+        let schema = &version.schema;
+        if schema.printed.get().is_none()
+            && let Ok(parsed) = call.parse(&schema.content, &key.subject.context)
+        {
+            let has_references = !schema.content.references.is_empty();
+            schema.printed.get_or_init(|| PrintedDigests {
+                plain: text_digest(&parsed.print(Normalization::Off)),
+                normalized: text_digest(&parsed.print(Normalization::On)),
+                resolved: if has_references {
+                    resolved_digest(&parsed)
+                } else {
+                    None
+                },
+            });
+        }
+        call.budget.spend(1)?;
+        if schema.printed.get().copied().is_some_and(&is_wanted) {
+            return Ok(Some((key, version)));
+        }
     }
-    call.budget.spend(1)?;
-    Ok(schema.printed.get().copied())
+    Ok(None)
 }
 
 /// Checks that the client may read the target of a reference, and replaces "latest" by its number.
@@ -152,18 +316,4 @@ fn resolve_reference(call: &Call<'_>, subject: &Subject, reference: &mut Referen
         permissions::authorize(call.client, Operation::Describe, &target.subject)?;
     }
     Ok(())
-}
-
-/// Returns an object with sorted members and without the empty ones, or `None` if nothing remains.
-fn without_empty_members(json: &Json) -> Option<Json> {
-    let is_empty = |value: &Json| {
-        *value == Json::Null || *value == Json::Object(Vec::new()) || *value == Json::Array(Vec::new())
-    };
-    let members: Vec<_> = json
-        .members()
-        .iter()
-        .filter(|(_, value)| !is_empty(value))
-        .cloned()
-        .collect();
-    (!members.is_empty()).then(|| Json::Object(members).sorted())
 }

@@ -7,6 +7,8 @@ use schema_formats::json::Json;
 
 use super::{BatchItem, Request, segments};
 use crate::record::{Key, Record};
+use crate::settings::CONTRACT_KEYS;
+use crate::subject::Subject;
 
 /// Returns true if the request asks for a change, whether or not it succeeds.
 pub fn is_change(request: &Request) -> bool {
@@ -14,9 +16,8 @@ pub fn is_change(request: &Request) -> bool {
     match (request.method.as_str(), &segments(&path)[..]) {
         (_, [.., "compatibility", "subjects", _, "versions"]) => false,
         ("POST", [.., "millrace", "batch"]) => !request.target.ends_with("?dryRun=true"),
-        ("POST", [.., "subjects", _, "versions"] | [.., "millrace", "records"]) | ("PUT" | "DELETE", _) => {
-            true
-        }
+        ("POST", [.., "subjects", _, "versions"] | [.., "millrace", "records" | "skip-ids"])
+        | ("PUT" | "DELETE", _) => true,
         _ => false,
     }
 }
@@ -70,12 +71,20 @@ fn describe(record: &Record) -> Option<(String, String)> {
         (Key::ClearSubject(scope), Some(_)) => (scope, "remove soft-deleted versions".to_owned()),
         (Key::Config(scope), Some(_)) => {
             let settings = ["compatibilityLevel", "alias"].into_iter().filter_map(text);
+            // Rules can have secrets, so only their keys are named.
+            let others = CONTRACT_KEYS.into_iter().filter(|key| field(key).is_some());
+            let settings = settings.chain(others.map(|key| format!(" {key}")));
             (scope, format!("set config{}", String::from_iter(settings)))
         }
         (Key::Config(scope), None) => (scope, "delete config".to_owned()),
         (Key::Mode(scope), Some(_)) => (scope, format!("set{}", text("mode")?)),
         (Key::Mode(scope), None) => (scope, "delete mode".to_owned()),
-        (Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::Context(_) | Key::HighestId(_), _) => {
+        (Key::Context(context), None) => (Subject::of_context(&context), "delete context".to_owned()),
+        (Key::Losses, Some(_)) => (Subject::default(), "skip IDs".to_owned()),
+        (
+            Key::DeleteSubject(_) | Key::ClearSubject(_) | Key::Context(_) | Key::HighestId(_) | Key::Losses,
+            _,
+        ) => {
             return None;
         }
     };

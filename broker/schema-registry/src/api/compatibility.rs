@@ -8,16 +8,17 @@ use serde_json::json;
 use super::candidate::Candidate;
 use super::context::Call;
 use super::request::Reply;
+use crate::contract;
 use crate::error::{ApiError, ErrorKind};
-use crate::settings::{LEVEL_KEY, Level};
+use crate::settings::{GROUP_KEY, LEVEL_KEY, Level};
 use crate::state::Entry;
 use crate::subject::Subject;
 
 /// Tests a schema against one version, or against those that its registration would check.
 pub fn test(call: &mut Call<'_>, name: &str, version: Option<&str>) -> Result<Reply, ApiError> {
     let subject = call.authorized_subject(name, Operation::Describe)?;
-    let candidate = Candidate::read(call, &subject)?;
-    candidate.parsed.check_new(call.budget)?;
+    let candidate = Candidate::read(call, &subject, call.body()?)?;
+    candidate.check_new(call, &subject)?;
     let only =
         match version.map(|version| call.version(&subject, version, |(_, version)| !version.is_deleted)) {
             // A first version is compatible.
@@ -37,7 +38,7 @@ pub fn test(call: &mut Call<'_>, name: &str, version: Option<&str>) -> Result<Re
 }
 
 /// Returns the reasons why a schema cannot follow the newest version that it is incompatible with. `only` replaces the versions
-/// that the level selects.
+/// that the level selects. With a compatibility group, only the versions in the schema's group count.
 pub fn problems<'a>(
     call: &mut Call<'a>,
     subject: &Subject,
@@ -52,16 +53,21 @@ pub fn problems<'a>(
     } else {
         CompatibilityPolicy::Strict
     };
-    let earlier: Vec<Entry<'a>> = match only {
+    let mut earlier: Vec<Entry<'a>> = match only {
         _ if !level.is_backward() && !level.is_forward() => Vec::new(),
         Some(only) => vec![only],
-        None => call
-            .registry
-            .live_versions(subject)
-            .rev()
-            .take(if level.is_transitive() { usize::MAX } else { 1 })
-            .collect(),
+        None => call.registry.live_versions(subject).rev().collect(),
     };
+    if let Some(property) = config.get(GROUP_KEY).and_then(Json::as_str) {
+        let new = candidate.to_version(call.registry, subject, call.next_version(subject)?);
+        let group = contract::property(new.metadata.as_ref(), property);
+        earlier.retain(|(_, version)| {
+            contract::property(version.schema.content.metadata.as_ref(), property) == group
+        });
+    }
+    if !level.is_transitive() {
+        earlier.truncate(1);
+    }
     for (key, version) in earlier {
         let old = call
             .parse(&version.schema.content, &subject.context)

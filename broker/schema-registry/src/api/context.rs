@@ -5,25 +5,36 @@ use std::sync::Arc;
 
 use metadata::security::Operation;
 use percent_encoding::percent_decode_str;
-use schema_formats::framing::Guid;
-use schema_formats::{Budget, Import, ParsedSchema, SchemaType};
+use schema_formats::json::Json;
+use schema_formats::{Budget, Import, ParsedSchema};
 use serde::{Deserialize, Serialize};
 
-use super::request::{Reply, Request};
+use super::request::{Reply, Request, Server};
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions::{self, Permissions};
 use crate::schema::Schema;
 use crate::settings::Mode;
 use crate::state::{Entry, Registry};
-use crate::subject::{Subject, SubjectVersion};
+use crate::subject::Subject;
 
 /// The most schemas that one may reference, directly or through others.
 const REFERENCES_MAX: usize = 500;
+/// The parameters of Confluent's API that are rejected, because a response without their effect would be wrong.
+const UNSUPPORTED_PARAMETERS: [&str; 7] = [
+    "associationType",
+    "contextPrefix",
+    "deletedAsNegative",
+    "findTags",
+    "lifecycle",
+    "recursive",
+    "resourceType",
+];
 
 /// One request.
 pub struct Call<'a> {
     pub registry: &'a Registry,
     pub client: &'a dyn Permissions,
+    pub server: Server<'a>,
     pub budget: &'a mut Budget,
     /// The context that the path selects.
     pub context: Arc<str>,
@@ -31,29 +42,12 @@ pub struct Call<'a> {
     body: &'a [u8],
 }
 
-/// A version as the API shows it.
-#[derive(Serialize)]
-pub struct VersionView<'a> {
-    #[serde(flatten)]
-    key: &'a SubjectVersion,
-    id: i32,
-    #[serde(serialize_with = "as_text")]
-    guid: Guid,
-    #[serde(flatten)]
-    pub content: Schema,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    deleted: bool,
-}
-
-fn as_text<S: serde::Serializer>(guid: &Guid, out: S) -> Result<S::Ok, S::Error> {
-    out.collect_str(guid)
-}
-
 impl<'a> Call<'a> {
     /// Returns the call, and the decoded segments of its path after the context.
     pub fn new(
         registry: &'a Registry,
         client: &'a dyn Permissions,
+        server: Server<'a>,
         request: &'a Request,
         budget: &'a mut Budget,
     ) -> Result<(Self, Vec<String>), ApiError> {
@@ -70,25 +64,33 @@ impl<'a> Call<'a> {
             .map_err(|_| ErrorKind::BadRequest.because("the path is not UTF-8"))?;
         let mut context = Arc::default();
         if path.len() > 2 && path[0] == "contexts" {
-            let name = path[1].trim_matches(':').trim_start_matches('.');
-            context = Subject::parse(&format!(":.{name}:"), &context).context;
+            context = Subject::of_context_named(&path[1]).context;
             path.drain(..2);
         }
         let query = form_urlencoded::parse(query.as_bytes())
             .take(64)
             .map(|(name, value)| (name.into(), value.into()))
             .collect();
-        Ok((
-            Self {
-                registry,
-                client,
-                budget,
-                context,
-                query,
-                body: &request.body,
-            },
-            path,
-        ))
+        let call = Self {
+            registry,
+            client,
+            server,
+            budget,
+            context,
+            query,
+            body: request
+                .body
+                .strip_prefix("\u{feff}".as_bytes())
+                .unwrap_or(&request.body),
+        };
+        let is_set = |name: &&'static str| {
+            call.param(name)
+                .is_some_and(|value| !value.eq_ignore_ascii_case("false"))
+        };
+        if let Some(name) = UNSUPPORTED_PARAMETERS.into_iter().find(is_set) {
+            return Err(ErrorKind::BadRequest.because(format!("the parameter {name} is not supported")));
+        }
+        Ok((call, path))
     }
 
     /// Returns all values of a parameter.
@@ -134,6 +136,13 @@ impl<'a> Call<'a> {
             .map_err(|error| ErrorKind::BadRequest.because(format!("invalid request body: {error}")))
     }
 
+    /// Parses the body, with the exact digits of its numbers.
+    pub fn json_body(&self) -> Result<Json, ApiError> {
+        let text = str::from_utf8(self.body).map_err(|error| error.to_string());
+        text.and_then(Json::parse)
+            .map_err(|reason| ErrorKind::BadRequest.because(format!("invalid request body: {reason}")))
+    }
+
     /// Returns true if the request includes a version, given whether it asks for soft-deleted ones.
     pub fn includes(&self, (_, version): &Entry<'_>) -> bool {
         if self.flag("deletedOnly") {
@@ -145,16 +154,7 @@ impl<'a> Call<'a> {
 
     /// Returns the subject that a name stands for.
     pub fn subject(&self, name: &str) -> Subject {
-        let subject = Subject::parse(name, &self.context);
-        match self
-            .registry
-            .configs
-            .get(&subject)
-            .and_then(|config| config.get("alias")?.as_str())
-        {
-            Some(alias) if !alias.is_empty() => Subject::parse(alias, &subject.context),
-            _ => subject,
-        }
+        self.registry.follow_alias(&Subject::parse(name, &self.context))
     }
 
     /// Like [`Self::subject`], if the client may perform the operation on it.
@@ -179,11 +179,19 @@ impl<'a> Call<'a> {
     /// Fails if a scope is read-only.
     pub fn check_writable(&self, scope: &Subject) -> Result<(), ApiError> {
         match self.registry.effective_mode(scope) {
-            Mode::Readwrite | Mode::Import => Ok(()),
+            Mode::Readwrite | Mode::Import | Mode::Forward => Ok(()),
             Mode::Readonly | Mode::ReadonlyOverride => Err(ErrorKind::NotPermitted.because(
                 "the subject or the registry is in read-only mode; change that with `millrace schema mode`",
             )),
         }
+    }
+
+    /// Returns the number of a subject's next version.
+    pub fn next_version(&self, subject: &Subject) -> Result<i32, ApiError> {
+        let last = self.registry.versions_of(subject).next_back();
+        last.map_or(0, |(key, _)| key.version)
+            .checked_add(1)
+            .ok_or_else(|| ErrorKind::NotPermitted.because("the subject has used up its versions"))
     }
 
     /// Finds a version by its number or as `latest`, among those that `is_included` selects.
@@ -263,30 +271,6 @@ impl<'a> Call<'a> {
             });
         }
         Ok(())
-    }
-
-    /// Returns true if Protobuf schemas are wanted as descriptors.
-    pub fn wants_descriptor(&self) -> bool {
-        self.param("format")
-            .is_some_and(|format| format.eq_ignore_ascii_case("serialized"))
-    }
-
-    /// Returns a version, with its schema in the requested format.
-    pub fn view(&mut self, (key, version): Entry<'a>) -> Result<VersionView<'a>, ApiError> {
-        let mut content = version.schema.content.clone();
-        if content.schema_type == SchemaType::Protobuf && self.wants_descriptor() {
-            let descriptor = self.parse(&content, &key.subject.context)?.descriptor();
-            content.text = descriptor.ok_or_else(|| {
-                ErrorKind::InvalidSchema.because("the schema is nested too deeply for a descriptor")
-            })?;
-        }
-        Ok(VersionView {
-            key,
-            id: version.schema.id,
-            guid: version.schema.guid,
-            content,
-            deleted: version.is_deleted,
-        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! Deletes subjects and versions. A soft deletion hides them, and a permanent one, which must follow it, removes their records.
 
 use metadata::security::Operation;
+use schema_formats::framing::SchemaId;
 
 use super::context::{Call, subject_not_found};
 use super::request::Reply;
@@ -59,7 +60,7 @@ pub fn version(call: &mut Call<'_>, name: &str, version: &str) -> Result<Reply, 
             return Err(ErrorKind::VersionNotSoftDeleted
                 .because(format!("{key} must be soft-deleted before it is removed")));
         }
-        (false, false) => vec![Record::schema(key, &found.schema, true)],
+        (false, false) => soft_deletion(call, entry),
         (true, true) => removal(call, &subject, &[entry]),
     };
     check_deletable(call, &subject, &[entry])?;
@@ -78,13 +79,19 @@ fn own_subject(call: &Call<'_>, name: &str) -> Result<Subject, ApiError> {
     Ok(subject)
 }
 
-fn removal(call: &Call<'_>, subject: &Subject, versions: &[Entry<'_>]) -> Vec<Record> {
-    let highest = call
+/// Compaction keeps only the new record of the version. Any that gives its ID to another schema must therefore follow it again.
+fn soft_deletion(call: &Call<'_>, (key, version): Entry<'_>) -> Vec<Record> {
+    let uses = call
         .registry
-        .highest_ids
-        .get(&subject.context)
-        .copied()
-        .unwrap_or(0);
+        .with_id(SchemaId::Id(version.schema.id), &key.subject.context);
+    let conflicts = uses.filter(|(other, _)| *other != key && call.registry.is_conflict(other));
+    let mut records = vec![Record::schema(key, &version.schema, true)];
+    records.extend(conflicts.map(|(other, later)| Record::schema(other, &later.schema, later.is_deleted)));
+    records
+}
+
+fn removal(call: &Call<'_>, subject: &Subject, versions: &[Entry<'_>]) -> Vec<Record> {
+    let highest = call.registry.highest_ids.of(&subject.context);
     let mut records = vec![Record::highest_id(&subject.context, highest)];
     for (key, _) in versions {
         records.extend(call.registry.tombstones(&Key::Schema((*key).clone())));

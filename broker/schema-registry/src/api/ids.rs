@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use metadata::security::Operation;
 use schema_formats::framing::SchemaId;
 use serde::Serialize;
+use serde_json::json;
 
 use super::context::Call;
 use super::request::Reply;
+use super::view::formatted;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions;
 use crate::schema::Schema;
-use crate::state::Entry;
+use crate::state::{Entry, Registry};
 use crate::subject::Subject;
 
 #[derive(Serialize)]
@@ -27,12 +29,12 @@ struct SchemaView {
 pub fn schema(call: &mut Call<'_>, kind: &str, id: &str) -> Result<Reply, ApiError> {
     let (key, version) = find(call, kind, id)?;
     let max_id = if call.flag("fetchMaxId") {
-        call.registry.highest_ids.get(&key.subject.context).copied()
+        Some(call.registry.highest_ids.of(&key.subject.context))
     } else {
         None
     };
     Ok(Reply::json(&SchemaView {
-        content: call.view((key, version))?.content,
+        content: formatted(call, &version.schema.content, &key.subject.context)?,
         guid: version.schema.guid.to_string(),
         max_id,
     }))
@@ -40,8 +42,10 @@ pub fn schema(call: &mut Call<'_>, kind: &str, id: &str) -> Result<Reply, ApiErr
 
 /// Returns only the text of a schema.
 pub fn text(call: &mut Call<'_>, id: &str) -> Result<Reply, ApiError> {
-    let entry = find(call, "ids", id)?;
-    Ok(Reply::text(call.view(entry)?.content.text))
+    let (key, version) = find(call, "ids", id)?;
+    Ok(Reply::text(
+        formatted(call, &version.schema.content, &key.subject.context)?.text,
+    ))
 }
 
 /// Lists the subjects that have a schema.
@@ -56,9 +60,26 @@ pub fn versions(call: &mut Call<'_>, id: &str) -> Result<Reply, ApiError> {
     call.page(visible_uses(call, id)?.map(|(key, _)| key))
 }
 
-/// Returns true if [`schema`] would succeed. It counts no denial.
-pub fn is_readable(call: &Call<'_>, kind: &str, id: &str) -> bool {
-    uses(call, kind, id).any(|(key, _)| permissions::may_read(call.client, call.registry, key))
+/// Lists the ID that a GUID has in each context.
+pub fn of_guid(call: &mut Call<'_>, guid: &str) -> Result<Reply, ApiError> {
+    let readable =
+        uses(call, "guids", guid).filter(|(key, _)| permissions::may_read(call.client, call.registry, key));
+    let ids = BTreeSet::from_iter(readable.map(|(key, version)| (&*key.subject.context, version.schema.id)));
+    call.page(
+        ids.into_iter().map(
+            |(context, id)| json!({ "context": if context.is_empty() { "." } else { context }, "id": id }),
+        ),
+    )
+}
+
+/// Returns true if [`schema`] would succeed, and a newer state could not give another response. It counts no denial.
+pub fn is_settled(call: &Call<'_>, kind: &str, id: &str) -> bool {
+    let hint = hint(call);
+    // The subject may just have got this ID in another context.
+    let may_be_elsewhere = kind == "ids" && hint.context.is_empty() && !hint.name.is_empty();
+    uses(call, kind, id)
+        .take_while(|(key, _)| !may_be_elsewhere || key.subject == hint)
+        .any(|(key, _)| permissions::may_read(call.client, call.registry, key))
 }
 
 fn visible_uses<'a, 'c>(
@@ -89,32 +110,40 @@ fn find<'a>(call: &Call<'a>, kind: &str, id: &str) -> Result<Entry<'a>, ApiError
     }
 }
 
-/// Returns the versions that have an ID. Those of the parameter `subject` come first. If that subject has no context, it is
-/// also searched in the other contexts, last.
-fn uses<'a>(call: &Call<'a>, kind: &str, id: &str) -> impl Iterator<Item = Entry<'a>> + use<'a> {
+fn hint(call: &Call<'_>) -> Subject {
+    call.subject(call.param("subject").unwrap_or_default())
+}
+
+/// Returns versions that have the schema of an ID or a GUID. Those of the parameter `subject` come first.
+fn uses<'a>(call: &Call<'a>, kind: &str, id: &str) -> Box<dyn Iterator<Item = Entry<'a>> + 'a> {
     let registry = call.registry;
-    let id = if kind == "ids" {
-        id.parse().map(SchemaId::Id)
-    } else {
-        id.parse().map(SchemaId::Guid)
-    };
-    let hint = call.subject(call.param("subject").unwrap_or_default());
-    id.into_iter().flat_map(move |id| {
-        let subject = hint.clone();
-        let hint = hint.clone();
-        let in_context = registry.with_id(id, &hint.context);
-        let in_subject = registry
-            .with_id_from(id, &subject)
-            .take_while(move |(key, _)| key.subject == subject);
-        let is_guid = matches!(id, SchemaId::Guid(_));
-        let anywhere = registry.with_id_from(id, &Subject::default());
-        let elsewhere = anywhere
-            .filter(move |(key, _)| is_guid || (hint.context.is_empty() && key.subject.name == hint.name));
-        // An ID means another schema in another context, so those count only if this context lacks it.
-        let mut in_context = in_context.peekable();
-        let is_missing = in_context.peek().is_none();
-        in_subject
-            .chain(in_context)
-            .chain(elsewhere.take_while(move |_| is_guid || is_missing))
-    })
+    let hint = hint(call);
+    match (kind, id.parse(), id.parse()) {
+        ("ids", Ok(id), _) => Box::new(uses_of_id(registry, id, &hint).into_iter().flatten()),
+        ("guids", _, Ok(guid)) => {
+            let id = SchemaId::Guid(guid);
+            let nearest = registry
+                .with_id_in(id, &hint)
+                .chain(registry.with_id(id, &hint.context));
+            Box::new(nearest.chain(registry.with_guid(guid)))
+        }
+        _ => Box::new(std::iter::empty()),
+    }
+}
+
+/// An ID means another schema in each context. It is that of the subject in the first context where the subject has the ID, and
+/// otherwise that of the subject's own context.
+fn uses_of_id<'a>(
+    registry: &'a Registry,
+    id: i32,
+    hint: &Subject,
+) -> Option<impl Iterator<Item = Entry<'a>> + use<'a>> {
+    let in_subject = registry
+        .namesakes(hint)
+        .take_while(|subject| !subject.name.is_empty())
+        .find_map(|subject| registry.with_id_in(SchemaId::Id(id), &subject).next());
+    let first @ (key, version) = in_subject.or_else(|| registry.holder_of(id, &hint.context))?;
+    let others = registry.with_id(SchemaId::Id(id), &key.subject.context);
+    let equal = others.filter(|(_, other)| other.schema.content.is_same(&version.schema.content));
+    Some([first].into_iter().chain(equal))
 }

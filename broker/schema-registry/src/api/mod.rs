@@ -4,21 +4,24 @@ mod candidate;
 pub mod changes;
 mod compatibility;
 mod context;
+mod contexts;
 mod deletion;
 mod ids;
+mod lookup;
 mod register;
 mod request;
 mod settings;
 mod subjects;
 mod transfer;
 mod unusable;
+mod view;
 
 use schema_formats::{Budget, SchemaType};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use self::context::Call;
-pub use self::request::{Reply, Request};
+pub use self::request::{Reply, Request, Server};
 pub use self::unusable::unusable;
 use crate::error::{ApiError, ErrorKind};
 use crate::permissions::Permissions;
@@ -28,17 +31,27 @@ use crate::state::Registry;
 ///
 /// # Errors
 /// The error to respond with.
-pub fn handle(registry: &Registry, client: &dyn Permissions, request: &Request) -> Result<Reply, ApiError> {
-    handle_within(registry, client, request, &mut Budget::default())
+pub fn handle(
+    registry: &Registry,
+    client: &dyn Permissions,
+    server: Server<'_>,
+    request: &Request,
+) -> Result<Reply, ApiError> {
+    let mut budget = Budget::default();
+    let (mut call, path) = Call::new(registry, client, server, request, &mut budget)?;
+    if request.method == "POST" && path == ["millrace", "batch"] {
+        return batch(&mut call);
+    }
+    route(&mut call, &request.method, &segments(&path))
 }
 
 /// Responds to a lookup by ID that finds its schema and needs no parsing. An ID keeps its meaning, so the state may be old.
 pub fn look_up_quickly(registry: &Registry, client: &dyn Permissions, request: &Request) -> Option<Reply> {
     let mut budget = Budget::default();
-    let (mut call, path) = Call::new(registry, client, request, &mut budget).ok()?;
+    let (mut call, path) = Call::new(registry, client, Server::default(), request, &mut budget).ok()?;
     match (request.method.as_str(), &*segments(&path)) {
         ("GET", ["schemas", kind @ ("ids" | "guids"), id])
-            if !call.wants_descriptor() && ids::is_readable(&call, kind, id) =>
+            if call.param("format").is_none() && ids::is_settled(&call, kind, id) =>
         {
             ids::schema(&mut call, kind, id).ok()
         }
@@ -50,31 +63,24 @@ fn segments(path: &[String]) -> Vec<&str> {
     path.iter().map(String::as_str).collect()
 }
 
-fn handle_within(
-    registry: &Registry,
-    client: &dyn Permissions,
-    request: &Request,
-    budget: &mut Budget,
-) -> Result<Reply, ApiError> {
-    let (mut call, path) = Call::new(registry, client, request, budget)?;
-    if request.method == "POST" && path == ["millrace", "batch"] {
-        return batch(&mut call);
-    }
-    route(&mut call, &request.method, &segments(&path))
-}
-
 fn route(call: &mut Call<'_>, method: &str, path: &[&str]) -> Result<Reply, ApiError> {
     match (method, path) {
-        ("GET", []) => Ok(Reply::json(&json!({}))),
-        ("GET", ["contexts"]) => subjects::contexts(call),
+        ("GET" | "POST", []) => Ok(Reply::json(&json!({}))),
+        ("GET", ["v1", "metadata", "id"]) => Ok(cluster_ids(call.server)),
+        ("GET", ["v1", "metadata", "version"]) => Ok(Reply::json(
+            &json!({ "version": env!("CARGO_PKG_VERSION"), "commitId": "unknown" }),
+        )),
+        ("GET", ["contexts"]) => contexts::list(call),
+        ("DELETE", ["contexts", context]) => contexts::delete(call, context),
         ("GET", ["schemas"]) => subjects::schemas(call),
         ("GET", ["schemas", "types"]) => Ok(Reply::json(&SchemaType::ALL)),
         ("GET", ["schemas", kind @ ("ids" | "guids"), id]) => ids::schema(call, kind, id),
         ("GET", ["schemas", "ids", id, "schema"]) => ids::text(call, id),
         ("GET", ["schemas", "ids", id, "subjects"]) => ids::subjects(call, id),
         ("GET", ["schemas", "ids", id, "versions"]) => ids::versions(call, id),
+        ("GET", ["schemas", "guids", guid, "ids"]) => ids::of_guid(call, guid),
         ("GET", ["subjects"]) => subjects::list(call),
-        ("POST", ["subjects", subject]) => register::look_up(call, subject),
+        ("POST", ["subjects", subject]) => lookup::look_up(call, subject),
         ("DELETE", ["subjects", subject]) => deletion::subject(call, subject),
         ("GET", ["subjects", subject, "metadata"]) => subjects::with_metadata(call, subject),
         ("GET", ["subjects", subject, "versions"]) => subjects::versions(call, subject),
@@ -98,11 +104,19 @@ fn route(call: &mut Call<'_>, method: &str, path: &[&str]) -> Result<Reply, ApiE
         ("GET", ["millrace", "subjects"]) => subjects::summaries(call),
         ("GET", ["millrace", "records"]) => transfer::export(call),
         ("POST", ["millrace", "records"]) => transfer::import(call),
+        ("POST", ["millrace", "skip-ids"]) => transfer::skip_ids(call),
         // Serializers ask for associations, and go on only after this status.
         _ => Err(ErrorKind::UnknownPath.because(format!(
             "the schema registry has no such path for {method}; if a subject has a slash, write that as %2F"
         ))),
     }
+}
+
+/// The registry has the ID that Confluent's has by default.
+fn cluster_ids(server: Server<'_>) -> Reply {
+    let clusters =
+        json!({ "kafka-cluster": server.cluster_id, "schema-registry-cluster": "schema-registry" });
+    Reply::json(&json!({ "id": "", "scope": { "path": [], "clusters": clusters } }))
 }
 
 #[derive(Deserialize)]
@@ -130,7 +144,7 @@ fn batch(call: &mut Call<'_>) -> Result<Reply, ApiError> {
             target,
             body: body.into(),
         };
-        let (mut inner, path) = Call::new(&registry, call.client, &request, call.budget)?;
+        let (mut inner, path) = Call::new(&registry, call.client, call.server, &request, call.budget)?;
         let reply = match (request.method.as_str(), &*segments(&path)) {
             ("POST" | "DELETE", path @ ["subjects", subject, ..])
             | ("PUT" | "DELETE", path @ ["config" | "mode", subject]) => {

@@ -1,54 +1,24 @@
-//! Registers a schema under a subject, or looks it up there.
+//! Registers a schema under a subject.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use metadata::security::Operation;
-use schema_formats::SchemaType;
 use schema_formats::framing::{Guid, SchemaId};
 use schema_formats::json::Json;
 use serde_json::json;
 
-use super::candidate::Candidate;
+use super::candidate::{Body, Candidate, LATEST};
 use super::compatibility;
-use super::context::{Call, subject_not_found};
+use super::context::Call;
 use super::request::Reply;
+use super::view::formatted;
 use crate::error::{ApiError, ErrorKind};
-use crate::permissions;
 use crate::record::Record;
 use crate::schema::{Schema, StoredSchema, text_digest};
-use crate::settings::Mode;
-use crate::state::Registry;
-use crate::subject::{Subject, SubjectVersion};
-
-/// The settings of another registry that would change a new version. Ignoring them could, for example, drop a rule that encrypts
-/// a field.
-const UNSUPPORTED_SETTINGS: [&str; 5] = [
-    "compatibilityGroup",
-    "defaultMetadata",
-    "defaultRuleSet",
-    "overrideMetadata",
-    "overrideRuleSet",
-];
-
-/// Finds the version that has a schema. A live one comes before a soft-deleted one.
-pub fn look_up(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
-    let subject = call.subject(name);
-    let mut versions: Vec<_> = call
-        .registry
-        .versions_of(&subject)
-        .rev()
-        .filter(|entry| call.includes(entry))
-        .collect();
-    versions.retain(|(key, _)| permissions::may_read(call.client, call.registry, key));
-    if versions.is_empty() {
-        call.authorized_subject(name, Operation::Describe)?;
-        return Err(subject_not_found(&subject));
-    }
-    versions.sort_by_key(|(_, version)| version.is_deleted);
-    let found = Candidate::read(call, &subject)?.find_in(call, versions.into_iter())?;
-    let found = found.ok_or_else(|| ErrorKind::SchemaNotFound.because("Schema not found"))?;
-    Ok(Reply::json(&call.view(found)?))
-}
+use crate::scopes::Additions;
+use crate::state::{Entry, Registry};
+use crate::subject::{GLOBAL_CONTEXT, Subject, SubjectVersion};
+use crate::{contract, permissions};
 
 /// Adds a version, unless the subject has the schema already.
 pub fn register(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
@@ -60,64 +30,105 @@ pub fn register(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
     if versions.is_empty() {
         call.authorized_subject(name, Operation::Write)?;
     }
-    let mut candidate = Candidate::read(call, &subject)?;
-    versions.retain(|(key, version)| {
-        candidate.id.is_none_or(|id| id == version.schema.id)
-            && candidate.version.is_none_or(|number| number == key.version)
-    });
-    if let Some((key, version)) = candidate.find_in(call, versions.into_iter())? {
-        return Ok(response(key, &version.schema));
+    let mut body: Body = call.body()?;
+    if let Some((_, latest)) = versions.first() {
+        body.check_no_tags_from(&latest.schema.content)?;
+        if body.lacks_schema() {
+            body.take_schema_of(&latest.schema.content);
+        }
+    }
+    let candidate = Candidate::read(call, &subject, body)?;
+    versions.retain(|entry| satisfies(call.registry, entry, &candidate));
+    if let Some((key, version)) = candidate.find_text(call, versions.into_iter())? {
+        return response(call, key, &version.schema, &candidate.submitted_text);
     }
     call.authorized_subject(name, Operation::Write)?;
+    add_version(call, &subject, &candidate)
+}
+
+/// Returns true if a version with the schema of a request makes a new one unnecessary.
+fn satisfies(registry: &Registry, entry @ (key, version): &Entry<'_>, candidate: &Candidate) -> bool {
+    let Some((latest_key, latest)) = registry.live_versions(&key.subject).next_back() else {
+        return false;
+    };
+    let has_number = |number| number == key.version || (number == LATEST && key == &latest_key);
+    // A version from before the rules were added must not keep a request from removing them.
+    let is_from_before = |part: fn(&Schema) -> Option<&Json>| {
+        let removes = part(&candidate.content).is_some() && contract::is_empty(part(&candidate.content));
+        removes
+            && part(&version.schema.content).is_none()
+            && !contract::is_empty(part(&latest.schema.content))
+    };
+    let additions = if registry.effective_mode(&key.subject).is_import() {
+        [Additions::NONE; 2]
+    } else {
+        registry.additions(&key.subject)
+    };
+    candidate.id.is_none_or(|id| id == version.schema.id)
+        && candidate.version.is_none_or(has_number)
+        && candidate.has_contract_of(entry, additions)
+        && !is_from_before(|schema| schema.metadata.as_ref())
+        && !is_from_before(|schema| schema.rule_set.as_ref())
+}
+
+fn add_version(call: &mut Call<'_>, subject: &Subject, candidate: &Candidate) -> Result<Reply, ApiError> {
     subject.check()?;
-    call.check_writable(&subject)?;
-    check_references(call, &subject, &candidate.content)?;
-    let last = call
-        .registry
-        .versions_of(&subject)
-        .next_back()
-        .map_or(0, |(key, _)| key.version);
-    let next = last
-        .checked_add(1)
-        .ok_or_else(|| ErrorKind::NotPermitted.because("the subject has used up its versions"))?;
-    let key = subject.at(candidate.version.unwrap_or(next));
-    let schema = if call.registry.effective_mode(&subject) == Mode::Import {
+    if &*subject.context == GLOBAL_CONTEXT {
+        return Err(
+            ErrorKind::InvalidSubject.because(format!("the context {GLOBAL_CONTEXT} has only settings"))
+        );
+    }
+    call.check_writable(subject)?;
+    check_references(call, subject, &candidate.content)?;
+    let next = call.next_version(subject)?;
+    let key = subject.at(candidate
+        .version
+        .filter(|number| *number != LATEST)
+        .unwrap_or(next));
+    let schema = if call.registry.effective_mode(subject).is_import() {
         import(call, &key, candidate)?
     } else {
         if candidate.id.is_some() || key.version != next {
             return Err(ErrorKind::NotPermitted
                 .because("only a subject in the mode IMPORT takes a given ID or version"));
         }
-        check_new_version(call, &subject, &candidate)?;
-        inherit(call.registry, &subject, &mut candidate.content);
-        assign_id(call.registry, &subject.context, candidate.content)?
+        call.registry.check_ids_known()?;
+        check_new_version(call, subject, candidate)?;
+        let content = candidate.to_version(call.registry, subject, next);
+        assign_id(call.registry, &subject.context, content)?
     };
-    let is_new_context =
-        !subject.context.is_empty() && !call.registry.highest_ids.contains_key(&subject.context);
-    let context = is_new_context.then(|| Record::context(&subject.context));
-    Ok(response(&key, &schema).after(
-        context
-            .into_iter()
-            .chain([Record::schema(&key, &schema, false)])
-            .collect(),
-    ))
+    let mut records = Vec::new();
+    if !subject.context.is_empty() && !call.registry.contexts.contains(&subject.context) {
+        records.push(Record::context(&subject.context));
+    }
+    records.push(Record::schema(&key, &schema, false));
+    Ok(response(call, &key, &schema, &candidate.submitted_text)?.after(records))
 }
 
-/// Clients cache a schema in the response in place of their own, so it is there only if it has rules that they must apply.
-fn response(key: &SubjectVersion, schema: &StoredSchema) -> Reply {
-    let mut body = if schema.content.metadata.is_some() || schema.content.rule_set.is_some() {
-        json!(schema.content)
+/// Clients cache a schema in the response in place of their own. So it is there only if it has rules that they must apply, or if
+/// Java's serializer would otherwise count map entries that normalization has removed.
+fn response(
+    call: &mut Call<'_>,
+    key: &SubjectVersion,
+    schema: &StoredSchema,
+    submitted_text: &str,
+) -> Result<Reply, ApiError> {
+    let stored = &schema.content;
+    let entries = |text: &str| text.matches("map_entry").count();
+    let has_lost_entries = entries(&stored.text) < entries(submitted_text);
+    let mut body = if stored.metadata.is_some() || stored.rule_set.is_some() || has_lost_entries {
+        json!(formatted(call, stored, &key.subject.context)?)
     } else {
         json!({})
     };
     body["id"] = schema.id.into();
     body["guid"] = schema.guid.to_string().into();
     body["version"] = key.version.into();
-    Reply::json(&body)
+    Ok(Reply::json(&body))
 }
 
 fn check_references(call: &Call<'_>, subject: &Subject, schema: &Schema) -> Result<(), ApiError> {
-    let is_importing = call.registry.effective_mode(subject) == Mode::Import;
+    let is_importing = call.registry.effective_mode(subject).is_import();
     for target in schema
         .references
         .iter()
@@ -138,14 +149,7 @@ fn check_references(call: &Call<'_>, subject: &Subject, schema: &Schema) -> Resu
 }
 
 fn check_new_version(call: &mut Call<'_>, subject: &Subject, candidate: &Candidate) -> Result<(), ApiError> {
-    let config = call.registry.effective_config(subject);
-    if let Some(key) = UNSUPPORTED_SETTINGS.iter().find(|key| config.contains_key(**key)) {
-        return Err(ErrorKind::NotPermitted.because(format!(
-            "the setting {key} applies to this subject, but this registry does not support it; delete that config, and set the \
-             compatibility level again"
-        )));
-    }
-    candidate.parsed.check_new(call.budget)?;
+    candidate.check_new(call, subject)?;
     if candidate.content.text != candidate.submitted_text {
         // The printed text is what readers get, and a forged descriptor can have one that is invalid.
         call.parse(&candidate.content, &subject.context)?;
@@ -159,24 +163,6 @@ fn check_new_version(call: &mut Call<'_>, subject: &Subject, candidate: &Candida
         "Schema being registered is incompatible with an earlier schema for subject '{subject}': {}",
         problems.join("; ")
     )))
-}
-
-/// A version without metadata or rules keeps those of the previous one, apart from its version number.
-fn inherit(registry: &Registry, subject: &Subject, schema: &mut Schema) {
-    let Some((_, latest)) = registry.live_versions(subject).next_back() else {
-        return;
-    };
-    let latest = &latest.schema.content;
-    schema.rule_set = schema.rule_set.take().or_else(|| latest.rule_set.clone());
-    if schema.metadata.is_none() {
-        schema.metadata = latest.metadata.clone();
-        if let Some(Json::Object(members)) = &mut schema.metadata
-            && let Some((_, Json::Object(properties))) =
-                members.iter_mut().find(|(name, _)| name == "properties")
-        {
-            properties.retain(|(name, _)| name != "confluent:version");
-        }
-    }
 }
 
 /// Equal schemas of a context share their ID.
@@ -193,21 +179,17 @@ fn assign_id(
     let is_unambiguous = |id| {
         registry
             .with_id(SchemaId::Id(id), context)
-            .all(|(_, version)| version.schema.content == content)
+            .all(|(_, version)| version.schema.content.is_same(&content))
     };
     if let Some(equal) = known.find(|schema| is_unambiguous(schema.id)) {
         return Ok(Arc::clone(equal));
     }
-    let highest = registry.highest_ids.get(context).copied().unwrap_or(0);
-    let id = highest
+    let id = registry
+        .highest_ids
+        .of(context)
         .checked_add(1)
         .ok_or_else(|| ErrorKind::NotPermitted.because("the context has used up its IDs"))?;
-    Ok(Arc::new(StoredSchema {
-        id,
-        guid,
-        content,
-        printed: OnceLock::new(),
-    }))
+    Ok(StoredSchema::new(id, guid, content))
 }
 
 /// Returns the digest, unless another schema has it. `{"type":"string"}` is both Avro and JSON Schema, for example.
@@ -216,7 +198,7 @@ fn choose_guid(registry: &Registry, content: &Schema) -> Guid {
     while registry
         .with_guid(guid)
         .next()
-        .is_some_and(|(_, version)| version.schema.content != *content)
+        .is_some_and(|(_, version)| !version.schema.content.is_same(content))
     {
         guid = text_digest(&guid.to_string());
     }
@@ -227,7 +209,7 @@ fn choose_guid(registry: &Registry, content: &Schema) -> Guid {
 fn import(
     call: &mut Call<'_>,
     key: &SubjectVersion,
-    mut candidate: Candidate,
+    candidate: &Candidate,
 ) -> Result<Arc<StoredSchema>, ApiError> {
     permissions::authorize_cluster(call.client)?;
     let id = candidate.id.ok_or_else(|| {
@@ -243,27 +225,21 @@ fn import(
             ErrorKind::IdMismatch.because(format!("{key} has the ID {}, not {id}", existing.schema.id))
         );
     }
-    if let Some(holder) = call
-        .registry
-        .with_id(SchemaId::Id(id), &key.subject.context)
-        .next()
-    {
-        return match candidate.find_in(call, [holder].into_iter())? {
+    if let Some(holder) = call.registry.holder_of(id, &key.subject.context) {
+        let similar = Some(holder).filter(|holder| candidate.has_contract_of(holder, [Additions::NONE; 2]));
+        return match candidate.find_text(call, similar.into_iter())? {
             Some(_) => Ok(Arc::clone(&holder.1.schema)),
             None => Err(ErrorKind::NotPermitted
                 .because(format!("the ID {id} belongs to another schema, in {}", holder.0))),
         };
     }
-    let is_descriptor = candidate.content.schema_type == SchemaType::Protobuf
-        && !candidate.submitted_text.contains([';', '{']);
-    if !is_descriptor {
-        candidate.content.text = candidate.submitted_text;
+    let mut content = candidate.content.clone();
+    if !candidate.is_descriptor() {
+        content.text = candidate.submitted_text.clone();
     }
-    let guid = choose_guid(call.registry, &candidate.content);
-    Ok(Arc::new(StoredSchema {
+    Ok(StoredSchema::new(
         id,
-        guid,
-        content: candidate.content,
-        printed: OnceLock::new(),
-    }))
+        choose_guid(call.registry, &content),
+        content,
+    ))
 }

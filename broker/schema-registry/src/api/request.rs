@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::record::Record;
 
 /// An HTTP request without its headers.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Request {
     pub method: String,
     /// The path and the query, percent-encoded.
@@ -14,9 +14,17 @@ pub struct Request {
     pub body: Bytes,
 }
 
+/// What a response may depend on, besides the registry.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Server<'a> {
+    pub cluster_id: &'a str,
+    pub wall_time_ms: i64,
+}
+
 /// The outcome of a request that succeeds.
 #[derive(Debug)]
 pub struct Reply {
+    /// Empty for a response without content.
     pub body: String,
     /// These must be committed, as one batch, before the response is sent.
     pub records: Vec<Record>,

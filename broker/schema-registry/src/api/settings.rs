@@ -7,15 +7,15 @@ use serde_json::json;
 use super::context::Call;
 use super::request::Reply;
 use crate::error::{ApiError, ErrorKind};
-use crate::permissions;
 use crate::record::{Key, ModeValue, Record};
-use crate::settings::{Config, LEVEL_KEY, LEVELS, Level, Mode};
+use crate::settings::{CONTRACT_KEYS, GROUP_KEY, LEVEL_KEY, LEVELS, Level, Mode};
 use crate::subject::Subject;
+use crate::{contract, permissions};
 
 /// Handles `/config`.
 pub fn config(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, ApiError> {
     let scope = authorized_scope(call, method, name)?;
-    let is_global = scope == Subject::default();
+    let is_global = scope.is_whole_registry();
     let own = call.registry.configs.get(&scope);
     let missing =
         || ErrorKind::NoSubjectConfig.because(format!("subject '{scope}' has no config of its own"));
@@ -24,23 +24,7 @@ pub fn config(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, Ap
             Ok(Reply::json(&call.registry.effective_config(&scope)))
         }
         "GET" => Ok(Reply::json(own.ok_or_else(missing)?)),
-        "PUT" => {
-            let given: Config = call.body()?;
-            let mut config = own.cloned().unwrap_or_default();
-            for (key, value) in given.iter().filter(|(_, value)| **value != Json::Null) {
-                config.extend([parse_setting(call, &scope, key, value)?]);
-            }
-            if config.is_empty() {
-                return Err(
-                    ErrorKind::InvalidConfig.because("the request sets nothing; set \"compatibility\"")
-                );
-            }
-            if own == Some(&config) {
-                return Ok(Reply::json(&given));
-            }
-            call.check_writable(&scope)?;
-            Ok(Reply::json(&given).after(vec![Record::config(&scope, &config)]))
-        }
+        "PUT" => update_config(call, scope),
         _ => {
             call.check_writable(&scope)?;
             let before = if is_global {
@@ -53,11 +37,40 @@ pub fn config(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, Ap
     }
 }
 
+fn update_config(call: &Call<'_>, scope: Subject) -> Result<Reply, ApiError> {
+    let given = call.json_body()?;
+    let own = call.registry.configs.get(&scope);
+    let mut config = own.cloned().unwrap_or_default();
+    let sets_something = given.members().iter().any(|(_, value)| *value != Json::Null);
+    for (key, value) in given.members() {
+        match (key.as_str(), value) {
+            // Clients that set one of the two send null for the other.
+            ("compatibility" | LEVEL_KEY | "compatibilityPolicy", Json::Null) if sets_something => {}
+            ("compatibility", Json::Null) => drop(config.remove(LEVEL_KEY)),
+            (_, Json::Null) => drop(config.remove(key)),
+            _ => config.extend([parse_setting(call, &scope, key, value)?]),
+        }
+    }
+    if !matches!(given, Json::Object(_)) || (config.is_empty() && own.is_none()) {
+        return Err(ErrorKind::InvalidConfig.because("the request sets nothing; set \"compatibility\""));
+    }
+    if own == Some(&config) {
+        return Ok(Reply::json(&given));
+    }
+    call.check_writable(&scope)?;
+    let records = if config.is_empty() {
+        call.registry.tombstones(&Key::Config(scope))
+    } else {
+        vec![Record::config(&scope, &config)]
+    };
+    Ok(Reply::json(&given).after(records))
+}
+
 /// Handles `/mode`.
 pub fn mode(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, ApiError> {
     let scope = authorized_scope(call, method, name)?;
     let own = call.registry.modes.get(&scope).copied();
-    let has_fallback = scope == Subject::default() || call.flag("defaultToGlobal");
+    let has_fallback = scope.is_whole_registry() || call.flag("defaultToGlobal");
     let current = if has_fallback {
         Some(call.registry.effective_mode(&scope))
     } else {
@@ -115,8 +128,11 @@ fn parse_setting(
         ("compatibilityPolicy", _) if text == "STRICT" || text == "LENIENT" => {
             Ok((key.to_owned(), Json::String(text)))
         }
-        ("normalize", Json::Bool(_)) | ("validateFields" | "validateRules", Json::Bool(false)) => {
-            Ok((key.to_owned(), value.clone()))
+        ("normalize", Json::Bool(_))
+        | ("validateFields" | "validateRules", Json::Bool(false))
+        | (GROUP_KEY, Json::String(_)) => Ok((key.to_owned(), value.clone())),
+        (_, Json::Object(_)) if key != GROUP_KEY && CONTRACT_KEYS.contains(&key) => {
+            Ok((key.to_owned(), contract::tidy(value)))
         }
         ("alias", Json::String(alias)) if !scope.name.is_empty() => {
             let target = Subject::parse(alias, &scope.context);
@@ -129,7 +145,8 @@ fn parse_setting(
         }
         _ => Err(invalid(format!(
             "cannot set {key}; the settings are compatibility, compatibilityPolicy (STRICT or LENIENT), normalize (true or \
-             false), and a subject's alias"
+             false), {}, and a subject's alias",
+            CONTRACT_KEYS.join(", ")
         ))),
     }
 }
@@ -141,11 +158,16 @@ fn requested_mode(call: &Call<'_>, scope: &Subject) -> Result<Mode, ApiError> {
         .and_then(Json::as_str)
         .unwrap_or_default()
         .to_ascii_uppercase();
-    let Ok(ModeValue { mode }) = serde_json::from_value(json!({ "mode": name })) else {
+    let parsed = serde_json::from_value::<ModeValue>(json!({ "mode": name }));
+    let Some(mode) = parsed
+        .ok()
+        .map(|value| value.mode)
+        .filter(|mode| *mode != Mode::Forward)
+    else {
         return Err(ErrorKind::InvalidMode
             .because("the mode must be READWRITE, READONLY, READONLY_OVERRIDE or IMPORT"));
     };
-    let starts_import = mode == Mode::Import && call.registry.effective_mode(scope) != Mode::Import;
+    let starts_import = mode == Mode::Import && !call.registry.effective_mode(scope).is_import();
     if starts_import
         && !call.flag("force")
         && call

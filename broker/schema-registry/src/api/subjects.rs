@@ -3,50 +3,42 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::security::Operation;
-use schema_formats::json::Json;
 use serde_json::json;
 
 use super::context::{Call, subject_not_found};
 use super::request::Reply;
+use super::view::view;
 use crate::error::{ApiError, ErrorKind};
-use crate::permissions;
 use crate::settings::LEVEL_KEY;
 use crate::state::Entry;
 use crate::subject::Subject;
+use crate::{contract, permissions};
 
 /// The number of schemas in a list without a `limit`, as in Confluent's registry.
 const SCHEMAS_LISTED: usize = 1000;
 const LIST_BYTES_MAX: usize = 64 << 20;
 
-/// Lists the contexts.
-pub fn contexts(call: &mut Call<'_>) -> Result<Reply, ApiError> {
-    let is_visible = |context| {
-        let scope = Subject::of_context(context);
-        call.sees(&scope)
-            || call
-                .registry
-                .versions_in(&scope)
-                .any(|(key, _)| call.sees(&key.subject))
-    };
-    let named = call
-        .registry
-        .highest_ids
-        .keys()
-        .filter(|context| !context.is_empty() && is_visible(context));
-    call.page(["."].into_iter().chain(named.map(|context| &**context)))
-}
-
-/// Returns the versions of each subject that `subjectPrefix` selects and that the client may read.
-fn selected<'a>(call: &Call<'a>) -> BTreeMap<&'a Subject, Vec<Entry<'a>>> {
+/// Returns the test of the parameter `subjectPrefix`.
+fn prefix_test(call: &Call<'_>) -> impl Fn(&Subject) -> bool + use<> {
     let given = call
         .param("subjectPrefix")
         .unwrap_or(if call.context.is_empty() { ":*:" } else { "" });
     let in_all_contexts = given.strip_prefix(":*:");
+    let is_for_all_contexts = in_all_contexts.is_some();
     let prefix = Subject::parse(in_all_contexts.unwrap_or(given), &call.context);
+    move |subject| {
+        (is_for_all_contexts || subject.context == prefix.context) && subject.name.starts_with(&*prefix.name)
+    }
+}
+
+/// Returns the versions of each selected subject that the client may read.
+fn selected<'a>(
+    call: &Call<'a>,
+    is_selected: impl Fn(&Subject) -> bool,
+) -> BTreeMap<&'a Subject, Vec<Entry<'a>>> {
     let mut subjects: BTreeMap<&Subject, Vec<Entry<'a>>> = BTreeMap::new();
     for entry @ (key, _) in &call.registry.versions {
-        let is_in_context = in_all_contexts.is_some() || key.subject.context == prefix.context;
-        if is_in_context && key.subject.name.starts_with(&*prefix.name) && call.includes(&entry) {
+        if is_selected(&key.subject) && call.includes(&entry) {
             subjects.entry(&key.subject).or_default().push(entry);
         }
     }
@@ -54,17 +46,33 @@ fn selected<'a>(call: &Call<'a>) -> BTreeMap<&'a Subject, Vec<Entry<'a>>> {
     subjects
 }
 
+/// Returns the aliases that the request asks for, by their targets.
+fn selected_aliases<'a>(call: &Call<'a>) -> BTreeMap<Subject, Vec<&'a Subject>> {
+    let mut by_target: BTreeMap<Subject, Vec<&Subject>> = BTreeMap::new();
+    if !call.flag("aliases") {
+        return by_target;
+    }
+    let has_prefix = prefix_test(call);
+    for alias in call.registry.configs.keys() {
+        let target = call.registry.follow_alias(alias);
+        if target != *alias && has_prefix(alias) && call.sees(alias) {
+            by_target.entry(target).or_default().push(alias);
+        }
+    }
+    by_target
+}
+
 /// Lists the names of the subjects.
 pub fn list(call: &mut Call<'_>) -> Result<Reply, ApiError> {
     let is_listed = |subject: &&Subject| {
         !call.flag("deletedOnly") || call.registry.live_versions(subject).next().is_none()
     };
-    call.page(selected(call).into_keys().filter(is_listed))
+    call.page(selected(call, prefix_test(call)).into_keys().filter(is_listed))
 }
 
 /// Lists the subjects with their latest versions and their levels, but without schemas.
 pub fn summaries(call: &mut Call<'_>) -> Result<Reply, ApiError> {
-    call.page(selected(call).into_iter().filter_map(|(subject, versions)| {
+    call.page(selected(call, prefix_test(call)).into_iter().filter_map(|(subject, versions)| {
         let (key, latest) = versions.last()?;
         Some(json!({
             "subject": subject,
@@ -82,9 +90,21 @@ pub fn summaries(call: &mut Call<'_>) -> Result<Reply, ApiError> {
 /// Lists versions with their schemas.
 pub fn schemas(call: &mut Call<'_>) -> Result<Reply, ApiError> {
     let kept = if call.flag("latestOnly") { 1 } else { usize::MAX };
-    let entries = selected(call)
-        .into_values()
-        .flat_map(|mut versions| versions.split_off(versions.len().saturating_sub(kept)));
+    let aliases = selected_aliases(call);
+    let has_prefix = prefix_test(call);
+    let rule_type = call.param("ruleType").map(str::to_owned);
+    let has_rule = |(_, version): &Entry<'_>| {
+        let rule_set = version.schema.content.rule_set.as_ref();
+        rule_type
+            .as_ref()
+            .is_none_or(|wanted| contract::has_rule_type(rule_set, wanted))
+    };
+    let entries = selected(call, |subject| {
+        has_prefix(subject) || aliases.contains_key(subject)
+    })
+    .into_values()
+    .flat_map(|mut versions| versions.split_off(versions.len().saturating_sub(kept)))
+    .filter(has_rule);
     let mut views = Vec::new();
     let mut size = 0;
     for entry in entries
@@ -97,7 +117,9 @@ pub fn schemas(call: &mut Call<'_>) -> Result<Reply, ApiError> {
                 "the list has more than {LIST_BYTES_MAX} bytes; set limit and offset"
             )));
         }
-        views.push(call.view(entry)?);
+        let mut shown = view(call, entry)?;
+        shown.aliases = aliases.get(&entry.0.subject).cloned().unwrap_or_default();
+        views.push(shown);
     }
     Ok(Reply::json(&views))
 }
@@ -116,8 +138,14 @@ pub fn versions(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
     call.page(numbers)
 }
 
+/// A subject without a context is searched in the default one, and then in the others.
 fn readable_version<'a>(call: &Call<'a>, name: &str, version: &str) -> Result<Entry<'a>, ApiError> {
-    let found = call.version(&call.subject(name), version, |entry| call.includes(entry));
+    let subject = call.subject(name);
+    let find = |subject: &Subject| call.version(subject, version, |entry| call.includes(entry));
+    let found = find(&subject).or_else(|error| {
+        let mut namesakes = call.registry.namesakes(&subject);
+        namesakes.find_map(|other| find(&other).ok()).ok_or(error)
+    });
     if !found
         .as_ref()
         .is_ok_and(|(key, _)| permissions::may_read(call.client, call.registry, key))
@@ -130,13 +158,13 @@ fn readable_version<'a>(call: &Call<'a>, name: &str, version: &str) -> Result<En
 /// Shows a version.
 pub fn version(call: &mut Call<'_>, name: &str, version: &str) -> Result<Reply, ApiError> {
     let entry = readable_version(call, name, version)?;
-    Ok(Reply::json(&call.view(entry)?))
+    Ok(Reply::json(&view(call, entry)?))
 }
 
 /// Returns only the text of a version.
 pub fn text(call: &mut Call<'_>, name: &str, version: &str) -> Result<Reply, ApiError> {
     let entry = readable_version(call, name, version)?;
-    Ok(Reply::text(call.view(entry)?.content.text))
+    Ok(Reply::text(view(call, entry)?.content.text))
 }
 
 /// Lists the IDs of the schemas that reference a version.
@@ -145,7 +173,7 @@ pub fn referenced_by(call: &mut Call<'_>, name: &str, version: &str) -> Result<R
     let referrers = call
         .registry
         .referrers_of(key)
-        .filter(|(_, version)| !version.is_deleted);
+        .filter(|entry| call.includes(entry));
     call.page(BTreeSet::from_iter(
         referrers.map(|(_, version)| version.schema.id),
     ))
@@ -155,20 +183,14 @@ pub fn referenced_by(call: &mut Call<'_>, name: &str, version: &str) -> Result<R
 pub fn with_metadata(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
     let subject = call.authorized_subject(name, Operation::Describe)?;
     let has_properties = |(_, version): &Entry<'_>| {
-        let properties = version
-            .schema
-            .content
-            .metadata
-            .as_ref()
-            .and_then(|metadata| metadata.get("properties"));
+        let metadata = version.schema.content.metadata.as_ref();
         let mut wanted = call.params("key").zip(call.params("value"));
-        wanted
-            .all(|(key, value)| properties.and_then(|all| all.get(key)).and_then(Json::as_str) == Some(value))
+        wanted.all(|(key, value)| contract::property(metadata, key) == Some(value))
     };
     let found = call
         .registry
         .versions_of(&subject)
         .rfind(|entry| call.includes(entry) && has_properties(entry));
     let found = found.ok_or_else(|| ErrorKind::SchemaNotFound.because("Schema not found"))?;
-    Ok(Reply::json(&call.view(found)?))
+    Ok(Reply::json(&view(call, found)?))
 }

@@ -1,6 +1,6 @@
 //! The paths of the API.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::{Fixture, record, referrer};
 
@@ -257,7 +257,7 @@ fn the_settings_normalize_and_alias_take_effect() {
     it.send("PUT /config/c", &json!({ "alias": "a" }));
     assert_eq!(it.call("GET /subjects/c/versions"), json!([1, 2]));
     assert_eq!(
-        it.send("PUT /config", &json!({ "defaultRuleSet": {} }))["error_code"],
+        it.send("PUT /config", &json!({ "validateFields": true }))["error_code"],
         42203
     );
 }
@@ -296,12 +296,6 @@ fn rules_are_part_of_the_identity_and_are_never_dropped() {
         it.call("GET /subjects/s/metadata?key=owner&value=ann")["version"],
         3
     );
-
-    it.append_foreign(
-        r#"{"keytype":"CONFIG","subject":null,"magic":0}"#,
-        &json!({ "overrideRuleSet": rules }),
-    );
-    assert_eq!(it.register("t", &record("a")), 42205);
 }
 
 #[test]
@@ -358,22 +352,13 @@ fn an_import_restores_an_export_and_overwrites_nothing() {
     ] {
         source.call(line);
     }
-    let export = |it: &mut Fixture| -> Value {
-        let lines = it.call("GET /millrace/records")["lines"].take();
-        lines
-            .as_array()
-            .unwrap()
-            .iter()
-            .map(|line| serde_json::from_str::<Value>(line.as_str().unwrap()).unwrap())
-            .collect()
-    };
-    let records = export(&mut source);
+    let records = source.export();
     let mut copy = Fixture::default();
     assert_eq!(
         [(); 2].map(|()| copy.send("POST /millrace/records", &records)["schemas"].take()),
         [3, 0]
     );
-    assert_eq!(export(&mut copy), records);
+    assert_eq!(copy.export(), records);
     assert_eq!(copy.register("new", &record("n")), 4);
 
     let mut other = Fixture::default();

@@ -5,10 +5,6 @@ use serde_json::json;
 
 use super::{Fixture, record};
 
-fn schema_key(subject: &str) -> String {
-    format!(r#"{{"keytype":"SCHEMA","subject":"{subject}","version":1,"magic":1}}"#)
-}
-
 #[test]
 fn an_id_is_not_given_out_again_after_deletion_and_compaction() {
     let mut it = Fixture::default();
@@ -23,15 +19,12 @@ fn an_id_is_not_given_out_again_after_deletion_and_compaction() {
 #[test]
 fn an_id_in_a_damaged_or_contradicting_record_is_reported_and_not_used() {
     let mut it = Fixture::default();
-    it.append_foreign(&schema_key("a"), &json!({ "id": 5, "schema": "\"int\"" }));
-    it.append_foreign(&schema_key("b"), &json!({ "id": 5, "schema": "\"long\"" }));
-    it.append_foreign(
-        &schema_key("c"),
-        &json!({ "id": 9, "schema": "x", "schemaType": "XML" }),
-    );
+    it.append_version("a", &json!({ "id": 5, "schema": "\"int\"" }));
+    it.append_version("b", &json!({ "id": 5, "schema": "\"long\"" }));
+    it.append_version("c", &json!({ "id": 9, "schema": "x", "schemaType": "XML" }));
 
     assert_eq!(
-        Vec::from_iter(it.registry.damage().map(|damage| damage.offset)),
+        Vec::from_iter(it.registry.damage().iter().map(|damage| damage.offset)),
         [1, 2]
     );
     assert_eq!(it.call("GET /schemas/ids/5/schema?subject=b"), "long");
@@ -69,7 +62,7 @@ fn equivalent_avro_is_recognised_also_in_an_imported_text() {
     let mut it = Fixture::default();
     let imported =
         r#"{ "name": "shop.R", "fields": [ {"type": {"type": "int"}, "name": "a"} ], "type": "record" }"#;
-    it.append_foreign(&schema_key("s"), &json!({ "id": 7, "schema": imported }));
+    it.append_version("s", &json!({ "id": 7, "schema": imported }));
     let equivalent = json!({ "schema": r#"{"type":"record","name":"R","namespace":"shop","fields":[{"name":"a","type":"int"}]}"# });
 
     assert_eq!(it.register("s", &equivalent), 7);
@@ -120,20 +113,6 @@ fn a_subject_may_contain_slashes() {
     assert_eq!(it.register("shop%2Fversions%2F1+x", &record("a")), 1);
     assert_eq!(it.compacted().call("GET /subjects"), json!(["shop/versions/1+x"]));
     assert_eq!(it.call("DELETE /subjects/shop%2fversions%2f1%2Bx/versions/1"), 1);
-}
-
-#[test]
-fn an_invalid_default_is_rejected_in_a_new_schema_but_an_old_one_keeps_working() {
-    let mut it = Fixture::default();
-    let invalid = json!({ "schema": r#"{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":null}]}"# });
-    it.append_foreign(
-        &schema_key("old"),
-        &json!({ "id": 1, "schema": invalid["schema"] }),
-    );
-
-    assert_eq!(it.register("new", &invalid), 42201);
-    assert_eq!(it.register("old", &invalid), 1);
-    assert_eq!(it.register("old", &record("a b?")), 2);
 }
 
 #[test]

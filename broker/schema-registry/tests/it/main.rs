@@ -1,13 +1,24 @@
 //! The REST API on a log in memory.
 
 mod api;
+mod contracts;
+mod java_clients;
 mod known_bugs;
+mod lost_ids;
+mod migration;
+mod parameters;
 mod permissions;
 
 use metadata::security::{Operation, ResourceType};
-use schema_registry::api::Request;
+use schema_registry::api::{Request, Server};
 use schema_registry::{Permissions, Record, Registry};
 use serde_json::{Value, json};
+
+/// 63,000,000 s after the start of 2025.
+const SERVER: Server<'_> = Server {
+    cluster_id: "cluster",
+    wall_time_ms: 1_798_689_600_000,
+};
 
 /// The operations that a client may perform on topics. `None` allows everything.
 #[derive(Default)]
@@ -36,13 +47,17 @@ struct Fixture {
 impl Fixture {
     /// Returns the body of the response, also for an error. `line` is the method and the target.
     fn send(&mut self, line: &str, body: &Value) -> Value {
+        self.send_text(line, &body.to_string())
+    }
+
+    fn send_text(&mut self, line: &str, body: &str) -> Value {
         let (method, target) = line.split_once(' ').unwrap();
         let request = Request {
             method: method.to_owned(),
             target: target.to_owned(),
-            body: body.to_string().into(),
+            body: body.to_owned().into(),
         };
-        let body = match schema_registry::api::handle(&self.registry, &self.acls, &request) {
+        let body = match schema_registry::api::handle(&self.registry, &self.acls, SERVER, &request) {
             Ok(reply) => {
                 reply.records.into_iter().for_each(|record| self.append(record));
                 reply.body
@@ -80,6 +95,21 @@ impl Fixture {
         });
     }
 
+    /// Appends the first version of a subject as another registry wrote it.
+    fn append_version(&mut self, subject: &str, value: &Value) {
+        let key = format!(r#"{{"keytype":"SCHEMA","subject":"{subject}","version":1,"magic":1}}"#);
+        self.append_foreign(&key, value);
+    }
+
+    /// Returns the body of a request that imports all of this registry.
+    fn export(&mut self) -> Value {
+        let page = self.call("GET /millrace/records");
+        let lines = page["lines"].as_array().unwrap().iter();
+        lines
+            .map(|line| serde_json::from_str::<Value>(line.as_str().unwrap()).unwrap())
+            .collect()
+    }
+
     /// Returns a registry that has loaded the last record of each key, without the tombstones.
     fn compacted(&self) -> Fixture {
         let mut loaded = Fixture::default();
@@ -99,6 +129,15 @@ fn record(fields: &str) -> Value {
         None => json!({ "name": name, "type": "int" }),
     };
     json!({ "schema": json!({ "type": "record", "name": "R", "fields": Vec::from_iter(fields.split_whitespace().map(field)) }).to_string() })
+}
+
+/// Returns a request with further members.
+fn with(mut request: Value, members: Value) -> Value {
+    let Value::Object(members) = members else {
+        panic!("the members are an object");
+    };
+    request.as_object_mut().unwrap().extend(members);
+    request
 }
 
 /// Returns a request for a union that references the record in a subject.

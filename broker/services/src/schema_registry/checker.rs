@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use broker_node::node::Node;
-use schema_registry::api::{self, Reply, Request};
+use schema_registry::api::{self, Reply, Request, Server};
 use schema_registry::{ApiError, Registry};
 use tokio::sync::Semaphore;
 
@@ -27,14 +27,19 @@ pub async fn decide(
     task::run_blocking(move || {
         // The work goes on even if the client has disconnected.
         let _permit = permit;
-        let image = Arc::clone(&node.published.load().image);
+        let published = node.published.load_full();
+        let server = Server {
+            cluster_id: &published.cluster_id,
+            wall_time_ms: node.clock.wall().0,
+        };
         api::handle(
             &registry,
             &ClientAcls {
                 node: &node,
-                image: &image,
+                image: &published.image,
                 client: &client,
             },
+            server,
             &request,
         )
     })

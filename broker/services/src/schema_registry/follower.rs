@@ -15,6 +15,7 @@ use tracing::{info, warn};
 use wire::batch::{BatchError, Batches};
 use wire::messages::{FetchSchemasRequest, FetchSchemasResponse};
 
+use super::seen_ids::SeenIds;
 use super::topic::SchemasTopic;
 use super::{log, peers};
 use crate::remote_log::RemoteStorage;
@@ -52,6 +53,7 @@ pub struct Follower {
     fetches: PeerQueues<FetchSchemasRequest>,
     /// `None` until the whole topic has been read once.
     loaded: ArcSwapOption<RegistryCopy>,
+    pub(super) seen_ids: SeenIds,
     rounds_started: AtomicU64,
     last_round: watch::Sender<Round>,
     is_wanted: Notify,
@@ -65,6 +67,7 @@ impl Follower {
             remote,
             fetches: PeerQueues::new(&node.connector),
             loaded: ArcSwapOption::empty(),
+            seen_ids: SeenIds::default(),
             rounds_started: AtomicU64::new(0),
             last_round: watch::Sender::default(),
             is_wanted: Notify::new(),
@@ -148,7 +151,7 @@ impl Follower {
             let topic = SchemasTopic::find(&self.node.published.load().image)?;
             let id = topic.map(|topic| topic.partition.topic);
             if copy.topic != id {
-                copy.restart(id);
+                self.restart(copy, id);
             }
             let Some(topic) = topic else { return Ok(()) };
             let log = self.fetch(&topic, copy).await?;
@@ -158,7 +161,7 @@ impl Follower {
                     offset = copy.next_offset,
                     "the topic has lost records, so the schema registry reads it again"
                 );
-                copy.restart(id);
+                self.restart(copy, id);
                 continue;
             }
             let applied = if log.batches.is_empty() {
@@ -174,6 +177,15 @@ impl Follower {
                 return Ok(());
             }
         }
+    }
+
+    fn restart(&self, copy: &mut RegistryCopy, topic: Option<TopicId>) {
+        self.seen_ids.add(&copy.registry.highest_ids);
+        *copy = RegistryCopy {
+            registry: copy.registry.emptied(),
+            topic,
+            ..RegistryCopy::default()
+        };
     }
 
     async fn fetch(
@@ -203,14 +215,6 @@ impl Follower {
 }
 
 impl RegistryCopy {
-    fn restart(&mut self, topic: Option<TopicId>) {
-        *self = RegistryCopy {
-            registry: self.registry.emptied(),
-            topic,
-            ..RegistryCopy::default()
-        };
-    }
-
     fn apply(&mut self, log: &FetchSchemasResponse) -> Result<(), BatchError> {
         for batch in Batches::new(log.batches.clone()) {
             let batch = batch?;

@@ -265,8 +265,10 @@ fn check_media_type(headers: &HeaderMap) -> Result<(), ApiError> {
 }
 
 fn to_http(response: CallSchemaRegistryResponse) -> Response<Full<Bytes>> {
-    let status =
-        StatusCode::from_u16(response.status.cast_unsigned()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let status = match StatusCode::from_u16(response.status.cast_unsigned()) {
+        Ok(StatusCode::OK) if response.body.is_empty() => StatusCode::NO_CONTENT,
+        status => status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
+    };
     let mut http = Response::new(Full::new(response.body));
     *http.status_mut() = status;
     http.headers_mut()

@@ -26,13 +26,16 @@ pub fn describe(node: &Node, registry: Option<&SchemaRegistry>) -> Vec<String> {
         };
         problems.push(format!("it {effect}, because {}", error.message));
     }
-    if let Some(copy) = copy
-        && let Some(first) = copy.registry.damage().min_by_key(|damage| damage.offset)
-    {
+    let Some(copy) = copy else {
+        return problems;
+    };
+    problems.extend(copy.registry.check_ids_known().err().map(|error| error.message));
+    let damage = copy.registry.damage();
+    if let Some(first) = damage.first() {
         problems.push(format!(
             "{} of the records in {SCHEMAS_TOPIC} cannot be read or contradict others, the first at offset {}: {}; see \"Damaged \
              records\" on the manual's page about the schema registry",
-            copy.registry.damage().len(),
+            damage.len(),
             first.offset,
             first.reason
         ));

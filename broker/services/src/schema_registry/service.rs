@@ -12,6 +12,7 @@ use observe::{Counter, LatencyHistogram};
 use schema_registry::api::{self, Request, changes};
 use schema_registry::{ApiError, ErrorKind};
 use tokio::sync::Mutex;
+use tracing::debug;
 use wire::ErrorCode;
 use wire::messages::{CallSchemaRegistryResponse, ForwardSchemaWriteRequest};
 
@@ -29,6 +30,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(3);
 /// No further attempt starts after this time.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const RETRY_BACKOFF: Duration = Duration::from_millis(50);
+const LOSS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The schema registry of this broker.
 pub struct SchemaRegistry {
@@ -120,7 +122,32 @@ impl SchemaRegistry {
 
     /// Follows the topic. The broker's metadata must be current.
     pub async fn run(self: Arc<Self>) {
-        self.follower.run().await;
+        let this = Arc::clone(&self);
+        task::run_blocking(move || this.follower.seen_ids.load(&this.node)).await;
+        tokio::join!(self.follower.run(), self.watch_for_losses());
+    }
+
+    /// A loss is recorded before the next change anyway. But by then an operator may have removed its evidence from the metadata.
+    async fn watch_for_losses(self: &Arc<Self>) {
+        loop {
+            task::sleep(LOSS_CHECK_INTERVAL).await;
+            let Some(copy) = self.follower.loaded() else {
+                continue;
+            };
+            let this = Arc::clone(self);
+            let ids = copy.registry.highest_ids.clone();
+            task::run_blocking(move || {
+                this.follower.seen_ids.add(&ids);
+                this.follower.seen_ids.store(&this.node);
+            })
+            .await;
+            if writer::has_unrecorded_loss(&self.node, &self.follower, &copy.registry) {
+                let _turn = self.writing.lock().await;
+                if let Err(error) = writer::record_loss(&self.node, &self.follower).await {
+                    debug!(reason = error.message, "cannot record a loss of schemas yet");
+                }
+            }
+        }
     }
 
     /// Serves a request of a client. `operation` names it in the audit log.

@@ -12,22 +12,32 @@ use broker_node::node::Node;
 use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
 use broker_partitions::event::{AppendOptions, Event};
 use broker_partitions::partition_handle::PartitionHandle;
-use ids::LeaderEpoch;
+use ids::{LeaderEpoch, PartitionId};
 use local_log::{AppendError, AppendOrigin, AppendRefusal};
+use metadata::image::Image;
+use metadata::record::ConfigResource;
 use metadata::schema_registry::{SCHEMAS_TOPIC, is_protected};
 use schema_registry::api::Request;
-use schema_registry::{ApiError, ErrorKind, Record};
+use schema_registry::{ApiError, ErrorKind, Record, Registry};
+use tracing::warn;
 use wire::batch::{Batch, BatchBuilder};
 use wire::codec::Codec;
 
-use super::checker;
 use super::client::SchemaClient;
-use super::follower::Follower;
+use super::follower::{Follower, RegistryCopy};
 use super::topic::{self, SchemasTopic};
+use super::{checker, losses};
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Decides a request and commits its records. The caller must run one at a time, and each to its end.
+/// The leader's log at a moment when all of it is committed.
+struct LogEnd {
+    handle: Arc<PartitionHandle>,
+    epoch: LeaderEpoch,
+    copy: Arc<RegistryCopy>,
+}
+
+/// Decides a request and commits its records. The caller must run one change at a time, and each to its end.
 ///
 /// # Errors
 /// After [`ErrorKind::NoLeader`] nothing was appended, and after [`ErrorKind::Timeout`] the records may still be committed.
@@ -37,46 +47,112 @@ pub async fn write(
     client: &SchemaClient,
     request: &Request,
 ) -> Result<String, ApiError> {
-    let not_ready = |reason: &str| {
-        ErrorKind::NoLeader.because(format!(
-            "broker {} cannot write to {SCHEMAS_TOPIC}: {reason}; run `millrace status`",
-            node.id
-        ))
-    };
+    let end = end_after_losses(node, follower).await?;
+    let reply = checker::decide(node, &end.copy.registry, client, request).await?;
+    if !reply.records.is_empty() {
+        commit(node, &end, &reply.records).await?;
+    }
+    Ok(reply.body)
+}
+
+/// Returns true if this broker leads the topic, and [`record_loss`] has something to write.
+pub fn has_unrecorded_loss(node: &Node, follower: &Follower, registry: &Registry) -> bool {
+    let image = Arc::clone(&node.published.load().image);
+    match SchemasTopic::find(&image) {
+        Ok(Some(topic)) if topic.leader == Some(node.id) => {
+            !loss_records(node, follower, topic.partition, registry).is_empty()
+        }
+        _ => false,
+    }
+}
+
+/// Keeps the IDs of lost records from being given out again. It counts as a change for [`write`].
+///
+/// # Errors
+/// As for [`write`].
+pub async fn record_loss(node: &Node, follower: &Follower) -> Result<(), ApiError> {
+    end_after_losses(node, follower).await.map(drop)
+}
+
+async fn end_after_losses(node: &Node, follower: &Follower) -> Result<LogEnd, ApiError> {
+    loop {
+        let end = read_to_end(node, follower).await?;
+        let records = loss_records(node, follower, end.handle.id, &end.copy.registry);
+        if records.is_empty() {
+            return Ok(end);
+        }
+        commit(node, &end, &records).await?;
+        warn!(
+            topic = SCHEMAS_TOPIC,
+            "the topic may have lost records, so new schema IDs skip a range, or wait for an import if no schema is left"
+        );
+    }
+}
+
+fn loss_records(
+    node: &Node,
+    follower: &Follower,
+    partition: PartitionId,
+    registry: &Registry,
+) -> Vec<Record> {
+    let events = losses::events(&node.published.load().image, partition);
+    registry.records_after_loss(&events, &follower.seen_ids.get(), node.clock.wall().0)
+}
+
+fn not_ready(node: &Node, reason: &str) -> ApiError {
+    ErrorKind::NoLeader.because(format!(
+        "broker {} cannot write to {SCHEMAS_TOPIC}: {reason}; run `millrace status`",
+        node.id
+    ))
+}
+
+/// A restore or a client can remove the config. It is repaired within seconds.
+fn syncs_each_record(image: &Image) -> bool {
+    let overrides = image
+        .configs
+        .get(&ConfigResource::Topic(SCHEMAS_TOPIC.to_owned()));
+    let count = overrides.and_then(|overrides| overrides.get("flush.messages"));
+    count.is_some_and(|count| count.trim() == "1")
+}
+
+async fn read_to_end(node: &Node, follower: &Follower) -> Result<LogEnd, ApiError> {
     let image = Arc::clone(&node.published.load().image);
     topic::check_writable(&image)?;
     let handle = SchemasTopic::find(&image)?.and_then(|topic| node.partitions.get(topic.partition));
     let handle = handle
         .filter(|handle| handle.is_leader())
-        .ok_or_else(|| not_ready("it is not the leader"))?;
-    if !is_protected(&image, SCHEMAS_TOPIC) {
-        return Err(not_ready("the controller has not protected the topic yet"));
+        .ok_or_else(|| not_ready(node, "it is not the leader"))?;
+    if !is_protected(&image, SCHEMAS_TOPIC) || !syncs_each_record(&image) {
+        return Err(not_ready(node, "the controller has not protected the topic yet"));
     }
     let epoch = handle.snapshot.load().view.leader_epoch;
     let end = handle.log.bounds().log_end;
-    if task::timeout(STEP_TIMEOUT, wait_for_high_watermark(&handle, epoch, end))
-        .await
-        .ok()
-        != Some(true)
-    {
-        return Err(not_ready("earlier records are not replicated"));
+    let is_committed = task::timeout(STEP_TIMEOUT, wait_for_high_watermark(&handle, epoch, end)).await;
+    if is_committed.ok() != Some(true) {
+        return Err(not_ready(node, "earlier records are not replicated"));
     }
     let copy = follower
         .catch_up(STEP_TIMEOUT)
         .await
-        .map_err(|error| not_ready(&error.message))?;
+        .map_err(|error| not_ready(node, &error.message))?;
     if copy.topic != Some(handle.id.topic) || copy.next_offset != end.0 {
-        return Err(not_ready("its log has changed"));
+        return Err(not_ready(node, "its log has changed"));
     }
-    let reply = checker::decide(node, &copy.registry, client, request).await?;
-    if reply.records.is_empty() {
-        return Ok(reply.body);
+    // The metadata of this leader epoch tells whether it began with a loss.
+    let published = node.published.load();
+    let state = published.image.partition(handle.id);
+    if state.is_none_or(|state| state.leader_epoch != epoch) {
+        return Err(not_ready(node, "its leader epoch has changed"));
     }
-    match append(node, &handle, epoch, &reply.records).await {
+    Ok(LogEnd { handle, epoch, copy })
+}
+
+async fn commit(node: &Node, end: &LogEnd, records: &[Record]) -> Result<(), ApiError> {
+    match append(node, &end.handle, end.epoch, records).await {
         Some(AppendState::Appended {
             outcome: WaitOutcome::Replicated,
             ..
-        }) => Ok(reply.body),
+        }) => Ok(()),
         // Unlike a failover, this does not end within seconds.
         Some(AppendState::Rejected {
             refusal: refusal @ ProduceRefusal::NotEnoughReplicas { .. },
@@ -84,7 +160,7 @@ pub async fn write(
         }) => Err(ErrorKind::Store.because(format!(
             "cannot write to {SCHEMAS_TOPIC}: {refusal}; run `millrace status`"
         ))),
-        Some(AppendState::Rejected { refusal, .. }) => Err(not_ready(&refusal.to_string())),
+        Some(AppendState::Rejected { refusal, .. }) => Err(not_ready(node, &refusal.to_string())),
         Some(AppendState::Failed {
             error: AppendError::Rejected(refusal @ AppendRefusal::BatchTooLarge { .. }),
             ..

@@ -195,15 +195,28 @@ impl Registry<'_> {
             .transpose()
     }
 
+    /// Sends a POST request without a body. Returns `None` if the registry is of a release without that path.
+    ///
+    /// # Errors
+    /// As for [`Self::send`].
+    pub async fn post_if_served<T: DeserializeOwned>(&mut self, target: &str) -> Result<Option<T>, CliError> {
+        let response = self.exchange("POST", target, Bytes::new()).await?;
+        if response.status == 404 {
+            return Ok(None);
+        }
+        parse_response(&response).map(Some)
+    }
+
     /// Like [`Self::find`], with `None` also for what the client may not read.
     ///
     /// # Errors
     /// As for [`Self::send`].
     pub async fn find_readable<T: DeserializeOwned>(&mut self, target: &str) -> Result<Option<T>, CliError> {
         let response = self.exchange("GET", target, Bytes::new()).await?;
-        (!matches!(response.status, 403 | 404))
-            .then(|| parse_response(&response))
-            .transpose()
+        if matches!(response.status, 403 | 404) {
+            return Ok(None);
+        }
+        parse_response(&response).map(Some)
     }
 
     /// Lists the subjects that the client may read.

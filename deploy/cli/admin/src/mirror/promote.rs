@@ -7,6 +7,7 @@ use cli_client::fan_out::BrokerFanOut;
 use cli_client::mirrors::{self, MirrorLag, MirrorView, MirroredPartition};
 use cli_client::permissions;
 use cli_client::retry::Retry;
+use cli_client::schemas::Registry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
@@ -14,6 +15,7 @@ use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use host::{Clock as _, OsClock};
 use ids::{Moment, Offset};
 use metadata::mirror::{MirrorAction, MirrorState};
+use metadata::schema_registry::SCHEMAS_TOPIC;
 use metadata::security::Operation;
 use serde::Serialize;
 
@@ -21,6 +23,7 @@ use super::args::{PromoteArgs, connect};
 use super::differences::{self, Difference, Kind};
 use super::effective_configs::describe_topics;
 use super::source::check_cluster_id;
+use crate::schema::skip_ids;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A forced promotion waits this long for the last committed offsets of a source that may be gone.
@@ -77,6 +80,13 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         mirrors::alter(brokers.cluster.any(), name, promote_action(&view, args.force)).await?;
         wait_until_writable(&mut brokers, name).await?;
     }
+    let has_schemas = view
+        .partitions
+        .iter()
+        .any(|partition| partition.topic == SCHEMAS_TOPIC);
+    if has_schemas && args.force && view.mirror.state != MirrorState::Promoted {
+        may_be_missing.insert(0, skip_schema_ids(&mut brokers, args).await);
+    }
     // The topics are writable already, so the comparison adds nothing to the downtime.
     let differences = list_differences(&mut brokers, &view, args).await;
     let open = view
@@ -97,6 +107,21 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         Style::Text => print_lines(promotion.render()),
     }
     Ok(())
+}
+
+/// Returns the line about schemas. The registry also skips IDs by itself, but only while the promoted mirror is not deleted.
+async fn skip_schema_ids(brokers: &mut BrokerFanOut, args: &PromoteArgs) -> String {
+    let missing = "the newest schemas, whose IDs running producers may still write";
+    if args.dry_run {
+        return format!("{missing}; new schema IDs would skip a range");
+    }
+    match skip_ids::skip(&mut Registry(brokers.cluster.any()), "").await {
+        Ok(Some(skipped)) => format!("{missing}; new schema IDs start at {}", skipped.next_id),
+        Ok(None) => format!(
+            "{missing}; these brokers give those schema IDs out again, unless they are upgraded first"
+        ),
+        Err(error) => format!("{missing}; run `millrace schema skip-ids` once the registry works ({error})"),
+    }
 }
 
 fn promote_action(view: &MirrorView, is_forced: bool) -> MirrorAction {

@@ -4,6 +4,7 @@ mod change;
 pub mod diff;
 pub(crate) mod settings;
 mod show;
+pub(crate) mod skip_ids;
 pub(crate) mod source;
 mod transfer;
 
@@ -37,6 +38,8 @@ pub enum SchemaCommand {
     Export(BootstrapArgs),
     /// Add the versions and settings of an export. Nothing is overwritten.
     Import(transfer::ImportArgs),
+    /// Let new schemas skip the IDs that lost ones may have. After a loss of all schemas, this allows registrations again.
+    SkipIds(skip_ids::SkipIdsArgs),
 }
 
 /// Runs a subcommand.
@@ -55,5 +58,6 @@ pub fn run(command: &SchemaCommand, style: Style) -> CommandFuture<'_> {
         SchemaCommand::Mode(args) => Box::pin(settings::mode(args, style)),
         SchemaCommand::Export(at) => Box::pin(transfer::export(at)),
         SchemaCommand::Import(args) => Box::pin(transfer::import(args, style)),
+        SchemaCommand::SkipIds(args) => Box::pin(skip_ids::run(args, style)),
     }
 }

@@ -17,6 +17,8 @@ use schema_formats::json::Json;
 use serde::Deserialize;
 use serde_json::json;
 
+use super::skip_ids;
+
 const FILE_BYTES_MAX: u64 = 2 << 30;
 /// A request ends with the line that reaches this size. An existing topic may take no larger batch than 1 MB.
 const REQUEST_BYTES: usize = 512 << 10;
@@ -87,21 +89,34 @@ pub async fn import(args: &ImportArgs, style: Style) -> Result<(), CliError> {
     let mut registry = Registry(&mut client);
     let checked = send_all(&mut registry, &requests, true).await;
     let mut added = checked.map_err(|error| CliError::Failed(format!("{error}; nothing was imported")))?;
+    let mut next_id = None;
     if !args.dry_run {
-        let sent = send_all(&mut registry, &requests, false).await;
-        added = sent.map_err(|error| {
+        let incomplete = |error| {
             CliError::Failed(format!(
                 "{error}; a part may be imported, so run the command again"
             ))
-        })?;
+        };
+        added = send_all(&mut registry, &requests, false)
+            .await
+            .map_err(incomplete)?;
+        // The lost registry may have given out IDs after the export.
+        let skipped = skip_ids::skip(&mut registry, "onlyIfWaiting=true").await;
+        next_id = skipped
+            .map_err(incomplete)?
+            .filter(|outcome| outcome.skipped)
+            .map(|outcome| outcome.next_id);
     }
     match style {
-        Style::Json => print_json(&json!({ "versions": added, "applied": !args.dry_run })),
-        Style::Text => print(&format!(
-            "{} {}",
-            pluralize(added, "version"),
-            if args.dry_run { "would be added" } else { "added" }
-        )),
+        Style::Json => {
+            print_json(&json!({ "versions": added, "applied": !args.dry_run, "next_id": next_id }))
+        }
+        Style::Text => {
+            let verb = if args.dry_run { "would be added" } else { "added" };
+            print(&format!("{} {verb}", pluralize(added, "version")));
+            if let Some(id) = next_id {
+                print(&format!("schemas can be registered again, with IDs from {id} on"));
+            }
+        }
     }
     Ok(())
 }
@@ -136,8 +151,7 @@ fn read_file(path: &Path) -> Result<Vec<Vec<Json>>, String> {
         path
     };
     let text = host::read_text_file(path, FILE_BYTES_MAX).map_err(|error| error.to_string())?;
-    let mut requests: Vec<Vec<Json>> = Vec::new();
-    let mut size = REQUEST_BYTES;
+    let mut records = Vec::new();
     let mut unconfirmed = 0;
     let mut has_count = false;
     for (number, line) in (1..).zip(text.split(['\n', '\r']).filter(|line| !line.trim().is_empty())) {
@@ -155,20 +169,33 @@ fn read_file(path: &Path) -> Result<Vec<Vec<Json>>, String> {
                 "record {number} is not from `millrace schema export`, or records before it are missing"
             ));
         }
-        if size + line.len() > REQUEST_BYTES {
+        unconfirmed += 1;
+        records.push((record, line.len()));
+    }
+    if has_count {
+        Ok(into_requests(records))
+    } else {
+        Err("the export is incomplete: its last line must have the count of its records".to_owned())
+    }
+}
+
+/// Divides records with their sizes. The modes go last, because a read-only mode rejects the requests after it.
+fn into_requests(records: Vec<(Json, usize)>) -> Vec<Vec<Json>> {
+    let is_mode =
+        |record: &Json| record.get("key").and_then(|key| key.get("keytype")?.as_str()) == Some("MODE");
+    let (modes, others): (Vec<_>, Vec<_>) = records.into_iter().partition(|(record, _)| is_mode(record));
+    let mut requests: Vec<Vec<Json>> = Vec::new();
+    let mut size = REQUEST_BYTES;
+    for (record, record_size) in others.into_iter().chain(modes) {
+        if size + record_size > REQUEST_BYTES {
             requests.push(Vec::new());
             size = 0;
         }
-        size += line.len();
-        unconfirmed += 1;
+        size += record_size;
         requests
             .last_mut()
             .expect("the first record starts a request")
             .push(record);
     }
-    if has_count {
-        Ok(requests)
-    } else {
-        Err("the export is incomplete: its last line must have the count of its records".to_owned())
-    }
+    requests
 }

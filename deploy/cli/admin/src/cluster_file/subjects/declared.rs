@@ -7,6 +7,7 @@ use cli_client::schema_versions::{SchemaContent, qualified_subject};
 use cli_client::schemas::{Reference, Registry, subject_path};
 use cli_io::config_files::read_argument;
 use cli_io::error::CliError;
+use schema_formats::json::Json;
 
 use super::export::subject_specs;
 use super::order::referenced_first;
@@ -219,8 +220,18 @@ fn load_schema(name: &str, spec: &SchemaSpec, file: &Path) -> Result<SchemaConte
     Ok(SchemaContent {
         schema_type,
         references: spec.references.clone(),
-        metadata: spec.metadata.clone(),
+        metadata: spec.metadata.clone().map(without_version),
         rule_set: spec.rule_set.clone(),
         text,
     })
+}
+
+/// An export has the number that a version had in its own cluster, and the registry would take it for another version.
+fn without_version(mut metadata: Json) -> Json {
+    if let Json::Object(members) = &mut metadata
+        && let Some((_, Json::Object(properties))) = members.iter_mut().find(|(name, _)| name == "properties")
+    {
+        properties.retain(|(name, _)| name != "confluent:version");
+    }
+    metadata
 }

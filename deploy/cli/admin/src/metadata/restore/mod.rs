@@ -32,6 +32,7 @@ use grpc::backup::Backup;
 use grpc::v1::{AcceptRequest, Inventory};
 use ids::BrokerId;
 use metadata::image::Image;
+use metadata::schema_registry::SCHEMAS_TOPIC;
 use serde_json::json;
 
 use losses::{Losses, UnknownTopic};
@@ -280,6 +281,12 @@ fn report(
     }
     if image.rollback.is_retention_paused() {
         say("Retention is paused; `millrace metadata resume-retention` shows what it would delete.");
+    }
+    if image.topic_by_name(SCHEMAS_TOPIC).is_some() {
+        say(
+            "New schema IDs skip a range. If _schemas has lost all records, the registry waits for `millrace schema import` \
+             or `millrace schema skip-ids`.",
+        );
     }
     check_failures(&problems)
 }

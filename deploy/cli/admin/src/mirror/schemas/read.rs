@@ -11,7 +11,7 @@ use cli_records::range::records::RecordReader;
 use metadata::schema_registry::SCHEMAS_TOPIC;
 use metadata::security::{Operation, ResourceType};
 use schema_formats::framing::{Framed, RecordPart, SchemaId};
-use schema_registry::api::{self, Request};
+use schema_registry::api::{self, Request, Server};
 use schema_registry::{Permissions, Registry};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -65,7 +65,7 @@ pub async fn read_topic_catalog(cluster: &mut Cluster) -> Result<Catalog, CliErr
             target: format!("/millrace/records?offset={offset}"),
             body: Bytes::new(),
         };
-        let reply = api::handle(&registry, &TopicReader, &request);
+        let reply = api::handle(&registry, &TopicReader, Server::default(), &request);
         let reply = reply.map_err(|error| CliError::Failed(error.message))?;
         let Page { lines } = parse_body(reply.body.as_bytes())?;
         if lines.is_empty() {
