@@ -91,6 +91,9 @@ impl Decimal {
         };
         // Zeros only add the factors 2 and 5, and the divisor has fewer than four of either for each of its digits.
         let dividend = self.digits.clone() + &"0".repeat(zeros.min(4 * divisor.digits.len()));
+        if let (Ok(dividend), Ok(divisor)) = (dividend.parse::<u128>(), divisor.digits.parse::<u128>()) {
+            return dividend % divisor == 0;
+        }
         let dividend = dividend.parse::<BigUint>().ok();
         dividend
             .zip(divisor.digits.parse::<BigUint>().ok())

@@ -5,7 +5,7 @@
 
 mod avro;
 mod comments;
-mod decimal;
+pub mod decimal;
 pub mod framing;
 mod incompatibility;
 pub mod json;
@@ -17,5 +17,5 @@ mod source;
 
 pub use incompatibility::{CompatibilityPolicy, Incompatibility};
 pub use limits::{Budget, SCHEMA_BYTES_MAX, SchemaError};
-pub use parsed::ParsedSchema;
+pub use parsed::{JsonValue, ParsedSchema};
 pub use source::{Import, Normalization, SchemaType};

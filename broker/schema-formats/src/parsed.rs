@@ -13,6 +13,15 @@ use crate::source::{Import, Normalization, SchemaType};
 #[derive(Debug)]
 pub struct ParsedSchema(Parsed);
 
+/// A key or a value as JSON.
+#[derive(Debug)]
+pub struct JsonValue {
+    /// One line.
+    pub text: String,
+    /// The full name of its Protobuf message, unless that is the first of the schema.
+    pub message: Option<String>,
+}
+
 #[derive(Debug)]
 enum Parsed {
     Avro(AvroSchema),
@@ -121,21 +130,22 @@ impl ParsedSchema {
         Ok(comparison.err())
     }
 
-    /// Converts a key or a value to one line of JSON.
+    /// Converts a key or a value to JSON.
     ///
     /// # Errors
     /// The data does not match the schema.
-    pub fn decode(&self, framed: Framed<'_>) -> Result<String, String> {
-        match &self.0 {
-            Parsed::Avro(schema) => avro::decode(schema, framed.data).map(|value| value.to_string()),
-            Parsed::Protobuf(schema) => protobuf::decode(schema, framed),
+    pub fn decode(&self, framed: Framed<'_>) -> Result<JsonValue, String> {
+        let (text, message) = match &self.0 {
+            Parsed::Avro(schema) => (avro::decode(schema, framed.data)?.to_string(), None),
+            Parsed::Protobuf(schema) => protobuf::decode(schema, framed)?,
             Parsed::Json(_) => {
                 let text = str::from_utf8(framed.data).map_err(|error| error.to_string())?;
                 check_syntax(text)?;
                 // Valid JSON has line breaks only between tokens. Serializing it again would round large numbers.
-                Ok(text.replace(['\n', '\r'], " "))
+                (text.replace(['\n', '\r'], " "), None)
             }
-        }
+        };
+        Ok(JsonValue { text, message })
     }
 
     /// Appends the data for a JSON text. `message` names a Protobuf message other than the first. A JSON Schema's constraints

@@ -11,6 +11,8 @@ use schema_formats::json::{Json, Members};
 /// The property with the number of a schema's version. It gives equal schemas different IDs.
 const VERSION: &str = "confluent:version";
 const RULE_LISTS: [&str; 3] = ["migrationRules", "domainRules", "encodingRules"];
+const KINDS: [&str; 2] = ["TRANSFORM", "CONDITION"];
+const MODES: [&str; 6] = ["WRITE", "READ", "WRITEREAD", "UPGRADE", "DOWNGRADE", "UPDOWN"];
 /// The members of a rule, in the order in which the GUID covers them.
 const RULE_MEMBERS: [&str; 11] = [
     "name",
@@ -44,6 +46,22 @@ pub fn tidy(part: &Json) -> Json {
         _ => value.clone(),
     });
     tidied.sorted()
+}
+
+/// Checks that clients can read a [`tidy`] one. Otherwise none of them could use the schema.
+pub fn check(part: &Json) -> Result<(), String> {
+    for (name, value) in part.members() {
+        let is_valid = match name.as_str() {
+            "properties" => is_map_of(value, is_text),
+            "tags" => is_map_of(value, is_list_of_texts),
+            "sensitive" => is_list_of_texts(value),
+            _ => !RULE_LISTS.contains(&name.as_str()) || value.as_array().is_some(),
+        };
+        if !is_valid {
+            return Err(format!("{name} has a value of the wrong type"));
+        }
+    }
+    rules(part).try_for_each(check_rule)
 }
 
 /// Returns a form in which those with the same meaning are equal.
@@ -160,6 +178,38 @@ fn rules(rule_set: &Json) -> impl Iterator<Item = &Json> {
         .into_iter()
         .filter_map(|name| rule_set.get(name)?.as_array())
         .flatten()
+}
+
+fn check_rule(rule: &Json) -> Result<(), String> {
+    let Json::Object(members) = rule else {
+        return Err("a rule must be an object".to_owned());
+    };
+    for (name, value) in members.iter().filter(|(_, value)| *value != Json::Null) {
+        let is_one_of = |names: &[&str]| value.as_str().is_some_and(|text| names.contains(&text));
+        let (is_valid, expected) = match name.as_str() {
+            "kind" => (is_one_of(&KINDS), KINDS.join(" or ")),
+            "mode" => (is_one_of(&MODES), MODES.join(" or ")),
+            "tags" => (is_list_of_texts(value), "a list of strings".to_owned()),
+            "params" => (is_map_of(value, is_text), "an object of strings".to_owned()),
+            _ => continue,
+        };
+        if !is_valid {
+            return Err(format!("a rule's {name} must be {expected}"));
+        }
+    }
+    Ok(())
+}
+
+fn is_text(value: &Json) -> bool {
+    value.as_str().is_some()
+}
+
+fn is_list_of_texts(value: &Json) -> bool {
+    value.as_array().is_some_and(|items| items.iter().all(is_text))
+}
+
+fn is_map_of(value: &Json, is_valid: fn(&Json) -> bool) -> bool {
+    matches!(value, Json::Object(members) if members.iter().all(|(_, member)| is_valid(member)))
 }
 
 fn canonical_rule(rule: &Json) -> Json {

@@ -14,6 +14,7 @@ mod error;
 mod highest_ids;
 mod lost_ids;
 mod permissions;
+mod printed;
 mod record;
 mod schema;
 mod scopes;

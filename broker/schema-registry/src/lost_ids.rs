@@ -13,10 +13,12 @@ use crate::subject::GLOBAL_CONTEXT;
 
 /// More IDs than the lost end of a topic is expected to have.
 const GAP: i32 = 100_000;
+/// A skip adds up to this many IDs. That leaves room for about 400 skips.
+const SPREAD: i64 = 10_000_000;
 /// 2025-01-01, the origin of the clock readings.
 const CLOCK_ORIGIN_MS: i64 = 1_735_689_600_000;
 /// About 31 years. A clock that is wrong by more must not use up the IDs.
-const CLOCK_MAX_S: i32 = 1_000_000_000;
+const CLOCK_MAX_S: i64 = 1_000_000_000;
 
 impl Registry {
     /// Returns the records that must precede any other change, or none. `events` names those that the metadata shows and that may
@@ -65,16 +67,18 @@ impl Registry {
     }
 }
 
-/// The lost records may include an earlier skip. The clock leads past that, unless IDs were given out faster than one a second.
+/// The lost records may include an earlier skip, so two that start from the same IDs must end far apart. The clock's seconds
+/// separate them over months, and its milliseconds within hours.
 fn skipped(highest: &HighestIds, wall_time_ms: i64) -> HighestIds {
-    let seconds = wall_time_ms.saturating_sub(CLOCK_ORIGIN_MS) / 1_000;
-    let clock = seconds.clamp(0, CLOCK_MAX_S.into()) as i32;
+    let clock_ms = wall_time_ms.saturating_sub(CLOCK_ORIGIN_MS).max(0);
+    let seconds = (clock_ms / 1_000).min(CLOCK_MAX_S) as i32;
+    let spread = (clock_ms % SPREAD) as i32;
     let mut skipped = HighestIds::default();
     // Releases without the global entry read only those of the single contexts.
     let always = [Arc::default(), GLOBAL_CONTEXT.into()];
     for context in highest.iter().map(|(context, _)| context).chain(&always) {
-        let past_gap = highest.of(context).saturating_add(GAP + clock % GAP);
-        skipped.raise(context, past_gap.max(clock));
+        let past_gap = highest.of(context).saturating_add(GAP);
+        skipped.raise(context, past_gap.max(seconds).saturating_add(spread));
     }
     skipped
 }

@@ -9,6 +9,7 @@ use schema_formats::json::Json;
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::contract;
+use crate::printed::PrintedDigests;
 use crate::subject::{Subject, SubjectVersion};
 
 /// Everything that makes up the identity of a schema, with the field names of the API and of the topic.
@@ -51,23 +52,17 @@ pub struct StoredSchema {
     pub id: i32,
     pub guid: Guid,
     pub content: Schema,
-    /// Other registries print differently, so their texts cannot be compared as they are.
+    /// Set when a request first needs it.
     pub printed: OnceLock<PrintedDigests>,
-}
-
-/// The digests of a schema's text as this registry prints it.
-#[derive(Clone, Copy, Debug)]
-pub struct PrintedDigests {
-    pub plain: Guid,
-    pub normalized: Guid,
-    /// Of the normalized text with its references inlined. Only Avro has that.
-    pub resolved: Option<Guid>,
 }
 
 impl Schema {
     /// Returns the digest from which Confluent's registry derives the GUID. It only finds candidates: a collision proves nothing.
     pub fn digest(&self) -> Guid {
-        self.digest_with(contract::update_digest)
+        self.digest_with(|part, md5| {
+            contract::update_digest(part, md5);
+            md5.update(part.get("enableAt").and_then(Json::as_str).unwrap_or_default());
+        })
     }
 
     /// Returns the GUIDs under which clients may know this schema although its record has another, or none.
@@ -77,7 +72,8 @@ impl Schema {
         }
         // Earlier releases derived the GUID from the JSON text of the metadata and the rules.
         let earlier = self.digest_with(|part, md5| md5.update(part.sorted().to_string()));
-        vec![self.digest(), earlier]
+        // Confluent's registry has `enableAt` since 8.2, but its GUIDs cover that only since 8.3.
+        vec![self.digest(), earlier, self.digest_with(contract::update_digest)]
     }
 
     /// Returns true if the two differ at most in the spelling of their metadata and rules.
@@ -123,11 +119,6 @@ impl Reference {
     pub fn target(&self, context: &Arc<str>) -> SubjectVersion {
         Subject::parse(&self.subject, context).at(self.version)
     }
-}
-
-/// Returns the digest of a text.
-pub fn text_digest(text: &str) -> Guid {
-    Guid(u128::from_be_bytes(Md5::digest(text).into()))
 }
 
 fn is_avro(schema_type: &SchemaType) -> bool {

@@ -1,10 +1,12 @@
-//! Finds the settings that apply to a subject, among its own and those of the wider scopes.
+//! Finds what applies to a subject beyond its own records: its alias, its namesakes in other contexts, and the settings of wider
+//! scopes.
 
+use schema_formats::framing::SchemaId;
 use schema_formats::json::Json;
 
 use crate::contract;
 use crate::settings::{CONTRACT_KEYS, Config, LEVEL_KEY, Level, Mode};
-use crate::state::Registry;
+use crate::state::{Entry, Registry};
 use crate::subject::{GLOBAL_CONTEXT, Subject};
 
 /// What a config adds to the metadata or to the rule set of each new version.
@@ -14,12 +16,17 @@ pub struct Additions<'a> {
     overriding: Option<&'a Json>,
 }
 
-impl Additions<'_> {
+impl<'a> Additions<'a> {
     /// Adds nothing.
     pub const NONE: Self = Self {
         default: None,
         overriding: None,
     };
+
+    /// Returns the default and the overriding part.
+    pub fn parts(self) -> impl Iterator<Item = &'a Json> {
+        self.default.into_iter().chain(self.overriding)
+    }
 
     /// Returns a version's own metadata or rule set with the additions.
     pub fn apply(self, own: Option<&Json>) -> Option<Json> {
@@ -49,6 +56,23 @@ impl Registry {
             name: name.clone(),
         });
         [subject.clone()].into_iter().chain(namesakes)
+    }
+
+    /// Returns the version by which a reader resolves an ID, given the subject of its record: that of the first namesake with it.
+    pub(crate) fn with_id_in_namesakes(&self, id: i32, subject: &Subject) -> Option<Entry<'_>> {
+        let mut namesakes = self
+            .namesakes(subject)
+            .take_while(|subject| !subject.name.is_empty());
+        namesakes.find_map(|subject| self.with_id_in(SchemaId::Id(id), &subject).next())
+    }
+
+    /// Returns true if a version of a namesake may be given to a writer that has asked for `subject`, because its readers would
+    /// get the same schema for the ID.
+    pub(crate) fn stands_in_for(&self, (key, version): &Entry<'_>, subject: &Subject) -> bool {
+        key.subject == *subject
+            || self
+                .with_id_in_namesakes(version.schema.id, subject)
+                .is_some_and(|(_, resolved)| resolved.schema.guid == version.schema.guid)
     }
 
     /// Returns the settings that apply to a scope. Each comes from the narrowest scope that has it, except those of the data

@@ -62,8 +62,9 @@ impl<'a> IdCheck<'a> {
         if self.registry.live_versions(&target).next().is_some() {
             return self.has_live_version(&target, id);
         }
-        let mut namesakes = self.registry.namesakes(&target);
-        namesakes.any(|subject| self.has_live_version(&subject, id))
+        let namesakes = self.registry.namesakes(&target);
+        let mut uses = namesakes.flat_map(|subject| self.registry.with_id_in(id, &subject));
+        uses.any(|entry| !entry.1.is_deleted && self.registry.stands_in_for(&entry, &target))
     }
 
     fn has_live_version(&self, subject: &Subject, id: SchemaId) -> bool {

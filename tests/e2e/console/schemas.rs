@@ -152,7 +152,12 @@ fn a_tombstone_has_an_encoded_key_unless_it_is_for_a_record_with_a_plain_one() {
         link.split_once('"').unwrap().0.replace("&#38;", "&")
     );
 
-    orders.confirm(&orders.dry_run("kind=tombstone&key=42"));
+    let dry_run = orders.dry_run("kind=tombstone&key=42");
+    assert!(
+        dry_run.contains("only the records whose key has this schema ID"),
+        "{dry_run}"
+    );
+    orders.confirm(&dry_run);
     orders.confirm(&orders.dry_run(&linked_form));
 
     assert_eq!(orders.written(), "42=old;\0\0\0\0\x02\x54=;42=;");

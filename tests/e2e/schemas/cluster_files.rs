@@ -226,3 +226,24 @@ fn an_export_has_the_latest_of_more_versions_than_one_page_lists() {
 
     assert!(file.contains(&record_schema("R1999")), "{file}");
 }
+
+#[test]
+fn a_subject_with_earlier_versions_gets_the_overriding_rules_and_its_own_version_numbers() {
+    let (registry, mut connection) = start();
+    let rules = json!({ "domainRules": [{ "name": "hide", "type": "ENCRYPT" }] });
+    configure(&mut connection, "", &json!({ "overrideRuleSet": rules }));
+    let file = declare(&json!([{
+        "name": "place",
+        "schema": record_schema("Later"),
+        "metadata": { "properties": { "confluent:version": "9" } },
+        "earlier-versions": [{ "version": 3, "schema": record_schema("Earlier") }],
+    }]));
+
+    prune(&registry, &file).unwrap();
+
+    assert_eq!(
+        connection.get("/subjects/place/versions/latest").unwrap()["ruleSet"],
+        rules
+    );
+    assert_eq!(prune(&registry, &file).unwrap(), "no changes\n");
+}

@@ -83,12 +83,6 @@ fn after_a_restore_onto_empty_disks_registration_waits_for_an_import() {
 fn after_a_deletion_of_the_topic_registration_waits_for_an_operator() {
     let mut registry = RegistryCluster::with_brokers(1).unwrap();
     let given = register(&registry, "A");
-    let checkpoint = registry
-        .cluster
-        .data_dir(broker(1))
-        .unwrap()
-        .join("schema-id-checkpoint");
-    wait::until("the broker stores the ID", TIMEOUT, || Ok(checkpoint.metadata()?)).unwrap();
     let restart_with = |registry: &mut RegistryCluster, listener: &str| {
         let keys = [("schema.registry.listener", listener)];
         registry.cluster.configure(broker(1), &keys).unwrap();

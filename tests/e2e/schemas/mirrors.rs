@@ -230,3 +230,25 @@ fn copy_back_never_gives_an_id_of_another_registry_a_second_schema() {
     assert!(!consume(&source, "_schemas").contains("New"));
     assert_ne!(consume(&source, "orders"), "");
 }
+
+#[test]
+fn copy_back_reserves_the_id_of_a_removed_schema_and_revives_none_that_the_source_removed() {
+    let source = RegistryCluster::with_brokers(1).unwrap();
+    let standby = RegistryCluster::with_brokers(1).unwrap();
+    let remove = |registry: &RegistryCluster, subject: &str| {
+        registry.millrace(&format!("schema delete {subject}")).unwrap();
+        registry
+            .millrace(&format!("schema delete {subject} --permanent"))
+            .unwrap();
+    };
+    register(&source, "old", "Old");
+    promote(&standby, &source.cluster, "m", "--topic _schemas");
+    let given = register(&standby, "new", "New");
+    remove(&standby, "new");
+    remove(&source, "old");
+
+    standby.millrace("mirror copy-back m --execute").unwrap();
+
+    assert!(source.millrace("schema describe old").is_err());
+    assert!(register(&source, "late", "Late") > given);
+}

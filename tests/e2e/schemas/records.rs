@@ -272,3 +272,46 @@ fn a_value_is_encoded_with_the_subject_of_a_named_context_unless_there_are_sever
     run(&registry.cluster, produce)
         .expect_exit(1, ":.bank:payments-value, :.shop:payments-value with --subject");
 }
+
+#[test]
+fn a_command_never_takes_a_namesake_for_a_missing_version_or_a_deleted_subject() {
+    let registry = RegistryCluster::with_brokers(1).unwrap();
+    create_topic(&registry, "orders");
+    register(&registry, "orders-value", "cents");
+    register(&registry, ":.eu:orders-value", "age");
+    register(&registry, ":.eu:orders-value", "years");
+
+    assert!(registry.millrace("schema describe orders-value 2").is_err());
+    registry.millrace("schema delete orders-value").unwrap();
+    let produced = run_with_input(&registry.cluster, "produce orders --encode", b"{}\n");
+    assert!(produced.err.contains("not found"), "{}", produced.err);
+}
+
+#[test]
+fn a_protobuf_record_keeps_its_message_when_it_is_encoded_again() {
+    let registry = RegistryCluster::with_brokers(1).unwrap();
+    let schema = "syntax = 'proto3'; message Created { string id = 1; } message Deleted { string id = 1; }";
+    call(
+        &registry,
+        "POST /subjects/events-value/versions",
+        &json!({ "schemaType": "PROTOBUF", "schema": schema }),
+    );
+    create_topic(&registry, "events");
+    let cluster = &registry.cluster;
+    run_with_input(
+        cluster,
+        "produce events --encode --message Deleted",
+        br#"{"id":"7"}"#,
+    )
+    .success();
+    let consume = "consume events --from-beginning --exit-at-end";
+    let line = registry.millrace(&format!("{consume} --decode --json")).unwrap();
+
+    run_with_input(cluster, "produce events --from-json --encode", line.as_bytes()).success();
+    run_with_input(cluster, "produce events --from-json", line.as_bytes()).success();
+
+    assert_eq!(
+        registry.millrace(consume).unwrap(),
+        "\0\0\0\0\x01\x02\x02\x0a\x017\n".repeat(3)
+    );
+}

@@ -174,3 +174,23 @@ fn a_form_of_another_site_cannot_register_a_schema() {
         );
     }
 }
+
+#[test]
+fn setting_a_level_succeeds_without_the_permission_to_read_it() {
+    let builder = Cluster::builder()
+        .brokers(1)
+        .set(
+            "authorizer.class.name",
+            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        )
+        .set("allow.everyone.if.no.acl.found", "true");
+    let registry = RegistryCluster::start(builder, "PLAINTEXT").unwrap();
+    registry
+        .millrace("acl add --allow User:ANONYMOUS --to alter-configs --topic t")
+        .unwrap();
+
+    let set = registry.millrace("schema compatibility t-value --set NONE");
+
+    assert_eq!(set.unwrap(), "subject t-value: NONE\n");
+    assert!(registry.millrace("schema compatibility t-value").is_err());
+}

@@ -14,6 +14,9 @@ use super::defaults::string_value;
 use super::walk::{Path, for_each_field};
 use crate::limits::SCHEMA_BYTES_MAX;
 
+/// Each declaration repeats the name of its scope, so memory grows with the product of the two.
+const FULL_NAME_BYTES_MAX: usize = 1024;
+
 /// What a file says.
 pub struct Declared {
     /// The declarations, without their options.
@@ -181,6 +184,9 @@ impl Reader {
         path: &[i32],
         scope: &str,
     ) -> Result<(), String> {
+        if scope.len() > FULL_NAME_BYTES_MAX + 1 {
+            return Err(format!("a full name has more than {FULL_NAME_BYTES_MAX} bytes"));
+        }
         if let Some(Value::Message(mut encoded)) = declaration.take_field_by_name("options") {
             let placeholders = encoded.take_field_by_name("uninterpreted_option");
             let assignments =

@@ -16,8 +16,8 @@ use crate::framing::Framed;
 /// The library limits the depth of a message, but starts again in each `Any`. A deeper one keeps its bytes.
 const ANY_DEPTH_MAX: usize = 32;
 
-/// Returns the JSON of the message that a record names.
-pub fn decode(schema: &ProtobufSchema, framed: Framed<'_>) -> Result<String, String> {
+/// Returns the JSON of the message that a record names, and the name of that message unless it is the first.
+pub fn decode(schema: &ProtobufSchema, framed: Framed<'_>) -> Result<(String, Option<String>), String> {
     let mut data = framed.data;
     let candidates = match framed.header_rest {
         Some(mut indexes) => indexes::read(schema, &mut indexes)?,
@@ -34,12 +34,17 @@ pub fn decode(schema: &ProtobufSchema, framed: Framed<'_>) -> Result<String, Str
         writer.message(&message)?;
         Ok::<_, String>((writer.text, writer.has_unknown_fields))
     };
+    let named = |text, kind: &MessageDescriptor| {
+        let is_first = schema.file.messages().next().as_ref() == Some(kind);
+        (text, Some(kind.full_name().to_owned()).filter(|_| !is_first))
+    };
     let [one, other] = &candidates[..] else {
-        return decode_as(&candidates[0]).map(|(text, _)| text);
+        return decode_as(&candidates[0]).map(|(text, _)| named(text, &candidates[0]));
     };
     match [decode_as(one), decode_as(other)] {
-        [Ok((text, _)), Ok((same, _))] if text == same => Ok(text),
-        [Ok((text, false)), Ok((_, true)) | Err(_)] | [Ok((_, true)) | Err(_), Ok((text, false))] => Ok(text),
+        [Ok((text, _)), Ok((same, _))] if text == same => Ok(named(text, one)),
+        [Ok((text, false)), Ok((_, true)) | Err(_)] => Ok(named(text, one)),
+        [Ok((_, true)) | Err(_), Ok((text, false))] => Ok(named(text, other)),
         _ => Err(format!(
             "the record is a {} if a Java client wrote it, and otherwise a {}, since the schema has a map or a group before them",
             one.full_name(),

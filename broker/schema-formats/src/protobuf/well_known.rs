@@ -89,6 +89,9 @@ pub fn from_text(kind: &MessageDescriptor, text: &str) -> Result<DynamicMessage,
     if finer.any(|digit| digit != b'0') {
         return Err(format!("a {} has no digits below a nanosecond", kind.name()));
     }
+    if text.get(16..19) == Some(":60") {
+        return Err("a Timestamp has no leap seconds".to_owned());
+    }
     DynamicMessage::deserialize(kind.clone(), serde_json::Value::from(text))
         .map_err(|error| error.to_string())
 }

@@ -47,5 +47,7 @@ fn encode(schema: &ParsedSchema, json: &str, message: Option<&str>) -> Result<Ve
 }
 
 fn decode(schema: &ParsedSchema, data: &[u8]) -> Result<String, String> {
-    schema.decode(Framed::parse(&[&prefix(1), data].concat(), None).unwrap())
+    schema
+        .decode(Framed::parse(&[&prefix(1), data].concat(), None).unwrap())
+        .map(|value| value.text)
 }

@@ -313,3 +313,17 @@ fn a_descriptor_that_no_text_can_declare_is_rejected() {
         assert!(parse_with(SchemaType::Protobuf, &STANDARD.encode(file.encode_to_vec()), &[]).is_err());
     }
 }
+
+#[test]
+fn a_full_name_has_a_limit_because_each_declaration_repeats_it() {
+    let parse = |text: String| ParsedSchema::parse(SchemaType::Protobuf, &text, &[], &mut Budget::default());
+    let name = "p".repeat(600);
+
+    assert!(parse(format!("package {name}; message M {{}}")).is_ok());
+    for text in [
+        format!("package {name}{name};"),
+        format!("package {name}; message {name} {{}}"),
+    ] {
+        assert!(parse(text).unwrap_err().to_string().contains("1024 bytes"));
+    }
+}

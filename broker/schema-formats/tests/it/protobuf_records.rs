@@ -305,3 +305,15 @@ proptest! {
         prop_assert_eq!(encode(&schema, &json, None), Ok(data), "{}", json);
     }
 }
+
+#[test]
+fn a_leap_second_is_not_moved_to_the_second_before_it() {
+    let text = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto'; message M { google.protobuf.Timestamp at = 1; }";
+    let schema = super::parse_with(SchemaType::Protobuf, text, &[]).unwrap();
+
+    assert!(
+        schema
+            .encode(r#"{"at":"2016-12-31T23:59:60Z"}"#, None, &mut Vec::new())
+            .is_err()
+    );
+}

@@ -1,9 +1,6 @@
-//! The schema in the body of a request, and the search for a stored one that equals it.
-
-use std::collections::BTreeSet;
+//! The schema in the body of a request.
 
 use metadata::security::Operation;
-use schema_formats::framing::Guid;
 use schema_formats::json::Json;
 use schema_formats::{Normalization, ParsedSchema, SchemaType};
 use serde::Deserialize;
@@ -11,9 +8,9 @@ use serde::de::IgnoredAny;
 
 use super::context::Call;
 use crate::error::{ApiError, ErrorKind};
-use crate::schema::{PrintedDigests, Reference, Schema, null_as_default, text_digest};
+use crate::schema::{Reference, Schema, null_as_default};
 use crate::scopes::Additions;
-use crate::state::{Entry, Registry};
+use crate::state::Registry;
 use crate::subject::Subject;
 use crate::{contract, permissions};
 
@@ -52,8 +49,7 @@ pub struct Candidate {
     pub id: Option<i32>,
     /// The version that the request asks for, which may be [`LATEST`].
     pub version: Option<i32>,
-    normalization: Normalization,
-    text_digest: Guid,
+    pub normalization: Normalization,
 }
 
 impl Body {
@@ -99,7 +95,12 @@ impl Body {
         };
         let part = |name: &str| match body.get(name) {
             None | Some(Json::Null) => Ok(None),
-            Some(part @ Json::Object(_)) => Ok(Some(contract::tidy(part))),
+            Some(part @ Json::Object(_)) => {
+                let part = contract::tidy(part);
+                contract::check(&part)
+                    .map_err(|reason| ErrorKind::BadRequest.because(format!("{name}: {reason}")))?;
+                Ok(Some(part))
+            }
             Some(_) => Err(ErrorKind::BadRequest.because(format!("{name} must be an object"))),
         };
         Ok(Schema {
@@ -136,7 +137,6 @@ impl Candidate {
         }
         let submitted_text = std::mem::replace(&mut content.text, parsed.print(normalization));
         Ok(Candidate {
-            text_digest: text_digest(&content.text),
             content,
             submitted_text,
             parsed,
@@ -146,95 +146,9 @@ impl Candidate {
         })
     }
 
-    /// Makes the checks of a new schema, unless the subject has its text. Other registries have stored schemas that fail them.
-    pub fn check_new(&self, call: &mut Call<'_>, subject: &Subject) -> Result<(), ApiError> {
-        let mut checked = self.parsed.check_new(call.budget);
-        if checked.is_ok() && self.normalization == Normalization::On {
-            checked = self.parsed.check_defaults(call.budget);
-        }
-        if checked.is_err()
-            && self
-                .find_text(call, call.registry.live_versions(subject))?
-                .is_some()
-        {
-            return Ok(());
-        }
-        Ok(checked?)
-    }
-
-    /// Returns true if a version has the metadata and the rules of the request, and the additions. A request without metadata or
-    /// rules matches any.
-    pub fn has_contract_of(
-        &self,
-        (key, version): &Entry<'_>,
-        [to_metadata, to_rules]: [Additions<'_>; 2],
-    ) -> bool {
-        let stored = &version.schema.content;
-        let agrees = |wanted: &Option<Json>, stored: &Option<Json>, additions: Additions<'_>| {
-            let expected = additions.apply(wanted.as_ref().or(stored.as_ref()));
-            contract::is_equivalent(expected.as_ref(), stored.as_ref())
-        };
-        let has_number = |wanted: &str| match contract::version(stored.metadata.as_ref()) {
-            Some(number) => number == wanted,
-            None => key.version.to_string() == wanted,
-        };
-        agrees(&self.content.metadata, &stored.metadata, to_metadata)
-            && agrees(&self.content.rule_set, &stored.rule_set, to_rules)
-            && contract::version(self.content.metadata.as_ref()).is_none_or(has_number)
-    }
-
-    /// Returns the first of these versions that has this schema, whatever its metadata and rules are.
-    pub fn find_text<'a>(
-        &self,
-        call: &mut Call<'_>,
-        versions: impl Iterator<Item = Entry<'a>>,
-    ) -> Result<Option<Entry<'a>>, ApiError> {
-        let wanted = &self.content;
-        let (similar, others): (Vec<Entry<'a>>, Vec<Entry<'a>>) = versions
-            .filter(|(_, version)| version.schema.content.schema_type == wanted.schema_type)
-            .partition(|entry| self.has_references_of(entry));
-        let has_text = |(_, version): &&Entry<'a>| {
-            [&wanted.text, &self.submitted_text].contains(&&version.schema.content.text)
-        };
-        if let Some(found) = similar.iter().find(has_text) {
-            return Ok(Some(*found));
-        }
-        let printed = |digests: PrintedDigests| match self.normalization {
-            Normalization::Off => digests.plain,
-            Normalization::On => digests.normalized,
-        };
-        if let Some(found) = find_printed(call, similar, |digests| printed(digests) == self.text_digest)? {
-            return Ok(Some(found));
-        }
-        if !wanted.references.is_empty() || others.is_empty() {
-            return Ok(None);
-        }
-        // A generated Avro class has its schema with the referenced types inlined.
-        let Some(inlined) = resolved_digest(&self.parsed) else {
-            return Ok(None);
-        };
-        find_printed(call, others, |digests| digests.resolved == Some(inlined))
-    }
-
     /// Returns true if the request has a Protobuf descriptor instead of a text.
     pub fn is_descriptor(&self) -> bool {
         self.content.schema_type == SchemaType::Protobuf && !self.submitted_text.contains([';', '{'])
-    }
-
-    /// Returns the first of these versions that equals this schema once both are normalized.
-    pub fn find_normalized<'a>(
-        &self,
-        call: &mut Call<'_>,
-        mut versions: Vec<Entry<'a>>,
-    ) -> Result<Option<Entry<'a>>, ApiError> {
-        versions.retain(|entry| self.has_references_of(entry));
-        let normalized = text_digest(&self.parsed.print(Normalization::On));
-        find_printed(call, versions, |digests| digests.normalized == normalized)
-    }
-
-    fn has_references_of(&self, (_, version): &Entry<'_>) -> bool {
-        BTreeSet::from_iter(&version.schema.content.references)
-            == BTreeSet::from_iter(&self.content.references)
     }
 
     /// Returns the schema that the next version of a subject would have. Without metadata or rules of its own, it keeps those of
@@ -264,43 +178,6 @@ impl Candidate {
         }
         schema
     }
-}
-
-fn resolved_digest(parsed: &ParsedSchema) -> Option<Guid> {
-    parsed
-        .print_resolved(Normalization::On)
-        .as_deref()
-        .map(text_digest)
-}
-
-/// A stored schema that cannot be parsed equals no valid one.
-fn find_printed<'a>(
-    call: &mut Call<'_>,
-    versions: Vec<Entry<'a>>,
-    is_wanted: impl Fn(PrintedDigests) -> bool,
-) -> Result<Option<Entry<'a>>, ApiError> {
-    for (key, version) in versions {
-        let schema = &version.schema;
-        if schema.printed.get().is_none()
-            && let Ok(parsed) = call.parse(&schema.content, &key.subject.context)
-        {
-            let has_references = !schema.content.references.is_empty();
-            schema.printed.get_or_init(|| PrintedDigests {
-                plain: text_digest(&parsed.print(Normalization::Off)),
-                normalized: text_digest(&parsed.print(Normalization::On)),
-                resolved: if has_references {
-                    resolved_digest(&parsed)
-                } else {
-                    None
-                },
-            });
-        }
-        call.budget.spend(1)?;
-        if schema.printed.get().copied().is_some_and(&is_wanted) {
-            return Ok(Some((key, version)));
-        }
-    }
-    Ok(None)
 }
 
 /// Checks that the client may read the target of a reference, and replaces "latest" by its number.

@@ -38,6 +38,8 @@ pub struct Call<'a> {
     pub budget: &'a mut Budget,
     /// The context that the path selects.
     pub context: Arc<str>,
+    /// The request is one of a batch, which only the CLI sends.
+    pub is_batched: bool,
     query: Vec<(String, String)>,
     body: &'a [u8],
 }
@@ -77,6 +79,7 @@ impl<'a> Call<'a> {
             server,
             budget,
             context,
+            is_batched: false,
             query,
             body: request
                 .body
@@ -87,7 +90,9 @@ impl<'a> Call<'a> {
             call.param(name)
                 .is_some_and(|value| !value.eq_ignore_ascii_case("false"))
         };
-        if let Some(name) = UNSUPPORTED_PARAMETERS.into_iter().find(is_set) {
+        // Serializers send some of these to the path of associations, and go on only if that is unknown.
+        let is_served = path.first().is_some_and(|resource| resource != "associations");
+        if is_served && let Some(name) = UNSUPPORTED_PARAMETERS.into_iter().find(is_set) {
             return Err(ErrorKind::BadRequest.because(format!("the parameter {name} is not supported")));
         }
         Ok((call, path))
@@ -134,6 +139,11 @@ impl<'a> Call<'a> {
     pub fn body<T: Deserialize<'a>>(&self) -> Result<T, ApiError> {
         serde_json::from_slice(self.body)
             .map_err(|error| ErrorKind::BadRequest.because(format!("invalid request body: {error}")))
+    }
+
+    /// Counts the work of parsing the body, for a request that does so several times.
+    pub fn spend_on_body(&mut self) -> Result<(), ApiError> {
+        Ok(self.budget.spend(self.body.len() / 8)?)
     }
 
     /// Parses the body, with the exact digits of its numbers.

@@ -138,10 +138,7 @@ fn uses_of_id<'a>(
     id: i32,
     hint: &Subject,
 ) -> Option<impl Iterator<Item = Entry<'a>> + use<'a>> {
-    let in_subject = registry
-        .namesakes(hint)
-        .take_while(|subject| !subject.name.is_empty())
-        .find_map(|subject| registry.with_id_in(SchemaId::Id(id), &subject).next());
+    let in_subject = registry.with_id_in_namesakes(id, hint);
     let first @ (key, version) = in_subject.or_else(|| registry.holder_of(id, &hint.context))?;
     let others = registry.with_id(SchemaId::Id(id), &key.subject.context);
     let equal = others.filter(|(_, other)| other.schema.content.is_same(&version.schema.content));

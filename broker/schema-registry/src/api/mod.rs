@@ -10,6 +10,7 @@ mod ids;
 mod lookup;
 mod register;
 mod request;
+mod search;
 mod settings;
 mod subjects;
 mod transfer;
@@ -145,6 +146,7 @@ fn batch(call: &mut Call<'_>) -> Result<Reply, ApiError> {
             body: body.into(),
         };
         let (mut inner, path) = Call::new(&registry, call.client, call.server, &request, call.budget)?;
+        inner.is_batched = true;
         let reply = match (request.method.as_str(), &*segments(&path)) {
             ("POST" | "DELETE", path @ ["subjects", subject, ..])
             | ("PUT" | "DELETE", path @ ["config" | "mode", subject]) => {

@@ -11,10 +11,12 @@ use super::candidate::{Body, Candidate, LATEST};
 use super::compatibility;
 use super::context::Call;
 use super::request::Reply;
+use super::search::{Tolerance, Wanted};
 use super::view::formatted;
 use crate::error::{ApiError, ErrorKind};
+use crate::printed::text_digest;
 use crate::record::Record;
-use crate::schema::{Schema, StoredSchema, text_digest};
+use crate::schema::{Schema, StoredSchema};
 use crate::scopes::Additions;
 use crate::state::{Entry, Registry};
 use crate::subject::{GLOBAL_CONTEXT, Subject, SubjectVersion};
@@ -39,15 +41,28 @@ pub fn register(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
     }
     let candidate = Candidate::read(call, &subject, body)?;
     versions.retain(|entry| satisfies(call.registry, entry, &candidate));
-    if let Some((key, version)) = candidate.find_text(call, versions.into_iter())? {
+    // In a batch, a schema without rules stands for the latest version with any, as a cluster file needs it.
+    if !call.is_batched {
+        versions.sort_by_key(|entry| candidate.lacks_contract_of(entry));
+    }
+    let additions = if call.registry.effective_mode(&subject).is_import() {
+        [Additions::NONE; 2]
+    } else {
+        call.registry.additions(&subject)
+    };
+    let wanted = Wanted {
+        tolerance: Tolerance::Layout,
+        additions: &[additions],
+    };
+    if let Some((key, version)) = candidate.find(call, &versions, wanted)? {
         return response(call, key, &version.schema, &candidate.submitted_text);
     }
     call.authorized_subject(name, Operation::Write)?;
     add_version(call, &subject, &candidate)
 }
 
-/// Returns true if a version with the schema of a request makes a new one unnecessary.
-fn satisfies(registry: &Registry, entry @ (key, version): &Entry<'_>, candidate: &Candidate) -> bool {
+/// Returns true if a version with the schema, the metadata and the rules of a request makes a new one unnecessary.
+fn satisfies(registry: &Registry, (key, version): &Entry<'_>, candidate: &Candidate) -> bool {
     let Some((latest_key, latest)) = registry.live_versions(&key.subject).next_back() else {
         return false;
     };
@@ -59,14 +74,8 @@ fn satisfies(registry: &Registry, entry @ (key, version): &Entry<'_>, candidate:
             && part(&version.schema.content).is_none()
             && !contract::is_empty(part(&latest.schema.content))
     };
-    let additions = if registry.effective_mode(&key.subject).is_import() {
-        [Additions::NONE; 2]
-    } else {
-        registry.additions(&key.subject)
-    };
     candidate.id.is_none_or(|id| id == version.schema.id)
         && candidate.version.is_none_or(has_number)
-        && candidate.has_contract_of(entry, additions)
         && !is_from_before(|schema| schema.metadata.as_ref())
         && !is_from_before(|schema| schema.rule_set.as_ref())
 }
@@ -154,6 +163,10 @@ fn check_new_version(call: &mut Call<'_>, subject: &Subject, candidate: &Candida
         // The printed text is what readers get, and a forged descriptor can have one that is invalid.
         call.parse(&candidate.content, &subject.context)?;
     }
+    // A cluster file has only a part of a history. The level NONE would give the subject a config, and so hide wider ones.
+    if call.flag("skipCompatibility") {
+        return permissions::authorize(call.client, Operation::AlterConfigs, subject);
+    }
     let problems = compatibility::problems(call, subject, candidate, None)?;
     if problems.is_empty() {
         return Ok(());
@@ -226,8 +239,11 @@ fn import(
         );
     }
     if let Some(holder) = call.registry.holder_of(id, &key.subject.context) {
-        let similar = Some(holder).filter(|holder| candidate.has_contract_of(holder, [Additions::NONE; 2]));
-        return match candidate.find_text(call, similar.into_iter())? {
+        let wanted = Wanted {
+            tolerance: Tolerance::Layout,
+            additions: &[[Additions::NONE; 2]],
+        };
+        return match candidate.find(call, &[holder], wanted)? {
             Some(_) => Ok(Arc::clone(&holder.1.schema)),
             None => Err(ErrorKind::NotPermitted
                 .because(format!("the ID {id} belongs to another schema, in {}", holder.0))),

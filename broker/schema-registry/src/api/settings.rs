@@ -80,6 +80,9 @@ pub fn mode(call: &mut Call<'_>, method: &str, name: &str) -> Result<Reply, ApiE
         .ok_or_else(|| ErrorKind::NoSubjectMode.because(format!("subject '{scope}' has no mode of its own")));
     let (mode, records) = match method {
         "GET" => (current?, Vec::new()),
+        "PUT" if call.json_body()?.get("mode") == Some(&Json::Null) => {
+            return Ok(Reply::json(&json!({})).after(call.registry.tombstones(&Key::Mode(scope))));
+        }
         "PUT" => {
             let mode = requested_mode(call, &scope)?;
             (
@@ -132,7 +135,9 @@ fn parse_setting(
         | ("validateFields" | "validateRules", Json::Bool(false))
         | (GROUP_KEY, Json::String(_)) => Ok((key.to_owned(), value.clone())),
         (_, Json::Object(_)) if key != GROUP_KEY && CONTRACT_KEYS.contains(&key) => {
-            Ok((key.to_owned(), contract::tidy(value)))
+            let part = contract::tidy(value);
+            contract::check(&part).map_err(|reason| invalid(format!("{key}: {reason}")))?;
+            Ok((key.to_owned(), part))
         }
         ("alias", Json::String(alias)) if !scope.name.is_empty() => {
             let target = Subject::parse(alias, &scope.context);

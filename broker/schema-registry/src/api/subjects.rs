@@ -138,13 +138,27 @@ pub fn versions(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
     call.page(numbers)
 }
 
-/// A subject without a context is searched in the default one, and then in the others.
+/// A subject without a context is searched in the default one, and then in the others, unless the CLI declines that.
 fn readable_version<'a>(call: &Call<'a>, name: &str, version: &str) -> Result<Entry<'a>, ApiError> {
     let subject = call.subject(name);
-    let find = |subject: &Subject| call.version(subject, version, |entry| call.includes(entry));
+    // The latest version is a soft-deleted one only if there is no other.
+    let find = |subject: &Subject| {
+        let live = call.version(subject, version, |entry| {
+            call.includes(entry) && !entry.1.is_deleted
+        });
+        live.or_else(|_| call.version(subject, version, |entry| call.includes(entry)))
+    };
     let found = find(&subject).or_else(|error| {
-        let mut namesakes = call.registry.namesakes(&subject);
-        namesakes.find_map(|other| find(&other).ok()).ok_or(error)
+        if call.param("otherContexts") == Some("false") {
+            return Err(error);
+        }
+        let mut found = call
+            .registry
+            .namesakes(&subject)
+            .filter_map(|other| find(&other).ok());
+        found
+            .find(|entry| call.registry.stands_in_for(entry, &subject))
+            .ok_or(error)
     });
     if !found
         .as_ref()

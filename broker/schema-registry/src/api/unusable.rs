@@ -13,12 +13,17 @@ use crate::error::ApiError;
 use crate::permissions::Permissions;
 use crate::settings::{LEVEL_KEY, Level, Mode};
 use crate::state::{Entry, Registry};
-use crate::subject::Subject;
+use crate::subject::{GLOBAL_CONTEXT, Subject};
 
 /// The property that marks metadata whose sensitive values are encrypted.
 const ENCRYPTED: &str = "__enc__";
-/// The settings that are stored, but have no effect.
-const SETTINGS_WITHOUT_EFFECT: [&str; 3] = ["validateFields", "validateRules", "aliasForDeks"];
+/// The settings that are stored but have no effect, each with the value that would have none anyway.
+const SETTINGS_WITHOUT_EFFECT: [(&str, Json); 4] = [
+    ("aliasForDeks", Json::Null),
+    ("validateFields", Json::Bool(false)),
+    ("validateNewSchemas", Json::Bool(true)),
+    ("validateRules", Json::Bool(false)),
+];
 
 /// Parsing needs a client, but checks no permission.
 struct Nobody;
@@ -82,9 +87,23 @@ fn setting_findings(registry: &Registry) -> Vec<String> {
         ));
     }
     for (scope, config) in &registry.configs {
-        let is_set = |key: &&str| config.get(*key).is_some_and(|value| *value != Json::Bool(false));
-        for key in SETTINGS_WITHOUT_EFFECT.into_iter().filter(is_set) {
-            findings.push(format!("the setting {key} of {} has no effect", describe(scope)));
+        for (key, harmless) in SETTINGS_WITHOUT_EFFECT {
+            if config.get(key).is_some_and(|value| *value != harmless) {
+                findings.push(format!("the setting {key} of {} has no effect", describe(scope)));
+            }
+        }
+    }
+    let has_global_mode = registry
+        .modes
+        .contains_key(&Subject::of_context(&GLOBAL_CONTEXT.into()));
+    for scope in registry.named_contexts().map(Subject::of_context) {
+        let mode = registry.effective_mode(&scope);
+        let is_inherited = !has_global_mode && !registry.modes.contains_key(&scope);
+        if is_inherited && !matches!(mode, Mode::Readwrite | Mode::ReadonlyOverride) {
+            findings.push(format!(
+                "{} inherits the mode of the default context, which it does not in Confluent's registry",
+                describe(&scope)
+            ));
         }
     }
     for (scope, _) in registry.modes.iter().filter(|(_, mode)| **mode == Mode::Forward) {

@@ -67,7 +67,11 @@ pub fn formatted(call: &mut Call<'_>, stored: &Schema, context: &Arc<str>) -> Re
     match call.param("referenceFormat") {
         None | Some("default") => {}
         Some("qualified") => {
-            for reference in &mut schema.references {
+            for reference in schema
+                .references
+                .iter_mut()
+                .filter(|reference| !reference.subject.starts_with(":."))
+            {
                 reference.subject = reference.target(context).subject.to_string();
             }
         }

@@ -50,7 +50,10 @@ fn what_does_not_exist_has_its_own_error_code() {
         ("GET /schemas/ids/2", 40403),
         ("GET /config/a", 40408),
         ("GET /mode/a", 40409),
-        ("GET /associations/resources/-/a", 404),
+        (
+            "GET /associations/resources/-/a?resourceType=topic&associationType=value",
+            404,
+        ),
         ("POST /subjects/a/versions", 400),
     ] {
         assert_eq!(it.error(line), code, "{line}");

@@ -174,3 +174,71 @@ fn a_number_in_the_metadata_becomes_a_string_with_all_its_digits() {
         "123456789012345678901234"
     );
 }
+
+#[test]
+fn a_serializer_without_rules_gets_the_version_without_them_but_a_cluster_file_the_latest() {
+    let mut it = Fixture::default();
+    it.register("s", &record("a"));
+    it.register("s", &json!({ "ruleSet": rules(&["encrypt"]) }));
+
+    assert_eq!(it.send("POST /subjects/s", &record("a"))["version"], 1);
+    assert_eq!(it.register("s", &record("a")), 1);
+    let batch =
+        json!([{ "method": "POST", "target": "/subjects/s/versions", "body": record("a").to_string() }]);
+    let body = it.send("POST /millrace/batch", &batch)[0]["body"].take();
+    assert_eq!(
+        serde_json::from_str::<Value>(body.as_str().unwrap()).unwrap()["version"],
+        2
+    );
+}
+
+#[test]
+fn metadata_and_rules_that_clients_cannot_read_are_rejected() {
+    let mut it = Fixture::default();
+    for (name, part) in [
+        (
+            "ruleSet",
+            json!({ "domainRules": [{ "name": "r", "kind": "transform" }] }),
+        ),
+        (
+            "ruleSet",
+            json!({ "domainRules": [{ "name": "r", "mode": "SOMETIMES" }] }),
+        ),
+        (
+            "ruleSet",
+            json!({ "domainRules": [{ "name": "r", "tags": "PII" }] }),
+        ),
+        ("ruleSet", json!({ "domainRules": "r" })),
+        ("metadata", json!({ "properties": { "a": null } })),
+        ("metadata", json!({ "tags": { "a": "PII" } })),
+    ] {
+        assert_eq!(
+            it.register("s", &with(record("a"), json!({ name: part }))),
+            400,
+            "{part}"
+        );
+        assert_eq!(
+            it.send("PUT /config", &json!({ "defaultRuleSet": part }))["error_code"],
+            42203,
+            "{part}"
+        );
+    }
+}
+
+#[test]
+fn comparing_large_metadata_with_many_versions_is_limited() {
+    let mut it = Fixture::default();
+    for index in 0..100 {
+        it.register("s", &with(record("a"), properties(&json!({ "index": index }))));
+    }
+    let large = properties(&json!({ "text": "x".repeat(500_000) }));
+
+    assert_eq!(
+        it.send("POST /subjects/s", &with(record("b"), large.clone()))["error_code"],
+        40403
+    );
+    assert_eq!(
+        it.send("POST /subjects/s", &with(record("a"), large))["error_code"],
+        42209
+    );
+}

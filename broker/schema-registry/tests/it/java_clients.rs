@@ -219,3 +219,105 @@ fn a_version_with_a_map_is_found_by_its_descriptor_but_not_by_a_text_with_other_
         40403
     );
 }
+
+#[test]
+fn a_serializer_that_normalizes_gets_no_version_whose_text_counts_the_map_entries() {
+    let mut it = Fixture::default();
+    it.register("s", &typed("PROTOBUF", &DECLARED_ENTRY));
+    let served = it.call("GET /schemas/ids/1");
+
+    for request in [typed("PROTOBUF", &DECLARED_ENTRY), served] {
+        assert_eq!(
+            it.send("POST /subjects/s?normalize=true", &request)["error_code"],
+            40403
+        );
+    }
+    let added = it.send(
+        "POST /subjects/s/versions?normalize=true",
+        &typed("PROTOBUF", &DECLARED_ENTRY),
+    );
+    assert_eq!(added["id"], 2);
+}
+
+#[test]
+fn the_protobuf_deserializer_finds_a_served_text_that_it_prints_in_its_own_order() {
+    for (registered, reprinted) in [
+        (
+            "message M { oneof k { string a = 1; } string b = 2; }",
+            "message M { string b = 2; oneof k { string a = 1; } }",
+        ),
+        (
+            "message M { message N {} map<string, N> t = 1; }",
+            "message M { map<string, N> t = 1; message N {} }",
+        ),
+        (
+            "import public 'google/protobuf/any.proto'; import 'google/protobuf/empty.proto'; message M {}",
+            "import 'google/protobuf/empty.proto'; import public 'google/protobuf/any.proto'; message M {}",
+        ),
+    ] {
+        let mut it = Fixture::default();
+        let request = |text| typed("PROTOBUF", &format!("syntax = 'proto3'; {text}"));
+        it.register("s", &request(registered));
+
+        let found = it.send(
+            "POST /subjects/s?normalize=false&deleted=true",
+            &request(reprinted),
+        );
+
+        assert_eq!(found["version"], 1, "{registered}");
+    }
+}
+
+#[test]
+fn a_lookup_finds_no_text_whose_messages_or_defaults_are_in_another_order() {
+    for (registered, other) in [
+        ("message A {} message B {}", "message B {} message A {}"),
+        (
+            "message M { message A {} message B {} }",
+            "message M { message B {} message A {} }",
+        ),
+        ("enum E { A = 0; B = 1; }", "enum E { B = 1; A = 0; }"),
+        (
+            "message A { optional int32 x = 1; } message B {}",
+            "message A {} message B { optional int32 x = 1; }",
+        ),
+    ] {
+        let mut it = Fixture::default();
+        it.register("s", &typed("PROTOBUF", &registered));
+
+        assert_eq!(
+            it.send("POST /subjects/s", &typed("PROTOBUF", &other))["error_code"],
+            40403,
+            "{other}"
+        );
+    }
+}
+
+#[test]
+fn the_avro_deserializer_finds_a_default_that_it_prints_as_a_double() {
+    let mut it = Fixture::default();
+    let schema = |default| {
+        let field = format!(r#"{{"name":"x","type":"double","default":{default}}}"#);
+        typed(
+            "AVRO",
+            &format!(r#"{{"type":"record","name":"R","fields":[{field}]}}"#),
+        )
+    };
+    it.register("s", &schema("3.14159265358979323846"));
+
+    assert_eq!(
+        it.send("POST /subjects/s", &schema("3.141592653589793"))["version"],
+        1
+    );
+    assert_eq!(it.send("POST /subjects/s", &schema("3.14"))["error_code"], 40403);
+}
+
+#[test]
+fn a_reference_to_the_latest_version_resolves_to_a_live_one() {
+    let mut it = Fixture::default();
+    it.register("s", &typed("AVRO", &"\"int\""));
+    it.register("s", &typed("AVRO", &"\"long\""));
+    it.call("DELETE /subjects/s/versions/2");
+
+    assert_eq!(it.call("GET /subjects/s/versions/-1?deleted=true")["version"], 1);
+}

@@ -45,7 +45,7 @@ fn two_skips_from_the_same_records_give_different_ids() {
     second.notice(&["rollback"], &none, 60);
 
     assert_eq!(first.register("t", &record("a")), 900_100_001);
-    assert_eq!(second.register("t", &record("b")), 900_100_061);
+    assert_eq!(second.register("t", &record("b")), 900_160_001);
 }
 
 #[test]

@@ -20,6 +20,7 @@ fn a_guid_covers_the_metadata_and_the_rules_as_in_confluents_registry() {
     let metadata = json!({ "sensitive": ["s"], "properties": { "\u{ff21}": "1", "\u{1f600}": "2" }, "tags": { "f": ["b", "a"] } });
     for (members, hashed) in [
         (json!({ "metadata": {} }), "\u{1}"),
+        (json!({ "ruleSet": { "enableAt": "CLIENT" } }), "\u{1}CLIENT"),
         (json!({ "metadata": metadata }), "\u{1}fab\u{1f600}2\u{ff21}1s"),
         (
             json!({ "ruleSet": { "domainRules": [rule], "migrationRules": [{ "name": "m", "mode": "UPGRADE" }] } }),
@@ -192,4 +193,18 @@ fn what_cannot_be_used_is_named() {
     }
     it.call("DELETE /config");
     assert!(schema_registry::api::unusable(&it.registry)[0].contains("schema.compatibility.level"));
+}
+
+#[test]
+fn a_default_mode_that_the_named_contexts_would_inherit_is_named() {
+    let mut it = Fixture::default();
+    it.send("PUT /config/:.__GLOBAL:", &json!({ "compatibility": "FULL" }));
+    it.register(":.eu:s", &record("a"));
+    it.send("PUT /mode", &json!({ "mode": "READONLY" }));
+    let findings = schema_registry::api::unusable(&it.registry);
+    assert!(findings[0].contains("':.eu:' inherits the mode"), "{findings:?}");
+
+    it.send("PUT /mode", &json!({ "mode": null }));
+
+    assert_eq!(schema_registry::api::unusable(&it.registry), [""; 0]);
 }

@@ -211,3 +211,36 @@ fn a_byte_order_mark_is_ignored_before_the_body_and_before_the_schema() {
 
     assert_eq!(it.send_text("POST /subjects/t/versions", &body)["id"], 1);
 }
+
+#[test]
+fn a_qualified_reference_to_the_default_context_keeps_its_prefix() {
+    let mut it = Fixture::default();
+    it.register("r", &record("a"));
+    it.register(":.eu:union", &referrer(":.:r"));
+
+    let version = it.call("GET /subjects/:.eu:union/versions/1?referenceFormat=qualified");
+
+    assert_eq!(version["references"][0]["subject"], ":.:r");
+}
+
+#[test]
+fn another_context_is_not_used_if_readers_would_take_its_id_for_another_schema() {
+    let mut it = Fixture::default();
+    it.register("orders-value", &record("cents"));
+    it.register(":.eu:orders-value", &record("age"));
+    assert_eq!(
+        it.send("POST /subjects/orders-value", &record("age"))["error_code"],
+        40403
+    );
+    it.call("DELETE /subjects/orders-value");
+
+    assert_eq!(it.error("GET /subjects/orders-value/versions/latest"), 40401);
+    assert!(!accepts(&it, "orders", 1));
+
+    it.register(":.eu:orders-value", &record("age b?"));
+    assert_eq!(it.call("GET /subjects/orders-value/versions/latest")["id"], 2);
+    assert_eq!(
+        it.error("GET /subjects/orders-value/versions/latest?otherContexts=false"),
+        40401
+    );
+}

@@ -101,3 +101,21 @@ fn the_owner_of_a_topic_cannot_reach_other_subjects_or_choose_ids() {
     let batch = json!([{ "method": "DELETE", "target": "/subjects/secret-value", "body": "" }]);
     assert_eq!(it.send("POST /millrace/batch", &batch)["error_code"], 40301);
 }
+
+#[test]
+fn skipping_the_compatibility_check_needs_the_permission_to_set_the_level() {
+    let mut it = Fixture::default();
+    it.register("orders-value", &record("a"));
+    let line = "POST /subjects/orders-value/versions?skipCompatibility=true";
+
+    it.acls = Acls(Some(vec![(Operation::Write, "orders")]));
+    assert_eq!(it.send(line, &record("b"))["error_code"], 40301);
+    assert_eq!(it.error("POST /millrace/skip-ids"), 40301);
+    assert_eq!(it.error("DELETE /contexts/.eu"), 40301);
+
+    it.acls = Acls(Some(vec![
+        (Operation::Write, "orders"),
+        (Operation::AlterConfigs, "orders"),
+    ]));
+    assert_eq!(it.send(line, &record("b"))["id"], 2);
+}

@@ -17,12 +17,19 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 pub struct SeenIds {
     current: Mutex<HighestIds>,
     written: Mutex<HighestIds>,
+    /// Held while the files are written.
+    storing: Mutex<()>,
 }
 
 impl SeenIds {
     /// Returns the IDs.
     pub fn get(&self) -> HighestIds {
         self.current.lock().clone()
+    }
+
+    /// Returns true if no file has an ID yet.
+    pub fn is_unwritten(&self) -> bool {
+        *self.written.lock() == HighestIds::default()
     }
 
     /// Adds the IDs of a state.
@@ -43,6 +50,7 @@ impl SeenIds {
 
     /// Writes the files if the IDs have changed. It blocks.
     pub fn store(&self, node: &Node) {
+        let _turn = self.storing.lock();
         let ids = self.get();
         if *self.written.lock() == ids {
             return;

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use metadata::schema_registry::SCHEMAS_TOPIC;
 use observe::{Counter, LatencyHistogram};
 use schema_registry::api::{self, Request, changes};
-use schema_registry::{ApiError, ErrorKind};
+use schema_registry::{ApiError, ErrorKind, Registry};
 use tokio::sync::Mutex;
 use tracing::debug;
 use wire::ErrorCode;
@@ -134,13 +134,7 @@ impl SchemaRegistry {
             let Some(copy) = self.follower.loaded() else {
                 continue;
             };
-            let this = Arc::clone(self);
-            let ids = copy.registry.highest_ids.clone();
-            task::run_blocking(move || {
-                this.follower.seen_ids.add(&ids);
-                this.follower.seen_ids.store(&this.node);
-            })
-            .await;
+            self.store_ids(&copy.registry).await;
             if writer::has_unrecorded_loss(&self.node, &self.follower, &copy.registry) {
                 let _turn = self.writing.lock().await;
                 if let Err(error) = writer::record_loss(&self.node, &self.follower).await {
@@ -148,6 +142,16 @@ impl SchemaRegistry {
                 }
             }
         }
+    }
+
+    async fn store_ids(self: &Arc<Self>, registry: &Registry) {
+        let this = Arc::clone(self);
+        let ids = registry.highest_ids.clone();
+        task::run_blocking(move || {
+            this.follower.seen_ids.add(&ids);
+            this.follower.seen_ids.store(&this.node);
+        })
+        .await;
     }
 
     /// Serves a request of a client. `operation` names it in the audit log.
@@ -304,7 +308,15 @@ impl SchemaRegistry {
         // The task outlives a client that disconnects, so the next write cannot overtake this one's append.
         let writing = task::spawn_isolated(async move {
             let _turn = turn;
-            writer::write(&this.node, &this.follower, &client, &request).await
+            let result = writer::write(&this.node, &this.follower, &client, &request).await;
+            // Any ID in the file shows the loss of the whole topic, so only the first must not wait for the next check.
+            if result.is_ok()
+                && this.follower.seen_ids.is_unwritten()
+                && let Ok(copy) = this.follower.catch_up(FAILOVER_TIMEOUT).await
+            {
+                this.store_ids(&copy.registry).await;
+            }
+            result
         });
         let result = task::join(writing).await;
         to_response(

@@ -228,13 +228,14 @@ impl Registry<'_> {
             .await
     }
 
-    /// Returns the latest live version, or one by its number even if it is soft-deleted.
+    /// Returns the latest live version, or one by its number even if it is soft-deleted. It is never that of a namesake.
     ///
     /// # Errors
     /// As for [`Self::send`].
     pub async fn version(&mut self, subject: &str, number: Option<i32>) -> Result<SchemaVersion, CliError> {
-        let version = number.map_or_else(|| "latest".to_owned(), |number| format!("{number}?deleted=true"));
-        self.get(&format!("{}/versions/{version}", subject_path(subject)))
+        let version = number.map_or_else(|| "latest".to_owned(), |number| number.to_string());
+        let query = format!("deleted={}&otherContexts=false", number.is_some());
+        self.get(&format!("{}/versions/{version}?{query}", subject_path(subject)))
             .await
     }
 

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::str::FromStr;
 
-use crate::decimal::Decimal;
 use crate::raw_json;
+use schema_formats::decimal::Decimal;
 
 /// Each level reads its part of the text again, and takes a frame of the stack.
 const LEVELS_MAX: usize = 128;

@@ -2,7 +2,6 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod consume;
-mod decimal;
 pub mod field_filter;
 pub mod produce;
 pub mod producer;

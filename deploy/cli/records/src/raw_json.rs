@@ -28,29 +28,62 @@ pub fn members(value: &str) -> Option<impl Iterator<Item = (&str, &str)>> {
     Some(std::iter::from_fn(move || values.next().zip(values.next())))
 }
 
-/// Returns the place of each number in valid JSON, with the name of the member whose value it is.
+/// Returns the place of each number in valid JSON. If that is a JSON Schema, each has the keyword whose value it is.
 pub fn numbers(text: &str) -> Vec<(Option<&str>, Range<usize>)> {
     let mut numbers = Vec::new();
+    let mut containers = Vec::new();
     let mut name = None;
     let mut position = 0;
     while let Some(&byte) = text.as_bytes().get(position) {
         let start = position;
         position += 1;
-        if byte == b'"' || byte == b'-' || byte.is_ascii_digit() {
-            let Some(token) = first_value(&text[start..]) else {
-                break;
-            };
-            position = start + token.len();
-            if byte == b'"' {
-                name = Some(&token[1..token.len() - 1]);
-            } else {
-                numbers.push((name, start..position));
+        let content = containers.last().copied().unwrap_or(Content::Keywords);
+        match byte {
+            b'"' | b'-' | b'0'..=b'9' => {
+                let Some(token) = first_value(&text[start..]) else {
+                    break;
+                };
+                position = start + token.len();
+                if byte == b'"' {
+                    name = Some(&token[1..token.len() - 1]);
+                } else {
+                    numbers.push((name.filter(|_| content == Content::Keywords), start..position));
+                }
             }
-        } else if byte == b',' || byte == b'[' {
-            name = None;
+            b'{' | b'[' => containers.push(content.of_member(name.take())),
+            b'}' | b']' => drop(containers.pop()),
+            b',' => name = None,
+            _ => {}
         }
     }
     numbers
+}
+
+/// What the members of an object in a JSON Schema are.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Content {
+    Keywords,
+    /// Schemas under names that the author has chosen.
+    Schemas,
+    Values,
+}
+
+impl Content {
+    fn of_member(self, name: Option<&str>) -> Content {
+        match (self, name) {
+            (Content::Values, _) | (Content::Keywords, Some("const" | "default" | "enum" | "examples")) => {
+                Content::Values
+            }
+            (
+                Content::Keywords,
+                Some(
+                    "$defs" | "definitions" | "dependencies" | "dependentSchemas" | "patternProperties"
+                    | "properties",
+                ),
+            ) => Content::Schemas,
+            _ => Content::Keywords,
+        }
+    }
 }
 
 fn values(mut rest: &str) -> impl Iterator<Item = &str> {

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::schemas::Registry;
 use cli_io::error::CliError;
-use schema_formats::ParsedSchema;
 use schema_formats::framing::{Framed, RecordPart, SchemaId};
+use schema_formats::{JsonValue, ParsedSchema};
 
 use crate::schema_lookup::{Found, SchemaLookup};
 
@@ -113,7 +113,7 @@ impl SchemaCache {
     ///
     /// # Errors
     /// The reason why its schema is not available, or does not match.
-    pub fn decode(&self, place: TopicPart<'_>, framed: Framed<'_>) -> Result<String, String> {
+    pub fn decode(&self, place: TopicPart<'_>, framed: Framed<'_>) -> Result<JsonValue, String> {
         match self
             .schemas(place)
             .and_then(|schemas| schemas.by_id.get(&framed.id))

@@ -28,8 +28,14 @@ pub async fn for_encoding(
     if latest.is_some_and(|latest| latest.subject == name) || alias(registry, &name).await?.is_some() {
         return Ok(vec![name]);
     }
-    let listed = list(registry, &name).await?.into_iter();
-    let live = listed.filter(|summary| !summary.deleted && split(&summary.subject).1 == name);
+    let listed = list(registry, &name).await?;
+    // Readers look for an ID among the soft-deleted versions of the default context first.
+    if listed.iter().any(|summary| summary.subject == name) {
+        return Ok(Vec::new());
+    }
+    let live = listed
+        .into_iter()
+        .filter(|summary| !summary.deleted && split(&summary.subject).1 == name);
     Ok(live.map(|summary| summary.subject).collect())
 }
 

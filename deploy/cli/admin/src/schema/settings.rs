@@ -111,14 +111,21 @@ async fn update(
         "/{resource}/{}",
         encode(scope.subject.as_deref().unwrap_or_default())
     );
-    if let Some(body) = body {
+    let effective = format!("{path}?defaultToGlobal=true");
+    if let Some(mut body) = body {
         registry
             .send::<Value>("PUT", &format!("{path}?force={is_forced}"), &body)
             .await?;
-    } else if scope.reset && registry.find::<Value>(&path).await?.is_some() {
+        // The permission to change a setting does not include the one to read it.
+        if let Some(level) = body.get("compatibility").cloned() {
+            body["compatibilityLevel"] = level;
+        }
+        return Ok(registry.find_readable(&effective).await?.unwrap_or(body));
+    }
+    if scope.reset && registry.find::<Value>(&path).await?.is_some() {
         registry.send::<Value>("DELETE", &path, &()).await?;
     }
-    registry.get(&format!("{path}?defaultToGlobal=true")).await
+    registry.get(&effective).await
 }
 
 async fn validate(

@@ -441,7 +441,7 @@ impl Scan {
             topic: &self.topic.name,
             part,
         };
-        Some((framed.id, self.schemas.decode(place, framed).ok()?))
+        Some((framed.id, self.schemas.decode(place, framed).ok()?.text))
     }
 
     async fn load_schema(&mut self, part: RecordPart, id: SchemaId) {

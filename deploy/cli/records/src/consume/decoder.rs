@@ -20,6 +20,8 @@ pub struct Decoded {
     pub part: RecordPart,
     pub id: SchemaId,
     pub json: String,
+    /// A Protobuf message other than the first of its schema.
+    pub message: Option<String>,
 }
 
 /// Decodes the records of one command.
@@ -88,10 +90,11 @@ impl Decoder {
                 part,
             };
             match self.schemas.decode(place, framed) {
-                Ok(json) => decoded.push(Decoded {
+                Ok(value) => decoded.push(Decoded {
                     part,
                     id: framed.id,
-                    json,
+                    json: value.text,
+                    message: value.message,
                 }),
                 Err(reason)
                     if self.warned.len() < WARNINGS_MAX

@@ -189,11 +189,17 @@ fn write_part(
     let Some(bytes) = bytes else {
         return out.write_all(b"null");
     };
-    if let Some(Decoded { id, json, .. }) = decoded.iter().find(|decoded| decoded.part == part) {
+    if let Some(Decoded {
+        id, json, message, ..
+    }) = decoded.iter().find(|decoded| decoded.part == part)
+    {
         // The JSON is inserted as it is, which keeps its order and its numbers.
         match id {
             SchemaId::Id(id) => write!(out, r#"{json},"{name}_schema":{id}"#)?,
             SchemaId::Guid(guid) => write!(out, r#"{json},"{name}_schema":"{guid}""#)?,
+        }
+        if let Some(message) = message {
+            write!(out, r#","{name}_message":"{message}""#)?;
         }
     } else if let Ok(text) = str::from_utf8(bytes) {
         return Ok(serde_json::to_writer(out, text)?);
@@ -264,6 +270,7 @@ mod tests {
     #[test]
     fn json_has_base64_only_beside_a_part_whose_text_is_not_its_bytes() {
         let decoded = Decoded {
+            message: None,
             part: RecordPart::Key,
             id: SchemaId::Id(4),
             json: "[1.0]".to_owned(),

@@ -163,6 +163,16 @@ mod tests {
             ),
             (r#"{"maxLength":2}"#, r#""12""#, r#""123""#),
             (
+                r#"{"enum":[{"maxLength":5,"multipleOf":2}]}"#,
+                r#"{"maxLength":5,"multipleOf":2}"#,
+                r#"{"maxLength":5,"multipleOf":4}"#,
+            ),
+            (
+                r#"{"properties":{"enum":{"maxLength":1}}}"#,
+                r#"{"enum":"a"}"#,
+                r#"{"enum":"ab"}"#,
+            ),
+            (
                 r#"{"multipleOf":0.123456789012345678901234,"maximum":1}"#,
                 "1",
                 "2",

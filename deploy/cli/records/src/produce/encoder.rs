@@ -3,7 +3,7 @@
 use std::fmt;
 
 use cli_client::client::Client;
-use cli_client::schemas::{Registry, SchemaVersion};
+use cli_client::schemas::Registry;
 use cli_io::error::CliError;
 use schema_formats::framing::{RecordPart, prefix};
 use schema_formats::{ParsedSchema, SchemaType};
@@ -16,6 +16,13 @@ use crate::subjects::{self, subject_name};
 /// The encoders that a command asks for.
 #[derive(Debug, Default)]
 pub struct Encoders(Vec<Encoder>);
+
+/// The Protobuf messages of one record, where they are not the first of their schemas.
+#[derive(Debug, Default)]
+pub struct Messages {
+    pub key: Option<String>,
+    pub value: Option<String>,
+}
 
 /// The version of a subject with which keys or values are encoded.
 #[derive(Clone, Debug)]
@@ -71,10 +78,11 @@ impl Encoders {
     ///
     /// # Errors
     /// The reason why a part does not match its schema.
-    pub fn encode(&self, record: &mut ProducerRecord) -> Result<(), String> {
+    pub fn encode(&self, record: &mut ProducerRecord, messages: &Messages) -> Result<(), String> {
         for encoder in &self.0 {
             if let Some(text) = encoder.used.part.select(&mut record.key, &mut record.value) {
-                *text = encoder.encode(text)?.into();
+                let message = encoder.used.part.select(&messages.key, &messages.value);
+                *text = encoder.encode(text, message.as_deref())?.into();
             }
         }
         Ok(())
@@ -93,7 +101,7 @@ impl Encoder {
             None => topic_subject(registry, &args.topic, part).await?,
         };
         let number = part.select(args.key_schema_version, args.schema_version);
-        let version = fetch_version(registry, &subject, number).await?;
+        let version = registry.version(&subject, number).await?;
         let used = UsedSchema {
             part,
             subject: version.subject,
@@ -123,12 +131,15 @@ impl Encoder {
         })
     }
 
-    fn encode(&self, text: &[u8]) -> Result<Vec<u8>, String> {
+    /// `--message` replaces the record's own, which means nothing to a schema of another type.
+    fn encode(&self, text: &[u8], own_message: Option<&str>) -> Result<Vec<u8>, String> {
+        let own_message = own_message.filter(|_| self.used.schema_type == SchemaType::Protobuf);
+        let message = self.message.as_deref().or(own_message);
         let mut encoded = prefix(self.used.id);
         let result = str::from_utf8(text)
             .map_err(|error| error.to_string())
             .and_then(|text| {
-                self.schema.encode(text, self.message.as_deref(), &mut encoded)?;
+                self.schema.encode(text, message, &mut encoded)?;
                 self.constraints
                     .as_ref()
                     .map_or(Ok(()), |constraints| constraints.check(text))
@@ -158,23 +169,4 @@ async fn topic_subject(
         )));
     }
     Ok(found.pop().unwrap_or_else(|| subject_name(topic, part)))
-}
-
-async fn fetch_version(
-    registry: &mut Registry<'_>,
-    subject: &str,
-    number: Option<i32>,
-) -> Result<SchemaVersion, CliError> {
-    let version = registry.version(subject, number).await?;
-    // For a version that a subject lacks, the registry may respond with that of a namesake in another context.
-    if version.subject != subject
-        && let Some(latest) = subjects::find_latest(registry, subject).await?
-        && latest.subject != version.subject
-    {
-        return Err(CliError::Failed(format!(
-            "{subject} has no version {}",
-            version.version
-        )));
-    }
-    Ok(version)
 }

@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 
 use super::args::ProduceArgs;
+use super::encoder::Messages;
 use crate::producer::ProducerRecord;
 use crate::raw_json;
 
@@ -37,11 +38,11 @@ const VALUE: Fields = Fields {
     encode_option: "--encode",
 };
 
-/// Fills a record from a line.
+/// Fills a record from a line, and returns the Protobuf messages that it names.
 ///
 /// # Errors
 /// The reason why the line is not a record.
-pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Result<(), String> {
+pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Result<Messages, String> {
     let no_object = |column: usize| {
         format!("column {column}: expected one JSON object per line, as `millrace consume --json` prints")
     };
@@ -83,7 +84,21 @@ pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Res
     if args.keep_timestamp {
         record.timestamp = number(&object, "timestamp")?;
     }
-    check_rest(&object, &["topic", "partition", "offset", "timestamp"])
+    let messages = Messages {
+        key: take_message(&mut object, "key_message")?,
+        value: take_message(&mut object, "value_message")?,
+    };
+    check_rest(&object, &["topic", "partition", "offset", "timestamp"])?;
+    Ok(messages)
+}
+
+fn take_message(object: &mut Object<'_>, name: &str) -> Result<Option<String>, String> {
+    match object.remove(name) {
+        None | Some(NULL) => Ok(None),
+        Some(json) => raw_json::string(json)
+            .map(Some)
+            .ok_or_else(|| format!("`{name}` must be a string")),
+    }
 }
 
 fn read_object(json: &str) -> Option<Object<'_>> {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use cli_client::TopicLeaders;
 
 use super::args::ProduceArgs;
-use super::encoder::Encoders;
+use super::encoder::{Encoders, Messages};
 use super::json;
 use crate::producer::{Origin, ProducerRecord};
 
@@ -38,8 +38,9 @@ impl LineParser<'_> {
             return Ok(None);
         }
         let mut record = ProducerRecord::new(origin, now_ms);
+        let mut messages = Messages::default();
         if args.from_json {
-            json::read(&line, args, &mut record).map_err(invalid)?;
+            messages = json::read(&line, args, &mut record).map_err(invalid)?;
         } else if let Some(separator) = &args.key_separator {
             let at = match line
                 .windows(separator.len())
@@ -63,7 +64,7 @@ impl LineParser<'_> {
                 .map_err(|error| invalid(error.to_string()))?;
         }
         args.apply_to(&mut record);
-        self.encoders.encode(&mut record).map_err(invalid)?;
+        self.encoders.encode(&mut record, &messages).map_err(invalid)?;
         Ok(Some(record))
     }
 }

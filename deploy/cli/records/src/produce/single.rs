@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::args::ProduceArgs;
 use super::connect::connect;
-use super::encoder::{Encoders, UsedSchema};
+use super::encoder::{Encoders, Messages, UsedSchema};
 use crate::producer::{Origin, ProducerRecord};
 use crate::range::lookup::RecordLookup;
 
@@ -79,7 +79,9 @@ pub async fn produce(
         record.value.clone_from(&encoded.value);
     } else if args.encode || args.encode_key {
         let encoders = Encoders::fetch(cluster.any(), args, warn).await?;
-        encoders.encode(&mut record).map_err(CliError::Failed)?;
+        encoders
+            .encode(&mut record, &Messages::default())
+            .map_err(CliError::Failed)?;
         encoded = Some(EncodedRecord {
             schemas: encoders.used(),
             key: record.key.clone(),

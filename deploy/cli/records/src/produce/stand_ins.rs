@@ -13,9 +13,9 @@
 
 use std::collections::BTreeMap;
 
+use schema_formats::decimal::{DIGITS_MAX, Decimal};
 use serde_json::Value;
 
-use crate::decimal::{Decimal, Divisor};
 use crate::raw_json;
 
 const PRIMES: [u64; 8] = [3, 5, 7, 11, 13, 17, 19, 23];
@@ -43,14 +43,14 @@ pub struct StandIns {
     /// In ascending order, each with its text.
     constants: Vec<(Decimal, String)>,
     /// In the order of [`PRIMES`], each with its text.
-    divisors: Vec<(Divisor, String)>,
+    divisors: Vec<(Decimal, String)>,
 }
 
 impl StandIns {
     /// Collects the numbers of the schemas, and warns about divisors that cannot be checked.
     pub fn new<'a>(schemas: impl Iterator<Item = &'a str>, warn: &mut dyn FnMut(&str)) -> Self {
         let mut constants = BTreeMap::new();
-        let mut divisors: Vec<(Divisor, String)> = Vec::new();
+        let mut divisors: Vec<(Decimal, String)> = Vec::new();
         for schema in schemas {
             for (name, place) in raw_json::numbers(schema) {
                 let text = &schema[place];
@@ -59,7 +59,7 @@ impl StandIns {
                     constants.extend(number.map(|number| (number, text.to_owned())));
                     continue;
                 }
-                match number.and_then(|number| number.to_divisor()) {
+                match number.filter(is_divisor) {
                     Some(divisor) if divisors.iter().any(|(known, _)| *known == divisor) => {}
                     Some(divisor) if divisors.len() < PRIMES.len() => {
                         divisors.push((divisor, text.to_owned()))
@@ -90,7 +90,7 @@ impl StandIns {
             let number = parse(text)?;
             if name == Some(MULTIPLE_OF) {
                 let mut primes = self.divisors.iter().zip(PRIMES);
-                let found = primes.find(|((divisor, _), _)| number.to_divisor() == Some(*divisor));
+                let found = primes.find(|((divisor, _), _)| number == *divisor);
                 return Ok(found.map_or_else(|| "null".to_owned(), |(_, prime)| halve(prime)));
             }
             let index = self.constants.partition_point(|(constant, _)| *constant < number);
@@ -179,7 +179,7 @@ impl StandIns {
     fn doubled(&self, slot: u64, number: &Decimal) -> u64 {
         let mut factors = if number.is_integer() { 2 } else { 1 };
         for ((divisor, _), prime) in self.divisors.iter().zip(PRIMES) {
-            if number.is_multiple_of(*divisor) {
+            if number.is_multiple_of(divisor) {
                 factors *= prime;
             }
         }
@@ -188,14 +188,21 @@ impl StandIns {
 }
 
 fn parse(text: &str) -> Result<Decimal, String> {
-    Decimal::parse(text).ok_or_else(|| "the exponent of a number has more than 32 bits".to_owned())
+    Decimal::parse(text).ok_or_else(|| {
+        format!("a number has more than {DIGITS_MAX} digits, or an exponent of more than 32 bits")
+    })
+}
+
+/// A longer divisor would make the check of each number slow.
+fn is_divisor(number: &Decimal) -> bool {
+    !number.is_negative && (1..=19).contains(&number.significant_digits())
 }
 
 fn halve(doubled: u64) -> String {
     format!("{}.{}", doubled / 2, 5 * (doubled % 2))
 }
 
-/// Parses JSON with other numbers. `replace` gets the name of a number's member, and its text.
+/// Parses JSON with other numbers. `replace` gets a number's keyword, and its text.
 fn replace_numbers(
     text: &str,
     replace: impl Fn(Option<&str>, &str) -> Result<String, String>,

@@ -29,14 +29,12 @@ pub async fn steps(
     let mut steps = Vec::new();
     let mut numbers = BTreeMap::new();
     let mut pending = BTreeSet::new();
-    let mut visits: BTreeMap<String, usize> = BTreeMap::new();
+    let mut visited = BTreeSet::new();
     for key in registration_order(wanted) {
         let (name, version) = &key;
         let subject = &wanted[name];
-        let visited = visits.entry(name.clone()).or_default();
-        *visited += 1;
-        if *visited == 1 {
-            steps.extend(steps_before(state, name, subject));
+        if visited.insert(name.clone()) {
+            steps.extend(level_step(state, name, subject));
         }
         if !unchanged.contains(name) {
             let spec = subject.earlier.get(version).unwrap_or(&subject.latest);
@@ -51,13 +49,10 @@ pub async fn steps(
                     reference.version = numbers.get(&target).copied().unwrap_or(reference.version);
                 }
             }
-            steps.push(registration(state, &key, &schema));
+            steps.push(registration(state, &key, subject, &schema));
             if *version != Reference::LATEST {
                 pending.insert(key.clone());
             }
-        }
-        if *visited > subject.earlier.len() {
-            steps.extend(steps_after(state, name, subject));
         }
     }
     Ok(steps)
@@ -156,38 +151,31 @@ fn replays_history(state: &RegistryState, name: &str, subject: &SubjectSpec) -> 
     !subject.earlier.is_empty() && state.latest(name).is_none() && state.alias_target(name).is_none()
 }
 
-fn steps_before(state: &RegistryState, name: &str, subject: &SubjectSpec) -> Vec<Step> {
-    let mut steps = Vec::new();
-    if let Some(level) = &subject.compatibility {
-        let line = match state.level(name) {
-            Some(current) => format!("~ subject {name}: compatibility {current} -> {level}"),
-            None => format!("+ subject {name}: compatibility={level}"),
-        };
-        steps.push(Step::set_level(name, level).with_line(line));
-    }
-    if replays_history(state, name, subject) {
-        steps.push(Step::set_level(name, "NONE"));
-    }
-    steps
+fn level_step(state: &RegistryState, name: &str, subject: &SubjectSpec) -> Option<Step> {
+    let level = subject.compatibility.as_ref()?;
+    let line = match state.level(name) {
+        Some(current) => format!("~ subject {name}: compatibility {current} -> {level}"),
+        None => format!("+ subject {name}: compatibility={level}"),
+    };
+    Some(Step::set_level(name, level).with_line(line))
 }
 
-fn steps_after(state: &RegistryState, name: &str, subject: &SubjectSpec) -> Vec<Step> {
-    if !replays_history(state, name, subject) {
-        return Vec::new();
-    }
-    match subject.compatibility.as_deref().or(state.level(name)) {
-        Some(level) => vec![Step::set_level(name, level)],
-        None => Step::remove_level(state, name),
-    }
-}
-
-fn registration(state: &RegistryState, key: &VersionKey, schema: &SchemaContent) -> Step {
+fn registration(
+    state: &RegistryState,
+    key: &VersionKey,
+    subject: &SubjectSpec,
+    schema: &SchemaContent,
+) -> Step {
     let (name, _) = key;
+    let mut target = format!("{}/versions", subject_path(name));
+    if replays_history(state, name, subject) {
+        target.push_str("?skipCompatibility=true");
+    }
     let body = serde_json::to_string(schema).expect("all maps have strings as keys");
     Step {
         line: Some(format!("+ {}", label(state, name))),
         registers: Some(key.clone()),
-        ..Step::new("POST", format!("{}/versions", subject_path(name)), body)
+        ..Step::new("POST", target, body)
     }
 }
 

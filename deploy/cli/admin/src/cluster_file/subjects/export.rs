@@ -157,8 +157,11 @@ fn omitted_settings(state: &RegistryState) -> Vec<String> {
     let mut warnings = Vec::new();
     for (scope, settings) in &state.settings {
         let mut omitted = settings.clone();
-        let owner = if scope.is_empty() {
+        // The registry reports the defaults for these two scopes.
+        if scope.is_empty() || scope == ":.__GLOBAL:" {
             omitted.retain(|key, value| !DEFAULTS.contains(&(key, value.as_str().unwrap_or_default())));
+        }
+        let owner = if scope.is_empty() {
             "the registry".to_owned()
         } else if state.subjects.contains_key(scope) {
             omitted.remove(LEVEL);

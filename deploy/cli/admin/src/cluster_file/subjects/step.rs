@@ -13,7 +13,7 @@ pub type VersionKey = (String, i32);
 /// One request of the batch.
 pub struct Step {
     pub change: SchemaChange,
-    /// `None` if the line of another step covers this one, or a later step undoes it.
+    /// `None` if the line of another step covers this one.
     pub line: Option<String>,
     /// The schema of the file that it registers.
     pub registers: Option<VersionKey>,

@@ -9,6 +9,8 @@ use cli_client::schemas::Registry;
 use cli_io::error::CliError;
 use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC};
 use schema_formats::framing::SchemaId;
+use schema_formats::json::Json;
+use serde::de::IgnoredAny;
 
 use super::partition::PartitionCopy;
 use crate::mirror::effective_configs::describe_topics;
@@ -32,6 +34,8 @@ pub(super) enum Route {
 pub(super) struct SchemaCopy {
     /// The versions for the source's registry.
     pub imports: Vec<StoredVersion>,
+    /// Copied records may have the ID of a schema that this cluster has removed, so the source must not give that out.
+    highest_ids: Vec<Json>,
     /// Why topics are left out.
     pub blockers: Vec<String>,
 }
@@ -42,6 +46,8 @@ struct Comparison {
     theirs: Catalog,
     /// The local versions that contradict the source's, or reference one that does.
     conflicts: BTreeMap<(String, i32), String>,
+    /// The local versions from before the promotion that the source has removed since. They do not return.
+    removed: BTreeMap<(String, i32), String>,
 }
 
 impl Route {
@@ -76,7 +82,7 @@ impl SchemaCopy {
         partitions: &mut Vec<PartitionCopy>,
     ) -> Result<Self, CliError> {
         let ours = if has_schemas(view) {
-            read_topic_catalog(local).await
+            read_topic_catalog(local, i64::MAX).await
         } else {
             read_catalog(local).await.map(Option::unwrap_or_default)
         };
@@ -86,14 +92,22 @@ impl SchemaCopy {
             ))
         })?;
         let mut plan = Self::default();
-        if ours.versions.is_empty() {
+        if ours.versions.is_empty() && ours.highest_ids.is_empty() {
             return Ok(plan);
         }
         let theirs = read_catalog(source).await.unwrap_or_else(|error| {
             route = Route::Closed(format!("the source's schemas cannot be read: {error}"));
             None
         });
-        let comparison = Comparison::new(ours, theirs.unwrap_or_default());
+        let mut schemas_partition = view
+            .partitions
+            .iter()
+            .filter(|partition| partition.topic == SCHEMAS_TOPIC);
+        let promoted = match schemas_partition.find_map(|partition| partition.promoted_at) {
+            Some(offset) if !matches!(route, Route::Closed(_)) => read_topic_catalog(local, offset).await?,
+            _ => Catalog::default(),
+        };
+        let comparison = Comparison::new(ours, theirs.unwrap_or_default(), &promoted);
         let route = plan.check_route(source, route, &comparison).await;
         if let Route::Closed(reason) = &route {
             let mut has_changes = has_schemas(view) && comparison.missing().next().is_some();
@@ -120,8 +134,12 @@ impl SchemaCopy {
 
     /// Adds the versions to the source's registry.
     pub async fn execute(&self, source: &mut Cluster) -> Result<(), CliError> {
-        let imported = Registry(source.any()).import_versions(&self.imports).await;
-        imported.map_err(|error| {
+        let mut registry = Registry(source.any());
+        let imported = async {
+            send_highest_ids(&mut registry, "dryRun=false", &self.highest_ids).await?;
+            registry.import_versions(&self.imports).await
+        };
+        imported.await.map_err(|error| {
             at_source(format!(
                 "{error}; no record was written, and the command can be run again"
             ))
@@ -138,10 +156,16 @@ impl SchemaCopy {
                         .filter(|version| !comparison.conflicts.contains_key(&version.key()))
                         .cloned(),
                 );
-                if let Err(error) = Registry(source.any()).check_import(&imports).await {
+                let mut registry = Registry(source.any());
+                let checked = async {
+                    send_highest_ids(&mut registry, "dryRun=true", &comparison.ours.highest_ids).await?;
+                    registry.check_import(&imports).await
+                };
+                if let Err(error) = checked.await {
                     return Route::Closed(format!("the source's registry rejects the import: {error}"));
                 }
                 self.imports = imports;
+                self.highest_ids = comparison.ours.highest_ids.clone();
                 Route::Registry
             }
             // The topic is copied as a whole, and its records would replace the source's.
@@ -194,16 +218,36 @@ impl SchemaCopy {
 }
 
 impl Comparison {
-    fn new(ours: Catalog, theirs: Catalog) -> Self {
+    /// `promoted` has the versions at the time of the promotion.
+    fn new(ours: Catalog, theirs: Catalog, promoted: &Catalog) -> Self {
         let mut conflicts = BTreeMap::new();
+        let mut removed = BTreeMap::new();
         let mut referrers: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for version in &ours.versions {
             if let Some(reason) = contradiction(version, &theirs) {
                 conflicts.insert(version.key(), reason);
+            } else if theirs.get(&version.key()).is_none()
+                && promoted
+                    .get(&version.key())
+                    .is_some_and(|earlier| earlier.id == version.id)
+            {
+                let reason = format!(
+                    "the source has removed version {} of subject {}",
+                    version.version, version.subject
+                );
+                removed.insert(version.key(), reason);
             }
             for target in version.targets() {
                 referrers.entry(target).or_default().push(version.key());
             }
+        }
+        for (key, reason) in &removed {
+            let new_referrers = referrers
+                .get(key)
+                .into_iter()
+                .flatten()
+                .filter(|referrer| !removed.contains_key(*referrer));
+            conflicts.extend(new_referrers.map(|referrer| (referrer.clone(), reason.clone())));
         }
         let mut pending = Vec::from_iter(conflicts.keys().cloned());
         while let Some(key) = pending.pop() {
@@ -217,6 +261,7 @@ impl Comparison {
             ours,
             theirs,
             conflicts,
+            removed,
         }
     }
 
@@ -224,7 +269,8 @@ impl Comparison {
     fn missing(&self) -> impl Iterator<Item = &StoredVersion> {
         self.ours.versions.iter().filter(|version| {
             let key = version.key();
-            self.theirs.get(&key).is_none() || self.conflicts.contains_key(&key)
+            let is_new = self.theirs.get(&key).is_none() && !self.removed.contains_key(&key);
+            is_new || self.conflicts.contains_key(&key)
         })
     }
 
@@ -232,10 +278,24 @@ impl Comparison {
     fn obstacle<'a>(&'a self, version: &StoredVersion, route: &'a Route) -> Option<&'a String> {
         match (self.conflicts.get(&version.key()), route) {
             (Some(reason), _) => Some(reason),
-            (None, Route::Closed(reason)) if self.theirs.holder_of_id(version).is_none() => Some(reason),
-            (None, _) => None,
+            (None, _) if self.theirs.holder_of_id(version).is_some() => None,
+            (None, Route::Closed(reason)) => Some(reason),
+            (None, _) => self.removed.get(&version.key()),
         }
     }
+}
+
+async fn send_highest_ids(
+    registry: &mut Registry<'_>,
+    query: &str,
+    records: &[Json],
+) -> Result<(), CliError> {
+    if !records.is_empty() {
+        registry
+            .send::<IgnoredAny>("POST", &format!("/millrace/records?{query}"), &records)
+            .await?;
+    }
+    Ok(())
 }
 
 fn contradiction(version: &StoredVersion, theirs: &Catalog) -> Option<String> {

@@ -4,11 +4,14 @@ use std::collections::BTreeMap;
 
 use cli_client::schema_versions::StoredVersion;
 use schema_formats::framing::SchemaId;
+use schema_formats::json::Json;
 
 /// All versions, with the soft-deleted ones.
 #[derive(Default)]
 pub struct Catalog {
     pub versions: Vec<StoredVersion>,
+    /// The exported records with the highest ID of each context. Only a catalog that was read from the topic has them.
+    pub highest_ids: Vec<Json>,
     /// The positions in `versions`, by subject and version.
     by_key: BTreeMap<(String, i32), usize>,
     by_id: BTreeMap<SchemaId, Vec<usize>>,

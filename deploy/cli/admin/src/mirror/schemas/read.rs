@@ -38,11 +38,11 @@ pub async fn read_catalog(cluster: &mut Cluster) -> Result<Option<Catalog>, CliE
     if !has_schemas_topic(cluster).await? {
         return Ok(None);
     }
-    read_topic_catalog(cluster).await.map(Some)
+    read_topic_catalog(cluster, i64::MAX).await.map(Some)
 }
 
-/// Returns all versions in `_schemas`.
-pub async fn read_topic_catalog(cluster: &mut Cluster) -> Result<Catalog, CliError> {
+/// Returns all versions in `_schemas` below an offset.
+pub async fn read_topic_catalog(cluster: &mut Cluster, end: i64) -> Result<Catalog, CliError> {
     #[derive(Deserialize)]
     struct Page {
         lines: Vec<String>,
@@ -56,8 +56,9 @@ pub async fn read_topic_catalog(cluster: &mut Cluster) -> Result<Catalog, CliErr
     struct Key {
         keytype: String,
     }
-    let registry = read_topic(cluster).await?;
+    let registry = read_topic(cluster, end).await?;
     let mut versions = Vec::new();
+    let mut highest_ids = Vec::new();
     let mut offset = 0;
     loop {
         let request = Request {
@@ -69,19 +70,25 @@ pub async fn read_topic_catalog(cluster: &mut Cluster) -> Result<Catalog, CliErr
         let reply = reply.map_err(|error| CliError::Failed(error.message))?;
         let Page { lines } = parse_body(reply.body.as_bytes())?;
         if lines.is_empty() {
-            return Ok(Catalog::new(versions));
+            let mut catalog = Catalog::new(versions);
+            catalog.highest_ids = highest_ids;
+            return Ok(catalog);
         }
         offset += lines.len();
         for line in lines {
-            if parse_body::<Line<Key, IgnoredAny>>(line.as_bytes())?.key.keytype == "SCHEMA" {
-                versions.push(parse_body::<Line<IgnoredAny, StoredVersion>>(line.as_bytes())?.value);
+            match &*parse_body::<Line<Key, IgnoredAny>>(line.as_bytes())?.key.keytype {
+                "SCHEMA" => {
+                    versions.push(parse_body::<Line<IgnoredAny, StoredVersion>>(line.as_bytes())?.value)
+                }
+                "NOOP" => highest_ids.push(parse_body(line.as_bytes())?),
+                _ => {}
             }
         }
     }
 }
 
-/// Returns the state that this registry would have with a cluster's `_schemas`.
-pub async fn read_topic(cluster: &mut Cluster) -> Result<Registry, CliError> {
+/// Returns the state that this registry would have with a cluster's `_schemas` below an offset.
+pub async fn read_topic(cluster: &mut Cluster, end: i64) -> Result<Registry, CliError> {
     let mut topic = cluster.topic(SCHEMAS_TOPIC).await?;
     if topic.leaders.len() != 1 {
         return Err(CliError::Failed(format!(
@@ -90,7 +97,12 @@ pub async fn read_topic(cluster: &mut Cluster) -> Result<Registry, CliError> {
         )));
     }
     let offsets = bounds(cluster, &topic, 0).await?;
-    let mut records = RecordReader::new(cluster, &mut topic, 0, offsets.start..offsets.readable_end);
+    let mut records = RecordReader::new(
+        cluster,
+        &mut topic,
+        0,
+        offsets.start..offsets.readable_end.min(end),
+    );
     let mut registry = Registry::default();
     while let Some(record) = records.next().await? {
         let key = record.key.unwrap_or_default();

@@ -33,7 +33,7 @@ const KEEP_REGISTRY: &str = "keep the clients of these topics on the source's re
 
 /// Returns what this registry could not use in a copy of the source's `_schemas`.
 pub async fn unusable(source: &mut Cluster) -> Vec<String> {
-    let mut lines = match read_topic(source).await {
+    let mut lines = match read_topic(source, i64::MAX).await {
         Ok(registry) => schema_registry::api::unusable(&registry),
         Err(error) => {
             return vec![format!(

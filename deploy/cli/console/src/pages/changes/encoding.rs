@@ -21,6 +21,8 @@ use crate::ui::panels::{notice, paragraph};
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(8);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 const PLAIN_TEXT: &str = "text";
+const TOMBSTONE_WARNING: &str = "The tombstone deletes only the records whose key has this schema ID. For a key of an earlier \
+                                 version, run the command with another --key-schema-version.";
 
 /// Returns the fields that choose the schemas.
 pub fn fields(params: &Params) -> [Field; 5] {
@@ -80,6 +82,9 @@ pub async fn add_options(
         }
         if subject.is_empty() {
             subject = only_subject(look_up(request, &args.topic, part).await?, part)?;
+        }
+        if !subject.is_empty() && args.value.is_none() {
+            warnings.push(notice(Tone::Warning, TOMBSTONE_WARNING));
         }
         if !subject.is_empty() || !message.is_empty() {
             line = line
