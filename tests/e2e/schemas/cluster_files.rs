@@ -247,3 +247,20 @@ fn a_subject_with_earlier_versions_gets_the_overriding_rules_and_its_own_version
     );
     assert_eq!(prune(&registry, &file).unwrap(), "no changes\n");
 }
+
+#[test]
+fn an_earlier_version_without_the_rules_of_the_latest_is_no_change() {
+    let (registry, mut connection) = start();
+    connection.register("place", "Place").unwrap();
+    add(
+        &mut connection,
+        "orders",
+        &referrer("Order", ("Place", "place", 1)),
+    );
+    let rules = json!({ "domainRules": [{ "name": "hide", "type": "ENCRYPT" }] });
+    add(&mut connection, "place", &json!({ "ruleSet": rules }));
+
+    let (file, _) = export(&registry);
+
+    assert_eq!(prune(&registry, &file).unwrap(), "no changes\n");
+}

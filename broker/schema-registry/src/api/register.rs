@@ -40,7 +40,7 @@ pub fn register(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
         }
     }
     let candidate = Candidate::read(call, &subject, body)?;
-    versions.retain(|entry| satisfies(call.registry, entry, &candidate));
+    versions.retain(|entry| satisfies(call, entry, &candidate));
     // In a batch, a schema without rules stands for the latest version with any, as a cluster file needs it.
     if !call.is_batched {
         versions.sort_by_key(|entry| candidate.lacks_contract_of(entry));
@@ -62,15 +62,17 @@ pub fn register(call: &mut Call<'_>, name: &str) -> Result<Reply, ApiError> {
 }
 
 /// Returns true if a version with the schema, the metadata and the rules of a request makes a new one unnecessary.
-fn satisfies(registry: &Registry, (key, version): &Entry<'_>, candidate: &Candidate) -> bool {
-    let Some((latest_key, latest)) = registry.live_versions(&key.subject).next_back() else {
+fn satisfies(call: &Call<'_>, (key, version): &Entry<'_>, candidate: &Candidate) -> bool {
+    let Some((latest_key, latest)) = call.registry.live_versions(&key.subject).next_back() else {
         return false;
     };
     let has_number = |number| number == key.version || (number == LATEST && key == &latest_key);
-    // A version from before the rules were added must not keep a request from removing them.
+    // A version from before the rules were added must not keep a request from removing them, unless the CLI asks for
+    // just such a version.
     let is_from_before = |part: fn(&Schema) -> Option<&Json>| {
         let removes = part(&candidate.content).is_some() && contract::is_empty(part(&candidate.content));
         removes
+            && !call.flag("earlierVersion")
             && part(&version.schema.content).is_none()
             && !contract::is_empty(part(&latest.schema.content))
     };

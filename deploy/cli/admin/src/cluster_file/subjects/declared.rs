@@ -166,11 +166,13 @@ fn registration(
     subject: &SubjectSpec,
     schema: &SchemaContent,
 ) -> Step {
-    let (name, _) = key;
-    let mut target = format!("{}/versions", subject_path(name));
-    if replays_history(state, name, subject) {
-        target.push_str("?skipCompatibility=true");
-    }
+    let (name, version) = key;
+    let target = format!(
+        "{}/versions?earlierVersion={}&skipCompatibility={}",
+        subject_path(name),
+        *version != Reference::LATEST,
+        replays_history(state, name, subject)
+    );
     let body = serde_json::to_string(schema).expect("all maps have strings as keys");
     Step {
         line: Some(format!("+ {}", label(state, name))),
