@@ -4,7 +4,7 @@ use std::fmt;
 
 use num_bigint::{BigInt, Sign};
 
-use super::types::{Kind, Primitive};
+use super::types::{DecimalType, Kind, Primitive};
 use crate::decimal::{DIGITS_MAX, Decimal, conversion_steps};
 use crate::framing::{read_zigzag, write_zigzag};
 use crate::json::Members;
@@ -14,15 +14,6 @@ use crate::limits::Budget;
 const BYTES_MAX: usize = DIGITS_MAX / 2;
 /// The most zeros between the point and the digits of a `big-decimal` that is shown without an exponent.
 const LEADING_ZEROS_MAX: usize = 40;
-
-/// A logical type that is shown as digits.
-#[derive(Clone, Copy, Debug)]
-pub enum DecimalType {
-    /// The scale may be negative or exceed the precision, as Connect writes it for such columns.
-    Scaled { precision: Option<u64>, scale: i32 },
-    /// Each value has its own scale.
-    Big,
-}
 
 impl DecimalType {
     /// Returns the logical type of bytes or of a fixed type. Avro ignores one that is invalid.

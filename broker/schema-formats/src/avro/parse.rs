@@ -2,8 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::decimal::DecimalType;
-use super::types::{AvroSchema, Field, Kind, Name, Primitive, Type, TypeId, split_name};
+use super::types::{AvroSchema, DecimalType, Field, Kind, Name, Primitive, Type, TypeId, split_name};
 use crate::comments::blank_comments;
 use crate::json::{Json, Members};
 use crate::limits::{SchemaError, invalid};

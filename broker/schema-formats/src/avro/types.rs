@@ -1,6 +1,5 @@
 //! The types of an Avro schema.
 
-use super::decimal::DecimalType;
 use crate::json::{Json, Members};
 
 /// The index of a type in its schema. Types refer to each other by it, because they may be recursive.
@@ -146,4 +145,13 @@ impl Kind {
 /// Splits a full name into its namespace, which may be empty, and the rest.
 pub fn split_name(full: &str) -> (&str, &str) {
     full.rsplit_once('.').unwrap_or(("", full))
+}
+
+/// A logical type that is shown as digits.
+#[derive(Clone, Copy, Debug)]
+pub enum DecimalType {
+    /// The scale may be negative or exceed the precision, as Connect writes it for such columns.
+    Scaled { precision: Option<u64>, scale: i32 },
+    /// Each value has its own scale.
+    Big,
 }

@@ -6,12 +6,22 @@ use std::fmt;
 use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-use super::{Json, Members, Number};
+use super::number::Number;
+use super::value::{Json, Members};
 use crate::comments::{Region, regions};
 use crate::decimal::DIGITS_MAX;
 
-/// Parses a text.
-pub fn parse(text: &str) -> Result<Json, String> {
+impl Json {
+    /// Parses a text with at most 127 levels.
+    ///
+    /// # Errors
+    /// The reason, with its line and column.
+    pub fn parse(text: &str) -> Result<Json, String> {
+        parse(text).map_err(|reason| format!("invalid JSON: {reason}"))
+    }
+}
+
+fn parse(text: &str) -> Result<Json, String> {
     let mut reader = Reader::default();
     let blanked = reader.take_long_numbers(text)?;
     let mut input = serde_json::Deserializer::from_str(&blanked);

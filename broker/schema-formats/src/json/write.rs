@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Formatter, Write};
 
-use super::Json;
+use super::value::Json;
 
 /// Prints one line, or with `{:#}` indented lines.
 impl fmt::Display for Json {

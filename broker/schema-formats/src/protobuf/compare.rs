@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax};
 
-use super::parse::{ProtobufSchema, declared_oneof};
-use super::print::type_name;
+use super::schema::{ProtobufSchema, declared_oneof};
+use super::walk::type_name;
 use crate::incompatibility::{Comparison, incompatible, within};
 use crate::limits::Budget;
 

@@ -10,7 +10,7 @@ use prost_reflect::{DynamicMessage, ReflectMessage as _, Value};
 use protox::file::File;
 
 use super::assignments::{Assignment, DEPTH_MAX, extract, is_identifier};
-use super::defaults::string_value;
+use super::literals::string_value;
 use super::walk::{Path, for_each_field};
 use crate::limits::SCHEMA_BYTES_MAX;
 

@@ -9,7 +9,7 @@ use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMess
 
 use super::indexes;
 use super::link::enum_name;
-use super::parse::ProtobufSchema;
+use super::schema::ProtobufSchema;
 use super::well_known::{BYTES_MEMBER, Form, TYPE_MEMBER, UNKNOWN_MEMBER, form, packed_type, to_text};
 use crate::framing::Framed;
 

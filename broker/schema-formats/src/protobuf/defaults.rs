@@ -1,16 +1,14 @@
-//! Converts the default of a field between its literal and its form in a descriptor.
+//! Converts the default of a field from its literal to its form in a descriptor.
 
 use prost_reflect::DescriptorPool;
+use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
-use prost_reflect::prost_types::{FieldDescriptorProto, FileDescriptorProto};
-use protox::file::File;
 
 use super::assignments::is_identifier;
 use super::declared::Declared;
 use super::link::enum_number;
-use super::options::quoted;
-use super::print::type_name;
-use super::walk::for_each_field;
+use super::literals::{literal, scalar};
+use super::walk::{for_each_field, type_name};
 
 /// A larger number is no integer literal, and needs an exponent.
 const INTEGER_END: f64 = u64::MAX as f64;
@@ -62,22 +60,6 @@ pub fn resolve(file: &mut Declared, pool: &DescriptorPool) -> Result<Option<Stri
     }
 }
 
-/// Returns the default of a field as a schema has it.
-pub fn literal(field: &FieldDescriptorProto) -> Option<String> {
-    let value = field.default_value.as_ref()?;
-    Some(match field.r#type() {
-        Type::String => quoted(value.as_bytes()),
-        // The descriptor has bytes with their escapes.
-        Type::Bytes => format!("\"{value}\""),
-        _ => value.clone(),
-    })
-}
-
-/// Returns the text that a string literal stands for.
-pub fn string_value(literal: &str) -> Option<String> {
-    scalar("string", literal)
-}
-
 fn value(field: &FieldDescriptorProto, literal: &str, pool: &DescriptorPool) -> Option<String> {
     match field.r#type() {
         Type::Message | Type::Group => None,
@@ -98,18 +80,4 @@ fn value(field: &FieldDescriptorProto, literal: &str, pool: &DescriptorPool) -> 
         Type::Bytes if is_identifier(&format!("_{literal}")) => Some(literal.to_owned()),
         _ => scalar(&type_name(field), literal),
     }
-}
-
-/// Lets the library read a literal.
-fn scalar(kind: &str, literal: &str) -> Option<String> {
-    let file = File::from_source(
-        "",
-        &format!("message M {{ optional {kind} f = 1 [default = {literal}]; }}"),
-    );
-    FileDescriptorProto::from(file.ok()?)
-        .message_type
-        .pop()?
-        .field
-        .pop()?
-        .default_value
 }

@@ -14,7 +14,7 @@ use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor};
 use super::indexes;
 use super::link::enum_number;
 use super::numbers::{float, integer};
-use super::parse::ProtobufSchema;
+use super::schema::ProtobufSchema;
 use super::well_known::{BYTES_MEMBER, Form, TYPE_MEMBER, UNKNOWN_MEMBER, form, from_text, packed_type};
 use crate::framing::write_zigzag;
 use crate::json::Json;

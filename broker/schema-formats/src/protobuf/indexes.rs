@@ -9,7 +9,7 @@ use prost_reflect::MessageDescriptor;
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::Type;
 
-use super::parse::ProtobufSchema;
+use super::schema::ProtobufSchema;
 use crate::framing::{read_zigzag, write_zigzag};
 
 /// More levels than a schema can have.

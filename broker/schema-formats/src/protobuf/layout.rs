@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost_reflect::prost_types::FieldDescriptorProto;
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 
-use super::parse::ProtobufSchema;
+use super::schema::ProtobufSchema;
 use super::walk::{Scope, camel_case, scopes};
 use crate::source::Normalization;
 
@@ -39,6 +39,7 @@ pub struct Planner<'a> {
 }
 
 impl<'a> Planner<'a> {
+    /// Counts the uses of each type.
     pub fn new(schema: &'a ProtobufSchema, normalization: Normalization) -> Self {
         let mut uses = BTreeMap::new();
         for scope in scopes(&schema.proto) {
@@ -53,6 +54,7 @@ impl<'a> Planner<'a> {
         }
     }
 
+    /// Returns the statements of a scope in the order in which they are printed.
     pub fn layout(&self, scope: &Scope<'a>) -> Layout<'a> {
         let mut implied = self.implied(scope);
         let mut fields = field_statements(scope.fields, self.normalization);

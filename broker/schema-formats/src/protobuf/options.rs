@@ -11,6 +11,7 @@ use prost_reflect::{
 use super::assignments::{Assignment, name_parts};
 use super::declared::Written;
 use super::link::enum_name;
+use super::literals::quoted;
 use super::walk::candidates;
 use crate::comments::{Region, regions};
 use crate::source::Normalization;
@@ -36,6 +37,7 @@ pub struct Names<'a> {
 }
 
 impl<'a> Names<'a> {
+    /// Collects the packages of a pool.
     pub fn new(pool: &'a DescriptorPool) -> Self {
         let mut packages = BTreeSet::new();
         for file in pool.files() {
@@ -98,6 +100,7 @@ impl Options {
         })
     }
 
+    /// Returns true if no option is set.
     pub fn is_empty(&self) -> bool {
         self.known.encoded_len() == 0 && self.undeclared.is_empty()
     }
@@ -134,22 +137,6 @@ pub fn is_confluent_meta(written: &Written) -> bool {
             .encoded
             .unknown_fields()
             .any(|field| field.number() == META_NUMBER)
-}
-
-/// Returns a string literal.
-pub fn quoted(bytes: &[u8]) -> String {
-    let mut literal = String::from('"');
-    for chunk in bytes.utf8_chunks() {
-        for ch in chunk.valid().chars() {
-            match ch {
-                '"' | '\\' => literal.extend(['\\', ch]),
-                _ if ch.is_ascii_control() => literal.push_str(&format!("\\{:03o}", ch as u8)),
-                _ => literal.push(ch),
-            }
-        }
-        literal.extend(chunk.invalid().iter().map(|byte| format!("\\{byte:03o}")));
-    }
-    literal + "\""
 }
 
 /// Returns the options that have only this one set. `(a).b = 1` is read as the text `[a] { b: 1 }`.

@@ -4,13 +4,12 @@ use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{DescriptorProto, FieldDescriptorProto, ServiceDescriptorProto};
 
 use super::declared::imports;
-use super::defaults;
 use super::layout::{Item, Layout, Planner, oneof_index};
-use super::options::quoted;
-use super::parse::ProtobufSchema;
+use super::literals::{literal, quoted};
+use super::schema::ProtobufSchema;
 use super::walk::{
     ENUM_VALUE, FILE_SERVICE, MESSAGE_EXTENSION_RANGE, MESSAGE_FIELD, MESSAGE_ONEOF, SERVICE_METHOD, Scope,
-    camel_case, child, tags,
+    camel_case, child, tags, type_name,
 };
 use crate::source::Normalization;
 
@@ -45,14 +44,6 @@ pub fn print(schema: &ProtobufSchema, normalization: Normalization) -> String {
         printer.service(service, &child(&[], FILE_SERVICE, index));
     }
     printer.text
-}
-
-/// Returns the name of a field's type, as a schema has it.
-pub fn type_name(field: &FieldDescriptorProto) -> String {
-    match field.r#type() {
-        Type::Message | Type::Enum | Type::Group => field.type_name().to_owned(),
-        scalar => scalar.as_str_name().trim_start_matches("TYPE_").to_lowercase(),
-    }
 }
 
 struct Printer<'a> {
@@ -235,7 +226,7 @@ impl<'a> Printer<'a> {
 
 /// Returns the settings that are written like options, but that a descriptor has elsewhere.
 fn pseudo_options(field: &FieldDescriptorProto) -> Vec<String> {
-    let default = defaults::literal(field).map(|literal| format!("default = {literal}"));
+    let default = literal(field).map(|literal| format!("default = {literal}"));
     let json_name = field
         .json_name
         .as_ref()

@@ -1,5 +1,6 @@
 //! Visits the declarations of a descriptor.
 
+use prost_reflect::prost_types::field_descriptor_proto::Type;
 use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto,
 };
@@ -44,6 +45,7 @@ pub struct ScopeMut<'a> {
 }
 
 impl<'a> Scope<'a> {
+    /// Returns the top level of a file.
     pub fn of_file(file: &'a FileDescriptorProto) -> Self {
         Scope {
             path: Path::new(),
@@ -55,6 +57,7 @@ impl<'a> Scope<'a> {
         }
     }
 
+    /// Returns one of its messages.
     pub fn nested(&self, index: usize) -> Self {
         let message = &self.messages[index];
         Scope {
@@ -67,6 +70,7 @@ impl<'a> Scope<'a> {
         }
     }
 
+    /// Returns the full name of one of its declarations.
     pub fn name_of(&self, member: &str) -> String {
         format!("{}.{member}", self.name)
     }
@@ -83,10 +87,12 @@ pub fn scopes(file: &FileDescriptorProto) -> Vec<Scope<'_>> {
     scopes
 }
 
+/// Returns the path of a declaration in another.
 pub fn child(parent: &[i32], tag: i32, index: usize) -> Path {
     [parent, &[tag, index as i32]].concat()
 }
 
+/// Returns the tags for the scope at a path.
 pub fn tags(scope: &[i32]) -> Tags {
     let [message, enumeration, extension] = if scope.is_empty() { [4, 5, 7] } else { [3, 4, 6] };
     Tags {
@@ -96,6 +102,7 @@ pub fn tags(scope: &[i32]) -> Tags {
     }
 }
 
+/// Visits the file, and each message before its nested ones.
 pub fn for_each_scope(file: &mut FileDescriptorProto, mut visit: impl FnMut(&mut ScopeMut<'_>)) {
     let scope = ScopeMut {
         path: &[],
@@ -134,6 +141,14 @@ pub fn candidates<'a>(scope: &'a str, name: &'a str) -> impl Iterator<Item = Str
     ends.map(move |end| format!("{}.{}", &scope[..end], name.trim_start_matches('.')))
 }
 
+/// Returns the name of a field's type, as a schema has it.
+pub fn type_name(field: &FieldDescriptorProto) -> String {
+    match field.r#type() {
+        Type::Message | Type::Enum | Type::Group => field.type_name().to_owned(),
+        scalar => scalar.as_str_name().trim_start_matches("TYPE_").to_lowercase(),
+    }
+}
+
 /// Returns the name that a field has in JSON, unless it declares one.
 pub fn camel_case(name: &str) -> String {
     let mut words = name.split('_');
@@ -146,6 +161,7 @@ pub fn camel_case(name: &str) -> String {
     camel
 }
 
+/// Returns the package with a dot before each part.
 pub fn package_scope(file: &FileDescriptorProto) -> String {
     match file.package() {
         "" => String::new(),

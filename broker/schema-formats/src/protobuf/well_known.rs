@@ -2,7 +2,7 @@
 
 use prost_reflect::{DescriptorPool, DynamicMessage, MessageDescriptor, ReflectMessage as _};
 
-use super::print::type_name;
+use super::walk::type_name;
 
 /// The member with the URL of an `Any`.
 pub const TYPE_MEMBER: &str = "@type";
