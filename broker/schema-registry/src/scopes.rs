@@ -50,8 +50,12 @@ impl Registry {
     /// Returns the subject, and if it is in the default context, those with its name in the other contexts.
     pub(crate) fn namesakes(&self, subject: &Subject) -> impl Iterator<Item = Subject> + use<'_> {
         let Subject { context, name } = subject.clone();
-        let others = self.named_contexts().take_while(move |_| context.is_empty());
-        let namesakes = others.map(move |context| Subject {
+        let others = if context.is_empty() {
+            Some(self.named_contexts())
+        } else {
+            None
+        };
+        let namesakes = others.into_iter().flatten().map(move |context| Subject {
             context: context.clone(),
             name: name.clone(),
         });

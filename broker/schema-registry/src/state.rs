@@ -77,15 +77,17 @@ impl Registry {
         let conflicts = self.conflicts.iter().filter_map(|(key, offset)| {
             let schema = &self.versions.get(key)?.schema;
             let (first, holder) = self.holder_of(schema.id, &key.subject.context)?;
+            if holder.schema.content.is_same(&schema.content) {
+                return None;
+            }
             let reason = format!(
                 "{key} has the ID {}, which {first} has for another schema",
                 schema.id
             );
-            let damage = Damage {
+            Some(Damage {
                 offset: *offset,
                 reason,
-            };
-            Some(damage).filter(|_| !holder.schema.content.is_same(&schema.content))
+            })
         });
         let mut all = Vec::from_iter(self.damage.values().cloned().chain(conflicts));
         all.sort_by_key(|damage| damage.offset);

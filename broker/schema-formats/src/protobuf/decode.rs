@@ -35,8 +35,10 @@ pub fn decode(schema: &ProtobufSchema, framed: Framed<'_>) -> Result<(String, Op
         Ok::<_, String>((writer.text, writer.has_unknown_fields))
     };
     let named = |text, kind: &MessageDescriptor| {
-        let is_first = schema.file.messages().next().as_ref() == Some(kind);
-        (text, Some(kind.full_name().to_owned()).filter(|_| !is_first))
+        if schema.file.messages().next().as_ref() == Some(kind) {
+            return (text, None);
+        }
+        (text, Some(kind.full_name().to_owned()))
     };
     let [one, other] = &candidates[..] else {
         return decode_as(&candidates[0]).map(|(text, _)| named(text, &candidates[0]));
@@ -159,8 +161,11 @@ impl Writer<'_> {
             self.member(TYPE_MEMBER);
             self.string(url);
             let start = self.text.len();
-            let kind =
-                packed_type(self.schema.file.parent_pool(), url).filter(|_| self.depth <= ANY_DEPTH_MAX);
+            let kind = if self.depth <= ANY_DEPTH_MAX {
+                packed_type(self.schema.file.parent_pool(), url)
+            } else {
+                None
+            };
             let packed = kind.and_then(|kind| DynamicMessage::decode(kind, bytes.clone()).ok());
             if packed.is_none_or(|packed| self.packed(&packed).is_err()) {
                 self.text.truncate(start);

@@ -154,8 +154,10 @@ impl<'a> Planner<'a> {
 
 /// Returns the index of a field's oneof, unless `optional` has made that.
 pub fn oneof_index(field: &FieldDescriptorProto) -> Option<usize> {
-    let index = field.oneof_index.filter(|_| !field.proto3_optional())?;
-    usize::try_from(index).ok()
+    if field.proto3_optional() {
+        return None;
+    }
+    usize::try_from(field.oneof_index?).ok()
 }
 
 fn is_group(field: &FieldDescriptorProto) -> bool {

@@ -119,7 +119,9 @@ impl Linker {
         self.exports.insert(name.to_owned(), exports);
         let mut visible = BTreeSet::new();
         while let Some(import) = pending.pop() {
-            if let Some(exports) = self.exports.get(&import).filter(|_| !visible.contains(&import)) {
+            if !visible.contains(&import)
+                && let Some(exports) = self.exports.get(&import)
+            {
                 pending.extend_from_slice(exports);
             }
             visible.insert(import);

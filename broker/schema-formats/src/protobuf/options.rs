@@ -151,10 +151,10 @@ fn parse(option: &Assignment, scope: &str, options: &MessageDescriptor) -> Optio
                 .find(|extension| extension.containing_message() == parent)?;
             names.push(format!("[{}]", extension.full_name()));
             kind = extension.kind();
+        } else if part == "uninterpreted_option" {
+            return None;
         } else {
-            let field = parent
-                .get_field_by_name(part)
-                .filter(|_| part != "uninterpreted_option")?;
+            let field = parent.get_field_by_name(part)?;
             names.push(field_name(&field));
             kind = field.kind();
         }
@@ -181,9 +181,10 @@ fn with_full_extension_names(value: &str, kind: &Kind, scope: &str) -> String {
     let resolve = |text: &str| {
         let (name, rest) = text.split_once(" ]")?;
         let is_key = rest.trim_start().starts_with([':', '{', '<']);
-        let mut names = candidates(&own_scope, name)
-            .chain(candidates(scope, name))
-            .filter(|_| is_key);
+        if !is_key {
+            return None;
+        }
+        let mut names = candidates(&own_scope, name).chain(candidates(scope, name));
         let extension = names.find_map(|name| message.parent_pool().get_extension_by_name(&name))?;
         Some(format!("{} ]{rest}", extension.full_name()))
     };

@@ -46,8 +46,12 @@ fn update_config(call: &Call<'_>, scope: Subject) -> Result<Reply, ApiError> {
         match (key.as_str(), value) {
             // Clients that set one of the two send null for the other.
             ("compatibility" | LEVEL_KEY | "compatibilityPolicy", Json::Null) if sets_something => {}
-            ("compatibility", Json::Null) => drop(config.remove(LEVEL_KEY)),
-            (_, Json::Null) => drop(config.remove(key)),
+            ("compatibility", Json::Null) => {
+                config.remove(LEVEL_KEY);
+            }
+            (_, Json::Null) => {
+                config.remove(key);
+            }
             _ => config.extend([parse_setting(call, &scope, key, value)?]),
         }
     }

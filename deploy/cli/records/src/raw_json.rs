@@ -46,12 +46,16 @@ pub fn numbers(text: &str) -> Vec<(Option<&str>, Range<usize>)> {
                 position = start + token.len();
                 if byte == b'"' {
                     name = Some(&token[1..token.len() - 1]);
+                } else if content == Content::Keywords {
+                    numbers.push((name, start..position));
                 } else {
-                    numbers.push((name.filter(|_| content == Content::Keywords), start..position));
+                    numbers.push((None, start..position));
                 }
             }
             b'{' | b'[' => containers.push(content.of_member(name.take())),
-            b'}' | b']' => drop(containers.pop()),
+            b'}' | b']' => {
+                containers.pop();
+            }
             b',' => name = None,
             _ => {}
         }

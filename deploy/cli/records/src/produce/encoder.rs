@@ -133,8 +133,10 @@ impl Encoder {
 
     /// `--message` replaces the record's own, which means nothing to a schema of another type.
     fn encode(&self, text: &[u8], own_message: Option<&str>) -> Result<Vec<u8>, String> {
-        let own_message = own_message.filter(|_| self.used.schema_type == SchemaType::Protobuf);
-        let message = self.message.as_deref().or(own_message);
+        let mut message = self.message.as_deref();
+        if message.is_none() && self.used.schema_type == SchemaType::Protobuf {
+            message = own_message;
+        }
         let mut encoded = prefix(self.used.id);
         let result = str::from_utf8(text)
             .map_err(|error| error.to_string())
