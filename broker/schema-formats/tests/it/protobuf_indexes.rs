@@ -38,7 +38,9 @@ fn declared_indexes(text: &str) -> BTreeMap<String, usize> {
                 *count += 1;
             }
             "{" => counts.push(0),
-            "}" | "};" | "}];" | "}," => drop(counts.pop()),
+            "}" | "};" | "}];" | "}," => {
+                counts.pop();
+            }
             _ => {}
         }
     }
