@@ -215,6 +215,7 @@ impl FrameReader {
             if self.buffer.is_empty() {
                 socket.readable().await?;
             }
+            let had_no_buffer = self.buffer.capacity() == 0;
             self.reserve();
             match socket.try_read_buf(&mut self.buffer) {
                 Ok(0) => return Ok(ReadOutcome::Eof),
@@ -224,7 +225,13 @@ impl FrameReader {
                     }
                     return Ok(ReadOutcome::Data);
                 }
-                Err(e) if e.kind() == io::ErrorKind::WouldBlock => self.readable(socket).await?,
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
+                    // tokio reports a new connection as readable before its peer has sent anything.
+                    if had_no_buffer {
+                        self.buffer = BytesMut::new();
+                    }
+                    self.readable(socket).await?;
+                }
                 Err(e) => return Err(e),
             }
         }
@@ -286,6 +293,10 @@ impl FrameReader {
     /// Grows the buffer. A large frame's buffer is already big enough.
     fn reserve(&mut self) {
         let buffered = self.buffer.len();
+        // A peer that stops after a few bytes must not get a second buffer.
+        if buffered < INITIAL_READ_BYTES / 2 && self.buffer.capacity() >= INITIAL_READ_BYTES {
+            return;
+        }
         let needed = match self.frame_size() {
             Ok(Some(size)) => reservation_threshold(size).saturating_sub(buffered).max(1),
             _ => INITIAL_READ_BYTES,
@@ -316,6 +327,7 @@ impl fmt::Debug for FrameReader {
 mod tests {
     use std::sync::atomic::{AtomicUsize, Ordering};
 
+    use futures::FutureExt;
     use tokio::io::AsyncWriteExt;
     use tokio::net::{TcpListener, TcpStream};
 
@@ -356,6 +368,33 @@ mod tests {
             if frame_reader.fill(stream).await? == ReadOutcome::Eof {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
+        }
+    }
+
+    #[tokio::test]
+    async fn a_silent_connection_has_no_buffer() {
+        let (_client, mut stream) = connection().await;
+        let mut frame_reader = FrameReader::new(REQUEST);
+
+        assert!(frame_reader.fill(&mut stream).now_or_never().is_none());
+        assert_eq!(frame_reader.buffer.capacity(), 0);
+    }
+
+    #[tokio::test]
+    async fn the_first_bytes_of_a_request_do_not_grow_the_buffer() {
+        for sent in [2, 6] {
+            let (mut client, mut stream) = connection().await;
+            let frame = request(ApiKey::Metadata, 16 * KIB);
+            client.write_all(&frame[..sent]).await.unwrap();
+            let mut frame_reader = FrameReader::new(REQUEST);
+            frame_reader.fill(&mut stream).await.unwrap();
+
+            assert!(frame_reader.fill(&mut stream).now_or_never().is_none());
+            assert_eq!(frame_reader.buffer.capacity(), INITIAL_READ_BYTES);
+
+            client.write_all(&frame[sent..]).await.unwrap();
+            let received = next(&mut frame_reader, &mut stream).await.unwrap();
+            assert_eq!(received, frame[frame::PREFIX..]);
         }
     }
 
