@@ -45,7 +45,9 @@ impl World {
         }
         let mut rng = Rng::new(fault.entropy, "rollback");
         let mut points = self.earlier_points();
-        if self.coverage.count(Mark::ClusterRestored) > 0
+        let has_wrong_clock = self.controllers.values().any(|slot| slot.wall_offset_ms != 0);
+        if has_wrong_clock
+            || self.coverage.count(Mark::ClusterRestored) > 0
             || (self.needs_no_disks() && self.coverage.count(Mark::DiskWiped) > 0)
         {
             points.retain(|point| self.has_last_recovery(&point.image));
@@ -76,8 +78,8 @@ impl World {
         Some(format!("{how} rolls the metadata back to offset {offset}"))
     }
 
-    /// Without the brokers' disks, only the clock keeps two recoveries from choosing the same epochs, and a run is too short
-    /// for that.
+    /// Until a broker reports the lost counters, only the clock keeps two recoveries from choosing the same epochs. That
+    /// needs right clocks, and without the brokers' disks also more time than a run has.
     pub(super) fn has_last_recovery(&self, image: &Image) -> bool {
         let raised_offset = |image: &Image| image.rollback.last.map(|last| last.raised_to.next_offset);
         raised_offset(image) == raised_offset(&self.latest_image)
