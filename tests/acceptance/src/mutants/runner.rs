@@ -1,5 +1,6 @@
 //! Runs a checker without its mutant, when it must pass, and with it, when it must fail for the named reason.
 
+use std::ops::RangeInclusive;
 use std::process::{Command, Output};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -54,32 +55,55 @@ fn text(output: &Output) -> String {
     String::from_utf8_lossy(&all).into_owned()
 }
 
+/// Any change to the product reorders a seed's events, and another invariant may then notice the mutant first. The search
+/// goes on past such a seed, because the named invariant must catch the mutant itself.
 fn run_seeds(name: &str, (max_seeds, options): (u64, &str), invariant: &str) -> Result<String> {
-    let sim = |first: &str, more: &[&str]| -> Result<Output> {
-        let mut command = program("sim")?;
-        command.args([first, "--brief"]).args(more);
-        Ok(command.args(options.split_whitespace()).output()?)
-    };
-    let with = sim(
-        "1",
-        &["--seeds", &max_seeds.to_string(), "--fail-fast", "--mutant", name],
-    )?;
-    let output = text(&with);
+    let mut other_violations = Vec::new();
+    let mut first = 1;
+    while let Some((seed, violation)) = first_violation(name, first..=max_seeds, options)? {
+        if violation.starts_with(invariant) {
+            let without = simulator(seed, options)?.output()?;
+            ensure!(
+                without.status.success(),
+                "seed {seed} does not hold without the fault: {}",
+                text(&without)
+            );
+            return Ok(format!("seed {seed}: {}", short(&violation)));
+        }
+        other_violations.push(format!(
+            "\nseed {seed} breaks something else: {}",
+            short(&violation)
+        ));
+        first = seed + 1;
+    }
+    bail!("not caught in {max_seeds} seeds{}", other_violations.concat())
+}
+
+fn simulator(seed: u64, options: &str) -> Result<Command> {
+    let mut command = program("sim")?;
+    command.arg(seed.to_string()).arg("--brief");
+    command.args(options.split_whitespace());
+    Ok(command)
+}
+
+/// Returns the first of `seeds` that fails with the mutant, and its violation.
+fn first_violation(name: &str, seeds: RangeInclusive<u64>, options: &str) -> Result<Option<(u64, String)>> {
+    if seeds.is_empty() {
+        return Ok(None);
+    }
+    let mut command = simulator(*seeds.start(), options)?;
+    let count = seeds.count().to_string();
+    command.args(["--seeds", &count, "--fail-fast", "--mutant", name]);
+    let search = command.output()?;
+    let output = text(&search);
     let line = output
         .lines()
         .find_map(|line| line.strip_prefix("seed ")?.split_once(" BROKEN: "));
-    let (seed, violation) = line.with_context(|| format!("not caught in {max_seeds} seeds: {output}"))?;
-    ensure!(
-        violation.starts_with(invariant),
-        "seed {seed} breaks something else: {violation}"
-    );
-    let without = sim(seed, &[])?;
-    ensure!(
-        without.status.success(),
-        "seed {seed} does not hold without the fault: {}",
-        text(&without)
-    );
-    Ok(format!("seed {seed}: {}", short(violation)))
+    let Some((seed, violation)) = line else {
+        ensure!(search.status.success(), "the search failed: {output}");
+        return Ok(None);
+    };
+    Ok(Some((seed.parse()?, violation.to_owned())))
 }
 
 fn run_test(name: &str, file: &str, test: &str, message: &str) -> Result<String> {

@@ -237,7 +237,7 @@ pub const ALL: &[Mutant] = &[
         },
     },
     by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
-    by_sim("failed_marker_counts_as_written", FEW, "atomic across partitions"),
+    by_sim("failed_marker_counts_as_written", FEW, "no aborted read"),
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
     by_sim(
         "transaction_answered_before_written",
@@ -370,7 +370,7 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "packed_manifests_ignored",
-        "--diskless --only rollback,wipe-all --topology 1+1 --without groups",
+        "--diskless --topology 1+1 --without groups --script rollback@7500+300,wipe-all@7500+300",
         DISKLESS_STORED,
     ),
     by_sim_with(
