@@ -89,7 +89,10 @@ fn measured(report: &Value) -> Option<Plots> {
             .map(|(step, number)| Some((f64::from(number), step["phases_ms"][*phase].as_f64()? / 1000.0)))
             .collect()
     };
-    let mut plots = vec![PHASES.iter().map(over_steps).collect::<Option<_>>()?];
+    let mut overview: Vec<_> = PHASES.iter().map(over_steps).collect::<Option<_>>()?;
+    // The last series is `repaired`, which only the drill `broker-loss` measures.
+    overview.push(Vec::new());
+    let mut plots = vec![overview];
     for step in steps {
         let point = |sample: &Value| Some((sample["at_ms"].as_f64()? / 1000.0, sample["records"].as_f64()?));
         plots.push(vec![

@@ -20,16 +20,10 @@ pub fn run(cluster: Cluster) -> Result<String> {
     let mut kill_run = KillRun::on_cluster(cluster, &KINDS)?;
     kill_run.cluster.keep_if_requested();
     let feeder = Background::start(move |stop| feed(&feeder_bootstrap, stop));
-    kill_run.wait_for_commits(0)?;
-    for wipe in 1..=WIPES {
-        replace_brokers(&mut kill_run.cluster)?;
-        kill_run
-            .wait_for_commits(0)
-            .with_context(|| format!("after wipe {wipe}"))?;
-    }
-    pause_past_takeover(&mut kill_run.cluster)?;
-    kill_run.wait_for_commits(0).context("after the pause")?;
+    let progress = inject_faults(&mut kill_run);
+    // Without input the applications commit nothing, so a failure of the feeder is the cause to report.
     let fed = feeder.finish()?.context("the feeder")?;
+    progress?;
     let mut lines = vec![format!(
         "all brokers killed and wiped {WIPES} times, and a leader paused past its takeover"
     )];
@@ -38,6 +32,18 @@ pub fn run(cluster: Cluster) -> Result<String> {
         lines.push(format!("{kind:?}: {summary}"));
     }
     Ok(lines.join("\n"))
+}
+
+fn inject_faults(kill_run: &mut KillRun) -> Result<()> {
+    kill_run.wait_for_commits(0)?;
+    for wipe in 1..=WIPES {
+        replace_brokers(&mut kill_run.cluster)?;
+        kill_run
+            .wait_for_commits(0)
+            .with_context(|| format!("after wipe {wipe}"))?;
+    }
+    pause_past_takeover(&mut kill_run.cluster)?;
+    kill_run.wait_for_commits(0).context("after the pause")
 }
 
 /// Resumes the broker as soon as its successors serve, while the clients still wait for its responses.

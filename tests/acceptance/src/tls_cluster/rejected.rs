@@ -116,7 +116,7 @@ const ATTEMPTS: &[Attempt] = &[
         node: broker(1),
         port: listeners::SSL,
         client: |_| Ok(ConnectionConfig::from("")),
-        logged: &["SSL", "the peer uses plaintext, but this listener uses TLS"],
+        logged: &["SSL", "the client uses plaintext, but this listener uses TLS"],
         java: "UnsupportedVersionException",
         librdkafka: "not supported by broker",
     },

@@ -7,6 +7,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use interop::kafka;
+use metadata::feature::{MILLRACE_VERSION, supported_range};
 use tests::cluster::{Cluster, ClusterBuilder, broker, controller};
 use tests::{binaries, clients, queries, wait};
 
@@ -190,6 +191,9 @@ fn normalize(line: &str) -> String {
             words[at] = "*";
         }
     }
+    if words.starts_with(&["Feature:", MILLRACE_VERSION]) {
+        name_latest_level(&mut words);
+    }
     // A row of `kafka-metadata-quorum describe --replication`: only the node and its status are predictable.
     if let [_, measured @ .., "Leader" | "Follower" | "Observer"] = &mut words[..] {
         measured.fill("*");
@@ -204,4 +208,15 @@ fn normalize(line: &str) -> String {
         return format!("CurrentObservers: {}", ids.join(" "));
     }
     words.join(" ")
+}
+
+/// Keeps the tables right when `millrace.version` gets a new level.
+fn name_latest_level(words: &mut [&str]) {
+    let supported = supported_range(MILLRACE_VERSION).expect("the feature is supported");
+    let latest = supported.max.to_string();
+    for word in words {
+        if *word == latest {
+            *word = "LATEST";
+        }
+    }
 }
