@@ -100,6 +100,15 @@ impl ParsedSchema {
         }
     }
 
+    /// Returns an upper bound of the number of a JSON Schema's subschemas that apply to one value, each inside the last. There is
+    /// none for the other types, or if the schema has dynamic references.
+    pub fn longest_chain(&self) -> Option<usize> {
+        match &self.0 {
+            Parsed::Json(schema) => json_schema::longest_chain(schema),
+            Parsed::Avro(_) | Parsed::Protobuf(_) => None,
+        }
+    }
+
     /// Returns a Protobuf schema as a descriptor in base64.
     pub fn descriptor(&self) -> Option<String> {
         match &self.0 {

@@ -4,6 +4,7 @@
 //! has a proof, so a harmless change inside `if` or `not` is rejected.
 
 mod alternatives;
+mod chains;
 mod compare;
 mod equality;
 mod keywords;
@@ -13,6 +14,7 @@ mod parse;
 mod references;
 mod scalars;
 
+pub use self::chains::longest_chain;
 pub use self::compare::compare;
 pub use self::model::JsonSchema;
 pub use self::parse::parse;

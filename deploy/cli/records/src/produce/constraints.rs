@@ -4,6 +4,7 @@ use std::error::Error;
 use std::fmt;
 
 use cli_client::schemas::ResolvedSchema;
+use schema_formats::ParsedSchema;
 use serde_json::{Value, json};
 
 use super::stand_ins::StandIns;
@@ -11,11 +12,19 @@ use super::stand_ins::StandIns;
 /// The base against which a JSON Schema's references are resolved. Nothing is fetched from it.
 const ROOT_URL: &str = "http://registry.invalid/schema";
 
+/// The validator recurses once for each subschema, without a limit of its own. A level takes up to 15 KB in an unoptimised
+/// build, and the main thread has 8 MiB.
+const RECURSION_MAX: usize = 500;
+/// The longest chain of subschemas for one value. It leaves ten levels to a record.
+const CHAIN_MAX: usize = RECURSION_MAX / 10;
+
 /// A compiled JSON Schema.
 pub struct Constraints {
     schemas: boon::Schemas,
     root: boon::SchemaIndex,
     stand_ins: StandIns,
+    /// The levels that a record may have, including its innermost value.
+    levels_max: usize,
 }
 
 impl Constraints {
@@ -23,7 +32,11 @@ impl Constraints {
     ///
     /// # Errors
     /// The reason why no record can be checked.
-    pub fn compile(resolved: &ResolvedSchema, warn: &mut dyn FnMut(&str)) -> Result<Self, String> {
+    pub fn compile(
+        resolved: &ResolvedSchema,
+        parsed: &ParsedSchema,
+        warn: &mut dyn FnMut(&str),
+    ) -> Result<Self, String> {
         let texts = resolved.imports.iter().map(|(_, text)| text.as_str());
         let stand_ins = StandIns::new(texts.chain([resolved.schema.text.as_str()]), warn);
         let mut read = |text: &str| {
@@ -37,24 +50,46 @@ impl Constraints {
         }
         let (schemas, root) =
             compile(read(&resolved.schema.text)?, imports).map_err(|error| one_line(&error))?;
+        let chain = parsed.longest_chain().unwrap_or(schemas.size());
+        if chain > CHAIN_MAX {
+            return Err(format!(
+                "it may nest {chain} subschemas for one value, and the limit is {CHAIN_MAX}"
+            ));
+        }
         Ok(Self {
             schemas,
             root,
             stand_ins,
+            levels_max: RECURSION_MAX / chain,
         })
     }
 
     /// Checks a key or a value, which must be valid JSON.
     ///
     /// # Errors
-    /// The constraints that it violates.
+    /// The constraints that it violates, or that it is too deep to check.
     pub fn check(&self, text: &str) -> Result<(), String> {
         let (value, originals) = self.stand_ins.read_record(text)?;
+        if levels(&value) > self.levels_max {
+            return Err(format!(
+                "it has more than the {} levels that can be checked against this schema; flatten the record or the schema",
+                self.levels_max
+            ));
+        }
         self.schemas.validate(&value, self.root).map_err(|error| {
             let message = Vec::from_iter(error.causes.iter().map(one_line)).join("; ");
             self.stand_ins.restore(&message, &originals)
         })
     }
+}
+
+fn levels(value: &Value) -> usize {
+    let deepest = match value {
+        Value::Array(items) => items.iter().map(levels).max(),
+        Value::Object(members) => members.values().map(levels).max(),
+        _ => None,
+    };
+    1 + deepest.unwrap_or(0)
 }
 
 fn one_line(error: &impl fmt::Display) -> String {
@@ -122,11 +157,13 @@ impl boon::UrlLoader for Imports {
 mod tests {
     use cli_client::schemas::Schema;
     use proptest::prelude::*;
+    use schema_formats::SchemaType;
 
     use super::*;
 
-    fn check(schema: &str, record: &str) -> Result<(), String> {
+    fn constraints(schema: &str) -> Result<Constraints, String> {
         let schema = Schema {
+            schema_type: SchemaType::Json,
             text: schema.to_owned(),
             ..Schema::default()
         };
@@ -134,9 +171,51 @@ mod tests {
             schema,
             imports: Vec::new(),
         };
-        Constraints::compile(&resolved, &mut |_| {})
-            .unwrap()
-            .check(record)
+        Constraints::compile(&resolved, &resolved.parse().unwrap(), &mut |_| {})
+    }
+
+    fn check(schema: &str, record: &str) -> Result<(), String> {
+        constraints(schema).unwrap().check(record)
+    }
+
+    /// Returns a schema of nested arrays, each of which it reaches through `links` references.
+    fn chained_schema(keyword: &str, links: usize) -> String {
+        let reference = |link: usize| json!({ keyword: format!("#/$defs/d{link}") });
+        let mut schema = reference(0);
+        schema["$schema"] = json!("https://json-schema.org/draft/2020-12/schema");
+        for link in 0..links {
+            schema["$defs"][format!("d{link}")] = json!({ "allOf": [reference(link + 1)] });
+        }
+        schema["$defs"][format!("d{links}")] = json!({ "type": "array", "items": reference(0) });
+        schema.to_string()
+    }
+
+    #[test]
+    fn chains_of_references_do_not_overflow_the_stack() {
+        let nested = |levels: usize, innermost: &str| {
+            format!("{}{innermost}{}", "[".repeat(levels - 1), "]".repeat(levels - 1))
+        };
+        let test = move || {
+            for keyword in ["$ref", "$dynamicRef"] {
+                let result = constraints(&chained_schema(keyword, 600)).and_then(|long| long.check("[]"));
+                assert!(result.unwrap_err().contains("the limit is 50"), "{keyword}");
+            }
+            let longest = constraints(&chained_schema("$ref", 24)).unwrap();
+            assert_eq!(longest.check(&nested(10, "[]")), Ok(()));
+            assert!(
+                longest
+                    .check(&nested(10, "1"))
+                    .unwrap_err()
+                    .contains("want array")
+            );
+            for levels in [11, 127] {
+                let message = longest.check(&nested(levels, "[]")).unwrap_err();
+                assert!(message.contains("more than the 10 levels"), "{message}");
+            }
+            assert_eq!(check(&chained_schema("$ref", 0), &nested(127, "[]")), Ok(()));
+        };
+        let like_main = std::thread::Builder::new().stack_size(8 << 20);
+        task::spawn_thread_with(like_main, test).unwrap().join().unwrap();
     }
 
     #[test]

@@ -116,7 +116,7 @@ impl Encoder {
             .map_err(|reason| CliError::Failed(format!("cannot use the schema of {subject}: {reason}")))?;
         let mut constraints = None;
         if used.schema_type == SchemaType::Json {
-            match Constraints::compile(&resolved, warn) {
+            match Constraints::compile(&resolved, &schema, warn) {
                 Ok(compiled) => constraints = Some(compiled),
                 Err(reason) => warn(&format!(
                     "the records are not checked against the schema of {subject}: {reason}"
