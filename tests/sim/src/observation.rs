@@ -8,7 +8,7 @@ use std::time::Duration;
 use controller_core::command::UncleanElection;
 use controller_core::liveness::ExpiredSession;
 use coordinators::group::{MemberId, Partitions};
-use coordinators::transaction::TxnResult;
+use coordinators::transaction::{ProducerIdAndEpoch, TxnResult};
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch,
     PartitionId, ProducerId, Term, TopicId,
@@ -86,6 +86,14 @@ pub struct TxnBatch {
     pub producer: ProducerId,
     pub epoch: i16,
     pub is_marker: bool,
+}
+
+/// The result that a coordinator has chosen for a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TxnDecision {
+    /// The producer, with the epoch of the markers.
+    pub producer: ProducerIdAndEpoch,
+    pub txn_result: TxnResult,
 }
 
 /// The key of a committed offset.
@@ -436,6 +444,13 @@ pub enum Observation {
         partition: PartitionId,
         /// Only those not reported before.
         batches: Vec<TxnBatch>,
+    },
+    /// A Prepare record is below the high watermark of a replica of `__transaction_state`.
+    DecisionCommitted(TxnDecision),
+    /// A transaction coordinator sends markers.
+    MarkersSent {
+        by: Incarnation,
+        decision: TxnDecision,
     },
     /// A replica's log counts a transaction as open.
     TransactionOpen {

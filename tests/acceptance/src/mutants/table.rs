@@ -227,15 +227,11 @@ pub const ALL: &[Mutant] = &[
         "the newest value of each key is kept",
     ),
     by_cleaner_sim("old_segments_go_first", "the newest value of each key is kept"),
-    // The coordinator must lose its decision after a marker is committed, which few runs bring about.
-    Mutant {
-        name: "markers_before_decision",
-        checker: Checker::Seeds {
-            max_seeds: 300,
-            options: "--only cut-brokers,crash --topology 1+3",
-            invariant: "atomic across partitions",
-        },
-    },
+    by_sim(
+        "markers_before_decision",
+        FEW,
+        "markers follow a committed decision",
+    ),
     by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
     by_sim("failed_marker_counts_as_written", FEW, "no aborted read"),
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),

@@ -31,6 +31,7 @@ mod leader_after_healing;
 mod leader_completeness;
 mod local_deletion_is_copied;
 mod losses_are_listed;
+mod markers_follow_decision;
 mod min_isr_enforced;
 mod mirror_is_source_history;
 mod newest_image;
@@ -104,6 +105,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<latest_value_retained::LatestValueRetained>::default(),
         Box::<no_aborted_read::NoAbortedRead>::default(),
         Box::<atomic_across_partitions::AtomicAcrossPartitions>::default(),
+        Box::<markers_follow_decision::MarkersFollowDecision>::default(),
         Box::<brokers_support_features::BrokersSupportFeatures>::default(),
         Box::<balancer_is_safe::BalancerIsSafe>::default(),
         Box::<best_log_elected::BestLogElected>::default(),

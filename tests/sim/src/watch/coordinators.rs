@@ -93,6 +93,7 @@ impl Watcher {
                         self.ports.observe(Observation::Streams(assigned));
                     }
                 }
+                Effect::WriteMarkers(request) => self.report_markers(request),
                 _ => mark_for(effect)
                     .into_iter()
                     .for_each(|mark| self.ports.mark(mark)),

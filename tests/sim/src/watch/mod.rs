@@ -11,6 +11,7 @@ mod partitions;
 mod share;
 mod stored_members;
 mod tiering;
+mod transactions;
 mod watcher;
 
 use broker_node::metrics::{Observed, Observer};

@@ -4,7 +4,7 @@ use broker_core::produce::WaitOutcome;
 use broker_core::replica::{Effect, IsrProposal, Replica, Role};
 use broker_partitions::LocalPartition;
 use broker_partitions::observer::{Change, PartitionObserver};
-use coordinators::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
+use coordinators::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use host::SimDisk;
 use ids::{Offset, PartitionId};
 use local_log::{AppendInfo, AppendOutcome, Log, OpenReport, TopicPartition};
@@ -274,6 +274,9 @@ impl Watcher {
         }
         if self.with_replica(partition, |watched| watched.topic == DEAD_LETTERS) {
             all.iter().for_each(|batch| self.report_dead_letters(batch));
+        }
+        if self.with_replica(partition, |watched| watched.topic == TRANSACTION_STATE_TOPIC) {
+            all.iter().for_each(|batch| self.report_decisions(batch));
         }
         self.report_oldest_transaction(replica, log);
     }

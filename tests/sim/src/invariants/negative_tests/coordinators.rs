@@ -2,11 +2,12 @@
 
 use std::time::Duration;
 
+use ::coordinators::transaction::{ProducerIdAndEpoch, TxnResult};
 use ids::ProducerId;
 
 use super::transactions::{FIRST, commit_requested, offset_read, record_read};
 use super::*;
-use crate::observation::TxnBatch;
+use crate::observation::{TxnBatch, TxnDecision};
 
 #[test]
 fn a_request_without_a_response_is_rejected() {
@@ -60,6 +61,30 @@ fn a_transaction_that_reopens_is_rejected() {
     };
     let history = [txn_batch(5, 1, true), open(3, 5), open(6, 9), open(3, 6)];
     assert_eq!(rejected_by(&history), ["a finished transaction stays closed"]);
+}
+
+#[test]
+fn markers_without_a_committed_decision_are_rejected() {
+    let decision = |epoch, txn_result| TxnDecision {
+        producer: ProducerIdAndEpoch {
+            id: ProducerId(7),
+            epoch,
+        },
+        txn_result,
+    };
+    let history = |sent| {
+        [
+            Observation::DecisionCommitted(decision(1, TxnResult::Commit)),
+            Observation::MarkersSent {
+                by: incarnation(1),
+                decision: sent,
+            },
+        ]
+    };
+    let name = ["markers follow a committed decision"];
+    assert_eq!(rejected_by(&history(decision(1, TxnResult::Commit))), [""; 0]);
+    assert_eq!(rejected_by(&history(decision(1, TxnResult::Abort))), name);
+    assert_eq!(rejected_by(&history(decision(2, TxnResult::Commit))), name);
 }
 
 fn offset_expired(log_end: i64, cutoff_ms: i64) -> Observation {
