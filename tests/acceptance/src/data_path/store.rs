@@ -13,6 +13,7 @@ use tests::quorum::{active, status};
 use tests::raw::Connection;
 use tests::raw::requests::{NewTopic, code};
 use tests::scenarios::quorum::wait_for_convergence;
+use tests::scenarios::voters::wait_for_voters;
 use tests::wait;
 
 use crate::report::{Report, at_least};
@@ -214,6 +215,8 @@ fn corrupted_tails() -> Result<String> {
             );
             Ok(())
         })?;
+        // A controller that has lost entries rejoins as a learner, so the next kill would leave no majority.
+        wait_for_voters(&cluster, 1..=3)?;
         healed += 1;
         all.extend(names);
     }
