@@ -113,7 +113,9 @@ named_enum! {
         ProducerFenced = "producer_fenced",
         /// A coordinator failed a partition's verification.
         NotInTransaction = "not_in_transaction",
-        /// A marker was resent because its outcome was unknown.
+        /// A request with markers got no response, so their outcome is unknown.
+        MarkerUnanswered = "marker_unanswered",
+        /// A coordinator sent a marker again.
         MarkerRetried = "marker_retried",
         /// A `read_committed` consumer skipped an aborted batch.
         AbortedSkipped = "aborted_skipped",

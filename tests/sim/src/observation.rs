@@ -447,6 +447,8 @@ pub enum Observation {
     },
     /// A Prepare record is below the high watermark of a replica of `__transaction_state`.
     DecisionCommitted(TxnDecision),
+    /// The checkers cannot read committed records of `__transaction_state`, because they are corrupt or their disk has failed.
+    DecisionsUnreadable,
     /// A transaction coordinator sends markers.
     MarkersSent {
         by: Incarnation,

@@ -168,7 +168,7 @@ impl Ports {
             return Ok(response);
         }
         if api == ApiKey::WriteTxnMarkers {
-            self.mark(Mark::MarkerRetried);
+            self.mark(Mark::MarkerUnanswered);
         }
         let kind = if self.now() < deadline {
             ErrorKind::ConnectionRefused

@@ -98,6 +98,11 @@ impl RemoteCache {
         self.indexes.used_bytes
     }
 
+    /// Returns the number of parts that make up [`Self::index_bytes`]. Only a single one may exceed the limit.
+    pub fn index_parts(&self) -> usize {
+        self.indexes.part_count()
+    }
+
     /// Returns the part that covers the start of `wanted`, or queues that download.
     pub(crate) fn get(&mut self, wanted: Download, now: Moment) -> Result<Part, RemoteError> {
         let pool = self.pool(&wanted.kind);

@@ -98,9 +98,10 @@ impl RemoteStorage {
         (cache.record_bytes(), cache.index_bytes())
     }
 
-    /// Calls [`RemoteCache::record_parts`].
-    pub fn cached_record_parts(&self) -> usize {
-        self.cache.lock().record_parts()
+    /// Returns the number of parts with records and with indexes in the cache.
+    pub fn cached_parts(&self) -> (usize, usize) {
+        let cache = self.cache.lock();
+        (cache.record_parts(), cache.index_parts())
     }
 
     async fn download(self: Arc<Self>, download: Download) {

@@ -10,8 +10,7 @@ use crate::observation::{Observation, TxnDecision};
 #[derive(Default)]
 pub struct MarkersFollowDecision {
     committed: BTreeSet<TxnDecision>,
-    /// A Prepare record may then have been committed that the checkers could not read.
-    has_seen_corruption: bool,
+    is_incomplete: bool,
 }
 
 impl Invariant for MarkersFollowDecision {
@@ -28,11 +27,9 @@ impl Invariant for MarkersFollowDecision {
             Observation::DecisionCommitted(decision) => {
                 self.committed.insert(decision);
             }
-            Observation::CorruptBatch { .. } | Observation::Unreadable { .. } => {
-                self.has_seen_corruption = true;
-            }
+            Observation::DecisionsUnreadable => self.is_incomplete = true,
             Observation::MarkersSent { by, decision }
-                if !self.has_seen_corruption && !self.committed.contains(&decision) =>
+                if !self.is_incomplete && !self.committed.contains(&decision) =>
             {
                 return Err(format!(
                     "{by:?} sends the markers of {decision:?}, but no replica has committed its Prepare record"

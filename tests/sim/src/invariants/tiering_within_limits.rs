@@ -46,6 +46,7 @@ impl Invariant for TieringWithinLimits {
                 record_bytes,
                 record_parts,
                 index_bytes,
+                index_parts,
             } => {
                 if *record_parts != 1 {
                     check(
@@ -54,7 +55,9 @@ impl Invariant for TieringWithinLimits {
                         self.settings.record_cache_bytes,
                     )?;
                 }
-                check("the index cache", *index_bytes, self.settings.index_cache_bytes)?;
+                if *index_parts != 1 {
+                    check("the index cache", *index_bytes, self.settings.index_cache_bytes)?;
+                }
             }
             TieringEvent::Written { key, bytes } if key.ends_with(".segment") => {
                 let batches = Batches::new(bytes.clone())

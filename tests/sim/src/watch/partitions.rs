@@ -276,7 +276,8 @@ impl Watcher {
             all.iter().for_each(|batch| self.report_dead_letters(batch));
         }
         if self.with_replica(partition, |watched| watched.topic == TRANSACTION_STATE_TOPIC) {
-            all.iter().for_each(|batch| self.report_decisions(batch));
+            let read_below = self.with_replica(partition, |watched| watched.observed_below);
+            self.report_decisions(log, all, read_below);
         }
         self.report_oldest_transaction(replica, log);
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use broker_node::node::Node;
+use coordinators::transaction::{TransactionalId, TxnMarker};
 use ids::{IncarnationId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
@@ -32,6 +33,7 @@ pub(super) struct WatchState {
     pub stored_members: BTreeMap<PartitionId, StoredMembers>,
     /// The leader epoch in which each coordinator last acted.
     pub coordinator_epochs: BTreeMap<PartitionId, LeaderEpoch>,
+    pub last_sent_markers: BTreeMap<TransactionalId, TxnMarker>,
 }
 
 /// What the checkers know about a local replica.

@@ -85,6 +85,8 @@ fn markers_without_a_committed_decision_are_rejected() {
     assert_eq!(rejected_by(&history(decision(1, TxnResult::Commit))), [""; 0]);
     assert_eq!(rejected_by(&history(decision(1, TxnResult::Abort))), name);
     assert_eq!(rejected_by(&history(decision(2, TxnResult::Commit))), name);
+    let [_, sent] = history(decision(2, TxnResult::Commit));
+    assert_eq!(rejected_by(&[Observation::DecisionsUnreadable, sent]), [""; 0]);
 }
 
 fn offset_expired(log_end: i64, cutoff_ms: i64) -> Observation {

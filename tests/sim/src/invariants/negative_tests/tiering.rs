@@ -308,16 +308,18 @@ fn a_cache_a_segment_or_a_request_above_its_limit_is_rejected() {
         ..RemoteSettings::default()
     };
     let check = |observation| rejected_by(&[Tiering(TieringEvent::Configured(settings)), observation]);
-    let cache = |record_bytes, index_bytes| {
+    let cache = |record_bytes, index_bytes, parts| {
         Tiering(TieringEvent::CacheUsed {
             record_bytes,
-            record_parts: 2,
+            record_parts: parts,
             index_bytes,
+            index_parts: parts,
         })
     };
-    assert_eq!(check(cache(100, 50)), ACCEPTED);
-    assert_eq!(check(cache(101, 50)), expected);
-    assert_eq!(check(cache(100, 51)), expected);
+    assert_eq!(check(cache(100, 50, 2)), ACCEPTED);
+    assert_eq!(check(cache(101, 51, 1)), ACCEPTED);
+    assert_eq!(check(cache(101, 50, 2)), expected);
+    assert_eq!(check(cache(100, 51, 2)), expected);
     assert_eq!(check(segment([0, 1, 2])), expected);
     assert_eq!(
         check(Tiering(TieringEvent::Deleted(vec![String::new(); 2]))),
