@@ -26,6 +26,8 @@ jobs:
           persist-credentials: false
       - id: list
         run: echo "parts=$(.ci/nightly --list | jq -Rnc '[inputs] - ["kubernetes"]')" >>"$GITHUB_OUTPUT"
+      - if: vars.KUBERNETES_RUNNER == ''
+        run: echo "::warning::The part kubernetes is skipped, because KUBERNETES_RUNNER is not set. A release needs it."
 
   # One release build serves all parts.
   programs:
