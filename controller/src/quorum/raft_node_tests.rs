@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use host::{Disk, OsDisk, OsEntropy};
 use ids::{ControllerId, Term};
+use openraft::EntryPayload;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpSocket};
@@ -446,25 +447,20 @@ async fn voter_demoted_by_an_earlier_leader_is_promoted_again() {
     let (leader, _) = cluster.leader().await;
     let left = u64::try_from((leader + 1) % 3).unwrap();
     let quorum = &cluster.members[leader].as_ref().unwrap().quorum;
-    let only = std::collections::BTreeSet::from([left]);
-    let removal = openraft::ChangeMembers::RemoveVoters(only);
-    quorum.raft.change_membership(removal, true).await.unwrap();
+    let before = quorum.raft.metrics().borrow_watched().membership_config.clone();
+    let voters = before.voter_ids().filter(|id| *id != left).collect();
+    let nodes: BTreeMap<_, _> = before.nodes().map(|(id, node)| (*id, node.clone())).collect();
+    let demoted = openraft::Membership::new(vec![voters], nodes).unwrap();
+    // One entry, because the leader itself ends a joint configuration, and would race with a change in two.
+    let demotion = quorum.raft.append_membership(demoted, EntryPayload::Blank, []);
+    let demoted_at = Some(demotion.await.unwrap().log_id);
 
-    let votes = async {
-        let mut ticks = tokio::time::interval(Duration::from_millis(5));
-        while quorum
-            .member_statuses()
-            .iter()
-            .filter(|member| member.is_voter)
-            .count()
-            < 3
-        {
-            ticks.tick().await;
-        }
+    let is_whole = |raft_metrics: &super::types::RaftMetrics| {
+        let now = &raft_metrics.committed_membership_config;
+        *now.log_id() > demoted_at && now.membership() == before.membership()
     };
-    tokio::time::timeout(TEST_TIMEOUT, votes)
-        .await
-        .expect("it votes again");
+    let waiting = quorum.raft.wait(Some(TEST_TIMEOUT));
+    waiting.metrics(is_whole, "it votes again").await.unwrap();
 }
 
 fn copy(from: &Path, to: &Path) {
