@@ -98,13 +98,18 @@ impl RemoteCache {
         self.indexes.used_bytes
     }
 
-    /// Returns the number of parts that make up [`Self::index_bytes`]. Only a single one may exceed the limit.
-    pub fn index_parts(&self) -> usize {
-        self.indexes.part_count()
+    /// Returns the number of partitions that share [`Self::index_bytes`]. Only a single one may exceed the limit.
+    pub fn indexed_partitions(&self) -> usize {
+        self.indexes.partition_count()
     }
 
-    /// Returns the part that covers the start of `wanted`, or queues that download.
-    pub(crate) fn get(&mut self, wanted: Download, now: Moment) -> Result<Part, RemoteError> {
+    /// Returns the part that covers the start of `wanted`, or queues that download, which evicts nothing of `kept`.
+    pub(crate) fn get(
+        &mut self,
+        wanted: Download,
+        kept: &[PartKey],
+        now: Moment,
+    ) -> Result<Part, RemoteError> {
         let pool = self.pool(&wanted.kind);
         match pool
             .find(wanted.key, now)
@@ -118,7 +123,7 @@ impl RemoteCache {
             }
             Some((_, Some(Err(reason)))) => return Err(RemoteError::Unreadable(wanted.unreadable(reason))),
             Some((_, None)) => {}
-            None if pool.reserve(wanted.key, wanted.size_bytes, now) => self.queued.push(wanted),
+            None if pool.reserve(wanted.key, wanted.size_bytes, kept, now) => self.queued.push(wanted),
             None => {}
         }
         Err(RemoteError::Pending)
@@ -131,7 +136,7 @@ impl RemoteCache {
 
     /// Adds a manifest that this broker has written, which saves its download.
     pub(crate) fn insert(&mut self, key: PartKey, size_bytes: u64, part: Part, now: Moment) {
-        if self.indexes.reserve(key, size_bytes, now) {
+        if self.indexes.reserve(key, size_bytes, &[], now) {
             self.indexes.complete(key, Some(Ok(part)), now);
             self.indexes.touch(key, Usage::InUse, now);
         }

@@ -75,6 +75,11 @@ impl Pool {
         self.entries.len()
     }
 
+    pub(super) fn partition_count(&self) -> usize {
+        let partitions: BTreeSet<_> = self.entries.keys().map(|key| key.partition).collect();
+        partitions.len()
+    }
+
     /// Returns the entry that covers a position. An old error is forgotten, so that a repaired object is read again.
     pub(super) fn find(&mut self, wanted: PartKey, now: Moment) -> Option<(PartKey, &Entry)> {
         let mut of_object = self.entries.range(
@@ -91,13 +96,17 @@ impl Pool {
         Some((key, self.entries.get(&key)?))
     }
 
-    /// Makes room for a download, and returns false if there is none yet. A part that exceeds the whole capacity is
-    /// admitted alone, or it could never be read.
-    pub(super) fn reserve(&mut self, key: PartKey, size_bytes: u64, now: Moment) -> bool {
+    /// Makes room for a download, and returns false if there is none yet. `kept` has the parts that the same lookup
+    /// needs. If they exceed the whole capacity together, they are admitted alone, or the lookup would never end.
+    pub(super) fn reserve(&mut self, key: PartKey, size_bytes: u64, kept: &[PartKey], now: Moment) -> bool {
         let charged_bytes = size_bytes + ENTRY_BYTES;
-        while self.used_bytes > 0 && self.capacity_bytes < self.used_bytes + charged_bytes {
-            let mut keys = self.eviction_order.iter().map(|(_, _, key)| *key);
-            let Some(victim) = keys.find(|key| self.entries[key].is_evictable(now)) else {
+        while self.capacity_bytes < self.used_bytes + charged_bytes {
+            let keys = self.eviction_order.iter().map(|(_, _, key)| *key);
+            let mut others = keys.filter(|key| !kept.contains(key)).peekable();
+            if others.peek().is_none() {
+                break;
+            }
+            let Some(victim) = others.find(|key| self.entries[key].is_evictable(now)) else {
                 return false;
             };
             self.remove(victim);

@@ -31,6 +31,8 @@ pub struct RemoteReader<'a> {
     log: RemoteLog,
     is_stale: bool,
     is_diskless: bool,
+    /// The manifests, pages and indexes that this reader has used. A lookup that is repeated needs them again.
+    used_indexes: Vec<PartKey>,
     now: Moment,
 }
 
@@ -43,6 +45,7 @@ impl<'a> RemoteReader<'a> {
             log: image.remote.log(partition),
             is_stale: image.is_remote_log_stale(partition),
             is_diskless: image.is_diskless(partition.topic),
+            used_indexes: Vec::new(),
             now,
         }
     }
@@ -242,13 +245,19 @@ impl<'a> RemoteReader<'a> {
         range: Range<u64>,
         kind: PartKind,
     ) -> Result<Part, RemoteError> {
+        let key = self.key(object, range.start);
         let wanted = Download {
-            key: self.key(object, range.start),
+            key,
             packed,
             size_bytes: range.end - range.start,
             kind,
         };
-        self.cache.get(wanted, self.now)
+        let part = self.cache.get(wanted, &self.used_indexes, self.now)?;
+        let is_index = matches!(part, Part::Manifest(_) | Part::Page(_) | Part::Index(_));
+        if is_index && !self.used_indexes.contains(&key) {
+            self.used_indexes.push(key);
+        }
+        Ok(part)
     }
 
     fn key(&self, object: ObjectName, position: u64) -> PartKey {

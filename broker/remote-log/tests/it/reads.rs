@@ -72,6 +72,20 @@ fn unsent_responses_count_towards_the_cache_limit() {
 }
 
 #[test]
+fn a_lookup_ends_although_its_manifest_page_and_index_exceed_the_cache() {
+    let mut fixture = copied();
+    fixture.cache = RemoteCache::new(RemoteSettings {
+        index_cache_bytes: 1,
+        ..settings()
+    });
+    for offset in 0..80 {
+        assert_eq!(fixture.read(offset).err(), None, "offset {offset}");
+        // Room for one lookup and its read-ahead. All pages and indexes together take 17 KB.
+        assert!(fixture.cache.index_bytes() < 5000);
+    }
+}
+
+#[test]
 fn timestamps_are_found_in_pages_and_a_recent_one_needs_no_request() {
     let mut fixture = copied();
     let (chunk, _) = fixture

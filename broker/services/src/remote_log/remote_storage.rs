@@ -98,10 +98,10 @@ impl RemoteStorage {
         (cache.record_bytes(), cache.index_bytes())
     }
 
-    /// Returns the number of parts with records and with indexes in the cache.
-    pub fn cached_parts(&self) -> (usize, usize) {
+    /// Returns the number of cached parts with records, and of partitions with cached indexes.
+    pub fn cached_counts(&self) -> (usize, usize) {
         let cache = self.cache.lock();
-        (cache.record_parts(), cache.index_parts())
+        (cache.record_parts(), cache.indexed_partitions())
     }
 
     async fn download(self: Arc<Self>, download: Download) {

@@ -73,12 +73,12 @@ impl Broker {
             && outputs.iter().any(|output| matches!(output, Output::Store(..)))
         {
             let (record_bytes, index_bytes) = remote.cached_bytes();
-            let (record_parts, index_parts) = remote.cached_parts();
+            let (record_parts, indexed_partitions) = remote.cached_counts();
             outputs.push(Output::Observe(Observation::Tiering(TieringEvent::CacheUsed {
                 record_bytes,
                 record_parts,
                 index_bytes,
-                index_parts,
+                indexed_partitions,
             })));
         }
         // The world forgets a process at its exit.

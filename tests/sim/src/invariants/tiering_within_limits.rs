@@ -46,7 +46,7 @@ impl Invariant for TieringWithinLimits {
                 record_bytes,
                 record_parts,
                 index_bytes,
-                index_parts,
+                indexed_partitions,
             } => {
                 if *record_parts != 1 {
                     check(
@@ -55,7 +55,7 @@ impl Invariant for TieringWithinLimits {
                         self.settings.record_cache_bytes,
                     )?;
                 }
-                if *index_parts != 1 {
+                if *indexed_partitions != 1 {
                     check("the index cache", *index_bytes, self.settings.index_cache_bytes)?;
                 }
             }

@@ -59,7 +59,7 @@ pub enum TieringEvent {
         record_bytes: u64,
         record_parts: usize,
         index_bytes: u64,
-        index_parts: usize,
+        indexed_partitions: usize,
     },
 }
 

@@ -313,7 +313,7 @@ fn a_cache_a_segment_or_a_request_above_its_limit_is_rejected() {
             record_bytes,
             record_parts: parts,
             index_bytes,
-            index_parts: parts,
+            indexed_partitions: parts,
         })
     };
     assert_eq!(check(cache(100, 50, 2)), ACCEPTED);
