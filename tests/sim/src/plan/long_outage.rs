@@ -36,5 +36,9 @@ impl Plan {
         self.safety += DURATION;
         // The run writes several times as many objects, and some plans delete only four per request.
         self.converge_max *= 2;
+        // Its manifests grow as much. One that fills the whole cache, as no broker's can, makes each read take seconds.
+        if let Some(tiering) = &mut self.tiering {
+            tiering.settings.index_cache_bytes *= 4;
+        }
     }
 }
