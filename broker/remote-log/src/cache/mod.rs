@@ -6,7 +6,7 @@
 mod download;
 mod pool;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use ids::{Moment, Offset, PartitionId};
@@ -107,7 +107,7 @@ impl RemoteCache {
     pub(crate) fn get(
         &mut self,
         wanted: Download,
-        kept: &[PartKey],
+        kept: &BTreeSet<PartKey>,
         now: Moment,
     ) -> Result<Part, RemoteError> {
         let pool = self.pool(&wanted.kind);
@@ -136,7 +136,7 @@ impl RemoteCache {
 
     /// Adds a manifest that this broker has written, which saves its download.
     pub(crate) fn insert(&mut self, key: PartKey, size_bytes: u64, part: Part, now: Moment) {
-        if self.indexes.reserve(key, size_bytes, &[], now) {
+        if self.indexes.reserve(key, size_bytes, &BTreeSet::new(), now) {
             self.indexes.complete(key, Some(Ok(part)), now);
             self.indexes.touch(key, Usage::InUse, now);
         }

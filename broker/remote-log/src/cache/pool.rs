@@ -98,7 +98,13 @@ impl Pool {
 
     /// Makes room for a download, and returns false if there is none yet. `kept` has the parts that the same lookup
     /// needs. If they exceed the whole capacity together, they are admitted alone, or the lookup would never end.
-    pub(super) fn reserve(&mut self, key: PartKey, size_bytes: u64, kept: &[PartKey], now: Moment) -> bool {
+    pub(super) fn reserve(
+        &mut self,
+        key: PartKey,
+        size_bytes: u64,
+        kept: &BTreeSet<PartKey>,
+        now: Moment,
+    ) -> bool {
         let charged_bytes = size_bytes + ENTRY_BYTES;
         while self.capacity_bytes < self.used_bytes + charged_bytes {
             let keys = self.eviction_order.iter().map(|(_, _, key)| *key);

@@ -4,6 +4,7 @@ mod batches;
 mod records;
 mod retention;
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -32,7 +33,7 @@ pub struct RemoteReader<'a> {
     is_stale: bool,
     is_diskless: bool,
     /// The manifests, pages and indexes that this reader has used. A lookup that is repeated needs them again.
-    used_indexes: Vec<PartKey>,
+    used_indexes: BTreeSet<PartKey>,
     now: Moment,
 }
 
@@ -45,7 +46,7 @@ impl<'a> RemoteReader<'a> {
             log: image.remote.log(partition),
             is_stale: image.is_remote_log_stale(partition),
             is_diskless: image.is_diskless(partition.topic),
-            used_indexes: Vec::new(),
+            used_indexes: BTreeSet::new(),
             now,
         }
     }
@@ -253,9 +254,8 @@ impl<'a> RemoteReader<'a> {
             kind,
         };
         let part = self.cache.get(wanted, &self.used_indexes, self.now)?;
-        let is_index = matches!(part, Part::Manifest(_) | Part::Page(_) | Part::Index(_));
-        if is_index && !self.used_indexes.contains(&key) {
-            self.used_indexes.push(key);
+        if matches!(part, Part::Manifest(_) | Part::Page(_) | Part::Index(_)) {
+            self.used_indexes.insert(key);
         }
         Ok(part)
     }
