@@ -1,5 +1,7 @@
 //! A transaction coordinator sends markers only after its Prepare record is committed. Otherwise its successor could
 //! decide the opposite, after some partitions have already ended the transaction.
+//!
+//! The check ends once a replica's committed records are unreadable, because the Prepare record may be among them.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,10 @@
 //! The cache, the remote segments and the delete requests stay within their configured sizes.
 //!
-//! A part that exceeds the whole cache is admitted alone, such as the snapshot of many producers. A coordinator's batch may
-//! exceed a segment, and a compaction may add one batch to a full segment. So with diskless topics, the last batch of a
-//! segment does not count.
+//! A part that exceeds the whole cache is admitted alone, such as the snapshot of many producers. So are the indexes that
+//! one lookup needs, which is why their limit is only checked while several partitions share it.
+//!
+//! A coordinator's batch may exceed a segment, and a compaction may add one batch to a full segment. So with diskless topics,
+//! the last batch of a segment does not count.
 
 use remote_log::RemoteSettings;
 use wire::batch::Batches;
