@@ -15,7 +15,7 @@ pub(crate) struct ActiveSegment {
     pub created: WallMs,
     /// Subtracted from the roll time.
     pub jitter_ms: u64,
-    /// True if bytes of a failed write may follow the segment's end.
+    /// True if bytes of a failed write may follow the segment's end, now or after a power loss.
     pub has_partial_write: bool,
     /// Writeback has been started up to this position.
     pub written_back: u32,

@@ -1,12 +1,13 @@
 //! Appending as the leader, which assigns offsets, and as a follower, which keeps them.
 //!
 //! All validation happens before the single write, and a failed write leaves the log unchanged. This module must not
-//! copy a payload, or sync.
+//! copy a payload, or sync its batches.
 
 use std::io::IoSlice;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use host::WallMs;
+use host::{File, WallMs};
 use wire::batch::{Batch, BatchError, BatchHeader, Batches, EndTxnMarker};
 
 use super::active::RollTimestamp;
@@ -317,16 +318,25 @@ impl Log {
         segment.load()?;
         let file = segment.log.get()?;
         let position = segment.size();
-        let fault = |e| LogFault::io("append to", segment.log.path())(e);
         if self.active.has_partial_write {
-            file.set_len(u64::from(position)).map_err(fault)?;
-            self.active.has_partial_write = false;
+            self.cut_active_segment()?;
         }
-        if let Err(e) = file.write_vectored_at(parts, u64::from(position)) {
-            self.active.has_partial_write = file.set_len(u64::from(position)).is_err();
-            return Err(fault(e));
+        if let Err(error) = file.write_vectored_at(parts, u64::from(position)) {
+            self.active.has_partial_write = true;
+            // This frees the space at once. The next append or roll repeats it.
+            let _ = self.cut_active_segment();
+            return Err(LogFault::io("append to", segment.log.path())(error));
         }
         Ok(position)
+    }
+
+    /// Removes what follows the last batch of the active segment, and returns its file.
+    pub(super) fn cut_active_segment(&self) -> Result<Arc<dyn File>, LogFault> {
+        let segment = self.active_segment();
+        let file = segment.log.get()?;
+        file.set_len(u64::from(segment.size()))
+            .map_err(LogFault::io("truncate", segment.log.path()))?;
+        Ok(file)
     }
 
     fn index_batch(

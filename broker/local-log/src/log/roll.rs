@@ -102,6 +102,9 @@ impl Log {
 
     /// Ends the active segment and starts a new one at `base`.
     pub(super) fn roll(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
+        if self.active.has_partial_write {
+            self.remove_partial_write_durably()?;
+        }
         let previous = self.active_segment().clone();
         previous.unload()?;
         self.take_producer_snapshot()?;
@@ -110,6 +113,20 @@ impl Log {
             roll_markers::create(&*self.host.disk, &self.dir, base)?;
         }
         self.create_segment(base, now)
+    }
+
+    /// A start trusts a closed segment below the recovery point, so a power loss must not restore such bytes at its end.
+    fn remove_partial_write_durably(&mut self) -> Result<(), LogFault> {
+        if self.needs_rewrite() {
+            self.rewrite_unsynced()?;
+        }
+        let file = self.cut_active_segment()?;
+        self.unsynced.handles.push(file);
+        if let Some(job) = self.sync_job()? {
+            self.finish_sync(job.run()?);
+        }
+        self.active.has_partial_write = false;
+        Ok(())
     }
 
     /// Rolls a new segment so that the active one can be deleted. The old segment's indexes are not written. On a full

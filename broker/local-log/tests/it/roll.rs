@@ -15,6 +15,28 @@ fn bases(disk: &host::SimDisk) -> Vec<i64> {
         .collect()
 }
 
+/// No start checks a closed segment below the recovery point, so readers and the cleaner met half a batch at its end.
+#[test]
+fn a_power_loss_brings_no_failed_append_back_into_a_closed_segment() {
+    for seed in 0..20 {
+        let (disk, mut log) = new_log(LogConfig::default());
+        append(&mut log, &values(3));
+        sync(&mut log);
+        let before = read_all(&log.view(), Offset::ZERO);
+        disk.set_capacity(Some(disk.used_bytes() + 100));
+        log.append_as_leader(None, &sized_batch(10, 100), leader_params(0))
+            .unwrap_err();
+        disk.set_capacity(None);
+        log.roll_for_flush(NOW).unwrap();
+        sync(&mut log);
+
+        disk.crash(seed);
+
+        let closed = disk.read_file(&dir().join("00000000000000000000.log"), 1 << 20);
+        assert_eq!(closed.unwrap(), before, "seed {seed}");
+    }
+}
+
 #[test]
 fn l11_segment_rolls_before_it_exceeds_segment_bytes() {
     let size = values(1).bytes.len() as u32;
