@@ -157,6 +157,8 @@ impl TailReader {
     ) -> Result<TailReader> {
         let mut config = librdkafka::config(client_config);
         config.set("group.id", group).set("auto.offset.reset", "earliest");
+        // A consumer that is dropped polls until it has closed. It would commit the records that it discards.
+        config.set("enable.auto.offset.store", "false");
         let consumer: BaseConsumer<QuietContext> = config.create_with_context(QuietContext)?;
         consumer.subscribe(&[topic])?;
         TailReader::run(consumer, reader)
@@ -172,6 +174,8 @@ impl TailReader {
                 while !ended.load(Ordering::Relaxed) {
                     if let Some(Ok(message)) = consumer.poll(POLL) {
                         reads.push(as_read(reader, &message));
+                        // This fails after a revocation, and the next owner then reads the record again.
+                        let _ = consumer.store_offset_from_message(&message);
                     }
                 }
                 reads
