@@ -273,7 +273,9 @@ impl Run {
         add_sends(&mut self.history, load)?;
         wait::until("the group has read everything", TIMEOUT, || {
             let group: serde_json::Value = serde_json::from_slice(&describe.output()?.stdout)?;
-            ensure!(group[0]["lag"] == 0, "{group}");
+            // The total leaves out a partition whose lag is unknown.
+            let has_no_lag = |index: usize| group[0]["partitions"][index]["lag"] == 0;
+            ensure!((0..PARTITIONS as usize).all(has_no_lag), "{group}");
             Ok(())
         })?;
         self.history.reads.extend(member.finish()?);
