@@ -130,6 +130,8 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         cordoned_brokers: cordoned_brokers(&image),
         balancer: super::balancer::status(context),
         security_settings: Some(context.security_settings.clone()),
+        stalls: Vec::new(),
+        node: None,
     }
 }
 

@@ -340,6 +340,44 @@ impl RefusalKind {
         }
     }
 }
+/// What only a broker or controller itself knows about its machine and its configuration.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct NodeReport {
+    /// The node's clock when it wrote the report, in milliseconds since 1970.
+    #[prost(int64, tag = "1")]
+    pub wall_time_ms: i64,
+    /// The certificates that it presents or trusts, on every listener.
+    #[prost(message, repeated, tag = "2")]
+    pub certificates: ::prost::alloc::vec::Vec<NodeCertificate>,
+    /// The values of the keys that should be equal on all nodes of a role. None is a secret.
+    #[prost(message, repeated, tag = "3")]
+    pub settings: ::prost::alloc::vec::Vec<NodeSetting>,
+    /// The logs that a broker has set aside, because they belong to none of its partitions.
+    #[prost(uint32, tag = "4")]
+    pub stray_logs: u32,
+    #[prost(uint64, tag = "5")]
+    pub stray_log_bytes: u64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NodeCertificate {
+    /// Where the node uses it, such as "listener APPS".
+    #[prost(string, tag = "1")]
+    pub usage: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub subject: ::prost::alloc::string::String,
+    /// In milliseconds since 1970.
+    #[prost(int64, tag = "3")]
+    pub not_before_ms: i64,
+    #[prost(int64, tag = "4")]
+    pub not_after_ms: i64,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NodeSetting {
+    #[prost(string, tag = "1")]
+    pub key: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub value: ::prost::alloc::string::String,
+}
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClusterNode {
     #[prost(int32, tag = "1")]
@@ -995,6 +1033,34 @@ pub struct StatusReply {
     /// Absent from releases that do not report it.
     #[prost(message, optional, tag = "40")]
     pub security_settings: ::core::option::Option<SecuritySettings>,
+    /// Only from the active controller, the longest first. Only some thousands are listed.
+    #[prost(message, repeated, tag = "41")]
+    pub stalls: ::prost::alloc::vec::Vec<Stall>,
+    /// Absent from releases that do not report it.
+    #[prost(message, optional, tag = "42")]
+    pub node: ::core::option::Option<NodeReport>,
+}
+/// Work that should make progress, and has made none for some time.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Stall {
+    /// Such as "the move of orders-0 to broker 3".
+    #[prost(string, tag = "1")]
+    pub work: ::prost::alloc::string::String,
+    /// The partition that the work belongs to, if any.
+    #[prost(string, optional, tag = "2")]
+    pub topic: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(int32, tag = "3")]
+    pub partition: i32,
+    /// The brokers that it involves.
+    #[prost(int32, repeated, tag = "4")]
+    pub brokers: ::prost::alloc::vec::Vec<i32>,
+    /// The time since its last progress.
+    #[prost(uint64, tag = "5")]
+    pub duration_ms: u64,
+    #[prost(string, tag = "6")]
+    pub cause: ::prost::alloc::string::String,
+    #[prost(string, tag = "7")]
+    pub next_step: ::prost::alloc::string::String,
 }
 /// The balancer's latest plan.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1147,6 +1213,31 @@ pub struct BrokerReport {
     pub internal_topic_problems: ::prost::alloc::vec::Vec<
         ::prost::alloc::string::String,
     >,
+    #[prost(message, repeated, tag = "28")]
+    pub client_failures: ::prost::alloc::vec::Vec<ClientFailure>,
+    /// This broker's own work, the longest stall first. Only some thousands are listed.
+    #[prost(message, repeated, tag = "29")]
+    pub stalls: ::prost::alloc::vec::Vec<Stall>,
+    /// Absent from releases that do not report it.
+    #[prost(message, optional, tag = "30")]
+    pub node: ::core::option::Option<NodeReport>,
+}
+/// A kind of attempt that has failed for some seconds at one listener, through the cluster's fault.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ClientFailure {
+    #[prost(string, tag = "1")]
+    pub listener: ::prost::alloc::string::String,
+    /// "connection", "TLS handshake", "authentication", or the name of an API.
+    #[prost(string, tag = "2")]
+    pub attempt: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "3")]
+    pub duration_ms: u64,
+    #[prost(uint64, tag = "4")]
+    pub failures: u64,
+    #[prost(string, tag = "5")]
+    pub cause: ::prost::alloc::string::String,
+    #[prost(string, tag = "6")]
+    pub next_step: ::prost::alloc::string::String,
 }
 /// The settings that all nodes must share.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

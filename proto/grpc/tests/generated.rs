@@ -8,7 +8,7 @@ fn the_generated_code_matches_the_proto_files() {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     let contracts = package.join("proto");
     let files = [
-        "common", "metadata", "session", "admin", "quorum", "rollback", "restore", "restart",
+        "common", "metadata", "session", "admin", "quorum", "rollback", "restore", "restart", "node",
     ]
     .map(|name| format!("{name}.proto"));
     let made = tempfile::tempdir().unwrap();

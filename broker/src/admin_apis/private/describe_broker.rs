@@ -39,7 +39,9 @@ pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest
     v1::BrokerReport {
         outages,
         outage_count,
+        client_failures: Vec::new(),
         policies: Vec::new(),
+        stalls: Vec::new(),
         unusable_replicas: ctx.node.unusable_replicas().into_iter().map(Into::into).collect(),
         shortfall: ctx.node.health.shortfall(),
         losses: grpc::convert::losses(&ctx.image).take(LISTED_MAX).collect(),
@@ -54,6 +56,7 @@ pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest
             .schemas
             .as_ref()
             .and_then(|registry| registry.url.get().cloned()),
+        node: None,
         cluster_id: ctx.cluster_id().to_owned(),
         founding: controllers.followed_founding_id(),
         release: grpc::RELEASE.to_owned(),

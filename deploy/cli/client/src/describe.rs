@@ -21,10 +21,12 @@ use wire::messages::{
 };
 
 use super::client::Client;
+use super::client_failures::ClientFailureView;
 use super::errors::{check_authenticated, check_error};
 use super::outages::{LossView, OutageView};
 use super::security_settings::SecuritySettings;
 use super::slow_producers::SlowProducer;
+use super::stalls::StallView;
 
 /// The timeout that the cluster gets for a change.
 pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
@@ -85,6 +87,10 @@ pub struct BrokerView {
     /// What it leads and cannot serve, if it was probed. It lists only the first thousands of `outage_count`.
     pub outages: Vec<OutageView>,
     pub outage_count: u32,
+    /// The kinds of attempts that fail at its listeners, if it was probed.
+    pub client_failures: Vec<ClientFailureView>,
+    /// Its own work that makes no progress, if it was probed.
+    pub stalls: Vec<StallView>,
     /// What other brokers cannot rely on it for, if it was probed.
     pub shortfall: Option<String>,
     /// The replicas for which its restart makes nothing worse, if it was probed.

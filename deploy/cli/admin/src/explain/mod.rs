@@ -8,6 +8,7 @@ pub mod group;
 pub mod mirrors;
 pub mod outages;
 pub mod reasons;
+pub mod stalls;
 pub mod tiering;
 
 use clap::{Args, ValueEnum};
@@ -157,6 +158,7 @@ pub async fn explain_cluster(
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, None);
     outages::add_findings(&mut explanation, &probed, &image, &Subject::Cluster);
     balancer::add_findings(&mut explanation, &view, &Subject::Cluster);
+    stalls::add_findings(&mut explanation, &view, &probed, &Subject::Cluster);
     controllers::add_missing_leader(&mut explanation, &view);
     controllers::add_controller_problems(&mut explanation, &view);
     audit_log::add_problems(&mut explanation, &probed);
@@ -286,6 +288,7 @@ async fn explain_kind(
     if let Some(subject) = tiering_subject(kind, name) {
         add_subject_findings(&mut explanation, &probed, &image, &subject);
         balancer::add_findings(&mut explanation, &view, &subject);
+        stalls::add_findings(&mut explanation, &view, &probed, &subject);
     }
     controllers::add_broker_problems(&mut explanation, &view, &probed, &image, broker);
     audit_log::add_problems(

@@ -67,6 +67,7 @@ impl StatusView {
         found.extend(self.following_problems());
         found.extend(self.restarts());
         found.extend(self.shortfalls());
+        found.extend(self.stalls());
         found.extend(self.blocked_scale_downs.iter().cloned());
         let brokers = self.brokers.iter().flatten();
         let fenced: Vec<i32> = brokers
@@ -146,10 +147,28 @@ impl StatusView {
             .collect()
     }
 
-    /// Returns one line for each of the first outages of each broker.
+    /// Returns one line for each of the first moves, repairs and cleanups that make no progress.
+    pub fn stalls(&self) -> Vec<String> {
+        let of_controller = self.quorum.iter().flat_map(|quorum| &quorum.stalls);
+        let of_brokers = self.brokers.iter().flatten().flat_map(|broker| &broker.stalls);
+        let stalls: Vec<_> = of_controller.chain(of_brokers).collect();
+        let listed = stalls.iter().take(LISTED_MAX);
+        let mut lines: Vec<String> = listed
+            .map(|stall| format!("{}; {}", stall.describe(), stall.next))
+            .collect();
+        if let rest @ 1.. = stalls.len().saturating_sub(LISTED_MAX) {
+            lines.push(format!("{rest} more are stalled; --json lists them"));
+        }
+        lines
+    }
+
+    /// Returns one line for each of the first client failures and outages of each broker.
     pub fn outages(&self) -> Vec<String> {
         let mut lines = Vec::new();
         for broker in self.brokers.iter().flatten() {
+            let failures = broker.client_failures.iter().take(LISTED_MAX);
+            lines
+                .extend(failures.map(|failure| format!("{}; {}", failure.describe(broker.id), failure.next)));
             let listed = broker.outages.iter().take(LISTED_MAX);
             lines.extend(listed.map(|outage| outage.describe(broker.id)));
             if let rest @ 1.. = (broker.outage_count as usize).saturating_sub(LISTED_MAX) {

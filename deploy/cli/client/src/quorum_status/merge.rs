@@ -60,6 +60,11 @@ pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
             .flat_map(|leader| &leader.restarts)
             .map(RestartView::new)
             .collect(),
+        stalls: leader
+            .iter()
+            .flat_map(|leader| &leader.stalls)
+            .map(|stall| stall.clone().into())
+            .collect(),
         balancer: leader
             .and_then(|leader| leader.balancer.clone())
             .map(BalancerView::new),

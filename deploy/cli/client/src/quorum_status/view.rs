@@ -6,6 +6,7 @@ use super::balancer::BalancerView;
 use super::restarts::RestartView;
 use crate::controller_set::ForeignController;
 use crate::security_settings::SecuritySettings;
+use crate::stalls::StallView;
 
 /// A follower that has not fetched for this long is unresponsive. This is Kafka's `controller.quorum.fetch.timeout.ms`,
 /// within which a live follower fetches several times.
@@ -49,6 +50,8 @@ pub struct QuorumView {
     /// The nodes that hold a restart lease or wait for one.
     pub restarts: Vec<RestartView>,
     pub maintenance_brokers: Vec<i32>,
+    /// The moves and repairs that make no progress.
+    pub stalls: Vec<StallView>,
     /// `None` until the active controller has made a plan. The status has it as a field of its own.
     #[serde(skip)]
     pub balancer: Option<BalancerView>,

@@ -179,6 +179,7 @@ fn status_messages(status: &StatusView, has_metadata: bool) -> Vec<String> {
         .map(|lease| lease.describe());
     let others = [
         status.following_problems(),
+        status.stalls(),
         status.resource_problems(),
         status.blocked_scale_downs.clone(),
     ];
