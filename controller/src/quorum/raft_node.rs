@@ -68,6 +68,8 @@ pub struct RaftNode {
     pub(super) bytes_since_snapshot: Arc<AtomicU64>,
     /// The position up to which the log must be purged as soon as possible.
     pub(super) purge_target: tokio::sync::watch::Sender<u64>,
+    /// A follower that lacks an entry below this index gets a snapshot, even if the entry is not purged yet.
+    pub(super) replication_start: Arc<AtomicU64>,
     /// True while the driver cannot replay the log.
     pub(super) is_quarantined: tokio::sync::watch::Sender<bool>,
     pub(super) timing: RaftTiming,
@@ -114,6 +116,7 @@ impl RaftNode {
             entropy.clone(),
         ));
         let network = RaftNetwork::new(peers.clone(), snapshots.clone(), traffic.clone(), backoff.clone());
+        let replication_start = network.replication_start.clone();
         let since_snapshot = state_machine.bytes_since_snapshot();
         let config = Arc::new(config(timing).map_err(io::Error::other)?);
         let starting = Raft::new(peers.me(), config, network, store.clone(), state_machine);
@@ -127,6 +130,7 @@ impl RaftNode {
             snapshots,
             bytes_since_snapshot: since_snapshot,
             purge_target: tokio::sync::watch::Sender::new(0),
+            replication_start,
             is_quarantined: tokio::sync::watch::Sender::new(false),
             timing,
             entropy,
@@ -304,8 +308,8 @@ fn config(timing: RaftTiming) -> Result<Config, openraft::ConfigError> {
         heartbeat_interval: millis(heartbeat_interval(timing)),
         install_snapshot_timeout: 120_000,
         snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: timing.retained_entries,
-        purge_batch_size: 1 + timing.retained_entries / 5,
+        // Only the snapshot policy purges, because openraft's own purge point must not be below a postponed one.
+        max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: 100,
         enable_pre_vote: Some(true),
         // Disabled until the vote guard allows this member to stand.

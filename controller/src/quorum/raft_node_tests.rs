@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -17,6 +18,7 @@ use tokio::task::JoinHandle;
 use tonic::transport::server::TcpIncoming;
 
 use super::server;
+use super::storage::writer::StoreChange;
 use super::{
     Committed, PeerRegistry, QuorumConfig, RaftNode, RaftStorage, RaftTiming, SnapshotContents,
     StorageLayout, StoreOpenError,
@@ -91,11 +93,13 @@ impl TestNode {
                 let _ = stopped.wait_for(|stop| *stop).await;
             });
         let (bootstrapper, maintainer) = (quorum.clone(), quorum.clone());
+        let snapshotter = quorum.clone();
         let tasks = vec![
             tokio::spawn(apply_committed(committed, telling)),
             tokio::spawn(async move { serving.await.unwrap() }),
             tokio::spawn(async move { bootstrapper.bootstrap().await.unwrap() }),
             tokio::spawn(async move { maintainer.maintain_membership().await }),
+            tokio::spawn(async move { snapshotter.run_snapshot_policy().await }),
         ];
         TestNode {
             quorum,
@@ -616,28 +620,107 @@ async fn commit_after_the_driver_exits_is_not_an_error() {
         .unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_log_is_purged_although_a_snapshot_is_always_due() {
-    let timing = RaftTiming {
-        snapshot_bytes: 0,
-        retained_entries: 1_000_000,
-        ..TIMING
-    };
-    let cluster = TestQuorum::start_with(timing).await;
-    // This exceeds the 4 MiB that the log keeps behind a snapshot.
-    for _ in 0..80 {
-        cluster.commit("x".repeat(64 << 10)).await;
-    }
-    let member = cluster.running().next().unwrap();
-    member.wait_for_batches(80).await;
-    let commit_until_purged = async {
-        while member.quorum.raft.metrics().borrow_watched().purged.is_none() {
-            cluster.commit("more".into()).await;
-        }
-    };
+/// A snapshot is due at every check.
+const BUSY_TIMING: RaftTiming = RaftTiming {
+    snapshot_bytes: 1,
+    ..TIMING
+};
 
-    tokio::select! {
-        () = member.quorum.run_snapshot_policy() => panic!("the Raft core has stopped"),
-        purged = tokio::time::timeout(TEST_TIMEOUT, commit_until_purged) => purged.expect("the log is purged"),
+impl TestNode {
+    /// Blocks the member's writes, as a slow disk does, until the result is dropped.
+    fn stall_disk(&self) -> std::sync::mpsc::Sender<()> {
+        let (release, released) = std::sync::mpsc::channel();
+        let wait = Box::new(move |_| released.recv().unwrap_or_default());
+        self.quorum.store.queue(StoreChange::Append(Vec::new()), wait);
+        release
     }
+
+    /// Returns the index of the first entry that the member would send to a follower.
+    fn replication_start(&self) -> u64 {
+        let requested = self.quorum.replication_start.load(Ordering::Relaxed);
+        requested.max(self.log_start())
+    }
+
+    fn log_start(&self) -> u64 {
+        super::types::position(self.quorum.store.purged())
+    }
+}
+
+impl TestQuorum {
+    /// Returns the leader and the two followers, once all have the first batch.
+    async fn roles(&self) -> [&TestNode; 3] {
+        self.commit("first".into()).await;
+        for member in self.running() {
+            member.wait_for_batches(1).await;
+        }
+        let (leader, _) = self.leader().await;
+        [0, 1, 2].map(|after| self.members[(leader + after) % 3].as_ref().unwrap())
+    }
+
+    /// Commits small batches until the condition holds.
+    async fn commit_until(&self, condition: impl Fn() -> bool) {
+        let committing = async {
+            let mut ticks = tokio::time::interval(Duration::from_millis(50));
+            while !condition() {
+                ticks.tick().await;
+                self.commit("more".into()).await;
+            }
+        };
+        tokio::time::timeout(TEST_TIMEOUT, committing)
+            .await
+            .expect("the log is purged");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_log_is_purged_although_a_snapshot_is_always_due_and_a_voter_is_down() {
+    let mut cluster = TestQuorum::start_with(BUSY_TIMING).await;
+    cluster.roles().await;
+    let (leader, _) = cluster.leader().await;
+    let end = cluster.members[leader]
+        .as_ref()
+        .unwrap()
+        .quorum
+        .store
+        .next_index();
+
+    cluster.stop((leader + 1) % 3).await;
+
+    cluster
+        .commit_until(|| cluster.running().all(|member| member.log_start() > end + 10))
+        .await;
+}
+
+/// Regression test: the leader kept every entry that a slow follower lacked, however far it fell behind.
+#[tokio::test(flavor = "multi_thread")]
+async fn follower_that_holds_up_a_purge_gets_a_snapshot() {
+    let cluster = TestQuorum::start_with(BUSY_TIMING).await;
+    let [leader, healthy, slow] = cluster.roles().await;
+    let stall = slow.stall_disk();
+    let is_beyond_slow = |member: &TestNode| member.replication_start() > slow.quorum.store.next_index();
+    cluster
+        .commit_until(|| is_beyond_slow(leader) && is_beyond_slow(healthy))
+        .await;
+    let end = slow.quorum.store.next_index();
+    let count = healthy.applied.borrow().batches.len();
+
+    drop(stall);
+
+    assert!(slow.wait_for_batches(count).await.replaced);
+    leader.wait_until_purged(end).await;
+}
+
+/// Regression test: the policy waited for the postponed purge forever, and took no more snapshots.
+#[tokio::test(flavor = "multi_thread")]
+async fn deposed_leader_purges_although_its_last_purge_was_postponed() {
+    let cluster = TestQuorum::start_with(BUSY_TIMING).await;
+    let [leader, healthy, slow] = cluster.roles().await;
+    let _stall = slow.stall_disk();
+    cluster.commit_until(|| healthy.log_start() > 10).await;
+    let start = healthy.log_start();
+    cluster.commit_until(|| healthy.log_start() > start).await;
+
+    leader.quorum.transfer_leadership(TEST_TIMEOUT).await;
+
+    cluster.commit_until(|| leader.log_start() > start).await;
 }

@@ -129,14 +129,14 @@ impl LogStore {
     }
 
     /// Returns the last index to purge, given a snapshot up to `snapshot_end`, or `None` if nothing needs purging.
-    /// Enough entries remain for a briefly disconnected follower.
-    pub(crate) fn purgeable_index(&self, snapshot_end: u64) -> Option<u64> {
+    /// Up to `retained_entries` remain for a briefly disconnected follower.
+    pub(crate) fn purgeable_index(&self, snapshot_end: u64, retained_entries: u64) -> Option<u64> {
         let state = self.state.read();
         let mut kept_bytes = 0;
         let mut newest_first = state.entries.range(..=snapshot_end).rev();
-        let last_purgeable = newest_first.find(|(_, entry)| {
+        let last_purgeable = newest_first.find(|(index, entry)| {
             kept_bytes += payload_bytes(entry);
-            kept_bytes > TAIL_BYTES_MAX
+            kept_bytes > TAIL_BYTES_MAX || snapshot_end - **index >= retained_entries
         });
         last_purgeable.map(|(index, _)| *index)
     }

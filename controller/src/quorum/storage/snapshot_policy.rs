@@ -1,8 +1,8 @@
 //! Keeps the log size proportional to the metadata size: takes snapshots when they are due, and purges the entries that
 //! they cover.
 //!
-//! This module must not request a purge while a snapshot is in progress, or the reverse: openraft expects its own purge
-//! point to be beyond any earlier request.
+//! A leader postpones a purge while it sends those entries to a follower, and openraft does not resume the purge when the
+//! leader is deposed. This module therefore must not wait for a purge to complete.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -18,21 +18,12 @@ const INTERVAL: Duration = Duration::from_secs(1);
 const GROWTH_BYTES_MIN: u64 = 2 * 1024 * 1024;
 const GROWTH_FACTOR: u64 = 4;
 
-/// A request to openraft that has not completed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum PendingAction {
-    /// A snapshot newer than the one that ends at this index.
-    Snapshot(Option<u64>),
-    /// A purge up to this index.
-    Purge(u64),
-}
-
 impl RaftNode {
     /// Takes snapshots and purges the log when due. Runs until it is dropped.
     pub async fn run_snapshot_policy(&self) {
         let mut ticks = tokio::time::interval(INTERVAL);
         let mut age = Duration::ZERO;
-        let mut pending = None;
+        let mut requested = None;
         let mut purge_target = self.purge_target.subscribe();
         loop {
             tokio::select! {
@@ -41,39 +32,37 @@ impl RaftNode {
                 _ = purge_target.changed() => {}
             }
             let purge_index = purge_target.borrow_and_update().checked_sub(1);
+            // The image of a quarantined driver lacks entries that a snapshot would claim to have.
+            if *self.is_quarantined.borrow() {
+                continue;
+            }
             let (snapshot, purged) = {
                 let metrics = self.raft.metrics();
                 let raft_metrics = metrics.borrow_watched();
                 let index = |id: &Option<crate::quorum::types::LogId>| id.as_ref().map(|id| id.index);
                 (index(&raft_metrics.snapshot), index(&raft_metrics.purged))
             };
-            let is_done = match pending {
-                None => true,
-                Some(PendingAction::Snapshot(before)) => before < snapshot,
-                Some(PendingAction::Purge(upto)) => Some(upto) <= purged,
-            };
-            // The image of a quarantined driver lacks entries that a snapshot would claim to have.
-            if !is_done || *self.is_quarantined.borrow() {
-                continue;
-            }
             let purgeable = snapshot
-                .and_then(|end| self.store.purgeable_index(end))
-                .max(if purged < purge_index { purge_index } else { None });
-            // Under load a snapshot is due at every check, so the purge that follows one goes first.
-            let follows_snapshot = matches!(pending.take(), Some(PendingAction::Snapshot(_)));
-            let purges_first = follows_snapshot && purgeable.is_some();
-            let done = if snapshot < purge_index || (!purges_first && self.snapshot_is_due(age).await) {
+                .and_then(|end| self.store.purgeable_index(end, self.timing.retained_entries))
+                .max(purge_index.min(snapshot));
+            if let Some(upto) = purgeable
+                && requested.max(purged) < purgeable
+            {
+                if purged < requested {
+                    // A follower has held up the previous purge for a whole snapshot interval.
+                    self.replication_start.store(upto + 1, Ordering::Relaxed);
+                }
+                requested = purgeable;
+                if self.raft.trigger().purge_log(upto).await.is_err() {
+                    return;
+                }
+            }
+            // Openraft ignores the request while it is building a snapshot.
+            if snapshot < purge_index || self.snapshot_is_due(age).await {
                 age = Duration::ZERO;
-                pending = Some(PendingAction::Snapshot(snapshot));
-                self.raft.trigger().snapshot().await
-            } else if let Some(upto) = purgeable {
-                pending = Some(PendingAction::Purge(upto));
-                self.raft.trigger().purge_log(upto).await
-            } else {
-                Ok(())
-            };
-            if done.is_err() {
-                return;
+                if self.raft.trigger().snapshot().await.is_err() {
+                    return;
+                }
             }
         }
     }

@@ -144,12 +144,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let (tx, captured) = oneshot::channel();
         // If the driver has stopped, building the snapshot fails.
         self.send_to_driver(Committed::CaptureSnapshot(tx));
+        self.bytes_since_snapshot.store(0, Ordering::Relaxed);
         SnapshotBuildTask {
             meta: self.meta(),
             captured: Some(captured),
             snapshots: self.snapshots.clone(),
             current: self.current.clone(),
-            bytes_since_snapshot: self.bytes_since_snapshot.clone(),
         }
     }
 
@@ -188,7 +188,6 @@ pub struct SnapshotBuildTask {
     captured: Option<oneshot::Receiver<SnapshotCapture>>,
     snapshots: SnapshotStore,
     current: CurrentSnapshot,
-    bytes_since_snapshot: Arc<AtomicU64>,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuildTask {
@@ -198,7 +197,6 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuildTask {
         let ended = || io::Error::other("the driver has stopped");
         let captured = self.captured.take().ok_or_else(ended)?;
         let capture = captured.await.map_err(|_| ended())?;
-        self.bytes_since_snapshot.store(0, Ordering::Relaxed);
         let contents = self.snapshots.blocking(move || Ok(capture())).await?;
         let meta = self.meta.clone();
         let writing = move |snapshots: &SnapshotStore| snapshots.write(&meta, &contents);

@@ -276,8 +276,9 @@ async fn entries_covered_by_a_snapshot_are_purged_by_size() {
     });
     store.append(entries, IOFlushed::noop()).await.unwrap();
 
-    assert_eq!(store.purgeable_index(6), Some(2), "4 MiB stay behind it");
-    assert_eq!(store.purgeable_index(3), None);
+    assert_eq!(store.purgeable_index(6, 5_000), Some(2), "4 MiB stay behind it");
+    assert_eq!(store.purgeable_index(3, 5_000), None);
+    assert_eq!(store.purgeable_index(3, 2), Some(1), "two entries stay");
 }
 
 #[test]

@@ -37,7 +37,7 @@ use crate::quorum::membership::encoding;
 use crate::quorum::pauses::ALLOWANCE_MAX;
 use crate::quorum::runtime::SYNCED_RESPONSE_TIMEOUT;
 use crate::quorum::storage::snapshots::{SnapshotFile, SnapshotStore};
-use crate::quorum::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote};
+use crate::quorum::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote, position};
 
 /// The maximum message size. A batch is at most 4 MiB.
 pub const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -107,6 +107,8 @@ pub struct RaftNetwork {
     traffic: Arc<TrafficStats>,
     backoff: Arc<ElectionBackoff>,
     channels: Arc<Mutex<HashMap<ChannelKey, Channel>>>,
+    /// The index of the first entry that may still be sent.
+    pub replication_start: Arc<AtomicU64>,
 }
 
 impl RaftNetwork {
@@ -123,6 +125,7 @@ impl RaftNetwork {
             traffic,
             backoff,
             channels: Arc::default(),
+            replication_start: Arc::default(),
         }
     }
 
@@ -298,6 +301,11 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+        let start = self.network.replication_start.load(Ordering::Relaxed);
+        if !self.is_for_heartbeats() && position(rpc.prev_log_id) < start {
+            // Only an error makes openraft release the entries, purge them and send a snapshot.
+            return Err(unreachable("the follower is too far behind, and gets a snapshot"));
+        }
         let result = match self.channel_kind {
             ChannelKind::Heartbeat => self.heartbeat(&rpc, option.hard_ttl()).await,
             ChannelKind::Replication | ChannelKind::Snapshot => self.replicate(&rpc).await.map(Some),
