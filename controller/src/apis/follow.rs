@@ -229,6 +229,9 @@ impl MetadataStream {
         let mut updates = self.context.published.updates();
         let mut ticks = tokio::time::interval(self.context.progress_interval);
         let mut subscription = self.context.published.subscribe(position);
+        if observer.is_some() {
+            subscription.start_with_image();
+        }
         self.send(Event::Hello(v1::Hello {
             cluster_id,
             lineage_differs: subscription.lineage_differs(),

@@ -167,6 +167,8 @@ pub struct Subscription {
     position: SnapshotHeader,
     /// The follower was notified that its lineage differs, and is waiting for the image.
     divergence_reported: bool,
+    /// The follower needs only the newest state, not how it came about.
+    starts_with_image: bool,
 }
 
 impl Subscription {
@@ -177,7 +179,14 @@ impl Subscription {
         Self {
             position,
             divergence_reported,
+            starts_with_image: false,
         }
+    }
+
+    /// Starts a follower that has no state with the image. Replaying the retained batches would cost it time and memory
+    /// for things that no longer exist.
+    pub fn start_with_image(&mut self) {
+        self.starts_with_image = true;
     }
 
     /// Returns true if the follower's lineage differs. The first message of the stream reports this.
@@ -195,7 +204,13 @@ impl Subscription {
     /// Returns the next item to send. Call it repeatedly until it returns `Nothing`.
     #[must_use]
     pub fn next_item<B: Clone>(&mut self, feed: &Feed<B>) -> FeedItem<B> {
-        match feed.read_after(self.position) {
+        let read = match feed.read_after(self.position) {
+            FeedRead::Batches(..) if self.starts_with_image && self.position.next_offset.0 == 0 => {
+                FeedRead::Snapshot(Arc::clone(&feed.image))
+            }
+            read => read,
+        };
+        match read {
             FeedRead::Nothing => FeedItem::Nothing,
             FeedRead::Batches(batches, end) => {
                 self.position = end;

@@ -136,3 +136,14 @@ fn divergence_detected_later_forces_a_resubscribe() {
     push(&mut feed, 4, 10);
     assert!(matches!(stream.next_item(&feed), FeedItem::Resubscribe));
 }
+
+#[test]
+fn follower_without_state_can_start_with_the_image_and_then_receives_batches() {
+    let mut feed = feed();
+    let mut stream = Subscription::new(&feed, at(0, 0));
+    stream.start_with_image();
+
+    assert!(matches!(stream.next_item(&feed), FeedItem::Snapshot(_)));
+    push(&mut feed, 4, 10);
+    assert!(matches!(stream.next_item(&feed), FeedItem::Batches(batches) if batches == [8]));
+}
