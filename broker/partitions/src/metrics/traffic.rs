@@ -62,14 +62,19 @@ enum TrafficCounter {
 pub struct BrokerTopicStats {
     pub remote: Arc<RemoteCounts>,
     all: Arc<[AtomicU64; COUNTER_COUNT]>,
-    topics: Mutex<BTreeMap<TopicId, Weak<TopicMetrics>>>,
+    topics: Arc<TopicIndex>,
 }
+
+/// The counters that are in use. Dropping them takes the lock, so nothing may drop them while it holds the lock.
+type TopicIndex = Mutex<BTreeMap<TopicId, Weak<TopicMetrics>>>;
 
 /// The traffic of one topic; shared by its partitions.
 #[doc(alias = "BrokerTopicMetrics")]
 pub struct TopicMetrics {
     pub remote: RemoteTraffic,
+    id: TopicId,
     name: String,
+    index: Arc<TopicIndex>,
     all: Arc<[AtomicU64; COUNTER_COUNT]>,
     per_topic: [AtomicU64; PER_TOPIC_COUNTERS],
 }
@@ -93,7 +98,7 @@ impl BrokerTopicStats {
         let traffic = Arc::new(BrokerTopicStats {
             remote: Arc::default(),
             all: Arc::new(std::array::from_fn(|_| AtomicU64::new(0))),
-            topics: Mutex::default(),
+            topics: Arc::default(),
         });
         let weak = Arc::downgrade(&traffic);
         metrics.register_collector(move |collected| {
@@ -112,7 +117,9 @@ impl BrokerTopicStats {
         }
         let created = Arc::new(TopicMetrics {
             remote: RemoteTraffic::new(Arc::clone(&self.remote)),
+            id: topic,
             name: name.to_owned(),
+            index: Arc::clone(&self.topics),
             all: Arc::clone(&self.all),
             per_topic: std::array::from_fn(|_| AtomicU64::new(0)),
         });
@@ -131,13 +138,7 @@ impl BrokerTopicStats {
     }
 
     fn collect(&self, collected: &mut Collected) {
-        let mut topics: Vec<Arc<TopicMetrics>> = Vec::new();
-        self.topics.lock().retain(|_, topic| {
-            let current = topic.upgrade();
-            let is_alive = current.is_some();
-            topics.extend(current);
-            is_alive
-        });
+        let mut topics: Vec<_> = self.topics.lock().values().filter_map(Weak::upgrade).collect();
         topics.retain(|topic| topic.activity() > 0);
         topics.sort_by_key(|topic| Reverse(topic.activity()));
         topics.truncate(LABELED_TOPICS_MAX);
@@ -152,6 +153,19 @@ impl BrokerTopicStats {
                     collected.counter_with_labels(&name, help, &labels, count.load(Ordering::Relaxed));
                 }
             }
+        }
+    }
+}
+
+impl Drop for TopicMetrics {
+    fn drop(&mut self) {
+        let mut topics = self.index.lock();
+        // A new partition of the topic may already have replaced the entry.
+        if topics
+            .get(&self.id)
+            .is_some_and(|entry| entry.strong_count() == 0)
+        {
+            topics.remove(&self.id);
         }
     }
 }
@@ -217,5 +231,23 @@ impl TopicMetrics {
             + load(TrafficCounter::BytesOut)
             + load(TrafficCounter::Fetches)
             + load(TrafficCounter::Produces)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ids::Uuid;
+
+    use super::*;
+
+    #[test]
+    fn topic_is_forgotten_with_its_last_partition_even_if_nothing_scrapes() {
+        let stats = BrokerTopicStats::new(&Metrics::new(Arc::new(host::OsClock::new())));
+        let [first, second] = [(); 2].map(|()| stats.for_topic(TopicId(Uuid(1)), "orders"));
+
+        drop(first);
+        assert_eq!(stats.topics.lock().len(), 1);
+        drop(second);
+        assert_eq!(stats.topics.lock().len(), 0);
     }
 }

@@ -75,6 +75,15 @@ impl FetchSession {
         self.handler.set(id, None);
     }
 
+    /// Returns true if the session remembers a topic that has none of these partitions.
+    pub fn has_topic_outside<T>(&self, partitions: &BTreeMap<PartitionId, T>) -> bool {
+        self.topics.keys().any(|&topic| {
+            let index = PartitionIndex(0);
+            let first = partitions.range(PartitionId { topic, index }..).next();
+            first.is_none_or(|(id, _)| id.topic != topic)
+        })
+    }
+
     /// Removes all partitions.
     pub fn reset(&mut self) {
         *self = FetchSession {
@@ -204,4 +213,21 @@ fn parse_partition(data: &PartitionData) -> Result<Fetched, Problem> {
         data.records.bytes().cloned().unwrap_or_default(),
         offsets,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn session_notices_a_topic_that_is_no_longer_mirrored() {
+        let [first, second] = [1, 2].map(|id| TopicId(Uuid(id)));
+        let index = PartitionIndex(3);
+        let only = |topic| BTreeMap::from([(PartitionId { topic, index }, ())]);
+        let mut session = FetchSession::default();
+        session.topics.insert(first, ("orders".to_owned(), Uuid::ZERO));
+
+        assert!(!session.has_topic_outside(&only(first)));
+        assert!(session.has_topic_outside(&only(second)));
+    }
 }

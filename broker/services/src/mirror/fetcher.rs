@@ -103,7 +103,8 @@ impl Fetcher {
         }
         self.scan_at = now.after(SCAN_INTERVAL);
         // A deleted topic may return with the same name, which must not be added and forgotten in one request.
-        if self.fetching.keys().any(|id| !partitions.contains_key(id)) {
+        let has_lost_partition = self.fetching.keys().any(|id| !partitions.contains_key(id));
+        if has_lost_partition || self.session.has_topic_outside(&partitions) {
             self.session.reset();
             self.fetching.clear();
         }

@@ -195,6 +195,7 @@ impl Source {
             ))
         });
         *self.brokers.lock() = brokers.collect();
+        self.close_unused_connections();
         let topics = response.topics.into_iter().filter_map(|mut topic| {
             topic
                 .partitions
@@ -251,6 +252,14 @@ impl Source {
         exchange
             .await
             .map_err(|error| format!("{}:{}: {}", address.host, address.port, describe(&error)))
+    }
+
+    /// Closes the connections to addresses that the source's brokers no longer have.
+    fn close_unused_connections(&self) {
+        let mut current = self.addresses();
+        let bootstrap = self.security.iter().flat_map(|security| &security.bootstrap);
+        current.extend(bootstrap.map(|address| (address.host.clone(), address.port)));
+        self.idle.lock().retain(|address, _| current.contains(address));
     }
 
     fn take_idle(&self, address: &BrokerAddress) -> Option<Connection> {
@@ -349,4 +358,40 @@ pub fn check(code: ErrorCode) -> Result<(), String> {
         _ => return Err(code.to_string()),
     };
     Err(format!("{code}; the mirror's principal needs {needed}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::messages::metadata::MetadataResponseBroker;
+
+    use super::*;
+
+    #[test]
+    fn connections_to_an_address_that_no_broker_has_any_more_are_closed() {
+        let connector = Connector {
+            secret: wire::BrokerSecret([0; 16]),
+            node_security: None,
+            clock: Arc::new(host::OsClock::new()),
+            network: None,
+        };
+        let source = Source::new(&MirrorSettings::default(), None, Arc::new(connector));
+        let [old, current] = ["old.invalid", "current.invalid"].map(|host| (host.to_owned(), 9092));
+        source
+            .idle
+            .lock()
+            .extend([(old, Vec::new()), (current.clone(), Vec::new())]);
+        let broker = MetadataResponseBroker {
+            host: current.0.clone(),
+            port: 9092,
+            ..Default::default()
+        };
+
+        let response = MetadataResponse {
+            brokers: vec![broker],
+            ..Default::default()
+        };
+        source.accept_metadata(response).unwrap();
+
+        assert!(source.idle.lock().keys().eq([&current]));
+    }
 }
