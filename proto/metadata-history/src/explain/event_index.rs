@@ -32,6 +32,8 @@ pub(super) enum Event {
 }
 
 /// The origin of the latest occurrence of each event. Empty if there is no history.
+///
+/// The events of a partition, a replica or a configuration value end with it.
 #[derive(Clone, Debug, Default)]
 pub struct EventIndex(BTreeMap<Event, Arc<Origin>>);
 
@@ -70,6 +72,18 @@ impl EventIndex {
                 None => self.0.remove(&event),
             };
         }
+        for event in obsolete_events(step) {
+            self.0.remove(&event);
+        }
+    }
+
+    /// Forgets the topics that a recorded step has deleted, so that an index that lives long does not grow with them.
+    pub fn forget_deleted_topics(&mut self, step: &Step) {
+        for topic in step.delta.topics_deleted.values() {
+            if step.after.topic_by_name(&topic.name).is_none() {
+                self.0.remove(&Event::Topic(topic.name.clone()));
+            }
+        }
     }
 
     /// Returns the change that set a configuration key to its current value.
@@ -88,6 +102,52 @@ impl EventIndex {
     pub(super) fn last_origin(&self, event: &Event) -> Option<&Arc<Origin>> {
         self.0.get(event)
     }
+}
+
+/// Returns the events of everything that a step has removed.
+fn obsolete_events(step: &Step) -> Vec<Event> {
+    let mut events = Vec::new();
+    let of_replica =
+        |id, broker: &BrokerId| [Event::LeftIsr(id, *broker), Event::LostEligibility(id, *broker)];
+    for topic in step.delta.topics_deleted.values() {
+        for (&index, partition) in &topic.partitions {
+            let id = PartitionId {
+                topic: topic.id,
+                index,
+            };
+            events.extend(
+                [
+                    Event::Leader,
+                    Event::UncleanElection,
+                    Event::Isr,
+                    Event::Reassignment,
+                ]
+                .map(|event| event(id)),
+            );
+            events.extend(
+                partition
+                    .replicas
+                    .iter()
+                    .flat_map(|broker| of_replica(id, broker)),
+            );
+        }
+    }
+    for (id, change) in &step.delta.partitions {
+        let replicas = change.before.iter().flat_map(|old| &old.replicas);
+        let removed = replicas.filter(|broker| !change.after.replicas.contains(broker));
+        events.extend(removed.flat_map(|broker| of_replica(*id, broker)));
+    }
+    for resource in step.delta.configs.keys() {
+        let keys = step
+            .before
+            .configs
+            .get(resource)
+            .into_iter()
+            .flat_map(|values| values.keys());
+        let removed = keys.filter(|key| step.after.config(resource, key).is_none());
+        events.extend(removed.map(|key| Event::Config(resource.clone(), key.clone())));
+    }
+    events
 }
 
 fn broker_events(id: BrokerId, old: Option<&Broker>, new: Option<&Broker>, events: &mut Vec<Event>) {
@@ -139,12 +199,90 @@ fn partition_events(id: PartitionId, change: &PartitionDelta, events: &mut Vec<E
 
 #[cfg(test)]
 mod tests {
-    use ids::{BrokerEpoch, IncarnationId, Term, Uuid};
+    use ids::{
+        BrokerEpoch, DirectoryId, IncarnationId, LeaderEpoch, PartitionEpoch, PartitionIndex, Term, TopicId,
+        Uuid,
+    };
     use metadata::batch::{MetadataBatch, Provenance};
-    use metadata::image::Image;
-    use metadata::record::{BrokerRegistered, BrokerRegistrationChanged, Record};
+    use metadata::image::{Image, Partition};
+    use metadata::record::{
+        BrokerRegistered, BrokerRegistrationChanged, LeaderRecovery, PartitionCreated, Record,
+    };
 
     use super::*;
+
+    const TOPIC: TopicId = TopicId(Uuid(900));
+
+    /// Returns an image with the topic `orders`, which has one partition and one configuration value.
+    fn image_with_topic(replicas: &[i32], isr: &[i32]) -> Image {
+        let brokers = |ids: &[i32]| ids.iter().copied().map(BrokerId).collect();
+        let state = Partition {
+            replicas: brokers(replicas),
+            directories: vec![DirectoryId::UNASSIGNED; replicas.len()],
+            isr: brokers(isr),
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
+            last_known_leader: None,
+            adding_replicas: Vec::new(),
+            removing_replicas: Vec::new(),
+            leader: Some(BrokerId(isr[0])),
+            recovery: LeaderRecovery::Recovered,
+            leader_epoch: LeaderEpoch(0),
+            epoch: PartitionEpoch(0),
+            last_unclean_epoch: None,
+            retained_min_isr: None,
+        };
+        let partition = PartitionId {
+            topic: TOPIC,
+            index: PartitionIndex(0),
+        };
+        let records = [
+            Record::TopicCreated {
+                topic: TOPIC,
+                name: "orders".to_owned(),
+            },
+            Record::PartitionCreated(PartitionCreated { partition, state }),
+            Record::ConfigChanged {
+                resource: ConfigResource::Topic("orders".to_owned()),
+                key: "retention.ms".to_owned(),
+                value: Some("1000".to_owned()),
+            },
+        ];
+        let mut image = Image::default();
+        image.replay_all(&records).unwrap();
+        image
+    }
+
+    fn step(before: &Image, after: &Image) -> Step {
+        let origin = Origin {
+            offset: after.next_offset,
+            provenance: Provenance::default(),
+        };
+        Step {
+            origin: Some(Arc::new(origin)),
+            ..Step::from_gap(before, after.clone())
+        }
+    }
+
+    #[test]
+    fn nothing_remains_of_a_deleted_topic() {
+        let created = image_with_topic(&[1, 2, 3], &[1, 2, 3]);
+        let shrunk = image_with_topic(&[1, 2, 3], &[3]);
+        let moved = image_with_topic(&[2, 3], &[3]);
+        let deletion = step(&moved, &Image::default());
+        let mut events = EventIndex::default();
+        events.record_step(&step(&Image::default(), &created));
+        events.record_step(&step(&created, &shrunk));
+        events.record_step(&step(&shrunk, &moved));
+
+        events.record_step(&deletion);
+        assert_eq!(
+            Vec::from_iter(events.0.keys()),
+            [&Event::Topic("orders".to_owned())]
+        );
+        events.forget_deleted_topics(&deletion);
+        assert!(events.0.is_empty());
+    }
 
     #[test]
     fn a_broker_is_starting_from_its_registration_until_it_first_serves() {

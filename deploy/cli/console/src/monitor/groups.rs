@@ -15,6 +15,10 @@ use super::offsets::{OffsetHistory, TimeBehind};
 use super::progress::{GroupPartition, PartitionProblem, STUCK_AFTER_MS};
 use super::series::Series;
 
+/// The time for which a group is shown without a sample. One broker that stays unreachable would otherwise keep every
+/// group that is deleted meanwhile.
+const UNREACHABLE_MS_MAX: i64 = 60 * 60 * 1000;
+
 /// A group as of the latest sample that included it.
 #[derive(Debug)]
 pub struct GroupState {
@@ -32,6 +36,7 @@ pub struct GroupState {
     /// True if that is so, or if a partition has a problem.
     pub has_problem: bool,
     unstable_since_ms: Option<i64>,
+    sampled_ms: i64,
 }
 
 /// The sum of a group's lag over some of its partitions.
@@ -108,6 +113,7 @@ impl GroupState {
             is_rebalance_stuck: unstable_since_ms.is_some_and(|since_ms| now_ms - since_ms >= STUCK_AFTER_MS),
             has_problem: false,
             unstable_since_ms,
+            sampled_ms: now_ms,
             partitions: partitions.collect(),
             description: snapshot.description,
             coordinator: Some(snapshot.coordinator),
@@ -212,7 +218,7 @@ pub struct GroupHistory {
 }
 
 impl GroupHistory {
-    /// Adds a sample. A group that it lacks counts as deleted only if there are no `failures`.
+    /// Adds a sample. A group that it lacks counts as deleted if there are no `failures`, or after [`UNREACHABLE_MS_MAX`].
     pub fn record(
         &mut self,
         now_ms: i64,
@@ -228,6 +234,7 @@ impl GroupHistory {
                 .insert(name, GroupState::new(snapshot, previous, offsets, now_ms));
         }
         if !failures.is_empty() {
+            missing.retain(|_, group| now_ms - group.sampled_ms < UNREACHABLE_MS_MAX);
             missing.values_mut().for_each(GroupState::mark_unreachable);
             self.by_name.extend(missing);
         }
@@ -257,5 +264,29 @@ impl GroupHistory {
             (group.partitions.iter_mut())
                 .for_each(|partition| partition.view.set_position_lag(&group.members, lags));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_group_is_forgotten_although_a_broker_stays_unreachable() {
+        let snapshot = GroupSnapshot {
+            description: GroupDescription::Classic(Default::default()),
+            coordinator: 1,
+            offsets: Vec::new(),
+            share_partitions: Vec::new(),
+        };
+        let failures = || vec!["broker 2 does not respond".to_owned()];
+        let offsets = OffsetHistory::default();
+        let mut history = GroupHistory::default();
+        history.record(0, vec![snapshot], failures(), &offsets);
+
+        history.record(UNREACHABLE_MS_MAX - 1, Vec::new(), failures(), &offsets);
+        assert_eq!(history.by_name.len(), 1);
+        history.record(UNREACHABLE_MS_MAX, Vec::new(), failures(), &offsets);
+        assert_eq!(history.by_name.len(), 0);
     }
 }

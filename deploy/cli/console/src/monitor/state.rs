@@ -80,6 +80,7 @@ impl MetadataState {
     pub fn apply(&mut self, step: Step) {
         self.image = step.after.clone();
         self.events.record_step(&step);
+        self.events.forget_deleted_topics(&step);
         self.timeline.record(step);
     }
 }
