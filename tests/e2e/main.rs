@@ -9,6 +9,7 @@ mod audited_changes;
 mod balancer;
 mod cli;
 mod cli_usage;
+mod client_failures;
 mod cluster_file;
 mod compaction;
 mod config;

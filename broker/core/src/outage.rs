@@ -14,7 +14,7 @@ use ids::{Moment, Offset, PartitionId};
 pub const OUTAGE_AFTER: Duration = Duration::from_secs(5);
 
 /// Longer than the retry backoff of clients.
-const QUIET_PERIOD: Duration = Duration::from_secs(3);
+pub const QUIET_PERIOD: Duration = Duration::from_secs(3);
 
 /// Clients choose the offsets that they read, so the number of failures needs a limit.
 const REQUEST_FAILURES_MAX: usize = 100_000;

@@ -7,6 +7,8 @@ pub mod telemetry;
 
 pub mod errors;
 
+pub mod client_failures;
+
 pub mod metrics;
 
 pub mod quotas;

@@ -191,7 +191,7 @@ spec:
           for: 1m
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
-            summary: "{{ $labels.pod }} fails to serve a partition, a coordinator or a share partition that it leads."
+            summary: "{{ $labels.pod }} fails to serve the clients of a partition, a coordinator or a listener."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
         - alert: MillraceUnacknowledgedLoss
           expr: 'max(millrace_controller_unacknowledged_losses{namespace="millrace",millrace_cluster="millrace"}) > 0'

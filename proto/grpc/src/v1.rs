@@ -1213,8 +1213,12 @@ pub struct BrokerReport {
     pub internal_topic_problems: ::prost::alloc::vec::Vec<
         ::prost::alloc::string::String,
     >,
+    /// Those for which the cluster is to blame.
     #[prost(message, repeated, tag = "28")]
     pub client_failures: ::prost::alloc::vec::Vec<ClientFailure>,
+    /// Those that a misconfigured client may have caused.
+    #[prost(message, repeated, tag = "31")]
+    pub client_errors: ::prost::alloc::vec::Vec<ClientFailure>,
     /// This broker's own work, the longest stall first. Only some thousands are listed.
     #[prost(message, repeated, tag = "29")]
     pub stalls: ::prost::alloc::vec::Vec<Stall>,
@@ -1222,21 +1226,19 @@ pub struct BrokerReport {
     #[prost(message, optional, tag = "30")]
     pub node: ::core::option::Option<NodeReport>,
 }
-/// A kind of attempt that has failed for some seconds at one listener, through the cluster's fault.
+/// A kind of attempt that has failed for some seconds at one listener.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ClientFailure {
     #[prost(string, tag = "1")]
     pub listener: ::prost::alloc::string::String,
-    /// "connection", "TLS handshake", "authentication", or the name of an API.
+    /// "connection", "TLS handshake", "authentication", "request", or the name of an API.
     #[prost(string, tag = "2")]
     pub attempt: ::prost::alloc::string::String,
     #[prost(uint64, tag = "3")]
     pub duration_ms: u64,
-    #[prost(uint64, tag = "4")]
-    pub failures: u64,
-    #[prost(string, tag = "5")]
+    #[prost(string, tag = "4")]
     pub cause: ::prost::alloc::string::String,
-    #[prost(string, tag = "6")]
+    #[prost(string, tag = "5")]
     pub next_step: ::prost::alloc::string::String,
 }
 /// The settings that all nodes must share.

@@ -6,6 +6,8 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_node::client_failures::{Attempt, Cause};
+use broker_node::sockets::connection_limits::Limit;
 use broker_node::sockets::socket::Socket;
 use host::FdHeadroom;
 use net::Listener;
@@ -59,6 +61,7 @@ async fn accept(
         let host = peer.ip();
         let throttle = ctx.dispatcher.services.node.record_connection(&ctx.listener.name);
         if !throttle.is_zero() {
+            ctx.record_failure(Cause::ListenerRate, host);
             tokio::select! {
                 () = task::sleep(throttle) => {}
                 _ = stopping.wait_for(|stopping| *stopping) => return,
@@ -75,7 +78,7 @@ async fn accept(
             continue;
         }
         match headroom {
-            FdHeadroom::Available if ctx.listener.is_plaintext() => ctx.spawn_connection(
+            FdHeadroom::Available if ctx.listener.is_plaintext() => ctx.serve_any(
                 AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous()),
                 host,
             ),
@@ -84,9 +87,15 @@ async fn accept(
             }
             FdHeadroom::Reserved => {
                 acceptor.warn_out_of_fds();
-                task::spawn_isolated(ctx.clone().serve_if_internal(stream, host));
+                task::spawn_isolated(
+                    ctx.clone()
+                        .serve_if_internal(stream, host, Cause::OutOfDescriptors),
+                );
             }
-            FdHeadroom::Exhausted => acceptor.warn_out_of_fds(),
+            FdHeadroom::Exhausted => {
+                acceptor.warn_out_of_fds();
+                ctx.record_failure(Cause::OutOfDescriptors, host);
+            }
         }
     }
 }
@@ -94,35 +103,43 @@ async fn accept(
 impl ListenerContext {
     /// Authenticates a client and then serves it. A client that sends nothing does not take a connection slot.
     async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
-        let limits = self
-            .dispatcher
-            .services
-            .node
-            .connection_limits(&self.listener.name, host);
-        if !self
-            .dispatcher
-            .services
-            .node
-            .connections
-            .has_capacity(&self.listener.name, host, limits)
-        {
-            return self.log_limit_reached(host);
+        let node = &self.dispatcher.services.node;
+        let limits = node.connection_limits(&self.listener.name, host);
+        if let Err(limit) = node.connections.check(&self.listener.name, host, limits) {
+            return self.on_limit_reached(limit, host);
         }
         if let Some(accepted) = self.listener.handshake(&self.dispatcher, stream, host).await {
-            self.spawn_connection(accepted, host);
+            self.serve_any(accepted, host);
         }
     }
 
-    /// Serves only brokers and the CLI. Returns the connection of any other client that completed the handshake.
-    async fn serve_if_internal(self, stream: TcpStream, host: IpAddr) -> Option<AcceptedConnection> {
+    /// Serves a connection that any client could have made.
+    fn serve_any(&self, accepted: AcceptedConnection, host: IpAddr) {
+        match self.spawn_connection(accepted, host) {
+            Ok(()) => self.listener.failures.record_success(Attempt::Connection),
+            Err(limit) => self.on_limit_reached(limit, host),
+        }
+    }
+
+    /// Serves only brokers and the CLI. Any other client fails for `cause`; its connection is returned if it completed the
+    /// handshake.
+    async fn serve_if_internal(
+        self,
+        stream: TcpStream,
+        host: IpAddr,
+        cause: Cause,
+    ) -> Option<AcceptedConnection> {
         let mut accepted = self
             .listener
             .handshake_with_timeout(&self.dispatcher, stream, host)
             .await?;
         if !reserved_connections::is_internal_client(&mut accepted.socket).await {
+            self.record_failure(cause, host);
             return Some(accepted);
         }
-        self.spawn_connection(accepted, host);
+        if let Err(limit) = self.spawn_connection(accepted, host) {
+            self.on_limit_reached(limit, host);
+        }
         None
     }
 
@@ -138,7 +155,7 @@ impl ListenerContext {
         };
         task::spawn_isolated(async move {
             let delay = task::sleep(wait);
-            let closed = ctx.serve_if_internal(stream, host).await;
+            let closed = ctx.serve_if_internal(stream, host, Cause::AddressRate).await;
             if closed.is_some() {
                 delay.await;
             }
@@ -146,13 +163,11 @@ impl ListenerContext {
         });
     }
 
-    fn spawn_connection(&self, accepted: AcceptedConnection, host: IpAddr) {
+    fn spawn_connection(&self, accepted: AcceptedConnection, host: IpAddr) -> Result<(), Limit> {
         let dispatcher = self.dispatcher.clone();
         let node = &dispatcher.services.node;
         let limits = node.connection_limits(&self.listener.name, host);
-        let Some(admitted) = node.connections.try_acquire(&self.listener.name, host, limits) else {
-            return self.log_limit_reached(host);
-        };
+        let admitted = node.connections.try_acquire(&self.listener.name, host, limits)?;
         node.metrics.connections.inc();
         let client = ConnectionContext {
             listener: Arc::clone(&self.listener.name),
@@ -172,6 +187,7 @@ impl ListenerContext {
             socket: accepted.socket,
             frame_reader: accepted.frame_reader,
             authenticator: self.listener.authenticator.clone(),
+            failures: Arc::clone(&self.listener.failures),
         };
         let stopping = self.stopping.clone();
         let client_listener = Arc::clone(&self.listener);
@@ -183,9 +199,27 @@ impl ListenerContext {
             }
             drop(admitted);
         });
+        Ok(())
     }
 
-    fn log_limit_reached(&self, host: IpAddr) {
-        debug!(%host, listener = %self.listener.name, "connection limit reached; closing the new connection");
+    fn on_limit_reached(&self, limit: Limit, host: IpAddr) {
+        let (cause, detail) = match limit {
+            Limit::Total => (Cause::ConnectionLimit, "the broker has reached max.connections"),
+            Limit::Listener => (
+                Cause::ConnectionLimit,
+                "the listener has reached its max.connections",
+            ),
+            Limit::Address => (
+                Cause::AddressLimit,
+                "the client's IP address has reached max.connections.per.ip",
+            ),
+        };
+        self.listener.record_rejection(host, "limit", &detail);
+        self.record_failure(cause, host);
+    }
+
+    fn record_failure(&self, cause: Cause, host: IpAddr) {
+        let failures = &self.listener.failures;
+        failures.record_failure(Attempt::Connection, cause, host, String::new());
     }
 }

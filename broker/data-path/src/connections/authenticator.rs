@@ -12,6 +12,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_node::client_failures::{Attempt, Cause, ListenerFailures};
 use broker_node::metrics::{AuthCounters, AuthenticationMetrics, BrokerMetrics};
 use broker_node::sockets::reader::FrameReader;
 use broker_node::sockets::response::Response;
@@ -43,6 +44,7 @@ pub struct SaslAuthenticator {
     auth_metrics: AuthenticationMetrics,
     /// Permits for clients that wait for a delayed failure response.
     delayed_failures: Semaphore,
+    failures: Arc<ListenerFailures>,
     metrics: Arc<BrokerMetrics>,
 }
 
@@ -70,6 +72,7 @@ impl SaslAuthenticator {
         metrics: &Arc<BrokerMetrics>,
     ) -> Arc<SaslAuthenticator> {
         Arc::new(SaslAuthenticator {
+            failures: metrics.client_failures.listener(listener),
             listener: listener.into(),
             server,
             auth_metrics: AuthenticationMetrics::new(&metrics.metrics, listener),
@@ -105,7 +108,7 @@ impl SaslAuthenticator {
             .await;
         match result.and_then(|result| result) {
             Ok(Ok(session)) => {
-                self.auth_metrics.authentication.successful.inc();
+                self.record_success(&self.auth_metrics.authentication, &session);
                 Ok(Some(AuthenticatedConnection {
                     session,
                     socket,
@@ -114,7 +117,7 @@ impl SaslAuthenticator {
             }
             Ok(Err(failure)) => {
                 drop(frame_reader);
-                self.record_failure(host, &self.auth_metrics.authentication, &failure.reason);
+                self.record_failure(host, &self.auth_metrics.authentication, &failure);
                 match (failure.reason, socket) {
                     (AuthFailureReason::UnexpectedTls, Socket::Plain(stream)) => {
                         net::reject_tls(stream).await
@@ -126,7 +129,8 @@ impl SaslAuthenticator {
             Err(error) => {
                 if error.kind() == io::ErrorKind::TimedOut {
                     let reason = AuthFailureReason::Rejected("login", format!("{error}"));
-                    self.record_failure(host, &self.auth_metrics.authentication, &reason);
+                    let failure = AuthFailure::without_response(reason);
+                    self.record_failure(host, &self.auth_metrics.authentication, &failure);
                 }
                 Err(error)
             }
@@ -150,12 +154,12 @@ impl SaslAuthenticator {
         .await;
         match result.map_err(|_| io::ErrorKind::TimedOut)?? {
             Ok(session) => {
-                self.auth_metrics.reauthentication.successful.inc();
+                self.record_success(&self.auth_metrics.reauthentication, &session);
                 Ok(Some(session))
             }
-            Err(AuthFailure { response, reason, .. }) => {
-                self.record_failure(peer.client.host, &self.auth_metrics.reauthentication, &reason);
-                self.send_delayed_failure(peer.socket, response).await;
+            Err(failure) => {
+                self.record_failure(peer.client.host, &self.auth_metrics.reauthentication, &failure);
+                self.send_delayed_failure(peer.socket, failure.response).await;
                 Ok(None)
             }
         }
@@ -166,8 +170,16 @@ impl SaslAuthenticator {
         self.auth_metrics.expired.inc();
     }
 
-    fn record_failure(&self, host: IpAddr, counters: &AuthCounters, detail: &AuthFailureReason) {
-        let (reason, detail) = match detail {
+    fn record_success(&self, counters: &AuthCounters, session: &ClientSession) {
+        counters.successful.inc();
+        if let Some(session) = session.sasl_session() {
+            self.failures
+                .record_success(Attempt::Authentication(session.mechanism.name()));
+        }
+    }
+
+    fn record_failure(&self, host: IpAddr, counters: &AuthCounters, failure: &AuthFailure) {
+        let (reason, detail) = match &failure.reason {
             AuthFailureReason::Disconnected => return,
             AuthFailureReason::UnexpectedTls => {
                 let detail = "the client uses TLS, but this listener does not; its security.protocol should be \
@@ -182,6 +194,9 @@ impl SaslAuthenticator {
         self.metrics
             .rejected_connections
             .record(&self.listener, host, reason, &detail);
+        let attempt = Attempt::Authentication(failure.mechanism);
+        self.failures
+            .record_failure(attempt, Cause::Rejected, host, detail.to_owned());
     }
 
     /// Sends the failure response after a delay, to slow down password guessing (S-3). The delay uses a timer, not a

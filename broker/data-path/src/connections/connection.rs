@@ -10,9 +10,11 @@ use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_core::outage::OUTAGE_AFTER;
 use broker_core::pipeline::{
     Effect, Event, Pipeline, PipelineLimits, Pipelining, RequestId, RequestKind, RequestOutcome,
 };
+use broker_node::client_failures::{Attempt, Cause, ListenerFailures};
 use broker_node::metrics::{GaugeGuard, RequestTimings, SentResponse};
 use broker_node::node::Node;
 use broker_node::node::clients::Registration;
@@ -34,6 +36,7 @@ use tracing::debug;
 use wire::{ApiKey, Reader, RequestHeader};
 
 use super::authenticator::SaslAuthenticator;
+use super::client_kind::ClientKind;
 use super::credentials::has_token_ended;
 use super::idle_timeout::IdleTimer;
 use super::request_timer::{StepReport, TimedStep, charge_cpu_time};
@@ -86,6 +89,7 @@ pub struct Transport {
     pub frame_reader: Option<FrameReader>,
     /// Handles re-authentication.
     pub authenticator: Option<Arc<SaslAuthenticator>>,
+    pub failures: Arc<ListenerFailures>,
 }
 
 #[doc(alias = "KafkaChannel")]
@@ -94,6 +98,9 @@ struct Connection {
     node: Arc<Node>,
     dispatcher: Dispatcher,
     client: ConnectionContext,
+    /// `None` until the first request starts.
+    client_kind: Option<ClientKind>,
+    failures: Arc<ListenerFailures>,
     registration: Registration,
     authenticator: Option<Arc<SaslAuthenticator>>,
     quotas: ClientQuotas,
@@ -152,6 +159,7 @@ pub async fn serve(
         socket,
         frame_reader,
         authenticator,
+        failures,
     } = transport;
     let limits = &node.settings.limits;
     let pool = Arc::clone(&node.memory_pool);
@@ -171,6 +179,8 @@ pub async fn serve(
         node,
         dispatcher,
         client,
+        client_kind: None,
+        failures,
         authenticator,
         frame_reader: frame_reader
             .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
@@ -205,7 +215,7 @@ pub async fn serve(
                 }
             }
             Wakeup::CheckMute => connection.check_mute(),
-            Wakeup::Idle => return Ok(CloseReason::Idle),
+            Wakeup::Idle => return Ok(connection.on_idle()),
             Wakeup::Stopping => return Ok(CloseReason::Stopping),
         }
     }
@@ -285,6 +295,7 @@ impl Connection {
             }
             Err(error) => {
                 debug!(%error, host = %self.client.host, "invalid request length; closing the connection");
+                self.record_failure(Cause::RequestTooLarge, error.to_string());
                 self.peer_closed = true;
                 None
             }
@@ -496,6 +507,7 @@ impl Connection {
             return Some(Event::Completed(id, RequestOutcome::Close));
         };
         self.frame = queued.frame;
+        self.client_kind = Some(ClientKind::of(&header));
         let mut timings = RequestTimings::arrived(header.api_key, header.api_version, queued.received_at);
         timings.first_byte = queued.first_byte;
         timings.started = Some(self.node.clock.now());
@@ -559,7 +571,28 @@ impl Connection {
             let (_, timings, meter) = self.timings.swap_remove(index);
             meter.record_request_time(timings.local_time());
             self.node.metrics.requests.record(&timings, sent);
+            if let (Some(sent), Some(kind)) = (sent, self.client_kind)
+                && kind.stands_for_applications(timings.api)
+            {
+                self.failures
+                    .record_response(timings.api, sent.errors, self.client.host);
+            }
         }
+    }
+
+    /// Records a request that gets no response in time, unless the peer has never spoken Kafka's protocol.
+    fn record_failure(&self, cause: Cause, detail: String) {
+        if self.client_kind.is_some() {
+            self.failures
+                .record_failure(Attempt::Request, cause, self.client.host, detail);
+        }
+    }
+
+    fn on_idle(&self) -> CloseReason {
+        if self.pipeline.pending() > 0 {
+            self.record_failure(Cause::IdleTimeout, String::new());
+        }
+        CloseReason::Idle
     }
 
     fn on_completed(&mut self, id: RequestId, result: HandlerResult) -> Event {
@@ -606,6 +639,9 @@ impl Connection {
             .muted_until
             .map(|until| changed.map_or(until, |throttle| until.min(now.after(throttle))));
         self.muted_until = until.filter(|until| now < *until);
+        if until.is_some_and(|until| OUTAGE_AFTER < until.since(now)) {
+            self.record_failure(Cause::Throttled, String::new());
+        }
     }
 
     async fn next_wakeup(&mut self, stopped: Pin<&mut impl Future<Output = ()>>) -> Wakeup {

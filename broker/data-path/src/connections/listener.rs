@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::{AuditLog, Event};
+use broker_node::client_failures::{Attempt, Cause, ListenerFailures};
 use broker_node::metrics::BrokerMetrics;
 use broker_node::sockets::reader::FrameReader;
 use broker_node::sockets::socket::Socket;
@@ -61,6 +62,7 @@ pub struct ClientListener {
     plaintext_permits: Semaphore,
     /// Permits for holding connections that exceeded the connection rate.
     pub throttled_permits: Arc<Semaphore>,
+    pub failures: Arc<ListenerFailures>,
     metrics: Arc<BrokerMetrics>,
 }
 
@@ -79,6 +81,7 @@ impl ClientListener {
             pending_handshakes: PendingHandshakes::default(),
             plaintext_permits: Semaphore::new(PLAINTEXT_REPLIES_MAX),
             throttled_permits: Arc::new(Semaphore::new(THROTTLED_CONNECTIONS_MAX)),
+            failures: metrics.client_failures.listener(name),
             metrics,
         }
     }
@@ -125,7 +128,10 @@ impl ClientListener {
             return Some((Socket::Plain(stream), Peer::anonymous()));
         };
         match self.pending_handshakes.accept_tls(stream, tls).await {
-            Ok((stream, peer)) => return Some((stream.into(), peer)),
+            Ok((stream, peer)) => {
+                self.failures.record_success(Attempt::TlsHandshake);
+                return Some((stream.into(), peer));
+            }
             // Load balancer probes connect and close without sending anything.
             Err(TlsAcceptError::Failed(error))
                 if matches!(
@@ -136,6 +142,13 @@ impl ClientListener {
                 let reason = tls::describe_error(&error);
                 audit.record(|| Event::rejected(&self.name, host, net::claimed_user(&error), "TLS", &reason));
                 self.record_rejection(host, "handshake", &reason);
+                let cause = if has_expired(tls, self.metrics.clock.wall().0) {
+                    Cause::CertificateExpired
+                } else {
+                    Cause::Rejected
+                };
+                self.failures
+                    .record_failure(Attempt::TlsHandshake, cause, host, reason);
             }
             Err(TlsAcceptError::PlainText(stream)) => {
                 let protocol = if self.authenticator.is_some() {
@@ -147,7 +160,7 @@ impl ClientListener {
                     "the client uses plaintext, but this listener uses TLS; its security.protocol \
                      should be {protocol}"
                 );
-                self.record_rejection(host, "plain_text", &reason);
+                self.record_wrong_protocol(host, "plain_text", &reason);
                 if let Ok(_permit) = self.plaintext_permits.try_acquire() {
                     plaintext_on_tls::reject_plaintext(stream).await;
                 }
@@ -171,7 +184,14 @@ impl ClientListener {
     pub fn record_unexpected_tls(&self, host: IpAddr) {
         let reason = "the client uses TLS, but this listener uses plaintext; its security.protocol should be \
          PLAINTEXT";
-        self.record_rejection(host, "tls", &reason);
+        self.record_wrong_protocol(host, "tls", reason);
+    }
+
+    fn record_wrong_protocol(&self, host: IpAddr, reason: &'static str, detail: &str) {
+        self.record_rejection(host, reason, &detail);
+        let attempt = Attempt::Authentication("");
+        self.failures
+            .record_failure(attempt, Cause::Rejected, host, detail.to_owned());
     }
 
     /// Counts and logs a rejected connection.
@@ -180,4 +200,11 @@ impl ClientListener {
             .rejected_connections
             .record(&self.name, host, reason, detail);
     }
+}
+
+/// Returns true if a certificate that the listener presents has expired.
+fn has_expired(tls: &Tls, now_ms: i64) -> bool {
+    let mut certificates = tls.certificates().into_iter();
+    certificates
+        .any(|certificate| certificate.key.contains("ssl.keystore.") && certificate.not_after < now_ms)
 }

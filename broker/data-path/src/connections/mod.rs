@@ -9,6 +9,7 @@
 
 pub mod accept;
 pub mod authenticator;
+mod client_kind;
 mod connection;
 pub mod credentials;
 mod idle_timeout;

@@ -5,13 +5,12 @@
 
 use std::time::Duration;
 
-use broker_node::peers::broker_client;
 use broker_node::sockets::socket::Socket;
 use bytes::Bytes;
 use wire::{Reader, RequestHeader};
 
-/// The client ID of the `millrace` CLI.
-const CLI_CLIENT_ID: &str = "millrace";
+use super::client_kind::ClientKind;
+
 /// Brokers and the CLI send their first request immediately.
 const PEEK_TIMEOUT: Duration = Duration::from_secs(1);
 /// The size of a request's length prefix.
@@ -29,12 +28,7 @@ pub async fn is_internal_client(socket: &mut Socket) -> bool {
 fn has_internal_client_id(request: &[u8]) -> bool {
     let header = request.get(PREFIX_BYTES..).unwrap_or_default();
     let header = RequestHeader::decode(&mut Reader::new(Bytes::copy_from_slice(header)));
-    header.is_ok_and(|header| {
-        matches!(
-            header.client_id.as_deref(),
-            Some(CLI_CLIENT_ID | broker_client::CLIENT_ID)
-        )
-    })
+    header.is_ok_and(|header| ClientKind::of(&header) != ClientKind::Application)
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_node::client_failures::{Attempt, Cause};
 use broker_node::controller_client::{forwarding, status};
 use broker_node::node::clients::{Registration, truncated};
 use broker_node::node::produce_window::ProduceWindow;
@@ -22,7 +23,7 @@ use server::forwarding::{ControllerRequest, ForwardError};
 use server::{AdminContext, LocalNode, NodeRole};
 use tls::Peer;
 use tokio::sync::watch;
-use wire::{ApiVersion, RequestHeader};
+use wire::{ApiKey, ApiVersion, RequestHeader};
 
 use super::authorization_cache::{AuthorizationCache, CacheVersion};
 use super::pipelined_errors::PipelinedErrors;
@@ -115,6 +116,12 @@ pub struct RequestContext {
 }
 
 impl RequestContext {
+    /// Records why this request fails, where its error code does not say that.
+    pub fn record_failure(&self, api: ApiKey, cause: Cause, detail: String) {
+        let failures = self.node.metrics.client_failures.listener(&self.listener);
+        failures.record_failure(Attempt::Api(api), cause, self.client_host, detail);
+    }
+
     /// Creates a context with the latest metadata image.
     pub fn new(
         services: &Arc<Services>,

@@ -5,13 +5,14 @@
 
 use broker_data_path::request::context::RequestContext;
 use broker_data_path::request::partitions::{self, LeaderStatus};
+use broker_node::client_failures::Cause;
 use broker_services::auto_create;
 use coordinators::coordinator::{self, CoordinatorType};
 use metadata::feature::SHARE_VERSION;
 use metadata::security::{Operation, ResourceType};
 use server::{Authorize as _, ErrorResponse};
-use wire::ErrorCode;
 use wire::messages::find_coordinator::{Coordinator, FindCoordinatorRequest, FindCoordinatorResponse};
+use wire::{ApiKey, ErrorCode};
 
 use super::group;
 use crate::local::Local;
@@ -76,10 +77,14 @@ fn find(ctx: &RequestContext, key_type: i8, key: &str) -> Coordinator {
 fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordinator {
     let Some((_, partition)) = coordinator::coordinator_partition(&ctx.image, kind, key) else {
         auto_create::create_internal_topic(&ctx.node, kind);
+        record_failure(ctx, Cause::InternalTopicMissing(kind.topic()));
         return unavailable(ctx, key, "the coordinator's internal topic is being created");
     };
-    let LeaderStatus::Available(leader) = partitions::leader_status(&ctx.image, &ctx.listener, partition)
-    else {
+    let leader_status = partitions::leader_status(&ctx.image, &ctx.listener, partition);
+    if let LeaderStatus::Unreachable(leader) = leader_status {
+        record_failure(ctx, Cause::ListenerMissing(leader.0));
+    }
+    let LeaderStatus::Available(leader) = leader_status else {
         return unavailable(ctx, key, "the coordinator's partition has no available leader");
     };
     let broker = ctx.image.brokers.get(&leader);
@@ -95,6 +100,10 @@ fn find_leader(ctx: &RequestContext, kind: CoordinatorType, key: &str) -> Coordi
         error_message: Some(legacy_message(ctx, "NONE").to_owned()),
         ..Default::default()
     }
+}
+
+fn record_failure(ctx: &RequestContext, cause: Cause) {
+    ctx.record_failure(ApiKey::FindCoordinator, cause, String::new());
 }
 
 fn unavailable(ctx: &RequestContext, key: &str, reason: &str) -> Coordinator {

@@ -16,9 +16,11 @@ pub fn create_missing(ctx: &RequestContext, status: &StreamsStatus) {
     let (allowed, denied): (Vec<_>, Vec<_>) = missing_topics(status).iter().partition(is_authorized);
     for topic in denied {
         let reason = "the application is not authorized; grant it Create on the topic, or create the topic";
-        ctx.node
-            .auto_creations
-            .record_failure(topic.name.as_str(), reason);
+        ctx.node.auto_creations.record_failure(
+            topic.name.as_str(),
+            v1::RefusalKind::TopicAuthorizationFailed,
+            reason,
+        );
     }
     if !allowed.is_empty() {
         auto_create::create_defined_topics(

@@ -7,16 +7,17 @@ use std::collections::BTreeSet;
 
 use broker_data_path::request::context::RequestContext;
 use broker_data_path::request::partitions::{self, LeaderStatus, SupportsListenerNotFound};
+use broker_node::client_failures::Cause;
 use broker_services::auto_create;
 use ids::{TopicId, Uuid};
 use metadata::image::{Partition, Topic};
 use metadata::security::{Operation, ResourceType};
 use server::{AdminContext as _, Authorize as _, ErrorResponse, authorized_operations, topic_names};
-use wire::ErrorCode;
 use wire::messages::metadata::{
     MetadataRequest, MetadataRequestTopic, MetadataResponse, MetadataResponseBroker,
     MetadataResponsePartition, MetadataResponseTopic,
 };
+use wire::{ApiKey, ErrorCode};
 
 use crate::local::Local;
 
@@ -159,6 +160,9 @@ fn by_name(
         if create && breaks_policy(ctx, name) {
             response.error_code = ErrorCode::POLICY_VIOLATION;
         }
+        if create && ctx.node.auto_creations.lacks_brokers(name) {
+            ctx.record_failure(ApiKey::Metadata, Cause::DefaultsRejected, name.to_owned());
+        }
         responses.push(response);
     }
     responses.extend(unauthorized.into_iter().map(unauthorized_topic));
@@ -239,6 +243,9 @@ fn describe_partition(ctx: &RequestContext, index: i32, partition: &Partition) -
         SupportsListenerNotFound::Yes
     };
     let leader_status = partitions::leader_status(&ctx.image, &ctx.listener, partition);
+    if let LeaderStatus::Unreachable(leader) = leader_status {
+        ctx.record_failure(ApiKey::Metadata, Cause::ListenerMissing(leader.0), String::new());
+    }
     let offline = partitions::offline_replicas(&ctx.image, &ctx.listener, partition);
     let mut code = partitions::code_for_leader_status(leader_status, supports);
     let mut replicas = partitions::broker_ids(&partition.replicas);

@@ -16,6 +16,7 @@ use super::purgatory::PurgatoryMetrics;
 use super::requests::RequestMetrics;
 use super::share::ShareMetrics;
 use super::transactions::TransactionMetrics;
+use crate::client_failures::ClientFailures;
 
 /// The broker's counters and histograms.
 pub struct BrokerMetrics {
@@ -34,6 +35,7 @@ pub struct BrokerMetrics {
     /// Connections accepted so far.
     pub connections: Counter,
     pub rejected_connections: RejectedConnections,
+    pub client_failures: ClientFailures,
     /// Authorization denials.
     pub denials: DenialLog,
     /// The number of times the controller fenced this broker.
@@ -61,6 +63,7 @@ impl BrokerMetrics {
         let metrics = Metrics::new(Arc::clone(&clock));
         Arc::new(BrokerMetrics {
             rejected_connections: RejectedConnections::new(&metrics, Arc::clone(&clock)),
+            client_failures: ClientFailures::new(Arc::clone(&clock)),
             denials: DenialLog::new(&metrics, Arc::clone(&clock)),
             cleaner: CleanerMetrics::new(&metrics, &clock),
             transactions: TransactionMetrics::new(&metrics),
@@ -82,7 +85,7 @@ impl BrokerMetrics {
                 "Number of times a fetch request read a partition. A fetch session skips its idle partitions.",
             ),
             remote_commits: metrics.counter("millrace_broker_remote_commits_total", "Requests that commit changes in the object store to the metadata."),
-groups: GroupMetrics::new(&metrics),
+            groups: GroupMetrics::new(&metrics),
             share: ShareMetrics::new(&metrics),
             observer: OnceLock::new(),
             metrics,

@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use grpc::v1::RefusalKind;
 use ids::Moment;
 use observe::log_limiter::KeyedLogLimiter;
 use parking_lot::Mutex;
@@ -23,7 +24,7 @@ const POLICY_VIOLATION_LIFETIME: Duration = Duration::from_secs(2);
 pub struct AutoTopicCreations {
     in_flight: Mutex<BTreeSet<String>>,
     /// Why the last creation of each topic failed. A streams group reports this to its members.
-    failures: Mutex<BTreeMap<String, String>>,
+    failures: Mutex<BTreeMap<String, (RefusalKind, String)>>,
     /// When a policy last rejected the creation of a topic for a principal.
     policy_violations: Mutex<BTreeMap<(String, String), Moment>>,
     /// Rate-limits the warnings by failure reason.
@@ -58,12 +59,12 @@ impl AutoTopicCreations {
     }
 
     /// Remembers why a topic was not created. All reasons are forgotten when there are too many.
-    pub fn record_failure(&self, name: &str, reason: &str) {
+    pub fn record_failure(&self, name: &str, kind: RefusalKind, reason: &str) {
         let mut failures = self.failures.lock();
         if failures.len() >= IN_FLIGHT_MAX {
             failures.clear();
         }
-        failures.insert(name.to_owned(), truncated(reason).to_owned());
+        failures.insert(name.to_owned(), (kind, truncated(reason).to_owned()));
     }
 
     /// Remembers that a policy has rejected a creation.
@@ -90,7 +91,16 @@ impl AutoTopicCreations {
 
     /// Returns why the last creation of a topic failed.
     pub fn last_failure(&self, name: &str) -> Option<String> {
-        self.failures.lock().get(name).cloned()
+        self.failures.lock().get(name).map(|(_, reason)| reason.clone())
+    }
+
+    /// Returns true if the last creation of a topic failed because the cluster has too few brokers for its replicas.
+    pub fn lacks_brokers(&self, name: &str) -> bool {
+        let failures = self.failures.lock();
+        matches!(
+            failures.get(name),
+            Some((RefusalKind::InvalidReplicationFactor, _))
+        )
     }
 
     /// Counts a failure. If it should be logged now, returns its count since it was last logged.

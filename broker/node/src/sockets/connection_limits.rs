@@ -37,11 +37,25 @@ pub struct ConnectionLimits {
     pub per_ip: usize,
 }
 
+/// One of the [`ConnectionLimits`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Limit {
+    Total,
+    Listener,
+    Address,
+}
+
 impl Counts {
-    fn has_capacity(&self, listener: &str, address: IpAddr, limits: ConnectionLimits) -> bool {
-        self.total < limits.total
-            && self.by_listener.get(listener).copied().unwrap_or(0) < limits.per_listener
-            && self.by_address.get(&address).copied().unwrap_or(0) < limits.per_ip
+    fn check(&self, listener: &str, address: IpAddr, limits: ConnectionLimits) -> Result<(), Limit> {
+        if limits.total <= self.total {
+            Err(Limit::Total)
+        } else if limits.per_listener <= self.by_listener.get(listener).copied().unwrap_or(0) {
+            Err(Limit::Listener)
+        } else if limits.per_ip <= self.by_address.get(&address).copied().unwrap_or(0) {
+            Err(Limit::Address)
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -58,26 +72,30 @@ impl ConnectionCounts {
         }
     }
 
-    /// Returns true if one more connection from `address` to `listener` is within the limits.
-    pub fn has_capacity(&self, listener: &str, address: IpAddr, limits: ConnectionLimits) -> bool {
-        self.counts.lock().has_capacity(listener, address, limits)
+    /// Checks that one more connection from `address` to `listener` is within the limits.
+    ///
+    /// # Errors
+    /// The limit that has been reached.
+    pub fn check(&self, listener: &str, address: IpAddr, limits: ConnectionLimits) -> Result<(), Limit> {
+        self.counts.lock().check(listener, address, limits)
     }
 
-    /// Acquires a connection slot, or returns `None` at a limit.
+    /// Acquires a connection slot.
+    ///
+    /// # Errors
+    /// The limit that has been reached.
     pub fn try_acquire(
         self: &Arc<Self>,
         listener: &Arc<str>,
         address: IpAddr,
         limits: ConnectionLimits,
-    ) -> Option<ConnectionPermit> {
+    ) -> Result<ConnectionPermit, Limit> {
         let mut counts = self.counts.lock();
-        if !counts.has_capacity(listener, address, limits) {
-            return None;
-        }
+        counts.check(listener, address, limits)?;
         counts.total += 1;
         *counts.by_listener.entry(Arc::clone(listener)).or_default() += 1;
         *counts.by_address.entry(address).or_default() += 1;
-        Some(ConnectionPermit {
+        Ok(ConnectionPermit {
             counts: Arc::clone(self),
             listener: Arc::clone(listener),
             address,

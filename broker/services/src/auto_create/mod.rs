@@ -206,13 +206,17 @@ fn new_topic(node: &Node, name: &str, configs: &[(&str, &str)]) -> v1::NewTopic 
 
 fn record_results(node: &Node, requested: &[String], reply: &v1::CreateTopicsReply) {
     if let Some(refusal) = &reply.refusal {
-        return requested
-            .iter()
-            .for_each(|name| node.auto_creations.record_failure(name, &refusal.message));
+        return requested.iter().for_each(|name| {
+            node.auto_creations
+                .record_failure(name, refusal.kind(), &refusal.message)
+        });
     }
     for topic in &reply.topics {
         match failure(topic) {
-            Some(reason) => node.auto_creations.record_failure(&topic.name, reason),
+            Some(refusal) => {
+                node.auto_creations
+                    .record_failure(&topic.name, refusal.kind(), &refusal.message)
+            }
             None => node.auto_creations.record_success(&topic.name),
         }
     }
@@ -243,16 +247,16 @@ fn record_for_client(node: &Node, caller: &v1::Caller, reply: &v1::CreateTopicsR
         node.audit.record(|| {
             let resources = vec![Resource::new("TOPIC", &topic.name)];
             Event::new(audit::Kind::Admin, client, "CreateTopics (automatic)", resources)
-                .with_failure(failure(topic))
+                .with_failure(failure(topic).map(|refusal| refusal.message.as_str()))
         });
     }
 }
 
 /// Returns why a topic was not created, unless another broker created it concurrently.
-fn failure(topic: &v1::NewTopicResult) -> Option<&str> {
+fn failure(topic: &v1::NewTopicResult) -> Option<&v1::Refusal> {
     match topic.result.as_ref()? {
         v1::new_topic_result::Result::Refused(refusal) if refusal.kind() != v1::RefusalKind::TopicExists => {
-            Some(&refusal.message)
+            Some(refusal)
         }
         _ => None,
     }
@@ -293,7 +297,7 @@ fn rejected_topics(requested: &[String], reply: &v1::CreateTopicsReply) -> Optio
     if let Some(refusal) = &reply.refusal {
         return Some((requested.to_vec(), refusal.message.clone()));
     }
-    let rejected = |topic: &v1::NewTopicResult| Some((topic.name.clone(), failure(topic)?.to_owned()));
+    let rejected = |topic: &v1::NewTopicResult| Some((topic.name.clone(), failure(topic)?.message.clone()));
     let (names, reasons): (Vec<String>, Vec<String>) = reply.topics.iter().filter_map(rejected).unzip();
     Some((names, reasons.into_iter().next()?))
 }

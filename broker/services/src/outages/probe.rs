@@ -13,7 +13,7 @@ use metadata::image::Image;
 use metadata::readiness::Shortfall;
 use tracing::{info, warn};
 
-use super::report;
+use super::{clients, report};
 use crate::remote_log::RemoteStorage;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -21,6 +21,7 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// Runs until it is cancelled.
 pub async fn run(node: Arc<Node>, remote: Option<Arc<RemoteStorage>>) {
     let mut had_outages = false;
+    let mut had_client_failures = false;
     loop {
         task::sleep(INTERVAL).await;
         let image = Arc::clone(&node.published.load().image);
@@ -45,6 +46,19 @@ pub async fn run(node: Arc<Node>, remote: Option<Arc<RemoteStorage>>) {
             _ => {}
         }
         had_outages = !outages.is_empty();
+
+        let client_failures = clients::cluster_faults(&node, &outages);
+        match client_failures.first() {
+            Some(first) if !had_client_failures => warn!(
+                listener = first.listener,
+                attempt = first.attempt,
+                why = first.cause,
+                "clients keep failing; run `millrace status`"
+            ),
+            None if had_client_failures => info!("clients no longer fail through the cluster's fault"),
+            _ => {}
+        }
+        had_client_failures = !client_failures.is_empty();
     }
 }
 

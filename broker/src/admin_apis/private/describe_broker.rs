@@ -35,11 +35,13 @@ pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest
     let controllers = &ctx.node.controllers;
     let mut outages = outages::report::outages(&ctx.node, ctx.services.remote.as_deref());
     let outage_count = outages.len().try_into().unwrap_or(u32::MAX);
+    let client_failures = outages::clients::cluster_faults(&ctx.node, &outages);
     outages.truncate(LISTED_MAX);
     v1::BrokerReport {
         outages,
         outage_count,
-        client_failures: Vec::new(),
+        client_failures,
+        client_errors: outages::clients::other_failures(&ctx.node).await,
         policies: Vec::new(),
         stalls: Vec::new(),
         unusable_replicas: ctx.node.unusable_replicas().into_iter().map(Into::into).collect(),

@@ -345,7 +345,7 @@ impl Client {
         }
     }
 
-    /// Describes why no response arrived. Only a server of another protocol closes the connection on the first request.
+    /// Describes why no response arrived. Only a server of another protocol, or a full one, closes the connection on the first request.
     fn describe_error(&self, error: &ConnectionError) -> String {
         let ConnectionError::Io(error) = error else {
             return error.to_string();
@@ -358,7 +358,8 @@ impl Client {
         match self.connection.request_count {
             1 if is_closed => format!(
                 "{reason}; the server closed the connection on the first request: this may be the \
-                 address of a controller, not of a broker"
+                 address of a controller, not of a broker, or the broker has reached max.connections or \
+                 max.connections.per.ip"
             ),
             // A SASL listener allows only ApiVersions before authentication.
             2 if is_closed && self.conn_config.sasl.is_none() => format!("{reason}; {SASL_HINT}"),

@@ -1,6 +1,5 @@
-//! The kinds of attempts that fail at a broker's listeners through the cluster's fault.
+//! The kinds of attempts that fail at a broker's listeners.
 
-use cli_io::terminal::table::pluralize;
 use grpc::v1;
 use serde::Serialize;
 
@@ -8,10 +7,9 @@ use serde::Serialize;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClientFailureView {
     pub listener: String,
-    /// `connection`, `TLS handshake`, `authentication`, or the name of an API.
+    /// `connection`, `TLS handshake`, `authentication`, `request`, or the name of an API.
     pub attempt: String,
     pub duration_ms: u64,
-    pub failures: u64,
     pub cause: String,
     pub next: String,
 }
@@ -22,7 +20,6 @@ impl From<v1::ClientFailure> for ClientFailureView {
             listener: failure.listener,
             attempt: failure.attempt,
             duration_ms: failure.duration_ms,
-            failures: failure.failures,
             cause: failure.cause,
             next: failure.next_step,
         }
@@ -33,11 +30,36 @@ impl ClientFailureView {
     /// Returns what fails at the broker, and the cause, in one line.
     pub fn describe(&self, broker: i32) -> String {
         format!(
-            "clients fail at listener {} of broker {broker}, {} in {} s: {}",
+            "{} attempts on listener {} of broker {broker} have failed for {} s: {}",
+            self.attempt,
             self.listener,
-            pluralize(self.failures, &format!("{} attempt", self.attempt)),
             self.duration_ms / 1000,
             self.cause
         )
+    }
+
+    /// Describes a failure that does not make the cluster unhealthy, with its next step.
+    pub fn describe_as_notice(&self, broker: i32) -> String {
+        format!(
+            "{}; {} (this may be the client's fault)",
+            self.describe(broker),
+            self.next
+        )
+    }
+
+    /// Returns true if the failure keeps clients from writing to or reading from this broker's partitions.
+    pub fn affects_records(&self) -> bool {
+        self.precedes_apis()
+            || ["Produce", "Fetch", "ShareFetch", "ListOffsets"].contains(&self.attempt.as_str())
+    }
+
+    /// Returns true if the failure keeps groups from finding or using their coordinator.
+    pub fn affects_groups(&self) -> bool {
+        let others = ["FindCoordinator", "Heartbeat", "OffsetCommit", "OffsetFetch"];
+        self.precedes_apis() || self.attempt.contains("Group") || others.contains(&self.attempt.as_str())
+    }
+
+    fn precedes_apis(&self) -> bool {
+        ["connection", "TLS handshake", "authentication", "request"].contains(&self.attempt.as_str())
     }
 }

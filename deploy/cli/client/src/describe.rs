@@ -87,8 +87,10 @@ pub struct BrokerView {
     /// What it leads and cannot serve, if it was probed. It lists only the first thousands of `outage_count`.
     pub outages: Vec<OutageView>,
     pub outage_count: u32,
-    /// The kinds of attempts that fail at its listeners, if it was probed.
+    /// The kinds of attempts that fail at its listeners through the cluster's fault, if it was probed.
     pub client_failures: Vec<ClientFailureView>,
+    /// Those that may be the fault of the clients.
+    pub client_errors: Vec<ClientFailureView>,
     /// Its own work that makes no progress, if it was probed.
     pub stalls: Vec<StallView>,
     /// What other brokers cannot rely on it for, if it was probed.

@@ -111,6 +111,7 @@ fn add_report(broker: &mut BrokerView, report: BrokerReport) {
     broker.outages = report.outages.into_iter().map(Into::into).collect();
     broker.outage_count = report.outage_count;
     broker.client_failures = report.client_failures.into_iter().map(Into::into).collect();
+    broker.client_errors = report.client_errors.into_iter().map(Into::into).collect();
     broker.stalls = report.stalls.into_iter().map(Into::into).collect();
     broker.shortfall = report.shortfall;
     broker.unusable_replicas = report

@@ -114,7 +114,7 @@ alerts:
     when: sum by (pod) (millrace_broker_outages{OURS}) > 0
     for: 1m
     severity: critical
-    summary: POD fails to serve a partition, a coordinator or a share partition that it leads.
+    summary: POD fails to serve the clients of a partition, a coordinator or a listener.
     command: exec POD -- millrace status --check
   - name: UnacknowledgedLoss
     when: max(millrace_controller_unacknowledged_losses{OURS}) > 0

@@ -1,5 +1,6 @@
 //! Adds what the brokers cannot serve, and the unacknowledged losses, to an explanation.
 
+use cli_client::client_failures::ClientFailureView;
 use cli_client::coordinator::{OFFSETS_TOPIC, partition_for};
 use cli_client::describe::BrokerView;
 use cli_client::outages::OutageView;
@@ -23,14 +24,19 @@ pub fn add_findings(explanation: &mut Explanation, probed: &[BrokerView], image:
             outage.topic == *name && only.is_none_or(|only| only == outage.partition)
         }
     });
-    add_unresponsive(explanation, probed, |broker| match subject {
+    let serves_subject = |broker: i32| match subject {
         Subject::Cluster => true,
         Subject::Broker(id) => *id == broker,
         Subject::Topic(..) => {
             let mut led = image.lookup().led_by(BrokerId(broker));
             led.any(|id| includes(subject, image, id))
         }
+    };
+    let is_topic = matches!(subject, Subject::Topic(..));
+    add_client_failures(explanation, probed, |broker, failure| {
+        serves_subject(broker) && (!is_topic || failure.affects_records())
     });
+    add_unresponsive(explanation, probed, serves_subject);
     add_losses(explanation, image, subject);
 }
 
@@ -44,6 +50,7 @@ pub fn add_group_findings(explanation: &mut Explanation, probed: &[BrokerView], 
         Some(owner) => owner == group,
         None => outage.topic == OFFSETS_TOPIC && Some(outage.partition) == index,
     });
+    add_client_failures(explanation, probed, |_, failure| failure.affects_groups());
 }
 
 fn includes(subject: &Subject, image: &Image, id: PartitionId) -> bool {
@@ -91,6 +98,32 @@ fn add_outages(
             explanation,
             [format!("and {rest} more; `millrace status --json` lists them")],
         );
+    }
+}
+
+fn add_client_failures(
+    explanation: &mut Explanation,
+    probed: &[BrokerView],
+    is_relevant: impl Fn(i32, &ClientFailureView) -> bool,
+) {
+    let listed = |failures: fn(&BrokerView) -> &[ClientFailureView]| {
+        let all = probed
+            .iter()
+            .flat_map(|broker| failures(broker).iter().map(|failure| (broker.id, failure)));
+        let relevant = all.filter(|(broker, failure)| is_relevant(*broker, failure));
+        relevant.take(LISTED_MAX).collect::<Vec<_>>()
+    };
+    for (broker, failure) in listed(|broker| &broker.client_failures) {
+        // Partitions that are unavailable or reject writes have the better next step.
+        if explanation.health <= Health::Degraded {
+            qualify_state(explanation, "clients fail");
+            explanation.next_step = Some(failure.next.clone());
+            explanation.health = Health::Down;
+        }
+        add_causes(explanation, [failure.describe(broker)]);
+    }
+    for (broker, error) in listed(|broker| &broker.client_errors) {
+        add_causes(explanation, [error.describe_as_notice(broker)]);
     }
 }
 

@@ -31,6 +31,7 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     lines.extend(indented(&view.restarts()));
     lines.extend(indented(&view.shortfalls()));
     lines.extend(indented(&view.stalls()));
+    lines.extend(indented(&view.client_errors()));
     lines.extend(indented(&view.blocked_scale_downs));
     lines.push(String::new());
     lines.extend(partition_lines(view.partitions.as_ref()));

@@ -181,6 +181,17 @@ impl StatusView {
         lines
     }
 
+    /// Returns one line for each of the first failures of each broker that may be the fault of the clients.
+    pub fn client_errors(&self) -> Vec<String> {
+        let of_broker = |broker: &BrokerView| {
+            let listed = broker.client_errors.iter().take(LISTED_MAX);
+            listed
+                .map(|error| error.describe_as_notice(broker.id))
+                .collect::<Vec<_>>()
+        };
+        self.brokers.iter().flatten().flat_map(of_broker).collect()
+    }
+
     /// Returns one line for each of the first losses.
     pub fn loss_lines(&self) -> Vec<String> {
         let mut lines: Vec<String> = self
