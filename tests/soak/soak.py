@@ -120,6 +120,9 @@ class Soak:
                 thread.join()
 
     def take_sample(self) -> None:
+        # A broker keeps the logs that were deleted while it was down, and leaves their removal to the operator.
+        for stray in list(self.primary.brokers[-1].data.glob("*-stray")):
+            shutil.rmtree(stray)
         with self.load_lock:
             self.samples.append(self.sampler.sample())
         with open(self.samples_file, "a") as file:
