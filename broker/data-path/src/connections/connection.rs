@@ -154,48 +154,12 @@ pub async fn serve(
     client: ConnectionContext,
     mut stopping: watch::Receiver<bool>,
 ) -> io::Result<CloseReason> {
-    let node = Arc::clone(&dispatcher.services.node);
-    let Transport {
-        socket,
-        frame_reader,
-        authenticator,
-        failures,
-    } = transport;
-    let limits = &node.settings.limits;
-    let pool = Arc::clone(&node.memory_pool);
-    let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
-    set_buffer_sizes(&socket, pool.socket_bytes)?;
+    set_buffer_sizes(
+        &transport.socket,
+        dispatcher.services.node.memory_pool.socket_bytes,
+    )?;
     let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
-    let listener = Arc::clone(&client.listener);
-    let pipeline = new_pipeline(&dispatcher);
-    let mut connection = Connection {
-        idle_timer: IdleTimer::new(limits.idle_timeout),
-        read_at: node.clock.now(),
-        first_byte: None,
-        busy_time: Duration::ZERO,
-        send_queue: Vec::new(),
-        registration: node.clients.register(client.host, listener, node.now()),
-        socket,
-        node,
-        dispatcher,
-        client,
-        client_kind: None,
-        failures,
-        authenticator,
-        frame_reader: frame_reader
-            .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
-            .with_frame_limit(frame_bytes_max),
-        quotas: ClientQuotas::default(),
-        pipeline,
-        queued: VecDeque::new(),
-        in_flight: SmallFutureSet::default(),
-        timings: Vec::new(),
-        responses: Vec::new(),
-        frame: None,
-        response_reservation: None,
-        peer_closed: false,
-        muted_until: None,
-    };
+    let mut connection = Connection::new(transport, dispatcher, client);
     loop {
         let start = connection.node.clock.now();
         if connection.process_buffered().await?.is_closed() {
@@ -254,6 +218,49 @@ impl ConnectionState {
 }
 
 impl Connection {
+    fn new(transport: Transport, dispatcher: Dispatcher, client: ConnectionContext) -> Connection {
+        let node = Arc::clone(&dispatcher.services.node);
+        let Transport {
+            socket,
+            frame_reader,
+            authenticator,
+            failures,
+        } = transport;
+        let limits = &node.settings.limits;
+        let pool = Arc::clone(&node.memory_pool);
+        let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
+        let listener = Arc::clone(&client.listener);
+        let pipeline = new_pipeline(&dispatcher);
+        Connection {
+            idle_timer: IdleTimer::new(limits.idle_timeout),
+            read_at: node.clock.now(),
+            first_byte: None,
+            busy_time: Duration::ZERO,
+            send_queue: Vec::new(),
+            registration: node.clients.register(client.host, listener, node.now()),
+            socket,
+            node,
+            dispatcher,
+            client,
+            client_kind: None,
+            failures,
+            authenticator,
+            frame_reader: frame_reader
+                .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
+                .with_frame_limit(frame_bytes_max),
+            quotas: ClientQuotas::default(),
+            pipeline,
+            queued: VecDeque::new(),
+            in_flight: SmallFutureSet::default(),
+            timings: Vec::new(),
+            responses: Vec::new(),
+            frame: None,
+            response_reservation: None,
+            peer_closed: false,
+            muted_until: None,
+        }
+    }
+
     /// Feeds buffered requests to the pipeline while it accepts them, and sends completed responses.
     async fn process_buffered(&mut self) -> io::Result<ConnectionState> {
         loop {
