@@ -7,7 +7,7 @@
 //!    (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
 //!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`,
-//!    `mirrors`, `permissions` and `transactions`.
+//!    `mirrors`, `permissions`, `reassignments` and `transactions`.
 //!
 //! `controllers`, `controller_set`, `quorum` and `metadata_history` connect directly to controllers. `voters` and
 //! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
@@ -49,6 +49,7 @@ pub mod profiles;
 pub mod quorum;
 pub mod quorum_status;
 pub mod quotas;
+pub mod reassignments;
 pub mod recovery;
 pub mod restart_lease;
 pub mod retry;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use cli_client::client::Client;
 use cli_client::describe;
 use cli_client::errors::{check_write_error, collect_errors};
-use cli_client::{acls, permissions, policies, quotas, topic_requests, users};
+use cli_client::{acls, permissions, policies, quotas, reassignments, topic_requests, users};
 use cli_io::error::CliError;
 use config::Secret;
 use host::OsEntropy;
@@ -19,6 +19,7 @@ use super::model::{ClusterSpec, TopicSpec, UserSpec};
 use super::plan::Change;
 use crate::acl::args::exact_filter;
 use crate::reassignment::configs::{KeyChange, for_topic};
+use crate::reassignment::throttles;
 
 /// The number of topics or ACLs in one request, far below the limits of brokers.
 const ITEMS_PER_REQUEST: usize = 500;
@@ -65,7 +66,7 @@ pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Re
 }
 
 async fn read_topics(client: &mut Client) -> Result<BTreeMap<String, TopicSpec>, CliError> {
-    let mut topics = describe::describe_all_topics(client).await?;
+    let (mut topics, moving) = reassignments::describe_all_topics(client).await?;
     topics.retain(|topic| !topic.internal && topic.name != AUDIT_TOPIC);
     let mut found = BTreeMap::new();
     for chunk in topics.chunks(ITEMS_PER_REQUEST) {
@@ -77,17 +78,12 @@ async fn read_topics(client: &mut Client) -> Result<BTreeMap<String, TopicSpec>,
                 .into_iter()
                 .flatten()
                 .filter(|(_, config)| config.overridden);
-            // A partition has additional replicas while it is reassigned.
-            let factor = topic
-                .partitions
-                .iter()
-                .map(|partition| partition.replicas.len())
-                .min();
+            let factor = moving.replication_factor(topic);
             let spec = TopicSpec {
                 partitions: topic.partitions.len().try_into().ok(),
                 replication_factor: factor.and_then(|factor| factor.try_into().ok()),
                 configs: own
-                    .filter_map(|(key, config)| Some((key, config.value?)))
+                    .filter_map(|(key, config)| throttles::without_marked_entries(key, config.value?))
                     .collect(),
             };
             found.insert(topic.name.clone(), spec);

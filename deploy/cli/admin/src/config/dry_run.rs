@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::describe::{self, TopicView};
+use cli_client::reassignments::Reassignments;
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
@@ -90,6 +91,7 @@ impl ConfigImpact {
             ConfigTarget::AllBrokers => apply(change, target, &mut after.cluster_default),
             _ => {}
         }
+        let moving = Reassignments::fetch(cluster.any()).await.unwrap_or_default();
         let mut impact = ConfigImpact::default();
         let mut by_limits: BTreeMap<[(i64, i64); 2], Vec<&TopicView>> = BTreeMap::new();
         let mut compacted = Vec::new();
@@ -104,7 +106,7 @@ impl ConfigImpact {
                 apply(change, target, &mut overrides);
             }
             let new = after.effective(&overrides);
-            impact.record_partitions(topic, &old, &new, broker);
+            impact.record_partitions(topic, &moving, &old, &new, broker);
             if old.tiering.is_some() && new.tiering.is_none() {
                 impact.record_remote_deletion(cluster, topic).await;
             }
@@ -177,6 +179,7 @@ impl ConfigImpact {
     fn record_partitions(
         &mut self,
         topic: &TopicView,
+        moving: &Reassignments,
         old: &TopicSettings,
         new: &TopicSettings,
         broker: Option<i32>,
@@ -184,7 +187,10 @@ impl ConfigImpact {
         for item in &topic.partitions {
             let name = || format!("{}-{}", topic.name, item.partition);
             let is_under_min_isr = |settings: &TopicSettings| {
-                item.in_sync.len() < item.replicas.len().min(settings.min_isr as usize)
+                item.in_sync.len()
+                    < moving
+                        .full_isr_size(&topic.name, item)
+                        .min(settings.min_isr as usize)
             };
             match item.leader {
                 Some(leader)

@@ -107,6 +107,18 @@ pub async fn validate(
     configs::validate(client, changes).await
 }
 
+/// Returns a topic config as the operator has set it: without the entries that a command has added for its reassignments.
+pub fn without_marked_entries(key: String, value: String) -> Option<(String, String)> {
+    if !REPLICA_KEYS.contains(&key.as_str()) || value.is_empty() {
+        return Some((key, value));
+    }
+    let own: Vec<&str> = value
+        .split(',')
+        .filter(|entry| marked_partition(entry).is_none())
+        .collect();
+    (!own.is_empty()).then(|| (key, own.join(",")))
+}
+
 fn rate_markers(overrides: &Overrides) -> impl Iterator<Item = Marker> {
     Marker::all(overrides).filter(|marker| matches!(marker, Marker::Rate { .. }))
 }

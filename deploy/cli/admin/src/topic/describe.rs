@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cli_client::client::Client;
 use cli_client::describe::{self, PartitionView, TopicView};
+use cli_client::reassignments::{Reassignment, Reassignments};
 use cli_client::sizes::TierSizes;
 use cli_io::error::{CliError, ClientError};
 use cli_io::terminal::table::{format_bytes, format_ids, or_unknown, table};
@@ -31,6 +32,8 @@ struct PartitionDescription<'a> {
     state: &'a PartitionView,
     #[serde(flatten)]
     extent: Extent,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reassignment: Option<Reassignment>,
 }
 
 type Overrides = BTreeMap<String, String>;
@@ -54,11 +57,12 @@ pub async fn run(client: &mut Client, names: &[String], style: Style) -> Result<
     } else {
         describe::describe_topics(client, &names).await?
     };
+    let moving = Reassignments::fetch(client).await.unwrap_or_default();
     let mut overrides = query_overrides(client, &names).await?;
     let extents = Extents::query(client.conn_config(), &topics, &mut eprint).await;
     let described: Vec<_> = topics
         .iter()
-        .map(|topic| to_description(topic, overrides.remove(&topic.name), &extents))
+        .map(|topic| to_description(topic, overrides.remove(&topic.name), &extents, &moving))
         .collect();
     if style == Style::Json {
         print_json(&described);
@@ -99,10 +103,12 @@ fn to_description<'a>(
     topic: &'a TopicView,
     overrides: Option<Overrides>,
     extents: &Extents,
+    moving: &Reassignments,
 ) -> TopicDescription<'a> {
     let partitions = topic.partitions.iter().map(|state| PartitionDescription {
         state,
         extent: extents.get(&topic.name, state.partition),
+        reassignment: moving.get(&topic.name, state.partition).cloned(),
     });
     let tiers = extents
         .sizes
@@ -157,19 +163,29 @@ fn description_lines(topic: &TopicDescription<'_>) -> Vec<String> {
     let rows: Vec<Vec<String>> = topic
         .partitions
         .iter()
-        .map(|PartitionDescription { state: item, extent }| {
-            vec![
-                item.partition.to_string(),
-                item.leader.map_or_else(none, |leader| leader.to_string()),
-                item.leader_epoch.map_or_else(none, |epoch| epoch.to_string()),
-                format_ids(&item.replicas),
-                format_ids(&item.in_sync),
-                format_ids(&item.offline),
-                or_unknown(extent.log_start),
-                or_unknown(extent.log_end),
-                or_unknown(extent.bytes.map(format_bytes)),
-            ]
-        })
+        .map(
+            |PartitionDescription {
+                 state: item,
+                 extent,
+                 reassignment,
+             }| {
+                let replicas = format_ids(&item.replicas);
+                vec![
+                    item.partition.to_string(),
+                    item.leader.map_or_else(none, |leader| leader.to_string()),
+                    item.leader_epoch.map_or_else(none, |epoch| epoch.to_string()),
+                    match reassignment {
+                        Some(moving) => format!("{replicas} -> {}", format_ids(&moving.target)),
+                        None => replicas,
+                    },
+                    format_ids(&item.in_sync),
+                    format_ids(&item.offline),
+                    or_unknown(extent.log_start),
+                    or_unknown(extent.log_end),
+                    or_unknown(extent.bytes.map(format_bytes)),
+                ]
+            },
+        )
         .collect();
     let heading = [
         "partition",
@@ -213,7 +229,12 @@ mod tests {
             partitions: vec![partition],
         };
         let overrides = Some(BTreeMap::from([("segment.ms".to_owned(), "5".to_owned())]));
-        let lines = description_lines(&to_description(&topic, overrides, &Extents::default()));
+        let lines = description_lines(&to_description(
+            &topic,
+            overrides,
+            &Extents::default(),
+            &Reassignments::default(),
+        ));
         assert_eq!(
             lines,
             [

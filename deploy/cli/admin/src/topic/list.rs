@@ -1,7 +1,8 @@
 //! `millrace topic list`.
 
 use cli_client::client::Client;
-use cli_client::describe::{self, TopicView};
+use cli_client::describe::TopicView;
+use cli_client::reassignments::{self, Reassignments};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, print, print_json, print_lines};
@@ -21,10 +22,11 @@ struct TopicListing<'a> {
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
 pub async fn run(client: &mut Client, filters: &[String], style: Style) -> Result<(), CliError> {
-    let mut topics = describe::describe_all_topics(client).await?;
+    let (mut topics, moving) = reassignments::describe_all_topics(client).await?;
     topics.retain(|topic| filters.is_empty() || filters.iter().any(|filter| matches(filter, &topic.name)));
+    let listings = topics.iter().map(|topic| to_listing(topic, &moving));
     if style == Style::Json {
-        print_json(&topics.iter().map(to_listing).collect::<Vec<_>>());
+        print_json(&listings.collect::<Vec<_>>());
         return Ok(());
     }
     if topics.is_empty() {
@@ -43,21 +45,18 @@ pub async fn run(client: &mut Client, filters: &[String], style: Style) -> Resul
             item.id.to_owned(),
         ]
     };
-    let rows: Vec<_> = topics.iter().map(to_listing).map(row).collect();
+    let rows: Vec<_> = listings.map(row).collect();
     print_lines(table(&["topic", "partitions", "replicas", "id"], &rows));
     Ok(())
 }
 
-fn to_listing(topic: &TopicView) -> TopicListing<'_> {
+fn to_listing<'a>(topic: &'a TopicView, moving: &Reassignments) -> TopicListing<'a> {
     TopicListing {
         topic: &topic.name,
         id: &topic.id,
         internal: topic.internal,
         partitions: topic.partitions.len(),
-        replication_factor: topic
-            .partitions
-            .first()
-            .map_or(0, |partition| partition.replicas.len()),
+        replication_factor: moving.replication_factor(topic).unwrap_or(0),
     }
 }
 

@@ -9,7 +9,7 @@ use cli_client::coordinator::OFFSETS_TOPIC;
 use cli_client::fan_out::BrokerFanOut;
 
 use cli_client::position_lags::PositionLags;
-use cli_client::{all_groups, describe, end_offsets};
+use cli_client::{all_groups, end_offsets, reassignments};
 use cli_io::error::CliError;
 use host::{Clock as _, OsClock};
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -54,10 +54,11 @@ async fn sample(monitor: &Monitor, clock: &OsClock) -> Result<(), CliError> {
     let totals = reports.filter_map(|(broker, report)| Some((broker, report.ok()??.traffic?)));
     monitor.state.lock().traffic.record(started_ms, totals.collect());
     if monitor.state.lock().metadata.current().is_none() {
-        let topics = describe::describe_all_topics(brokers.cluster.any()).await?;
+        let (topics, moving) = reassignments::describe_all_topics(brokers.cluster.any()).await?;
         let mut state = monitor.state.lock();
         if state.metadata.current().is_none() {
             state.set_topics(topics.into_iter());
+            state.reassignments = moving;
         }
     }
 

@@ -12,6 +12,7 @@ use cli_client::describe::TopicView;
 use cli_client::mirrors::MirrorView;
 use cli_client::policies::PolicyView;
 use cli_client::quotas::Limits;
+use cli_client::reassignments::Reassignments;
 use cli_client::sizes::TopicSizes;
 use cli_client::users::Credentials;
 use cli_io::address::Address;
@@ -111,6 +112,8 @@ pub struct ClusterState {
     pub failovers: Failovers,
     /// From the metadata while a controller serves it, and otherwise from the brokers.
     pub topics: Sampled<BTreeMap<String, Arc<TopicView>>>,
+    /// The reassignments in progress in `topics`.
+    pub reassignments: Reassignments,
     pub status: Sampled<StatusView>,
     pub security: SecurityState,
     pub mirrors: Sampled<Vec<MirrorView>>,
@@ -166,6 +169,7 @@ impl ClusterState {
     /// Replaces all topics with those of an image.
     pub fn set_topics_from(&mut self, image: &Image) {
         self.set_topics(image.topics.values().map(|topic| topic_view(image, topic)));
+        self.reassignments = Reassignments::from_image(image);
     }
 }
 

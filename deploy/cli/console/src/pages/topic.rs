@@ -109,7 +109,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         lines: vec![("in", rate)],
     };
     let page = Page {
-        badges: topics::state_badge(&topic),
+        badges: topics::state_badge(&view, &topic),
         ..topic_page(&view, name, "Partitions").into_live()
     };
     let change = |path| Href::new(path).with("topic", name);
@@ -176,13 +176,7 @@ fn totals(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
         ("Partitions", text(format::count(topic.partitions.len()))),
         (
             "Replication factor",
-            or_dash(
-                topic
-                    .partitions
-                    .iter()
-                    .map(|partition| partition.replicas.len())
-                    .min(),
-            ),
+            or_dash(view.state.reassignments.replication_factor(topic)),
         ),
         ("Records", topics::record_count(view, &topic.name)),
         ("Storage", topics::storage(view, topic)),
@@ -231,7 +225,11 @@ fn partitions(view: &ClusterView<'_>, topic: &TopicView, request: &PageRequest) 
             ),
             partition.leader.map_or_else(|| badge(Tone::Bad, "none"), text),
             text(format_ids(&partition.replicas)),
-            if partition.in_sync.len() < partition.replicas.len() {
+            if view
+                .state
+                .reassignments
+                .is_under_replicated(&topic.name, partition)
+            {
                 badge(Tone::Warning, &format_ids(&partition.in_sync))
             } else {
                 text(format_ids(&partition.in_sync))

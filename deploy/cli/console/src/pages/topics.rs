@@ -121,7 +121,7 @@ fn row(view: &ClusterView<'_>, topic: &TopicView, readers: Readers<'_>) -> Vec<M
     let groups = (readers.count > 0).then(|| link(readers.slowest, Href::group(readers.slowest)));
     vec![
         link(&topic.name, Href::topic(&topic.name)),
-        state_badge(topic),
+        state_badge(view, topic),
         storage(view, topic),
         text(format::count(topic.partitions.len())),
         or_dash(size(view, &topic.name).map(format_bytes)),
@@ -134,12 +134,13 @@ fn row(view: &ClusterView<'_>, topic: &TopicView, readers: Readers<'_>) -> Vec<M
 }
 
 /// Returns the state of a topic's worst partition.
-pub fn state_badge(topic: &TopicView) -> Markup {
+pub fn state_badge(view: &ClusterView<'_>, topic: &TopicView) -> Markup {
+    let moving = &view.state.reassignments;
     match &topic.partitions {
         all if all.iter().any(|partition| partition.leader.is_none()) => badge(Tone::Bad, "no leader"),
         all if all
             .iter()
-            .any(|partition| partition.in_sync.len() < partition.replicas.len()) =>
+            .any(|partition| moving.is_under_replicated(&topic.name, partition)) =>
         {
             badge(Tone::Warning, "under-replicated")
         }

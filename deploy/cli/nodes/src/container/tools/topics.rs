@@ -6,6 +6,7 @@ use cli_admin::topic::delete::{self, DeleteArgs};
 use cli_client::client::Client;
 use cli_client::describe::{self, TopicView};
 use cli_client::options::parse_key_value;
+use cli_client::reassignments::{self, Reassignments};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint, print, print_verbatim};
 
@@ -66,7 +67,7 @@ pub async fn run(args: TopicsArgs) -> Result<(), CliError> {
             .await?
             .print(Style::Text);
     }
-    let mut topics = describe::describe_all_topics(&mut client).await?;
+    let (mut topics, moving) = reassignments::describe_all_topics(&mut client).await?;
     topics.retain(|topic| args.topic.as_ref().is_none_or(|name| *name == topic.name));
     topics.retain(|topic| !(args.exclude_internal && topic.internal));
     if args.list {
@@ -82,7 +83,7 @@ pub async fn run(args: TopicsArgs) -> Result<(), CliError> {
         )));
     }
     for topic in &topics {
-        describe_topic(&mut client, topic).await?;
+        describe_topic(&mut client, topic, &moving).await?;
     }
     Ok(())
 }
@@ -103,7 +104,11 @@ async fn create_topic(client: &mut Client, args: TopicsArgs) -> Result<(), CliEr
     Ok(())
 }
 
-async fn describe_topic(client: &mut Client, topic: &TopicView) -> Result<(), CliError> {
+async fn describe_topic(
+    client: &mut Client,
+    topic: &TopicView,
+    moving: &Reassignments,
+) -> Result<(), CliError> {
     let name = &topic.name;
     let configs = describe::topic_configs(client, std::slice::from_ref(name), None).await?;
     let overrides: Vec<String> = configs
@@ -116,10 +121,7 @@ async fn describe_topic(client: &mut Client, topic: &TopicView) -> Result<(), Cl
         "Topic: {name}\tTopicId: {}\tPartitionCount: {}\tReplicationFactor: {}\tConfigs: {}",
         topic.id,
         topic.partitions.len(),
-        topic
-            .partitions
-            .first()
-            .map_or(0, |partition| partition.replicas.len()),
+        moving.replication_factor(topic).unwrap_or(0),
         overrides.join(",")
     ));
     let join = |ids: &[i32]| ids.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
