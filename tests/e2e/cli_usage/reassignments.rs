@@ -1,5 +1,6 @@
 //! Moves, drains and elections, alone and while other operators act.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -94,6 +95,7 @@ fn a_move_is_listed_cancelled_and_resumed_and_keeps_the_operators_throttles() {
     let original = configs(&cluster);
     assert!(original.contains("3145728"), "{original}");
 
+    let exported = run(&cluster, "export").success();
     let mut slow = start_slowly(&cluster, "partition move logs-0 --to 2");
     let listed = &run_json(&cluster, "partition reassignments")["reassignments"][0];
     assert_eq!(
@@ -102,6 +104,15 @@ fn a_move_is_listed_cancelled_and_resumed_and_keeps_the_operators_throttles() {
     );
     assert!(listed["bytes_left"].as_u64() > Some(0), "{listed}");
     run(&cluster, "partition move logs-0 --to 1").expect_exit(1, "partition cancel logs-0");
+
+    assert_eq!(run(&cluster, "export").success(), exported);
+    assert_eq!(run_json(&cluster, "topic list logs")[0]["replication_factor"], 1);
+    run_with_input(&cluster, "apply -f - --prune", &exported).success();
+    assert!(
+        run(&cluster, "topic describe logs")
+            .success()
+            .contains("2,1 -> 2")
+    );
 
     let during = configs(&cluster);
     run(&cluster, "partition move small-0 --to 1 --throttle 2").success();
@@ -195,6 +206,41 @@ fn a_drain_redirects_a_move_that_cannot_be_cancelled() {
         .remove(0)
         .replicas;
     assert!(replicas.contains(&3) && !replicas.contains(&4), "{replicas:?}");
+}
+
+#[test]
+fn a_lost_broker_is_drained_once_the_operator_gives_up_its_only_copies() {
+    let mut cluster = brokers(3).start().unwrap();
+    create_topic(&cluster, "logs", &[1, 3]);
+    let scratch = NewTopic::new("scratch", 1, 1).assigned(&[(0, &[3]), (1, &[1])]);
+    queries::create_topic(&cluster.bootstrap(), scratch).unwrap();
+    run_with_input(&cluster, "produce scratch --partition 0", "lost\n").success();
+    run_with_input(&cluster, "produce scratch --partition 1", "kept\n").success();
+    cluster.terminate(broker(3)).unwrap();
+    let recover = "partition recover scratch-0 --allow-empty";
+
+    for line in [
+        "broker drain 3 --dry-run",
+        "broker drain 3",
+        "partition recover scratch-0 --execute",
+    ] {
+        run(&cluster, line).expect_exit(1, recover);
+    }
+    expect_replicas(&cluster, "logs", &[1, 2]);
+    assert!(
+        run(&cluster, "explain partition scratch-0")
+            .success()
+            .contains(recover)
+    );
+    assert!(run(&cluster, recover).success().contains("Nothing was changed"));
+    expect_replicas(&cluster, "scratch", &[3]);
+
+    run(&cluster, &format!("{recover} --execute")).success();
+    run(&cluster, "broker drain 3").success();
+
+    run_with_input(&cluster, "produce scratch --partition 0", "new\n").success();
+    let read = run(&cluster, "consume scratch --from-beginning --exit-at-end").success();
+    assert_eq!(BTreeSet::from_iter(read.lines()), ["kept", "new"].into());
 }
 
 #[test]

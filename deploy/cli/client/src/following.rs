@@ -17,6 +17,8 @@ use super::retry::{RETRY_BACKOFF, Retry};
 
 /// Timeout for each step. A broker that does not respond is skipped, because it is fenced when its session expires.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// A broker waits up to two seconds for its object store before it reports the failure.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A broker whose controller has failed needs a moment to follow another.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -58,7 +60,7 @@ async fn probe(
         .and_then(Result::ok);
     broker.answers.get_or_insert(client.is_some());
     let mut client = client?;
-    client.set_request_timeout(REQUEST_TIMEOUT);
+    client.set_request_timeout(REPORT_TIMEOUT);
     if let Some(report) = broker_report::fetch(&mut client, ReportScope::Broker).await {
         add_report(broker, report);
     }

@@ -7,7 +7,7 @@
 //!    (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
 //!    `fetch`, `producer_id`, `coordinator`, `group_offsets`, `groups`, `share_groups`, `all_groups`, `following`,
-//!    `mirrors`, `permissions`, `reassignments` and `transactions`.
+//!    `mirrors`, `permissions`, `reassignments`, `takeover` and `transactions`.
 //!
 //! `controllers`, `controller_set`, `quorum` and `metadata_history` connect directly to controllers. `voters` and
 //! `quorum_status` use either route, and `broker_report` gets the status of the controllers through a broker.
@@ -61,6 +61,7 @@ pub mod sizes;
 pub mod slow_producers;
 pub mod stalls;
 pub mod streams_groups;
+pub mod takeover;
 pub mod temp_topic;
 pub mod topic_requests;
 pub mod transactions;

@@ -26,8 +26,8 @@ pub enum BrokerCommand {
     List(BootstrapArgs),
     /// Move all replicas off the given brokers, whether they are running or not, and unregister the brokers.
     ///
-    /// Fails if the remaining brokers cannot hold all replicas. If the command is interrupted, reassignments in
-    /// progress continue; run it again to finish.
+    /// Fails if the remaining brokers cannot hold all replicas, or do not serve the partitions that they take over. If the
+    /// command is interrupted, reassignments in progress continue; run it again to finish.
     Drain(DrainArgs),
     /// Move all partition leaderships away from a broker and keep them away, or give them back. No data is moved.
     Maintenance(MaintenanceArgs),
@@ -90,8 +90,10 @@ async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
         print_dry_run(&format!("cancel the drain of brokers: {id_list}"), style);
         return Ok(());
     }
+    let mut outcome = Ok(());
     let (text, fields) = if args.dry_run {
         let plan = drain::validate(&mut client, &state, &ids).await?.plan;
+        outcome = plan.require_leaders();
         (
             proposal::lines(&plan.state, &plan.targets, PlanScope::Targets).join("\n"),
             proposal::json(&plan.state, &plan.targets, PlanScope::Targets, false),
@@ -103,7 +105,7 @@ async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
             json!({ "cancelled": ids }),
         )
     } else {
-        let moved = drain::run(&conn_config, &ids, args.pace).await?;
+        let moved = drain::run(&conn_config, &ids, args.pace, &drop).await?;
         let text = format!(
             "{} moved. These brokers are empty and unregistered, and can be stopped: {id_list}.",
             pluralize(moved, "partition")
@@ -114,5 +116,5 @@ async fn run_drain(args: &DrainArgs, style: Style) -> Result<(), CliError> {
         Style::Text => text.lines().for_each(print),
         Style::Json => print_json(&fields),
     }
-    Ok(())
+    outcome
 }

@@ -171,7 +171,10 @@ impl PartitionExplainer<'_> {
         let fallback = if any_available {
             format!("; if that broker is permanently lost, {preview}")
         } else {
-            String::new()
+            format!(
+                "; if every replica is permanently lost, `millrace partition recover {name} --allow-empty` shows how to \
+                 continue without its records"
+            )
         };
         let mut complete = state.replicas.clone();
         complete.retain(|id| state.is_in_isr_or_elr(*id));
@@ -189,7 +192,7 @@ impl PartitionExplainer<'_> {
             return format!("no replica is known to have all committed records; {preview}");
         }
         format!(
-            "{}; then run `millrace explain partition {name}` again",
+            "{}; then run `millrace explain partition {name}` again{fallback}",
             self.recovery_hint(&state.replicas)
         )
     }

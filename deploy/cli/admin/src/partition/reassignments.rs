@@ -3,6 +3,7 @@
 use clap::Args;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
+use cli_client::stalls::StallView;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize, table};
 use cli_io::terminal::{Style, print, print_json, print_lines};
@@ -11,6 +12,7 @@ use serde_json::json;
 
 use super::selection::SelectionArgs;
 use crate::reassignment::cluster_state::{ClusterState, PartitionKey, Placement};
+use crate::reassignment::stalls;
 
 /// Options of `reassignments`.
 #[derive(Debug, Args)]
@@ -32,6 +34,8 @@ struct ReassignmentView<'a> {
     bytes_total: u64,
     bytes_left: u64,
     unresponsive: Vec<i32>,
+    /// The report of the active controller, if the move makes no progress.
+    stall: Option<&'a StallView>,
     #[serde(skip)]
     is_diskless: bool,
 }
@@ -41,11 +45,13 @@ struct ReassignmentView<'a> {
 /// # Errors
 /// Fails if the cluster does not respond, or a selected partition does not exist.
 pub async fn run(args: &ReassignmentsArgs, style: Style) -> Result<(), CliError> {
-    let state = ClusterState::fetch(&mut Client::connect(&args.bootstrap.conn_config()?).await?).await?;
+    let client = &mut Client::connect(&args.bootstrap.conn_config()?).await?;
+    let state = ClusterState::fetch(client).await?;
+    let stalled = stalls::fetch(client).await;
     let names = args.selection.resolve(&state, Placement::is_reassigning)?;
     let views: Vec<_> = names
         .iter()
-        .map(|name| ReassignmentView::new(&state, name))
+        .map(|name| ReassignmentView::new(&state, name, stalled.get(name)))
         .collect();
     let bytes_left: u64 = views.iter().map(|view| view.bytes_left).sum();
     let draining: Vec<i32> = state.draining().collect();
@@ -66,6 +72,9 @@ pub async fn run(args: &ReassignmentsArgs, style: Style) -> Result<(), CliError>
             pluralize(views.len(), "reassignment"),
             format_bytes(bytes_left)
         ));
+        print_lines(stalls::lines(&Vec::from_iter(
+            views.iter().filter_map(|view| view.stall),
+        )));
     }
     for id in draining {
         print(&format!(
@@ -77,13 +86,14 @@ pub async fn run(args: &ReassignmentsArgs, style: Style) -> Result<(), CliError>
 }
 
 impl<'a> ReassignmentView<'a> {
-    fn new(state: &'a ClusterState, name: &'a PartitionKey) -> Self {
+    fn new(state: &'a ClusterState, name: &'a PartitionKey, stall: Option<&'a StallView>) -> Self {
         let placement = &state.partitions[name];
         let adding = &placement.adding_replicas;
         Self {
             topic: &name.0,
             partition: name.1,
             leader: placement.leader,
+            stall,
             is_diskless: placement.is_diskless,
             target: &placement.target,
             adding,
@@ -108,6 +118,7 @@ impl<'a> ReassignmentView<'a> {
             });
         let state = match (self.leader, self.unresponsive.as_slice(), self.bytes_left) {
             (None, _, _) => "no leader".to_owned(),
+            (_, [], _) if self.stall.is_some() => "stalled".to_owned(),
             (_, [], _) if self.is_diskless => "handing over".to_owned(),
             (_, [], 0) => "waiting for the ISR".to_owned(),
             (_, [], _) => "copying".to_owned(),

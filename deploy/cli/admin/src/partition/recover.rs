@@ -17,6 +17,10 @@ use serde_json::{Value, json};
 use wire::messages::ElectLeadersRequest;
 use wire::messages::elect_leaders::TopicPartitions;
 
+use crate::reassignment::cluster_state::{ClusterState, Placement};
+use crate::reassignment::plan::{self, TargetAssignments};
+use crate::reassignment::requests;
+
 /// The controller may have to wait for the candidate replicas.
 const RPC_TIMEOUT: Duration = Duration::from_secs(10);
 /// The pause between previews while the election waits for a starting broker.
@@ -38,6 +42,9 @@ pub struct RecoverPartitionArgs {
     /// Perform the unclean election.
     #[arg(long, conflicts_with = "dry_run")]
     execute: bool,
+    /// If no replica can lead, give up all their records and continue with empty replicas on other brokers.
+    #[arg(long)]
+    allow_empty: bool,
 }
 
 /// Previews the election and, with `--execute`, performs it.
@@ -66,11 +73,15 @@ pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliErr
     if style == Style::Text {
         print_lines(lines(&reply));
     }
+    if reply.chosen.is_none() && args.allow_empty {
+        return restart_empty(args, &reply, style).await;
+    }
     let (topic, index) = &args.partition;
     if reply.chosen.is_none() {
         return Err(CliError::Failed(format!(
-            "{}; run `millrace explain partition {topic}-{index}` for the cause",
-            reply.verdict
+            "{}; {}",
+            reply.verdict,
+            plan::no_leader_advice(&args.partition)
         )));
     }
     if args.execute {
@@ -94,6 +105,82 @@ pub async fn run(args: &RecoverPartitionArgs, style: Style) -> Result<(), CliErr
         )),
     }
     Ok(())
+}
+
+/// Reassigns the partition to running brokers, and elects one of them although its log is empty.
+async fn restart_empty(
+    args: &RecoverPartitionArgs,
+    reply: &PreviewElectionReply,
+    style: Style,
+) -> Result<(), CliError> {
+    let name @ (topic, index) = &args.partition;
+    let client = &mut Client::connect(&args.at.bootstrap.conn_config()?).await?;
+    let state = ClusterState::fetch(client).await?;
+    let placement = state.placement(name)?;
+    let target = plan::empty_replicas(&state, placement);
+    if let Some(reason) = obstacle_to_empty(placement, reply, &target) {
+        return Err(CliError::Failed(format!(
+            "{topic}-{index} gets no empty replicas: {reason}"
+        )));
+    }
+    if target.len() < placement.target.len() {
+        eprint(&format!(
+            "warning: too few brokers accept replicas; later, run `millrace topic alter {topic} --replication-factor {}`",
+            placement.target.len()
+        ));
+    }
+    let outcome = format!(
+        "{topic}-{index} continues with empty replicas on brokers {}: all records that only brokers {} have are lost, and \
+         their offsets are used again",
+        format_ids(&target),
+        format_ids(&placement.original_replicas())
+    );
+    let mut leader = None;
+    if args.execute {
+        let targets = TargetAssignments::from([(name.clone(), target.clone())]);
+        requests::require_accepted(&requests::start(client, &state, &targets).await?)?;
+        let elected = elect(args).await;
+        leader = ClusterState::fetch_partitions(client)
+            .await?
+            .placement(name)?
+            .leader;
+        // A topic that allows unclean elections needs no request.
+        if leader.is_none() {
+            elected.map_err(|error| {
+                CliError::Failed(format!(
+                    "{error}\nthe empty replicas are assigned; run the command again to elect one"
+                ))
+            })?;
+        }
+        if leader.is_some_and(|id| !target.contains(&id)) {
+            report_not_needed(args, style);
+            return Ok(());
+        }
+    }
+    match style {
+        Style::Json => print_json(&json!({
+            "topic": topic, "partition": index, "replicas": reply.replicas.iter().map(to_json).collect::<Vec<_>>(),
+            "leader": leader, "given_up_at_least": reply.given_up, "executed": args.execute,
+            "starting": reply.starting, "empty_replicas": target,
+        })),
+        Style::Text if args.execute => print(&format!("{outcome}.")),
+        Style::Text => print(&format!("Nothing was changed. With --execute, {outcome}.")),
+    }
+    Ok(())
+}
+
+fn obstacle_to_empty(placement: &Placement, reply: &PreviewElectionReply, target: &[i32]) -> Option<String> {
+    if placement.is_diskless {
+        Some("it is diskless, so its records are in the object store".to_owned())
+    } else if placement.leader.is_some() {
+        Some("it has a leader again".to_owned())
+    } else if !reply.starting.is_empty() {
+        Some(starting_note(reply))
+    } else if target.is_empty() {
+        Some("no other broker accepts replicas, so start one".to_owned())
+    } else {
+        None
+    }
 }
 
 async fn preview(args: &RecoverPartitionArgs) -> Result<PreviewElectionReply, CliError> {

@@ -3,7 +3,7 @@
 //! A drain first stores a [`Marker`] for each broker and then plans again. Of two drains that start together, at least
 //! one therefore sees the other. This module must not cordon or move anything before that second plan succeeds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cli_client::client::Client;
@@ -18,18 +18,21 @@ use ids::Moment;
 use wire::ErrorCode;
 use wire::messages::UnregisterBrokerRequest;
 
-use super::cluster_state::ClusterState;
+use super::cluster_state::{ClusterState, PartitionKey};
 use super::configs::KeyChanges;
 use super::drain_plan::DrainPlan;
 use super::executor::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
 use super::markers::{self, Marker};
+use super::new_leaders::{self, OldLeaders};
 use super::throttles::Throttles;
 use super::{cordons, requests};
 
 /// A target broker is replaced after this time without a response. A quick restart keeps what it has copied.
 const TARGET_TIMEOUT: Duration = Duration::from_secs(10);
 /// The controller ends a handover after ten seconds, even if it has not finished.
-const DISKLESS_TIMEOUT: Duration = Duration::from_secs(20);
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(20);
+/// A move that is stalled for this long is passed to the caller. The restart of a broker takes less.
+const BLOCKED_AFTER_MS: u64 = 60_000;
 /// The number of rounds that a drain waits for a conflicting drain to withdraw.
 const CONFLICT_ROUNDS_MAX: usize = 10;
 
@@ -43,13 +46,21 @@ pub struct ValidatedDrain {
 /// Plans a drain and makes every check that needs no change. Both the dry run and the real run start with this.
 ///
 /// # Errors
-/// Fails if the other brokers cannot hold all replicas, or a permission is missing.
+/// Fails if the other brokers cannot hold all replicas or take over the diskless partitions, if only leaderless partitions
+/// are left, or if a permission is missing.
 pub async fn validate(
     client: &mut Client,
     state: &ClusterState,
     leaving: &[i32],
 ) -> Result<ValidatedDrain, CliError> {
-    let plan = DrainPlan::new(state, leaving, &state.unresponsive_targets())?;
+    let plan = DrainPlan::new(state, leaving, &state.unresponsive_targets());
+    plan.require_capacity()?;
+    if plan.targets.is_empty() && plan.cancellations.is_empty() && state.diskless_led_by(leaving).is_empty() {
+        plan.require_leaders()?;
+    }
+    if let Some(reason) = takeover_objection(client, state, leaving).await? {
+        return Err(CliError::Failed(format!("cannot drain: {reason}")));
+    }
     requests::validate(client, &plan.state, &plan.targets).await?;
     if let Some(topic) = &state.hidden_topic {
         validate_hidden_topic(client, topic).await?;
@@ -70,14 +81,17 @@ pub async fn validate(
     Ok(ValidatedDrain { plan, can_cordon })
 }
 
-/// Drains the brokers and unregisters them in the given order. Returns the number of moved partitions.
+/// Drains the brokers and unregisters them in the given order. Returns the number of moved partitions. While it
+/// runs, it passes the reason why it is blocked, or `None`, to `on_blocked`.
 ///
 /// # Errors
-/// Fails if the drain is rejected or cancelled, or the cluster stays unresponsive.
+/// Fails if the drain is rejected or cancelled, a partition cannot move or is not served afterwards, or the
+/// cluster stays unresponsive.
 pub async fn run(
     conn_config: &ConnectionConfig,
     leaving: &[i32],
     pace: ThrottleArgs,
+    on_blocked: &dyn Fn(Option<String>),
 ) -> Result<usize, CliError> {
     let mut client = Client::connect(conn_config).await?;
     let state = ClusterState::fetch(&mut client).await?;
@@ -86,6 +100,13 @@ pub async fn run(
     let validated = validate(&mut client, &state, leaving)
         .await
         .map_err(|error| with_next_step(error, &resumed))?;
+    // An earlier run may have moved any diskless partition to a leader that does not serve it.
+    let inherited = state.select(|_, placement| {
+        !resumed.is_empty() && placement.is_diskless && !placement.has_replica_on(leaving)
+    });
+    if let Err(error) = validated.plan.require_leaders() {
+        eprint(&format!("warning: only the other partitions will move; {error}"));
+    }
     let mut drain = Drain {
         leaving,
         can_cordon: validated.can_cordon,
@@ -95,13 +116,17 @@ pub async fn run(
         clock: OsClock::new(),
         responded_at: BTreeMap::new(),
         emptied_at: None,
+        leaderless_at_start: validated.plan.leaderless,
+        old_leaders: inherited.into_iter().map(|name| (name, None)).collect(),
+        diskless: BTreeSet::new(),
+        on_blocked,
     };
     let result = reconcile_until_done(conn_config, async |client, state| {
         drain.round(client, &state).await
     })
     .await;
     match (result, drain.phase) {
-        (Err(error), _) => Err(with_next_step(error, leaving)),
+        (Err(error), _) | (Ok(()), DrainPhase::Blocked(error)) => Err(with_next_step(error, leaving)),
         (Ok(()), DrainPhase::Withdrawn(error)) => Err(with_next_step(error, &resumed)),
         (Ok(()), DrainPhase::Cancelled(ids)) => {
             // The last round may have started reassignments that the cancelling command did not see.
@@ -113,7 +138,11 @@ pub async fn run(
             );
             Err(with_next_step(CliError::Failed(message), &others))
         }
-        (Ok(()), _) => Ok(drain.executor.moved.len()),
+        (Ok(()), _) => {
+            let mut moved = drain.diskless;
+            moved.extend(drain.executor.moved.into_keys());
+            Ok(moved.len())
+        }
     }
 }
 
@@ -146,6 +175,8 @@ enum DrainPhase {
         conflicts: usize,
     },
     Moving,
+    /// Everything has moved except for partitions that have had no leader from the start.
+    Blocked(CliError),
     /// The drain has removed its markers without changing anything else.
     Withdrawn(CliError),
     /// Another command has removed the markers of these brokers.
@@ -161,8 +192,14 @@ struct Drain<'a> {
     executor: ReassignmentExecutor,
     clock: OsClock,
     responded_at: BTreeMap<i32, Moment>,
-    /// The time from which only diskless partitions were left.
+    /// The time from which the drain has waited only for new leaders.
     emptied_at: Option<Moment>,
+    leaderless_at_start: Vec<PartitionKey>,
+    /// The partitions whose new leaders must serve.
+    old_leaders: OldLeaders,
+    /// The diskless partitions that the leaving brokers have led.
+    diskless: BTreeSet<PartitionKey>,
+    on_blocked: &'a dyn Fn(Option<String>),
 }
 
 impl Drain<'_> {
@@ -171,7 +208,8 @@ impl Drain<'_> {
         let is_cancelled = |id: &i32| state.is_member(*id) && !state.is_draining(*id);
         let cancelled: Vec<i32> = self.leaving.iter().copied().filter(is_cancelled).collect();
         let plan = DrainPlan::new(state, self.leaving, &self.lost_targets(state));
-        self.phase = match (&self.phase, plan) {
+        self.record_leaders(state);
+        self.phase = match (&self.phase, plan.require_capacity()) {
             (DrainPhase::Unmarked, _) => {
                 markers::write(
                     client,
@@ -196,14 +234,30 @@ impl Drain<'_> {
                     DrainPhase::Withdrawn(error)
                 }
             }
-            (_, plan) => {
+            (_, capacity) => {
                 self.phase = DrainPhase::Moving;
-                return Ok(
-                    self.move_replicas(client, state, plan?).await? && self.unregister(client, state).await?
-                );
+                if !self.move_replicas(client, state, &plan).await? {
+                    self.emptied_at = None;
+                    return Ok(false);
+                }
+                capacity?;
+                match plan.require_leaders() {
+                    Ok(()) => return self.finish(client, state).await,
+                    Err(error) if plan.leaderless == self.leaderless_at_start => DrainPhase::Blocked(error),
+                    // The broker may only be restarting.
+                    Err(error) => return Err(error),
+                }
             }
         };
         Ok(!matches!(self.phase, DrainPhase::Marked { .. }))
+    }
+
+    fn record_leaders(&mut self, state: &ClusterState) {
+        for name in state.select(|_, placement| placement.has_replica_on(self.leaving)) {
+            let leader = state.partitions[&name].leader;
+            self.old_leaders.entry(name).or_insert(leader);
+        }
+        self.diskless.extend(state.diskless_led_by(self.leaving));
     }
 
     fn lost_targets(&mut self, state: &ClusterState) -> Vec<i32> {
@@ -222,12 +276,12 @@ impl Drain<'_> {
         lost
     }
 
-    /// Returns true when the brokers are empty.
+    /// Returns true when nothing is left that can move.
     async fn move_replicas(
         &mut self,
         client: &mut Client,
         state: &ClusterState,
-        mut plan: DrainPlan,
+        plan: &DrainPlan,
     ) -> Result<bool, CliError> {
         let mut newly_cordoned = false;
         if self.can_cordon {
@@ -235,27 +289,69 @@ impl Drain<'_> {
                 newly_cordoned |= cordons::set(state, *id).await?;
             }
         }
-        if !plan.cancellations.is_empty() {
-            requests::cancel(client, &plan.cancellations).await?;
+        let rejected = requests::try_cancel(client, &plan.cancellations).await?;
+        if let cancelled @ 1.. = plan.cancellations.len() - rejected.len() {
             eprint(&format!(
                 "cancelled {} to brokers that are being drained or not responding; planning again",
-                pluralize(plan.cancellations.len(), "reassignment")
+                pluralize(cancelled, "reassignment")
             ));
             return Ok(false);
         }
-        plan.targets.retain(|name, target| {
+        let mut pending = plan.targets.clone();
+        pending.retain(|name, target| {
             !state.is_reassigning(name) || (state.is_stuck(name) && *target != state.partitions[name].target)
         });
-        let step = self.executor.step(client, state, plan.targets, |_, placement| {
-            placement.has_replica_on(self.leaving)
+        let step = self.executor.step(client, state, pending, |name, placement| {
+            placement.has_replica_on(self.leaving) && plan.leaderless.binary_search(name).is_err()
         });
+        let is_done = step.await?;
+        if self.emptied_at.is_none() {
+            let stall = self.executor.longest_stall();
+            let lasting = stall.filter(|stall| stall.duration_ms >= BLOCKED_AFTER_MS);
+            (self.on_blocked)(lasting.map(|stall| format!("{}; {}", stall.describe(), stall.next)));
+        }
         // A partition may have been created between the snapshot and the cordon.
-        Ok(step.await? && !newly_cordoned)
+        Ok(is_done && !newly_cordoned)
+    }
+
+    /// Unregisters the brokers once the new leaders serve. Returns true when that is done.
+    async fn finish(&mut self, client: &mut Client, state: &ClusterState) -> Result<bool, CliError> {
+        let now = self.clock.now();
+        let waited = now.since(*self.emptied_at.get_or_insert(now));
+        let Some(reason) = self.takeover_obstacle(client, state).await? else {
+            return self.unregister(client, state).await;
+        };
+        if waited < TAKEOVER_TIMEOUT {
+            return Ok(false);
+        }
+        let reason = format!("the drain is stalled: {reason}");
+        (self.on_blocked)(Some(reason.clone()));
+        Err(CliError::Failed(reason))
+    }
+
+    async fn takeover_obstacle(
+        &self,
+        client: &mut Client,
+        state: &ClusterState,
+    ) -> Result<Option<String>, CliError> {
+        if let Some(reason) = takeover_objection(client, state, self.leaving).await? {
+            return Ok(Some(reason));
+        }
+        // A cordon makes the controller move diskless partitions. Without cordons, the unregistration does.
+        if self.can_cordon
+            && let Some((topic, index)) = state.diskless_led_by(self.leaving).first()
+        {
+            return Ok(Some(format!(
+                "no other broker has taken over the diskless partition {topic}-{index}; run `millrace status` to check \
+                 their object store"
+            )));
+        }
+        new_leaders::find_unserved(client, state, &self.old_leaders).await
     }
 
     /// Returns true once a snapshot shows the brokers both empty and unregistered. A broker without a cordon can receive
     /// a partition until it is unregistered.
-    async fn unregister(&mut self, client: &mut Client, state: &ClusterState) -> Result<bool, CliError> {
+    async fn unregister(&self, client: &mut Client, state: &ClusterState) -> Result<bool, CliError> {
         let mut registered = self.leaving.to_vec();
         registered.retain(|id| state.brokers.contains_key(id));
         if registered.is_empty() {
@@ -270,19 +366,6 @@ impl Drain<'_> {
         if let Some(topic) = &state.hidden_topic {
             return Err(hidden_topic_error(topic));
         }
-        // A cordon makes the controller move diskless partitions. Without cordons, the unregistration does.
-        if self.can_cordon
-            && let Some((topic, index)) = state.diskless_led_by(&registered).first()
-        {
-            let now = self.clock.now();
-            if now.since(*self.emptied_at.get_or_insert(now)) < DISKLESS_TIMEOUT {
-                return Ok(false);
-            }
-            return Err(CliError::Failed(format!(
-                "no other broker has taken over the diskless partition {topic}-{index}; run `millrace status` to check \
-                 their object store"
-            )));
-        }
         for broker_id in registered {
             let (_, response) = client.call(0, &UnregisterBrokerRequest { broker_id }).await?;
             check_write_error(
@@ -293,6 +376,15 @@ impl Drain<'_> {
         }
         Ok(false)
     }
+}
+
+async fn takeover_objection(
+    client: &mut Client,
+    state: &ClusterState,
+    leaving: &[i32],
+) -> Result<Option<String>, CliError> {
+    let stays = |id: i32| !leaving.contains(&id) && !state.is_draining(id) && state.conn_config(id).is_some();
+    new_leaders::takeover_objection(client, &state.diskless_led_by(leaving), stays).await
 }
 
 fn marker_deletions(brokers: &[i32]) -> KeyChanges {

@@ -14,24 +14,55 @@ pub struct DrainPlan {
     pub state: ClusterState,
     /// The final replicas of the partitions that still have to move, including those that are moving.
     pub targets: TargetAssignments,
+    /// The partitions that cannot move, because they have no leader to copy from.
+    pub leaderless: Vec<PartitionKey>,
+    /// The reason why the remaining brokers cannot hold the replicas of this drain and all others.
+    shortage: Option<String>,
 }
 
 impl DrainPlan {
-    /// Plans the drain of `leaving`. Reassignments to `lost` brokers are replaced if other brokers can take them.
-    ///
-    /// # Errors
-    /// Explains why the remaining brokers cannot hold the replicas of this drain and all others.
-    pub fn new(state: &ClusterState, leaving: &[i32], lost: &[i32]) -> Result<Self, CliError> {
-        let plan = Self::avoiding(state, leaving, lost).or_else(|_| Self::avoiding(state, leaving, &[]));
-        plan.map_err(|reason| {
-            let others = state.draining().filter(|id| !leaving.contains(id)).map(|id| {
+    /// Plans as much of the drain of `leaving` as is possible. Reassignments to `lost` brokers are replaced if other
+    /// brokers can take them.
+    pub fn new(state: &ClusterState, leaving: &[i32], lost: &[i32]) -> Self {
+        let mut plan = Self::avoiding(state, leaving, lost);
+        if plan.shortage.is_some() {
+            plan = Self::avoiding(state, leaving, &[]);
+        }
+        if let Some(reason) = &mut plan.shortage {
+            reason.extend(state.draining().filter(|id| !leaving.contains(id)).map(|id| {
                 format!("\nbroker {id} is being drained too; to keep it, run `millrace broker drain {id} --cancel`")
-            });
-            CliError::Failed(format!("cannot drain: {reason}{}", others.collect::<String>()))
-        })
+            }));
+        }
+        plan
     }
 
-    fn avoiding(current: &ClusterState, leaving: &[i32], lost: &[i32]) -> Result<Self, String> {
+    /// Checks that the remaining brokers can hold all replicas.
+    ///
+    /// # Errors
+    /// Names the first partition that they cannot hold.
+    pub fn require_capacity(&self) -> Result<(), CliError> {
+        match &self.shortage {
+            Some(reason) => Err(CliError::Failed(format!("cannot drain: {reason}"))),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks that no partition stays behind for lack of a leader.
+    ///
+    /// # Errors
+    /// Names those partitions, and the ways to give the first one a leader.
+    pub fn require_leaders(&self) -> Result<(), CliError> {
+        let Some(first) = self.leaderless.first() else {
+            return Ok(());
+        };
+        Err(CliError::Failed(format!(
+            "cannot drain {}: there is no leader to copy from; {}",
+            plan::list_partitions(&self.leaderless),
+            plan::no_leader_advice(first)
+        )))
+    }
+
+    fn avoiding(current: &ClusterState, leaving: &[i32], lost: &[i32]) -> Self {
         // Concurrent drains compute the same plan for all their brokers, and each executes its own part.
         let all_leaving: Vec<i32> = current.draining().chain(leaving.iter().copied()).collect();
         let mut state = current.clone();
@@ -55,7 +86,7 @@ impl DrainPlan {
             placement.adding_replicas.clear();
             placement.removing_replicas.clear();
         }
-        let mut targets = plan::drain(&settled, &all_leaving)?;
+        let (mut targets, shortage) = plan::drain(&settled, &all_leaving);
         targets.retain(|name, _| settled.partitions[name].has_replica_on(leaving));
         for (name, placement) in state
             .reassigning()
@@ -65,11 +96,17 @@ impl DrainPlan {
                 .entry(name.clone())
                 .or_insert_with(|| placement.target.clone());
         }
-        Ok(Self {
+        let leaderless = state.select(|_, placement| {
+            placement.leader.is_none() && !placement.is_diskless && placement.has_replica_on(leaving)
+        });
+        targets.retain(|name, _| leaderless.binary_search(name).is_err());
+        Self {
             cancellations,
             state,
             targets,
-        })
+            leaderless,
+            shortage,
+        }
     }
 }
 

@@ -8,6 +8,7 @@ use clap::Args;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::retry::Retry;
+use cli_client::stalls::StallView;
 use cli_io::error::CliError;
 use cli_io::quantity::size_in;
 use cli_io::terminal::eprint;
@@ -17,14 +18,16 @@ use ids::Moment;
 
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::plan::TargetAssignments;
-use super::requests;
+use super::progress::{self, Progress};
 use super::throttles::Throttles;
+use super::{requests, stalls};
 
 /// The interval between rounds.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The number of consecutive failed rounds tolerated after a successful one. This is enough for a broker restart.
 const FAILURES_MAX: usize = 120;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(3);
+const STALL_REPORT_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Options that limit the speed of reassignments.
 #[derive(Clone, Copy, Debug, Args)]
@@ -89,17 +92,22 @@ pub struct ReassignmentExecutor {
     pub moved: TargetAssignments,
     clock: OsClock,
     reported_at: Option<Moment>,
+    progress: Progress,
+    stalls_reported_at: Moment,
 }
 
 impl ReassignmentExecutor {
     /// Creates an executor.
     pub fn new(limits: ThrottleArgs) -> ReassignmentExecutor {
+        let clock = OsClock::new();
         ReassignmentExecutor {
             limits,
             throttles: Throttles::default(),
             moved: TargetAssignments::new(),
-            clock: OsClock::new(),
             reported_at: None,
+            progress: Progress::default(),
+            stalls_reported_at: clock.now(),
+            clock,
         }
     }
 
@@ -107,7 +115,7 @@ impl ReassignmentExecutor {
     /// once none of either kind is left and the throttles are removed.
     ///
     /// # Errors
-    /// Fails if the broker does not respond or rejects a request.
+    /// Fails if the broker does not respond or rejects a request, or if only rejected reassignments are left.
     pub async fn step(
         &mut self,
         client: &mut Client,
@@ -121,32 +129,62 @@ impl ReassignmentExecutor {
         let running: TargetAssignments = running
             .map(|(name, placement)| (name.clone(), placement.target.clone()))
             .collect();
+        let had_stalls = !self.progress.stalls.is_empty();
+        let now = self.clock.now();
+        self.progress
+            .observe(state, (&running, &pending), self.limits.throttle, now);
         if pending.is_empty() && running.is_empty() {
             self.throttles.clear(client, state).await?;
             return Ok(true);
         }
         self.report_progress(state, &running, &pending);
-        let needs_copy = |(name, target): &(PartitionKey, Vec<i32>)| {
-            target
-                .iter()
-                .any(|id| !state.partitions[name].target.contains(id))
-        };
-        let (copied, reordered): (TargetAssignments, TargetAssignments) =
-            pending.into_iter().partition(needs_copy);
-        // A reassignment that gets another target must not wait for its own end.
-        let others = running.keys().filter(|name| !copied.contains_key(*name));
-        let free = usize::from(self.limits.at_once).saturating_sub(others.count());
-        let batch: TargetAssignments = copied.into_iter().take(free).chain(reordered).collect();
-        let active: TargetAssignments = running.into_iter().chain(batch.clone()).collect();
+        let is_first_stall = !had_stalls && !self.progress.stalls.is_empty();
+        if is_first_stall || now.since(self.stalls_reported_at) >= STALL_REPORT_INTERVAL {
+            self.report_stalls(client, &running).await;
+        }
+        let batch = next_batch(
+            state,
+            &running,
+            &pending,
+            &self.progress,
+            self.limits.at_once.into(),
+        );
+        let mut active: TargetAssignments = running.clone().into_iter().chain(batch.clone()).collect();
         let is_finished = |name: &PartitionKey| {
             self.moved.contains_key(name) && !active.contains_key(name) && !state.is_reassigning(name)
         };
         self.throttles
             .set(client, self.limits.throttle, state, &active, is_finished)
             .await?;
-        requests::start(client, state, &batch).await?;
+        let rejections = requests::start(client, state, &batch).await?;
+        active.retain(|name, _| !rejections.contains_key(name));
+        let known = &mut self.progress.rejections;
+        known.retain(|name, _| !batch.contains_key(name));
+        known.extend(rejections);
         self.moved.extend(active);
+        if running.is_empty() && known.len() == pending.len() {
+            requests::require_accepted(known)?;
+        }
         Ok(false)
+    }
+
+    /// Returns the move that has been stalled for the longest time.
+    pub fn longest_stall(&self) -> Option<&StallView> {
+        let stalls = self.progress.stalls.values().map(|stall| &stall.view);
+        stalls.max_by_key(|stall| stall.duration_ms)
+    }
+
+    /// The controller knows more causes, so its report of a move takes the place of this command's.
+    async fn report_stalls(&mut self, client: &mut Client, running: &TargetAssignments) {
+        let mut found = stalls::fetch(client).await;
+        found.retain(|name, _| running.contains_key(name));
+        for (name, stall) in &self.progress.stalls {
+            found.entry(name.clone()).or_insert_with(|| stall.view.clone());
+        }
+        for line in stalls::lines(&Vec::from_iter(found.values())) {
+            eprint(&line);
+        }
+        self.stalls_reported_at = self.clock.now();
     }
 
     fn report_progress(
@@ -165,6 +203,10 @@ impl ReassignmentExecutor {
         self.reported_at = Some(now);
         let left = pluralize(running.len() + pending.len(), "partition");
         let bytes = format_bytes(bytes_to_copy(state, running) + bytes_to_copy(state, pending));
+        let stalled = match self.progress.stalls.len() {
+            0 => String::new(),
+            count => format!(", {count} stalled"),
+        };
         let is_offline = |id: &i32| state.conn_config(*id).is_none();
         let offline: BTreeSet<i32> = running.values().flatten().copied().filter(is_offline).collect();
         let offline = if offline.is_empty() {
@@ -176,10 +218,41 @@ impl ReassignmentExecutor {
             )
         };
         eprint(&format!(
-            "{left} and {bytes} left to move, {} in progress{offline}",
+            "{left} and {bytes} left to move, {} in progress{stalled}{offline}",
             running.len()
         ));
     }
+}
+
+/// Chooses the pending reassignments to start. Those that are stalled or cannot begin take no other's place.
+pub(super) fn next_batch(
+    state: &ClusterState,
+    running: &TargetAssignments,
+    pending: &TargetAssignments,
+    progress: &Progress,
+    at_once: usize,
+) -> TargetAssignments {
+    let needs_copy = |(name, target): &(&PartitionKey, &Vec<i32>)| {
+        let current = &state.partitions[*name].target;
+        target.iter().any(|id| !current.contains(id))
+    };
+    let possible = pending
+        .iter()
+        .filter(|(name, target)| progress::obstacle(state, name, target).is_none());
+    let (mut copied, reordered): (Vec<_>, Vec<_>) = possible.partition(needs_copy);
+    copied.sort_by_key(|(name, _)| progress.rejections.contains_key(*name));
+    // A reassignment that gets another target must not wait for its own end.
+    let others: Vec<&PartitionKey> = running
+        .keys()
+        .filter(|name| !pending.contains_key(*name))
+        .collect();
+    let batch = copied
+        .into_iter()
+        .take(progress.free_slots(&others, at_once))
+        .chain(reordered);
+    batch
+        .map(|(name, target)| (name.clone(), target.clone()))
+        .collect()
 }
 
 /// The bytes that are still to be copied for these targets.

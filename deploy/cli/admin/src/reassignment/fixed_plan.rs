@@ -11,6 +11,7 @@ use config::policy_checker::PolicyChecker;
 
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::executor::{ReassignmentExecutor, ThrottleArgs, reconcile_until_done};
+use super::new_leaders::{self, OldLeaders};
 use super::plan::{PlanScope, TargetAssignments};
 use super::{election, proposal, requests};
 
@@ -56,6 +57,8 @@ impl FixedPlan {
         self.print_text(style);
         let mut executor = ReassignmentExecutor::new(pace);
         let mut overridden = None;
+        let mut elected_after = 0;
+        let old_leaders = self.diskless_leaders();
         let round = async |client: &mut Client, now: ClusterState| {
             let pending = self.pending(&now, &executor).unwrap_or_else(|name| {
                 overridden = Some(name);
@@ -66,8 +69,21 @@ impl FixedPlan {
                     self.covers(name, placement)
                 })
                 .await?;
-            if is_done && overridden.is_none() {
+            if overridden.is_some() {
+                return Ok(is_done);
+            }
+            // The partitions that have arrived do not wait for a stalled one.
+            let arrived = executor
+                .moved
+                .keys()
+                .filter(|name| !now.is_reassigning(name))
+                .count();
+            if is_done || (executor.longest_stall().is_some() && elected_after < arrived) {
                 self.elect_leaders(client, &now).await?;
+                elected_after = arrived;
+            }
+            if is_done && let Some(reason) = new_leaders::find_unserved(client, &now, &old_leaders).await? {
+                return Err(CliError::Failed(reason));
             }
             Ok(is_done)
         };
@@ -93,6 +109,13 @@ impl FixedPlan {
     /// The cluster would reject a new replication factor only after the throttles are set.
     async fn validate(&self, client: &mut Client) -> Result<(), CliError> {
         requests::validate(client, &self.before, &self.targets).await?;
+        for (name, leader) in self.diskless_leaders() {
+            let target = &self.targets[&name];
+            let is_successor = |id| Some(id) != leader && target.contains(&id);
+            if let Some(reason) = new_leaders::takeover_objection(client, &[name], is_successor).await? {
+                return Err(CliError::Failed(format!("cannot move the partition: {reason}")));
+            }
+        }
         let is_resized = |name, factor| {
             self.before
                 .partitions
@@ -117,6 +140,18 @@ impl FixedPlan {
             }
         }
         Ok(())
+    }
+
+    /// A diskless partition has no ISR whose members show that they can serve it.
+    fn diskless_leaders(&self) -> OldLeaders {
+        let planned = self
+            .targets
+            .keys()
+            .map(|name| (name, &self.before.partitions[name]));
+        let diskless = planned.filter(|(_, placement)| placement.is_diskless);
+        diskless
+            .map(|(name, placement)| (name.clone(), placement.leader))
+            .collect()
     }
 
     fn overridden_error(&self, name @ (topic, index): &PartitionKey) -> CliError {
@@ -171,8 +206,9 @@ impl FixedPlan {
     }
 
     async fn elect_leaders(&self, client: &mut Client, now: &ClusterState) -> Result<(), CliError> {
-        let partitions =
-            now.select(|name, placement| self.covers(name, placement) && !placement.has_preferred_leader());
+        let partitions = now.select(|name, placement| {
+            self.covers(name, placement) && !placement.is_reassigning() && !placement.has_preferred_leader()
+        });
         let failures = election::elect_preferred(client, &partitions).await?;
         if !failures.is_empty() {
             eprint(&format!(

@@ -10,6 +10,9 @@ use planner::{Cause, Plan};
 use super::cluster_state::{ClusterState, PartitionKey, Placement};
 use super::model;
 
+/// The maximum number of partitions that a message names.
+const LISTED_MAX: usize = 5;
+
 /// The target replicas of each partition that changes, with the preferred leader first.
 pub type TargetAssignments = BTreeMap<PartitionKey, Vec<i32>>;
 
@@ -22,31 +25,46 @@ pub enum PlanScope {
     Targets,
 }
 
-/// Moves every replica off these brokers, except for partitions that are diskless or already being reassigned.
-///
-/// # Errors
-/// Names the first partition that the other brokers cannot hold.
-pub fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, String> {
+/// Moves every replica off these brokers, except for partitions that are diskless, leaderless or already being reassigned.
+/// Also returns the reason, if the other brokers cannot hold some of them.
+pub fn drain(state: &ClusterState, leaving: &[i32]) -> (TargetAssignments, Option<String>) {
     if !state
         .brokers
         .iter()
         .any(|(id, broker)| broker.accepts_replicas && !leaving.contains(id))
     {
-        return Err("no other broker accepts replicas; run `millrace status` to list the brokers".to_owned());
+        let reason = "no other broker accepts replicas; run `millrace status` to list the brokers";
+        return (TargetAssignments::new(), Some(reason.to_owned()));
     }
     let mut planner = model::planner(state, leaving);
     planner.pursue_goals(Goal::Repair);
     let plan = planner.finish();
-    if let Some(obstacle) = plan.obstacles.first()
-        && let Some((name, placement)) = obstacle
-            .partition
-            .and_then(|index| state.partitions.iter().nth(index))
-    {
-        require_leader(name, placement)?;
-        let reason = no_placement_reason(obstacle.cause, placement, &model::open_brokers(state, leaving));
-        return Err(format!("{}-{} {reason}", name.0, name.1));
+    let mut obstacles = plan.obstacles.iter();
+    let shortage = obstacles
+        .find(|obstacle| obstacle.cause != Cause::NoLeader)
+        .and_then(|obstacle| {
+            let ((topic, index), placement) = state.partitions.iter().nth(obstacle.partition?)?;
+            let reason = no_placement_reason(obstacle.cause, placement, &model::open_brokers(state, leaving));
+            Some(format!("{topic}-{index} {reason}"))
+        });
+    (changed(state, &plan), shortage)
+}
+
+/// Chooses new brokers for a partition that has lost all its replicas: in as many racks as possible, and then those with the
+/// fewest replicas. There are fewer than before if too few brokers accept replicas.
+pub fn empty_replicas(state: &ClusterState, placement: &Placement) -> Vec<i32> {
+    let mut candidates = model::open_brokers(state, &[]);
+    candidates.retain(|id| !placement.has_replica_on(&[*id]));
+    candidates.sort_by_cached_key(|id| state.select(|_, other| other.has_replica_on(&[*id])).len());
+    let mut chosen: Vec<i32> = Vec::new();
+    while chosen.len() < placement.target.len() && !candidates.is_empty() {
+        let rack = |id: &i32| &state.brokers[id].rack;
+        let in_new_rack = candidates
+            .iter()
+            .position(|id| chosen.iter().all(|other| rack(other) != rack(id)));
+        chosen.push(candidates.remove(in_new_rack.unwrap_or(0)));
     }
-    Ok(changed(state, &plan))
+    chosen
 }
 
 /// Balances replicas, then leaders, across the brokers that accept replicas.
@@ -148,13 +166,32 @@ pub fn replication_factor(
     Ok(targets)
 }
 
-fn require_leader((topic, index): &PartitionKey, placement: &Placement) -> Result<(), String> {
-    placement.leader.map(drop).ok_or_else(|| {
+/// Returns the next steps for a partition without a leader. None of them changes anything without `--execute`.
+pub fn no_leader_advice((topic, index): &PartitionKey) -> String {
+    format!(
+        "start the broker that `millrace explain partition {topic}-{index}` names; if it is permanently lost, \
+         `millrace partition recover {topic}-{index} --allow-empty` shows how to continue without its records"
+    )
+}
+
+/// Names the first few of these partitions.
+pub fn list_partitions(partitions: &[PartitionKey]) -> String {
+    let listed = partitions.iter().take(LISTED_MAX);
+    let names: Vec<String> = listed.map(|(topic, index)| format!("{topic}-{index}")).collect();
+    match partitions.len() - names.len() {
+        0 => names.join(", "),
+        more => format!("{} and {more} more", names.join(", ")),
+    }
+}
+
+fn require_leader(name @ (topic, index): &PartitionKey, placement: &Placement) -> Result<(), String> {
+    let missing = || {
         format!(
-            "{topic}-{index} has no leader to copy from; run `millrace explain partition {topic}-{index}` \
-             for the cause"
+            "{topic}-{index} has no leader to copy from; {}",
+            no_leader_advice(name)
         )
-    })
+    };
+    placement.leader.map(drop).ok_or_else(missing)
 }
 
 fn require_idle((topic, index): &PartitionKey, placement: &Placement) -> Result<(), String> {

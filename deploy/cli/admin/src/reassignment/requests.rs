@@ -1,5 +1,7 @@
 //! Validates, starts and cancels reassignments with AlterPartitionReassignments.
 
+use std::collections::BTreeMap;
+
 use cli_client::client::Client;
 use cli_client::describe::CHANGE_TIMEOUT_MS;
 use cli_client::errors::check_write_error;
@@ -18,6 +20,9 @@ const IGNORED_ERRORS: [ErrorCode; 2] = [
     ErrorCode::NO_REASSIGNMENT_IN_PROGRESS,
     ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
 ];
+
+/// The reason for each partition that the controller has rejected.
+pub type Rejections = BTreeMap<PartitionKey, String>;
 
 /// Checks, without changing anything, that the cluster would accept these reassignments from the caller.
 ///
@@ -41,24 +46,25 @@ pub async fn validate(
     throttles::validate(client, state, targets).await
 }
 
-/// Starts reassignments.
+/// Starts reassignments. Each succeeds or is rejected on its own.
 ///
 /// # Errors
-/// Fails if the broker does not respond or rejects one of them.
+/// Fails if the broker does not respond or rejects the whole request.
 pub async fn start(
     client: &mut Client,
     state: &ClusterState,
     targets: &TargetAssignments,
-) -> Result<(), CliError> {
+) -> Result<Rejections, CliError> {
+    let mut rejections = Rejections::new();
     for chunk in Vec::from_iter(targets).chunks(PARTITIONS_PER_REQUEST) {
         let mut request = request(chunk.iter().map(|(name, target)| (*name, Some(target.to_vec()))));
         // Allow it only where it is planned, because another client may have changed a partition since the snapshot.
         request.allow_replication_factor_change = chunk
             .iter()
             .any(|(name, target)| state.partitions[*name].target.len() != target.len());
-        send(client, &request).await?;
+        rejections.extend(send(client, &request).await?);
     }
-    Ok(())
+    Ok(rejections)
 }
 
 /// Cancels reassignments.
@@ -66,10 +72,30 @@ pub async fn start(
 /// # Errors
 /// Fails if the broker does not respond or rejects a cancellation.
 pub async fn cancel(client: &mut Client, partitions: &[PartitionKey]) -> Result<(), CliError> {
+    require_accepted(&try_cancel(client, partitions).await?)
+}
+
+/// Cancels reassignments. Each cancellation succeeds or is rejected on its own.
+///
+/// # Errors
+/// Fails if the broker does not respond or rejects the whole request.
+pub async fn try_cancel(client: &mut Client, partitions: &[PartitionKey]) -> Result<Rejections, CliError> {
+    let mut rejections = Rejections::new();
     for chunk in partitions.chunks(PARTITIONS_PER_REQUEST) {
-        send(client, &request(chunk.iter().map(|name| (name, None)))).await?;
+        rejections.extend(send(client, &request(chunk.iter().map(|name| (name, None)))).await?);
     }
-    Ok(())
+    Ok(rejections)
+}
+
+/// Checks that nothing was rejected.
+///
+/// # Errors
+/// The first rejection.
+pub fn require_accepted(rejections: &Rejections) -> Result<(), CliError> {
+    match rejections.values().next() {
+        Some(reason) => Err(CliError::Failed(reason.clone())),
+        None => Ok(()),
+    }
 }
 
 fn request<'a>(
@@ -91,13 +117,17 @@ fn request<'a>(
     }
 }
 
-async fn send(client: &mut Client, request: &AlterPartitionReassignmentsRequest) -> Result<(), CliError> {
+async fn send(
+    client: &mut Client,
+    request: &AlterPartitionReassignmentsRequest,
+) -> Result<Rejections, CliError> {
     let (_, response) = client.call(1, request).await?;
     check_write_error(
         response.error_code,
         response.error_message.as_deref(),
         "cannot reassign replicas",
     )?;
+    let mut rejections = Rejections::new();
     for topic in &response.responses {
         for item in topic
             .partitions
@@ -105,8 +135,10 @@ async fn send(client: &mut Client, request: &AlterPartitionReassignmentsRequest)
             .filter(|item| !IGNORED_ERRORS.contains(&item.error_code))
         {
             let what = format!("{}-{}", topic.name, item.partition_index);
-            check_write_error(item.error_code, item.error_message.as_deref(), &what)?;
+            if let Err(error) = check_write_error(item.error_code, item.error_message.as_deref(), &what) {
+                rejections.insert((topic.name.clone(), item.partition_index), error.to_string());
+            }
         }
     }
-    Ok(())
+    Ok(rejections)
 }

@@ -8,10 +8,15 @@ use super::cluster_state::{BrokerState, ClusterState, PartitionKey, Placement};
 use super::drain_plan::DrainPlan;
 use super::executor::bytes_to_copy;
 use super::markers::Marker;
-use super::plan::{PlanScope, TargetAssignments, balance, drain, move_partition, replication_factor};
+use super::plan::{self, PlanScope, TargetAssignments, balance, move_partition, replication_factor};
+
+fn drain(state: &ClusterState, leaving: &[i32]) -> Result<TargetAssignments, String> {
+    let (targets, shortage) = plan::drain(state, leaving);
+    shortage.map_or(Ok(targets), Err)
+}
 
 /// Builds a cluster with broker ids from 0. The first three brokers hold all replicas, and the first leads them.
-fn cluster(brokers: i32, sizes: impl IntoIterator<Item = u64>) -> ClusterState {
+pub(super) fn cluster(brokers: i32, sizes: impl IntoIterator<Item = u64>) -> ClusterState {
     let broker = BrokerState {
         accepts_replicas: true,
         free_bytes: 1 << 50,
@@ -129,7 +134,7 @@ fn balance_keeps_the_leaders_in_their_preferred_rack() {
 }
 
 #[test]
-fn drain_fails_without_enough_brokers_disk_space_or_a_leader() {
+fn drain_fails_without_enough_brokers_or_disk_space() {
     let rejected = |state: &ClusterState, leaving: &[i32], words: &str| {
         let reason = drain(state, leaving).unwrap_err();
         assert!(reason.contains(words), "{reason}");
@@ -143,11 +148,36 @@ fn drain_fails_without_enough_brokers_disk_space_or_a_leader() {
     );
     state.brokers.get_mut(&3).unwrap().free_bytes = 1_050;
     rejected(&state, &[0], "t-1 needs 400 B");
-    state
-        .partitions
+}
+
+#[test]
+fn a_partition_that_cannot_move_does_not_keep_the_others_from_a_drain() {
+    let mut state = cluster(4, [1, 1, 5_000]);
+    state.partitions.get_mut(&first()).unwrap().leader = None;
+    state.brokers.get_mut(&3).unwrap().free_bytes = 1_000;
+
+    let plan = DrainPlan::new(&state, &[0], &[]);
+
+    assert_eq!(Vec::from_iter(plan.targets.keys().map(|name| name.1)), [1]);
+    assert!(plan.require_capacity().is_err());
+    let advice = plan.require_leaders().unwrap_err().to_string();
+    assert!(advice.contains("recover t-0 --allow-empty"), "{advice}");
+}
+
+#[test]
+fn empty_replicas_go_to_other_brokers_in_different_racks() {
+    let mut state = cluster(7, [0]);
+    for (broker, rack) in state
+        .brokers
         .values_mut()
-        .for_each(|placement| placement.leader = None);
-    rejected(&state, &[0], "t-0 has no leader");
+        .zip(["a", "b", "c", "a", "a", "a", "b"])
+    {
+        broker.rack = Some(rack.to_owned());
+    }
+    assert_eq!(
+        plan::empty_replicas(&state, &state.partitions[&first()]),
+        [3, 6, 4]
+    );
 }
 
 fn first() -> PartitionKey {
@@ -170,9 +200,15 @@ fn draining_cluster(brokers: i32) -> ClusterState {
 #[test]
 fn a_second_drain_is_accepted_only_if_both_can_finish() {
     for second in [1, 3] {
-        let error = DrainPlan::new(&draining_cluster(4), &[second], &[]).unwrap_err();
+        let error = DrainPlan::new(&draining_cluster(4), &[second], &[])
+            .require_capacity()
+            .unwrap_err();
         assert!(error.to_string().contains("drain 2 --cancel"), "{error}");
-        assert!(DrainPlan::new(&draining_cluster(5), &[second], &[]).is_ok());
+        assert!(
+            DrainPlan::new(&draining_cluster(5), &[second], &[])
+                .require_capacity()
+                .is_ok()
+        );
     }
 }
 
@@ -181,7 +217,7 @@ fn a_lost_target_is_replaced_only_if_another_broker_can_take_the_replica() {
     for (brokers, cancellations, target) in [(4, 0, [0, 1, 3]), (5, 1, [0, 1, 4])] {
         let mut state = draining_cluster(brokers);
         state.brokers.get_mut(&3).unwrap().accepts_replicas = false;
-        let plan = DrainPlan::new(&state, &[2], &[3]).unwrap();
+        let plan = DrainPlan::new(&state, &[2], &[3]);
         assert_eq!(plan.cancellations.len(), cancellations);
         assert_eq!(plan.targets[&first()], target);
     }

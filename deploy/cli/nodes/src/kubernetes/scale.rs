@@ -206,8 +206,11 @@ impl Pod<'_> {
         loop {
             let mut attempt = std::pin::pin!(self.try_leave(replicas));
             let early = tokio::time::timeout(ACCEPTED_AFTER, &mut attempt).await;
+            // A drain that was accepted reports by itself whether it is blocked.
             if !matches!(early, Ok(Err(_))) {
                 failures = 0;
+            }
+            if matches!(early, Ok(Ok(_))) || (early.is_err() && self.args.controller.is_some()) {
                 *self.blocked.0.lock() = None;
             }
             let outcome = match early {
@@ -255,9 +258,12 @@ impl Pod<'_> {
         match leaving_brokers(&self.brokers().await?, self.set, replicas) {
             (all, _) if !all.contains(&self.ordinal) => Ok(Departure::Done),
             (_, Some(other)) if other != self.ordinal => Ok(Departure::DrainedBy(other)),
-            (all, _) => drain::run(&self.args.bootstrap.conn_config()?, &all, self.args.pace)
-                .await
-                .map(|_| Departure::Done),
+            (all, _) => {
+                let on_blocked = |reason| *self.blocked.0.lock() = reason;
+                let conn_config = self.args.bootstrap.conn_config()?;
+                drain::run(&conn_config, &all, self.args.pace, &on_blocked).await?;
+                Ok(Departure::Done)
+            }
         }
     }
 

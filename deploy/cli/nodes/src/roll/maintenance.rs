@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::options::ControllerArgs;
 use cli_client::restart_lease::set_maintenance;
 use cli_client::retry::Retry;
@@ -54,6 +55,9 @@ pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
     let broker = args.id;
     let is_on = args.mode == Mode::On;
     let controllers = args.at.quorum().await?.addresses();
+    if is_on {
+        check_takeover(args, &controllers).await?;
+    }
     if args.dry_run {
         return preview(args, &ClusterView::fetch(&controllers).await?.image, style);
     }
@@ -93,6 +97,23 @@ pub async fn run(args: &MaintenanceArgs, style: Style) -> Result<(), CliError> {
         ));
     }
     Ok(())
+}
+
+async fn check_takeover(args: &MaintenanceArgs, controllers: &ConnectionConfig) -> Result<(), CliError> {
+    let mut view = ClusterView::fetch(controllers).await?;
+    if view.image.diskless_topics().next().is_none() {
+        return Ok(());
+    }
+    let brokers = args.at.bootstrap.conn_config()?;
+    view.add_broker_reports(args.at.names_brokers(&brokers).then_some(&brokers))
+        .await;
+    match view.store_objection(BrokerId(args.id)) {
+        Some(reason) => Err(CliError::Failed(format!(
+            "broker {} cannot enter maintenance mode: {reason}",
+            args.id
+        ))),
+        None => Ok(()),
+    }
 }
 
 fn preview(args: &MaintenanceArgs, image: &Image, style: Style) -> Result<(), CliError> {

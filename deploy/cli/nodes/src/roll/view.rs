@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::BrokerView;
-use cli_client::following;
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
 use cli_client::quorum::Quorum;
+use cli_client::{following, takeover};
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use config::split_host_port;
@@ -155,29 +155,16 @@ impl ClusterView {
     }
 
     /// Returns an objection if the broker leads diskless partitions, and all others report a problem with the object store.
-    /// The controller learns of that later, and only from brokers that write.
     pub fn store_objection(&self, broker: BrokerId) -> Option<String> {
         let restart = self.broker_restart(broker, 0);
         let mut led: BTreeSet<_> = self.image.lookup().led_by(broker).collect();
         led.retain(|id| self.image.is_diskless(id.topic) && !restart.unusable.contains(id));
-        let store_problem = |id: &BrokerId| {
-            let mut problems = self.reports.get(id)?.tiering_problems.iter();
-            Some(
-                problems
-                    .find(|problem| problem.partition.is_none())?
-                    .describe(id.0),
-            )
-        };
-        let others = restart.staying.iter().filter(|id| **id != broker);
-        let problems: Vec<String> = others.map(store_problem).collect::<Option<_>>()?;
-        let first = problems.first()?;
         if led.is_empty() {
             return None;
         }
-        Some(format!(
-            "no other broker can use the object store to take over {} ({first})",
-            list_partitions(&self.image, &led)
-        ))
+        let others = restart.staying.iter().filter(|id| **id != broker);
+        let problems = others.map(|id| self.reports.get(id).and_then(takeover::store_problem));
+        takeover::objection(&list_partitions(&self.image, &led), problems)
     }
 
     /// Returns the voter or broker with this ID.
