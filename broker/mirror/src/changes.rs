@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerId, TopicId};
 use metadata::image::Image;
-use metadata::mirror::{SourceChanges, SourceTopic};
+use metadata::mirror::{MirrorState, SourceChanges, SourceTopic};
 use metadata::record::ConfigResource;
 use metadata::security::{Acl, PatternType, ResourceType, WILDCARD};
 use metadata::tiering::INTERNAL_TOPICS;
@@ -31,6 +31,9 @@ pub struct Differences {
     pub commands: Vec<SourceChanges>,
     /// The selected topics whose names other topics of this cluster have.
     pub conflicts: Vec<String>,
+    /// The ACLs of its kind that the source lacks, and that stay because an operator has created them. The source may have
+    /// revoked them.
+    pub local_acls: Vec<Acl>,
 }
 
 /// Returns the broker that compares a mirror's topics with the source. Two brokers that do so at once do no harm.
@@ -86,7 +89,17 @@ pub fn compare(
             .map(|topic| topic.name.as_str())
             .chain(owned)
             .collect();
-        differences.commands = acl_changes(image, mirror, acls, &names);
+        let local_topics = image
+            .topic_names
+            .keys()
+            .filter(|name| !acls.topics.contains(*name));
+        let wanted = copied_acls(&acls.acls, &names, &local_topics.map(String::as_str).collect());
+        differences.commands = acl_changes(image, mirror, &wanted);
+        let at_source: BTreeSet<&Acl> = acls.acls.iter().chain(&wanted).collect();
+        let local = image.security.acls.iter().filter(|acl| {
+            concerns_mirror(acl, &names) && !at_source.contains(acl) && !is_followed(image, acl)
+        });
+        differences.local_acls = local.cloned().collect();
     }
     let mut items = ITEMS_MAX;
     for topic in topics
@@ -135,17 +148,21 @@ fn topic_change(
     })
 }
 
-fn acl_changes(
-    image: &Image,
-    mirror: &str,
-    source: &SourceAcls,
-    topics: &BTreeSet<&str>,
-) -> Vec<SourceChanges> {
-    let local_topics = image
-        .topic_names
-        .keys()
-        .filter(|name| !source.topics.contains(*name));
-    let wanted = copied_acls(&source.acls, topics, &local_topics.map(String::as_str).collect());
+/// Returns true if a mirror removes this ACL when its source does.
+fn is_followed(image: &Image, acl: &Acl) -> bool {
+    let owner = image.mirrors.acls.get(acl);
+    let mirror = owner.and_then(|name| image.mirrors.by_name.get(name));
+    mirror.is_some_and(|mirror| mirror.state != MirrorState::Promoted)
+}
+
+/// Returns true if a mirror of these topics would copy such an ACL, as it is or narrowed.
+#[must_use]
+pub fn concerns_mirror(acl: &Acl, topics: &BTreeSet<&str>) -> bool {
+    [ResourceType::Group, ResourceType::TransactionalId].contains(&acl.resource_type)
+        || covered_topics(acl, topics).next().is_some()
+}
+
+fn acl_changes(image: &Image, mirror: &str, wanted: &BTreeSet<Acl>) -> Vec<SourceChanges> {
     let mut added: Vec<Acl> = wanted
         .iter()
         .filter(|acl| !image.security.acls.contains(acl))

@@ -1446,6 +1446,9 @@ pub struct MirrorReport {
     /// The mirror was promoted with force.
     #[prost(bool, tag = "11")]
     pub was_forced: bool,
+    /// Some of the ACLs that apply to the mirror's clients only in this cluster. The mirror has not added them, so it leaves them.
+    #[prost(string, repeated, tag = "12")]
+    pub local_acls: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct MirrorTopicReport {

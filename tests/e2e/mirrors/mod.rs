@@ -4,6 +4,7 @@ mod compaction;
 mod cutover;
 mod differences;
 mod offsets;
+mod planning;
 mod selection;
 mod source_faults;
 mod way_back;

@@ -7,16 +7,17 @@ use ids::{BrokerId, LeaderEpoch, Offset};
 use metadata::security::{Acl, Operation, PatternType, Permission, ResourceType};
 use mirror::configs::{ConfigLevel, SourceConfig};
 use wire::ApiVersion;
-use wire::messages::DescribeAclsRequest;
 use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use wire::messages::list_groups::{ListGroupsRequest, ListedGroup};
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
 use wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestGroup};
+use wire::messages::{DescribeAclsRequest, ListPartitionReassignmentsRequest};
 
 use super::source::{REQUEST_TIMEOUT, Source, check};
 
 /// The number of topics or groups in one request.
 const REQUEST_ITEMS_MAX: usize = 200;
+const LIST_TIMEOUT_MS: i32 = 2_000;
 const CONSUMER_REPLICA_ID: i32 = -1;
 const TOPIC_RESOURCE: i8 = 2;
 /// The code that matches everything in an ACL filter.
@@ -163,6 +164,24 @@ pub(super) async fn acls(source: &Source) -> Result<Vec<Acl>, String> {
         })
     });
     Ok(acls.collect())
+}
+
+/// Returns the lowest number of target replicas of each topic that is being reassigned.
+pub(super) async fn reassignment_sizes(source: &Source) -> Result<BTreeMap<String, usize>, String> {
+    let request = ListPartitionReassignmentsRequest {
+        timeout_ms: LIST_TIMEOUT_MS,
+        topics: None,
+    };
+    let response = source
+        .call(first_broker(source)?, 0, |_| request, REQUEST_TIMEOUT)
+        .await?;
+    check(response.error_code)?;
+    let sizes = response.topics.into_iter().filter_map(|topic| {
+        let partitions = topic.partitions.iter();
+        let sizes = partitions.map(|item| item.replicas.len().saturating_sub(item.removing_replicas.len()));
+        Some((topic.name, sizes.min()?))
+    });
+    Ok(sizes.collect())
 }
 
 /// Lists the groups with committed offsets that a broker coordinates.

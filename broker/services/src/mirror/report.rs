@@ -62,6 +62,7 @@ fn describe(
         name: name.clone(),
         mirror: mirror.encode_without_secrets(),
         problems: sync.problems,
+        local_acls: sync.local_acls,
         was_forced: image
             .mirrors
             .promotions

@@ -53,6 +53,8 @@ pub struct SyncResult {
     pub active_source_groups: Vec<String>,
     /// The groups whose local offsets were kept.
     pub local_groups: Vec<String>,
+    /// Some of the ACLs that the source lacks, and that stay because an operator has created them.
+    pub local_acls: Vec<String>,
 }
 
 impl RunningMirror {

@@ -10,9 +10,10 @@ use ids::{BrokerId, LeaderEpoch, PartitionId};
 use mirror::changes::responsible_broker;
 use tracing::warn;
 
+use super::group_offsets;
 use super::queries::{self, NamedPartition};
 use super::state::{RunningMirror, SyncResult};
-use super::{group_offsets, topics};
+use super::topics::{self, Followed};
 use crate::replication::leader_offsets::LATEST;
 
 /// The pause between two rounds.
@@ -48,12 +49,13 @@ pub(super) async fn run(node: Arc<Node>, mirror: Arc<RunningMirror>) {
 /// Runs one round.
 pub async fn run_once(node: &Arc<Node>, mirror: &RunningMirror, trigger: Trigger) -> SyncResult {
     let _round = mirror.round.lock().await;
-    let mut problems = Vec::new();
+    let mut followed = Followed::default();
     let is_responsible = responsible_broker(&node.published.load().image, &mirror.name) == Some(node.id);
     if is_responsible || trigger == Trigger::Request {
-        problems = topics::follow(node, mirror)
-            .await
-            .unwrap_or_else(|reason| vec![reason]);
+        match topics::follow(node, mirror).await {
+            Ok(result) => followed = result,
+            Err(reason) => followed.problems.push(reason),
+        }
     }
     let mut result = group_offsets::follow(node, mirror)
         .await
@@ -62,9 +64,10 @@ pub async fn run_once(node: &Arc<Node>, mirror: &RunningMirror, trigger: Trigger
             ..SyncResult::default()
         });
     if trigger == Trigger::Request {
-        problems.extend(list_latest_offsets(mirror).await);
+        followed.problems.extend(list_latest_offsets(mirror).await);
     }
-    result.problems.splice(..0, problems);
+    result.local_acls = followed.local_acls;
+    result.problems.splice(..0, followed.problems);
     result.problems.dedup();
     mirror.last_sync.lock().clone_from(&result);
     result

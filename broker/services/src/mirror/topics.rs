@@ -9,6 +9,7 @@ use broker_node::node::Node;
 use grpc::v1;
 use metadata::image::Image;
 use metadata::mirror::{MirrorAction, MirrorCommand};
+use metadata::security::Acl;
 use mirror::changes::{self, DescribedTopic, SourceAcls};
 
 use super::queries;
@@ -17,8 +18,19 @@ use super::state::RunningMirror;
 
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Compares the source with the image, and sends the differences to the controller. Returns the problems of single topics.
-pub(super) async fn follow(node: &Node, mirror: &RunningMirror) -> Result<Vec<String>, String> {
+/// Keeps the broker's report small.
+const LOCAL_ACLS_MAX: usize = 100;
+
+/// What did not follow in one round.
+#[derive(Default)]
+pub(super) struct Followed {
+    /// The problems of single topics.
+    pub problems: Vec<String>,
+    pub local_acls: Vec<String>,
+}
+
+/// Compares the source with the image, and sends the differences to the controller.
+pub(super) async fn follow(node: &Node, mirror: &RunningMirror) -> Result<Followed, String> {
     let settings = &mirror.mirror.settings;
     let mut problems = Vec::new();
     let unreadable = |reason| format!("cannot describe the source: {reason}");
@@ -31,9 +43,10 @@ pub(super) async fn follow(node: &Node, mirror: &RunningMirror) -> Result<Vec<St
         missing.map(|name| format!("the source has no topic {name}, or does not let the mirror describe it")),
     );
     let names = selected_topics(&Arc::clone(&node.published.load().image), mirror, &metadata)?;
-    let topics = describe(mirror, &metadata, &names, &mut problems)
+    let mut topics = describe(mirror, &metadata, &names, &mut problems)
         .await
         .map_err(unreadable)?;
+    discount_reassignments(node, mirror, &mut topics).await;
     let mut acls = None;
     if settings.copies_acls {
         acls = Some(SourceAcls {
@@ -50,7 +63,54 @@ pub(super) async fn follow(node: &Node, mirror: &RunningMirror) -> Result<Vec<St
     for command in differences.commands {
         problems.extend(send(node, mirror, MirrorAction::Follow(command)).await?);
     }
-    Ok(problems)
+    let local_acls = differences.local_acls.iter().take(LOCAL_ACLS_MAX);
+    Ok(Followed {
+        problems,
+        local_acls: local_acls.map(describe_acl).collect(),
+    })
+}
+
+fn describe_acl(acl: &Acl) -> String {
+    format!(
+        "{} {} from {} to {} {} {} {:?}",
+        acl.permission.name(),
+        acl.principal,
+        acl.host,
+        acl.operation.name(),
+        acl.pattern_type.name(),
+        acl.resource_type.name(),
+        acl.name
+    )
+}
+
+/// Gives each new topic the replication factor that it has at the source after its reassignments. That needs Describe on
+/// the source cluster; without it, the partition with the fewest replicas decides.
+async fn discount_reassignments(node: &Node, mirror: &RunningMirror, topics: &mut [DescribedTopic]) {
+    let image = Arc::clone(&node.published.load().image);
+    let is_new = |topic: &&mut DescribedTopic| {
+        topic.replication_factor > 1 && !image.topic_names.contains_key(&topic.name)
+    };
+    let new: Vec<&mut DescribedTopic> = topics.iter_mut().filter(is_new).collect();
+    if new.is_empty() || mirror.mirror.settings.replication_factor.is_some() {
+        return;
+    }
+    let Ok(targets) = queries::reassignment_sizes(&mirror.source).await else {
+        return;
+    };
+    // A reassignment may have completed since the topics were described.
+    let names = new.iter().map(|topic| topic.name.clone()).collect();
+    let latest = mirror.source.metadata(Some(names)).await.ok();
+    for topic in new {
+        let described = latest.as_ref().and_then(|latest| latest.topics.get(&topic.name));
+        let partitions = described.into_iter().flat_map(|found| &found.partitions);
+        let sizes = partitions.map(|partition| partition.replica_nodes.len());
+        let sizes = sizes.chain(targets.get(&topic.name).copied());
+        topic.replication_factor = sizes.map(count).fold(topic.replication_factor, i32::min);
+    }
+}
+
+fn count(length: usize) -> i32 {
+    i32::try_from(length).unwrap_or(i32::MAX)
 }
 
 /// Sends a command as this broker, and waits until it has applied the result. Returns the failures of single topics.
@@ -107,7 +167,6 @@ async fn describe(
     let mut topics = Vec::new();
     for name in names {
         let topic = &metadata.topics[*name];
-        let count = |length: usize| i32::try_from(length).unwrap_or(i32::MAX);
         // A reassignment adds replicas for a while.
         let replicas = topic
             .partitions

@@ -34,6 +34,8 @@ pub struct MirrorView {
     pub active_source_groups: Vec<String>,
     /// The groups that have members or newer offsets in this cluster, so that the source's are not copied.
     pub local_groups: Vec<String>,
+    /// Some of the ACLs that the source lacks, and that stay because the mirror has not added them.
+    pub local_acls: Vec<String>,
     /// Sorted by topic and partition.
     pub partitions: Vec<MirroredPartition>,
     /// The mirror was promoted with force.
@@ -341,6 +343,7 @@ fn merge(
         groups: 0,
         active_source_groups: Vec::new(),
         local_groups: Vec::new(),
+        local_acls: Vec::new(),
         partitions: Vec::new(),
         was_forced: reports.iter().any(|report| report.was_forced),
         offset_checksums: vec![None; brokers - reports.len()],
@@ -361,6 +364,7 @@ fn merge(
         view.groups += report.groups;
         view.active_source_groups.extend(report.active_source_groups);
         view.local_groups.extend(report.local_groups);
+        view.local_acls.extend(report.local_acls);
         view.offset_checksums
             .push(report.is_synced.then_some(report.group_offsets_checksum));
         partitions.extend(
@@ -384,13 +388,19 @@ fn merge(
     for partition in &mut view.partitions {
         partition.promoted_at = promotion_offsets.remove(&(partition.topic.clone(), partition.partition));
     }
+    sort_lists(&mut view);
+    Ok(view)
+}
+
+/// Several brokers may report the same item.
+fn sort_lists(view: &mut MirrorView) {
     for list in [
         &mut view.problems,
         &mut view.active_source_groups,
         &mut view.local_groups,
+        &mut view.local_acls,
     ] {
         list.sort();
         list.dedup();
     }
-    Ok(view)
 }

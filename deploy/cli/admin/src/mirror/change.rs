@@ -12,6 +12,7 @@ use super::{dry_run, schemas};
 
 /// The mirror is running either way, so `create` does not wait for a slow source.
 const FIRST_SYNC_TIMEOUT: Duration = Duration::from_secs(3);
+const WARNINGS_MAX: usize = 5;
 
 /// Returns the checked settings of a new mirror.
 pub(super) fn new_settings(args: &SettingsArgs) -> Result<MirrorSettings, CliError> {
@@ -39,8 +40,10 @@ pub(super) async fn create(change: &ChangeArgs, args: &SettingsArgs, style: Styl
         return Ok(());
     }
     apply(change, action, "running", style).await?;
-    if let Ok(true) = tokio::time::timeout(FIRST_SYNC_TIMEOUT, selects_nothing(mirror)).await {
-        eprint(&format!("warning: {EMPTY_SELECTION}"));
+    if let Ok(Some(problems)) = tokio::time::timeout(FIRST_SYNC_TIMEOUT, first_problems(mirror)).await {
+        for problem in problems.iter().take(WARNINGS_MAX) {
+            eprint(&format!("warning: {problem}"));
+        }
     }
     warn_about_schemas.await;
     if style == Style::Text {
@@ -52,12 +55,16 @@ pub(super) async fn create(change: &ChangeArgs, args: &SettingsArgs, style: Styl
     Ok(())
 }
 
-async fn selects_nothing(mirror: &MirrorArgs) -> bool {
-    let Ok(mut brokers) = connect(&mirror.bootstrap).await else {
-        return false;
-    };
-    let view = mirrors::describe_one(&mut brokers, &mirror.name, true).await;
-    view.is_ok_and(|view| view.selects_nothing())
+/// Returns the reasons why the new mirror does not copy what was asked for.
+async fn first_problems(mirror: &MirrorArgs) -> Option<Vec<String>> {
+    let mut brokers = connect(&mirror.bootstrap).await.ok()?;
+    let view = mirrors::describe_one(&mut brokers, &mirror.name, true)
+        .await
+        .ok()?;
+    if view.selects_nothing() {
+        return Some(vec![EMPTY_SELECTION.to_owned()]);
+    }
+    Some(view.problems)
 }
 
 pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliError> {

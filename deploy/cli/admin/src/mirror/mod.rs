@@ -3,6 +3,7 @@
 mod args;
 mod change;
 mod copy_back;
+mod creation;
 mod differences;
 mod dry_run;
 mod effective_configs;

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use cli_client::describe::{self, TopicView, api_versions_request};
+use cli_client::describe::{self, PartitionView, TopicView, api_versions_request};
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::fetch::{FETCH_VERSION, FetchLimits, fetch_request};
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec};
 use cli_client::options::BootstrapArgs;
+use cli_client::reassignments::{self, Reassignments};
 use cli_client::{Cluster, acls, groups, mirrors, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
@@ -18,24 +19,22 @@ use metadata::mirror::MirrorSettings;
 use metadata::remote_log::REMOTE_STORAGE_ENABLE;
 use metadata::schema_registry::SCHEMAS_TOPIC;
 use metadata::security::AclFilter;
-use mirror::configs::{ConfigLevel, SourceConfig, config_changes};
+use mirror::changes::concerns_mirror;
+use mirror::configs::config_changes;
 use serde::Serialize;
 use wire::batch::{BatchError, BatchHeader};
-use wire::messages::create_topics::{
-    CreatableTopic, CreatableTopicConfig, CreatableTopicConfigs, CreateTopicsRequest,
-};
+use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
 use wire::{ApiKey, ErrorCode};
 
 use super::args::{SettingsArgs, connect};
 use super::change::new_settings;
 use super::differences::{self, Difference, summarize};
-use super::effective_configs::{Configs, describe_topics};
-use super::schemas;
+use super::effective_configs::describe_topics;
 use super::source::at_source;
+use super::{creation, schemas};
+use crate::acl::format::cli_args;
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
-/// The topics in one request that validates their creation.
-const VALIDATED_TOPICS_MAX: usize = 100;
 const ONE_BATCH: FetchLimits = FetchLimits {
     max_wait_ms: 0,
     partition_bytes: 1,
@@ -76,19 +75,24 @@ pub(super) async fn run(
         .await
         .map_err(at_source)?;
     let mut plan = Plan::default();
-    let topics = plan
+    let (topics, moving) = plan
         .add_topics(&mut source.cluster, &settings)
         .await
         .map_err(at_source)?;
     let creatable = plan
-        .check_configs(&mut source.cluster, &topics, &settings)
+        .check_configs(&mut source.cluster, &topics, &moving, &settings)
         .await
         .map_err(at_source)?;
-    let copies = plan.check_creation(&mut local.cluster, &creatable).await?;
+    let creation = creation::check(&mut local, creatable, &settings).await?;
+    plan.warnings.extend(creation.warnings);
+    plan.blockers.extend(creation.blockers);
     plan.check_groups(&mut source, &settings).await;
+    if plan.groups > 0 {
+        plan.blockers.extend(creation::offsets_blocker(&mut local).await);
+    }
     plan.check_acls(&mut source.cluster, &mut local.cluster, &settings)
         .await;
-    plan.differences = differences::list(&mut source, &mut local, &settings, &copies)
+    plan.differences = differences::list(&mut source, &mut local, &settings, &creation.configs)
         .await
         .map_err(at_source)?;
     plan.warnings
@@ -98,8 +102,7 @@ pub(super) async fn run(
     }
     plan.warnings
         .extend(schemas::warnings((&mut local, &mut source.cluster), &settings, &config).await);
-    plan.check_this_cluster(&mut local.cluster, &topics, &settings)
-        .await?;
+    plan.check_this_cluster(&mut local.cluster, &topics).await?;
     match style {
         Style::Json => print_json(&plan),
         Style::Text => print_lines(plan.render()),
@@ -116,7 +119,7 @@ impl Plan {
         &mut self,
         source: &mut Cluster,
         settings: &MirrorSettings,
-    ) -> Result<Vec<TopicView>, CliError> {
+    ) -> Result<(Vec<TopicView>, Reassignments), CliError> {
         if source
             .any()
             .usable_version(ApiKey::Fetch, FETCH_VERSION)
@@ -126,7 +129,7 @@ impl Plan {
                 .push("the source is older than Kafka 2.8; upgrade it first".to_owned());
         }
         let selection = settings.selection().map_err(CliError::Failed)?;
-        let mut topics = describe::describe_all_topics(source.any()).await?;
+        let (mut topics, moving) = reassignments::describe_all_topics(source.any()).await?;
         topics.retain(|topic| selection.has_topic(&topic.name));
         if topics.is_empty() {
             self.warnings.push(mirrors::EMPTY_SELECTION.to_owned());
@@ -146,27 +149,17 @@ impl Plan {
                 self.topics.len(),
                 topics.len()
             ));
-            let replicas = topic
-                .partitions
-                .iter()
-                .map(|partition| partition.replicas.len() as u64)
-                .max()
-                .unwrap_or(1)
-                .max(1);
-            let bytes = if sizes.unreported_brokers.is_empty() {
-                sizes.by_topic.get(&topic.name)
-            } else {
-                None
-            };
+            let size = |partition: &PartitionView| sizes.partition_bytes(&topic.name, partition.partition);
+            let bytes: Option<u64> = topic.partitions.iter().map(size).sum();
             let offsets = self.count_offsets(source, topic).await?;
             self.topics.push(PlannedTopic {
                 topic: topic.name.clone(),
                 partitions: topic.partitions.len(),
                 offsets,
-                bytes: bytes.map(|total| total / replicas),
+                bytes: bytes.filter(|_| sizes.unreported_brokers.is_empty()),
             });
         }
-        Ok(topics)
+        Ok((topics, moving))
     }
 
     /// Also reads the oldest batch of one partition, which shows a missing permission or an old message format.
@@ -210,6 +203,7 @@ impl Plan {
         &mut self,
         source: &mut Cluster,
         topics: &[TopicView],
+        moving: &Reassignments,
         settings: &MirrorSettings,
     ) -> Result<Vec<CreatableTopic>, CliError> {
         let names: Vec<String> = topics.iter().map(|topic| topic.name.clone()).collect();
@@ -222,7 +216,10 @@ impl Plan {
                 ));
                 Vec::new()
             });
-            copies.push(copy_of(&name, &configs, settings));
+            if let Ok(position) = names.binary_search(&name) {
+                let overrides = config_changes(&configs, &settings.topic_configs, &BTreeMap::new());
+                copies.push(copy_of(&topics[position], moving, overrides));
+            }
             if configs
                 .iter()
                 .any(|config| config.key == REMOTE_STORAGE_ENABLE && config.value == "true")
@@ -238,47 +235,6 @@ impl Plan {
             ));
         }
         Ok(copies)
-    }
-
-    /// The source's configs and those of `--topic-config` may be valid alone, but not together. Returns the effective
-    /// configs that each copy would have.
-    async fn check_creation(
-        &mut self,
-        local: &mut Cluster,
-        copies: &[CreatableTopic],
-    ) -> Result<BTreeMap<String, Option<Configs>>, CliError> {
-        let mut effective = BTreeMap::new();
-        let mut unchecked = Vec::new();
-        for topics in copies.chunks(VALIDATED_TOPICS_MAX) {
-            let request = CreateTopicsRequest {
-                topics: topics.to_vec(),
-                timeout_ms: 15_000,
-                validate_only: true,
-            };
-            for result in local.any().call(7, &request).await?.1.topics {
-                let configs = result.configs.filter(|configs| !configs.is_empty());
-                effective.insert(result.name.clone(), configs.map(planned_configs));
-                match result.error_code {
-                    // `check_this_cluster` reports a name that is taken.
-                    ErrorCode::NONE | ErrorCode::TOPIC_ALREADY_EXISTS => {}
-                    ErrorCode::INVALID_CONFIG | ErrorCode::INVALID_TOPIC_EXCEPTION => {
-                        self.blockers.push(format!(
-                            "topic {} cannot be created here: {}",
-                            result.name,
-                            result.error_message.unwrap_or_default()
-                        ))
-                    }
-                    _ => unchecked.push(result.name),
-                }
-            }
-        }
-        if !unchecked.is_empty() {
-            self.warnings.push(format!(
-                "{}: could not check that this cluster accepts their configs, which needs Create",
-                summarize(&unchecked)
-            ));
-        }
-        Ok(effective)
     }
 
     async fn check_groups(&mut self, source: &mut BrokerFanOut, settings: &MirrorSettings) {
@@ -299,16 +255,34 @@ impl Plan {
         if !settings.copies_acls {
             return;
         }
+        let mut at_source = BTreeSet::new();
         match acls::describe_if_enabled(source.any(), &AclFilter::default()).await {
             Err(error) => self.blockers.push(format!("--acls: {error}")),
             Ok(None) => self
                 .blockers
                 .push("--acls: the source has no authorizer".to_owned()),
-            Ok(Some(_)) => {}
+            Ok(Some(found)) => at_source.extend(found.acls),
         }
-        if let Ok(None) = acls::describe_if_enabled(local.any(), &AclFilter::default()).await {
-            self.blockers
-                .push("--acls: this cluster has no authorizer".to_owned());
+        let existing = match acls::describe_if_enabled(local.any(), &AclFilter::default()).await {
+            Ok(Some(found)) => found.acls,
+            Ok(None) => {
+                return self
+                    .blockers
+                    .push("--acls: this cluster has no authorizer".to_owned());
+            }
+            Err(_) => return,
+        };
+        let topics = self.topics.iter().map(|topic| topic.topic.as_str()).collect();
+        let shared = existing
+            .iter()
+            .filter(|acl| at_source.contains(acl) && concerns_mirror(acl, &topics));
+        let shared: Vec<String> = shared.map(cli_args).collect();
+        if !shared.is_empty() {
+            self.warnings.push(format!(
+                "{}: this cluster has these ACLs already, so the mirror would leave them if the source revoked them; \
+                 after `millrace acl remove`, it adds them as its own",
+                summarize(&shared)
+            ));
         }
     }
 
@@ -316,7 +290,6 @@ impl Plan {
         &mut self,
         local: &mut Cluster,
         topics: &[TopicView],
-        settings: &MirrorSettings,
     ) -> Result<(), CliError> {
         let request = api_versions_request();
         let features = local.any().call(3, &request).await?.1.finalized_features;
@@ -346,20 +319,6 @@ impl Plan {
                 summarize(&taken)
             )
         }));
-        let brokers = local.brokers().len();
-        let replicas = topics
-            .iter()
-            .flat_map(|topic| &topic.partitions)
-            .map(|partition| partition.replicas.len())
-            .max();
-        if let Some(replicas) =
-            replicas.filter(|count| brokers < *count && settings.replication_factor.is_none())
-        {
-            self.warnings.push(format!(
-                "the source has up to {replicas} replicas, but this cluster has only {}",
-                pluralize(brokers, "broker")
-            ));
-        }
         Ok(())
     }
 
@@ -389,27 +348,20 @@ impl Plan {
     }
 }
 
-fn copy_of(name: &str, source: &[SourceConfig], settings: &MirrorSettings) -> CreatableTopic {
-    let configs = config_changes(source, &settings.topic_configs, &BTreeMap::new());
+fn copy_of(
+    topic: &TopicView,
+    moving: &Reassignments,
+    configs: Vec<(String, Option<String>)>,
+) -> CreatableTopic {
     let configs = configs
         .into_iter()
         .map(|(name, value)| CreatableTopicConfig { name, value });
+    let factor = moving.replication_factor(topic).unwrap_or(1);
     CreatableTopic {
-        name: name.to_owned(),
-        num_partitions: 1,
-        replication_factor: 1,
+        name: topic.name.clone(),
+        num_partitions: topic.partitions.len().try_into().unwrap_or(i32::MAX),
+        replication_factor: factor.try_into().unwrap_or(i16::MAX),
         configs: configs.collect(),
         ..Default::default()
     }
-}
-
-fn planned_configs(configs: Vec<CreatableTopicConfigs>) -> Configs {
-    let known = configs.into_iter().filter_map(|config| {
-        Some(SourceConfig {
-            key: config.name,
-            value: config.value?,
-            level: ConfigLevel::from_number(config.config_source),
-        })
-    });
-    known.collect()
 }

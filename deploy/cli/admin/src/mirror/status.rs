@@ -72,6 +72,14 @@ fn render(view: &MirrorView, lists_partitions: bool) -> Vec<String> {
             view.local_groups.join(", ")
         ));
     }
+    if !view.local_acls.is_empty() {
+        lines.push(
+            "these ACLs apply only here, and stay because the mirror has not added them; if the source has revoked one, \
+             run `millrace acl remove` here too:"
+                .to_owned(),
+        );
+        lines.extend(view.local_acls.iter().map(|acl| format!("  {acl}")));
+    }
     let problems = [view.problems.clone(), view.partition_problems()].concat();
     lines.extend(
         problems

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cli_client::{acls, quotas, users};
 use metadata::security::{Acl, AclFilter, ResourceType};
-use mirror::changes::{copied_acls, covered_topics};
+use mirror::changes::{concerns_mirror, copied_acls, covered_topics};
 
 use super::{Comparison, Kind, topic_names};
 use crate::acl::format::cli_args;
@@ -65,6 +65,8 @@ impl Comparison<'_> {
                     &cli_args(acl),
                     "only this cluster has this ACL, and it covers copied topics",
                 );
+            } else if self.settings.copies_acls && concerns_mirror(acl, &copies) {
+                self.add(Kind::Acl, &cli_args(acl), "only this cluster has this ACL");
             }
         }
     }
