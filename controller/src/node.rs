@@ -461,6 +461,8 @@ impl Components<'_> {
             restart_isr_margin: u32::try_from(self.config.get(keys::RESTART_LEASE_ISR_MARGIN)).unwrap_or(0),
             static_min_isr: self.config.min_isr(),
             progress_interval: settings::progress_interval(self.settings),
+            config: self.config.clone(),
+            last_backup: apis::LastBackup::open(self.platform.disk.clone(), &self.settings.metadata_dir),
             tls_configs: self.security.tls_configs.clone(),
             security: self.security.health(),
             audit: self.monitoring.audit.clone(),
@@ -579,6 +581,7 @@ async fn serve(
         .add_service(apis::rollback(context.clone()))
         .add_service(quorum::server(context.quorum.clone()))
         .add_service(apis::metadata(context.clone()))
+        .add_service(apis::backups(context.clone()))
         .add_service(apis::for_own_cluster(&context, apis::session(context.clone())))
         .add_service(apis::for_own_cluster(&context, apis::admin(context.clone())))
         .add_service(apis::for_own_cluster(&context, apis::restart(context.clone())))

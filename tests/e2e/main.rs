@@ -10,6 +10,7 @@ mod balancer;
 mod cli;
 mod cli_usage;
 mod client_failures;
+mod cluster_check;
 mod cluster_file;
 mod compaction;
 mod config;

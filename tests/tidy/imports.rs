@@ -59,7 +59,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "proto/kafka/server",
         "server",
         &[
-            "metadata", "host", "sasl", "observe", "audit", "grpc", "wire", "config",
+            "metadata", "host", "tls", "sasl", "observe", "audit", "grpc", "wire", "config",
         ],
     ),
     ("broker/local-log", "local-log", &["host", "wire"]),

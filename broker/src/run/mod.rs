@@ -141,7 +141,7 @@ async fn run_broker(
         Err(problem) => return ExitReason::StartupFailed(vec![problem]),
     };
     serve_metrics(endpoint, &monitor);
-    security.start_reloading(&monitor.metrics.metrics);
+    security.start_reloading(&monitor);
     let hostname = local_hostname(&settings);
     let controllers = controller_client(&settings, &security);
     let cluster_id = match stored_id {

@@ -5,9 +5,9 @@
 
 use std::sync::Arc;
 
+use broker_node::metrics::BrokerMonitor;
 use config::{BrokerSettings, SaslClientSettings, TlsSettings};
 use net::NodeSecurity;
-use observe::Metrics;
 use sasl::FetchFn;
 use tls::Tls;
 
@@ -83,11 +83,12 @@ impl Security {
         }
     }
 
-    /// Starts reloading replaced files and exports the certificate expiry metrics.
-    pub fn start_reloading(&self, metrics: &Metrics) {
+    /// Starts reloading replaced files and reports the certificates in the metrics and the status.
+    pub fn start_reloading(&self, monitor: &BrokerMonitor) {
         let opened = self.opened.iter().map(|(_, tls)| Arc::clone(tls));
         let opened: Vec<Arc<Tls>> = opened.collect();
-        observe::register_certificates(metrics, opened.clone());
+        observe::register_certificates(&monitor.metrics.metrics, opened.clone());
+        monitor.health.tls_configs.get_or_init(|| opened.clone());
         task::spawn(Tls::reload_loop(opened));
     }
 }

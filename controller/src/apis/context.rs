@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::AuditLog;
+use config::NodeConfig;
 use controller_core::balancer::BalancerStatus;
 use controller_core::command::LeaseDenial;
 use grpc::v1;
@@ -16,6 +17,7 @@ use parking_lot::Mutex;
 use tls::Tls;
 
 use super::inventories::Inventories;
+use super::last_backup::LastBackup;
 use super::observers::Observers;
 use crate::history::History;
 use crate::inbox::CommandQueue;
@@ -52,6 +54,8 @@ pub struct ServiceContext {
     pub restart_isr_margin: u32,
     /// The interval of progress events to followers.
     pub progress_interval: Duration,
+    pub config: Arc<NodeConfig>,
+    pub last_backup: LastBackup,
     /// The keys and certificates of this controller.
     pub tls_configs: Vec<Arc<Tls>>,
     pub security: SecurityHealth,

@@ -131,7 +131,7 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         balancer: super::balancer::status(context),
         security_settings: Some(context.security_settings.clone()),
         stalls: Vec::new(),
-        node: None,
+        node: Some(super::node_report::build(context, &image)),
     }
 }
 

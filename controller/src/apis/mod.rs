@@ -14,9 +14,11 @@ mod features;
 mod follow;
 mod inventories;
 mod kafka;
+mod last_backup;
 mod lineage;
 mod membership;
 mod mirror;
+mod node_report;
 mod observers;
 mod policies;
 mod preview_election;
@@ -32,6 +34,7 @@ use std::sync::Arc;
 
 use grpc::v1;
 use grpc::v1::admin_server::AdminServer;
+use grpc::v1::backups_server::BackupsServer;
 use grpc::v1::metadata_server::MetadataServer;
 use grpc::v1::restart_server::RestartServer;
 use grpc::v1::rollback_server::RollbackServer;
@@ -45,6 +48,7 @@ pub use acceptor::{ControllerAcceptor, accept_connections};
 pub use caller::DirectCaller;
 pub use context::ServiceContext;
 pub use kafka::KafkaSettings;
+pub use last_backup::LastBackup;
 pub use observers::Observers;
 pub use restart::{LeaseAction, decide_lease};
 
@@ -95,4 +99,9 @@ pub fn rollback(context: Arc<ServiceContext>) -> RollbackServer<impl v1::rollbac
 /// The server of [`v1::restart_server::Restart`].
 pub fn restart(context: Arc<ServiceContext>) -> RestartServer<impl v1::restart_server::Restart> {
     RestartServer::new(restart::RestartService(context))
+}
+
+/// The server of [`v1::backups_server::Backups`].
+pub fn backups(context: Arc<ServiceContext>) -> BackupsServer<impl v1::backups_server::Backups> {
+    BackupsServer::new(node_report::BackupsService(context))
 }

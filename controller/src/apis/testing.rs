@@ -66,6 +66,8 @@ pub async fn test_context(
         restart_isr_margin: 0,
         static_min_isr: 1,
         progress_interval: Duration::from_secs(1),
+        config: Arc::new(config::NodeConfig::from_topic_defaults(&[])),
+        last_backup: super::last_backup::LastBackup::open(disk, dir),
         tls_configs: Vec::new(),
         security: Default::default(),
         inventories: Default::default(),

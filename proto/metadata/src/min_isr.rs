@@ -132,7 +132,9 @@ pub fn record_for_new_broker(image: &Image, controller: u32, joining: u32) -> Op
         .then(|| record(ConfigResource::ClusterDefault, Some(joining)))
 }
 
-fn of_topic(image: &Image, topic: &Topic) -> Option<u32> {
+/// Returns the value that is set on a topic.
+#[must_use]
+pub fn of_topic(image: &Image, topic: &Topic) -> Option<u32> {
     dynamic(image, &ConfigResource::Topic(topic.name.clone()))
 }
 

@@ -94,6 +94,15 @@ fn lacks_store(image: &Image, broker: BrokerId) -> bool {
             .any(|other| can_use_store_instead(image, *other, broker))
 }
 
+/// Returns true if a broker can lead diskless partitions.
+#[must_use]
+pub fn can_lead_diskless(image: &Image, id: BrokerId) -> bool {
+    image
+        .brokers
+        .get(&id)
+        .is_some_and(|broker| broker.is_active() && broker.has_object_store && !broker.directories.is_empty())
+}
+
 /// Returns true if `successor` could read the diskless partitions of `leader` from the object store. If the leader's
 /// requests fail, the successor's must have worked since.
 #[must_use]

@@ -13,6 +13,7 @@ use metadata::readiness::Shortfall;
 use net::SecurityHealth;
 use observe::{HealthSource, Metrics, NotReady};
 use parking_lot::Mutex;
+use tls::Tls;
 
 use super::counters::BrokerMetrics;
 use super::damaged_records::DamagedRecords;
@@ -73,6 +74,8 @@ impl HealthStatus {
 pub struct Health {
     inner: Mutex<HealthState>,
     security: OnceLock<SecurityHealth>,
+    /// The keys and certificates of all listeners, and of the connections to the controllers.
+    pub tls_configs: OnceLock<Vec<Arc<Tls>>>,
     pub damaged_records: DamagedRecords,
 }
 
@@ -107,6 +110,7 @@ impl Default for Health {
                 unstarted: None,
             }),
             security: OnceLock::new(),
+            tls_configs: OnceLock::new(),
             damaged_records: DamagedRecords::default(),
         }
     }

@@ -88,7 +88,7 @@ impl LogDirs {
                     drop(log);
                     warn!(%partition, %topic, "the existing log belongs to another topic ID; renaming and keeping it as a stray \
                      log");
-                    self.release_name(partition, LogDir::rename_to_stray)?;
+                    self.release_as_stray(partition)?;
                 }
             }
         }
@@ -243,7 +243,14 @@ impl LogDirs {
     /// Disk errors.
     pub fn rename_as_stray(&self, partition: &TopicPartition) -> Result<(), LogFault> {
         let _owners = self.owners.lock();
-        self.release_name(partition, LogDir::rename_to_stray).map(drop)
+        self.release_as_stray(partition)
+    }
+
+    fn release_as_stray(&self, partition: &TopicPartition) -> Result<(), LogFault> {
+        if let Some((dir, path)) = self.release_name(partition, LogDir::rename_to_stray)? {
+            self.count_stray(dir, partition.clone(), path);
+        }
+        Ok(())
     }
 
     /// Deletes a log that is not open, if it belongs to `topic`. Returns false if it does not.

@@ -15,6 +15,7 @@ mod future_logs;
 mod identity;
 mod logs;
 mod stored_logs;
+mod strays;
 mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +40,7 @@ use self::directory::FutureLogs;
 pub use self::directory::{DirIndex, DiskSpace, LogDirStatus};
 use self::exhaustion_state::ExhaustionState;
 pub use self::identity::{LockedDirs, LogDirsError, lock, read_cluster_id};
+pub use self::strays::StrayLogs;
 use crate::recovery::RecoveryProgress;
 
 struct OpenDir {
@@ -83,6 +85,8 @@ pub struct LogDirs {
     earlier_ends: Mutex<BTreeMap<TopicPartition, EarlierEnds>>,
     /// Future logs that an earlier process left unfinished.
     future_logs: Mutex<FutureLogs>,
+    /// The directory and the size of each stray log.
+    strays: Mutex<BTreeMap<PathBuf, (DirIndex, u64)>>,
     /// The topic that owns each name. Take this lock before all others.
     owners: Mutex<LogOwners<TopicPartition>>,
     /// Take this lock after a directory's lock.
@@ -171,6 +175,7 @@ impl LogDirs {
             locations: Mutex::new(locations),
             earlier_ends: Mutex::default(),
             future_logs: Mutex::new(future_logs),
+            strays: Mutex::default(),
             owners: Mutex::default(),
             truncations: Mutex::default(),
             offline_dirs: Mutex::default(),
@@ -178,6 +183,7 @@ impl LogDirs {
             disk_full_notify: Notify::new(),
         };
         opened.load_earlier_ends().map_err(LogDirError::Fault)?;
+        opened.find_strays().map_err(LogDirError::Fault)?;
         opened.locate_empty_logs();
         Ok(opened)
     }

@@ -272,6 +272,17 @@ fn collect_log_dirs(node: &Node, collected: &mut Collected) {
             "Uncompacted bytes in the uncleanable logs of the log directory.",
             in_dir().map(|log| log.dirty_bytes).sum::<u64>() as f64,
         );
+        let strays = node.dirs.stray_logs(dir);
+        gauge(
+            "millrace_log_directory_stray_logs",
+            "Logs in the log directory that belong to no partition of this broker, and are kept.",
+            strays.count.into(),
+        );
+        gauge(
+            "millrace_log_directory_stray_bytes",
+            "Bytes in the stray logs of the log directory.",
+            strays.bytes as f64,
+        );
         let Some(space) = status.space else { continue };
         gauge(
             "millrace_log_directory_usable_bytes",

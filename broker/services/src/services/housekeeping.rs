@@ -40,7 +40,11 @@ pub async fn checkpoint_high_watermarks(lanes: Vec<LaneHandle>, dirs: Arc<LogDir
             let all = collect_offsets(&lanes, Event::CollectCheckpoints).await;
             write_checkpoint(&dirs, move |dirs| dirs.write_high_watermarks(&all)).await;
         }
-        write_checkpoint(&dirs, LogDirs::write_empty_logs).await;
+        write_checkpoint(&dirs, |dirs| {
+            dirs.forget_removed_strays();
+            dirs.write_empty_logs()
+        })
+        .await;
     }
 }
 

@@ -58,7 +58,7 @@ pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest
             .schemas
             .as_ref()
             .and_then(|registry| registry.url.get().cloned()),
-        node: None,
+        node: Some(super::node_report::build(&ctx.node, &ctx.image)),
         cluster_id: ctx.cluster_id().to_owned(),
         founding: controllers.followed_founding_id(),
         release: grpc::RELEASE.to_owned(),

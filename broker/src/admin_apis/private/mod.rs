@@ -6,5 +6,6 @@ mod client_report;
 pub mod describe_broker;
 pub mod describe_policies;
 mod errors;
+mod node_report;
 pub mod schemas;
 pub mod sync_mirror;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use ids::{BrokerId, PartitionId, TopicId};
 use metadata::diskless::LEADER_RACK;
 use metadata::image::Image;
+pub use metadata::readiness::can_lead_diskless as can_lead;
 use metadata::readiness::can_use_store_instead;
 use metadata::record::ConfigResource;
 
@@ -35,15 +36,6 @@ pub struct LeaderPlacer<'a> {
     image: &'a Image,
     candidates: BTreeMap<BrokerId, Candidate<'a>>,
     racks: BTreeMap<TopicId, &'a str>,
-}
-
-/// Returns true if a broker can lead diskless partitions.
-#[must_use]
-pub fn can_lead(image: &Image, id: BrokerId) -> bool {
-    image
-        .brokers
-        .get(&id)
-        .is_some_and(|broker| broker.is_active() && broker.has_object_store && !broker.directories.is_empty())
 }
 
 /// Returns the brokers that have reported a working store and should lead their share.

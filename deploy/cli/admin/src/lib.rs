@@ -6,6 +6,7 @@ pub mod acl;
 pub mod audit;
 pub mod broker_list;
 pub mod clients;
+pub mod cluster;
 pub mod cluster_file;
 pub mod config;
 pub mod controller;

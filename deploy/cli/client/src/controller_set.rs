@@ -15,6 +15,7 @@ use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::controllers::{self, StatusResponses, is_other_cluster};
 use super::describe;
+use super::node_report::{RoundTrip, timed};
 
 /// Commands that are given the controllers must work without a broker, so they wait only briefly for one.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -118,10 +119,17 @@ impl ControllerQuery {
 
     /// Queries the controllers, and any others that they list.
     pub async fn run(&self) -> ControllerSet {
-        let mut responses = controllers::query_statuses(&self.conn_config).await;
-        controllers::query_discovered(&self.conn_config, &mut responses).await;
+        let query = async {
+            let mut responses = controllers::query_statuses(&self.conn_config).await;
+            controllers::query_discovered(&self.conn_config, &mut responses).await;
+            responses
+        };
+        let (responses, round_trip) = timed(query).await;
         let given = &self.conn_config.brokers;
-        ControllerSet::new(responses, given, self.source, self.expected.as_ref())
+        ControllerSet {
+            round_trip: Some(round_trip),
+            ..ControllerSet::new(responses, given, self.source, self.expected.as_ref())
+        }
     }
 }
 
@@ -163,6 +171,8 @@ pub struct ControllerSet {
     /// True if nothing shows which of several clusters is meant. All of them are then treated as foreign.
     pub is_ambiguous: bool,
     pub source: AddressSource,
+    /// Covers all the requests, if they were timed.
+    pub round_trip: Option<RoundTrip>,
 }
 
 impl ControllerSet {
@@ -212,6 +222,7 @@ impl ControllerSet {
             foreign,
             is_ambiguous,
             source,
+            round_trip: None,
         }
     }
 

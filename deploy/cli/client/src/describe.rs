@@ -23,6 +23,7 @@ use wire::messages::{
 use super::client::Client;
 use super::client_failures::ClientFailureView;
 use super::errors::{check_authenticated, check_error};
+use super::node_report::NodeView;
 use super::outages::{LossView, OutageView};
 use super::security_settings::SecuritySettings;
 use super::slow_producers::SlowProducer;
@@ -106,6 +107,9 @@ pub struct BrokerView {
     /// The producers that it reports as slow, if it was probed.
     #[serde(skip)]
     pub slow_producers: Vec<SlowProducer>,
+    /// `None` unless it was probed and reports it.
+    #[serde(skip)]
+    pub node: Option<NodeView>,
 }
 
 /// A reason why a mirror does not follow its source.

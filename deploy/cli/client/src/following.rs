@@ -13,6 +13,7 @@ use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::describe::{self, BrokerView, CoordinatorProblem, TieringProblem, api_versions_request};
 use super::mirrors;
+use super::node_report::{NodeView, timed};
 use super::retry::{RETRY_BACKOFF, Retry};
 
 /// Timeout for each step. A broker that does not respond is skipped, because it is fenced when its session expires.
@@ -61,7 +62,9 @@ async fn probe(
     broker.answers.get_or_insert(client.is_some());
     let mut client = client?;
     client.set_request_timeout(REPORT_TIMEOUT);
-    if let Some(report) = broker_report::fetch(&mut client, ReportScope::Broker).await {
+    let (report, round_trip) = timed(broker_report::fetch(&mut client, ReportScope::Broker)).await;
+    if let Some(mut report) = report {
+        broker.node = (report.node.take()).map(|node| NodeView::new(node, Some(&round_trip)));
         add_report(broker, report);
     }
     if broker.not_following.is_some() {

@@ -37,6 +37,7 @@ pub mod group_offsets;
 pub mod groups;
 pub mod metadata_history;
 pub mod mirrors;
+pub mod node_report;
 pub mod offsets;
 pub mod options;
 pub mod outages;

@@ -93,6 +93,7 @@ pub fn start(settings: ConsoleSettings, sockets: BoundSockets) -> Result<String,
         LocalSet::new().block_on(&runtime, async {
             tokio::join!(
                 monitor::run(&console.monitor),
+                monitor::check::run(&console.monitor, &console.check),
                 http::serve(Arc::clone(&console), listener)
             );
         });

@@ -6,16 +6,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
+use cli_admin::cluster::check::report::CheckReport;
 use cli_client::connection_config::ConnectionConfig;
 use percent_encoding::percent_decode_str;
 
 use cli_io::error::CliError;
 use host::{Clock as _, OsClock};
-use parking_lot::MutexGuard;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::access::Access;
 use super::command_line::CommandLine;
-use super::monitor::state::{ClusterState, Monitor};
+use super::monitor::state::{ClusterState, Monitor, Sampled};
 use super::record_browser::cache::ScanCache;
 use super::sessions::{Session, Sessions};
 use super::settings::ConsoleSettings;
@@ -34,6 +35,8 @@ const COMMAND_BROKERS_MAX: usize = 5;
 pub struct Console {
     pub settings: ConsoleSettings,
     pub monitor: Monitor,
+    /// The latest result of `millrace cluster check`.
+    pub check: Mutex<Sampled<CheckReport>>,
     pub sessions: Sessions,
     pub scans: ScanCache,
 }
@@ -48,6 +51,7 @@ impl Console {
                 settings.interval,
             ),
             settings,
+            check: Mutex::default(),
             sessions: Sessions::default(),
             scans: ScanCache::default(),
         }

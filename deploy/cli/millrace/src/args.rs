@@ -5,6 +5,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use cli_admin::acl::AclCommand;
 use cli_admin::audit::AuditArgs;
 use cli_admin::clients::ClientsArgs;
+use cli_admin::cluster::ClusterCommand;
 use cli_admin::cluster_file::ApplyArgs;
 use cli_admin::config::ConfigCommand;
 use cli_admin::controller::ControllerCommand;
@@ -14,7 +15,6 @@ use cli_admin::group::GroupCommand;
 use cli_admin::log_dump::LogCommand;
 use cli_admin::loss::LossCommand;
 use cli_admin::metadata::MetadataCommand;
-use cli_admin::metadata::restore::cluster::ClusterCommand;
 use cli_admin::mirror::MirrorCommand;
 use cli_admin::partition::PartitionCommand;
 use cli_admin::profile::ProfileCommand;
@@ -215,7 +215,7 @@ pub enum Command {
         #[command(subcommand)]
         command: MetadataCommand,
     },
-    /// Restore a cluster from its object store.
+    /// Show what the next failure would cost, or restore a cluster from its object store.
     #[command(subcommand)]
     Cluster(ClusterCommand),
     /// List and acknowledge the events that lost or may have lost records.

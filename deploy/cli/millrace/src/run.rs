@@ -5,8 +5,8 @@ use std::process::ExitCode;
 
 use cli_admin::log_dump::LogCommand;
 use cli_admin::{
-    acl, audit, clients, cluster_file, config, controller, explain, features, group, keys, log_dump, loss,
-    metadata, mirror, partition, profile, quota, ready, schema, status, store, topic, topic_policy,
+    acl, audit, clients, cluster, cluster_file, config, controller, explain, features, group, keys, log_dump,
+    loss, metadata, mirror, partition, profile, quota, ready, schema, status, store, topic, topic_policy,
     transaction, user,
 };
 use cli_bench::{bench, drill};
@@ -90,7 +90,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Controller { command } => controller::run(command, style).await,
         Command::Features { command } => features::run(command, style).await,
         Command::Metadata { command } => metadata::run(command, style).await,
-        Command::Cluster(command) => metadata::restore::cluster::run(command, style).await,
+        Command::Cluster(command) => cluster::run(command, style).await,
         Command::Loss(command) => loss::run(command, style).await,
         Command::Explain(args) => explain::run(args, style).await,
         Command::Kubernetes { command } => kubernetes::run(command, style).await,

@@ -14,6 +14,7 @@ mod context;
 pub mod errors;
 pub mod forwarding;
 pub mod full_match;
+pub mod node_report;
 pub mod response;
 pub mod sasl;
 pub mod security;

@@ -15,6 +15,8 @@ pub struct CertificateInfo {
     /// The configuration key of its store, such as `ssl.keystore.location`.
     pub key: String,
     pub subject: String,
+    /// The start of its validity, in milliseconds since 1970.
+    pub not_before: i64,
     /// The expiry time, in milliseconds since 1970.
     pub not_after: i64,
 }
@@ -35,6 +37,7 @@ pub(crate) fn certificates_in_use(
                 found.push(CertificateInfo {
                     key: key.clone(),
                     subject: distinguished_name::to_rfc2253(parsed.subject()),
+                    not_before: parsed.validity().not_before.timestamp().saturating_mul(1000),
                     not_after: parsed.validity().not_after.timestamp().saturating_mul(1000),
                 });
             }

@@ -158,6 +158,7 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
         ("/group?name=billing", "Lag 1 "),
         ("/transactions", "No transaction"),
         ("/clients", "needs the Describe permission"),
+        ("/risks", "Risks need the Describe"),
         ("/security", "This needs the describe permission"),
         ("/history", "topic orders created"),
         ("/history/diff?from=12", "/topics/orders/id"),

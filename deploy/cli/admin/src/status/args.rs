@@ -25,10 +25,11 @@ pub struct StatusArgs {
     ///
     /// Problems are: no active controller; a voter that is unresponsive, still catching up or read-only; a controller of
     /// another cluster; a broker that is fenced, is rejected by the controllers, does not follow them or does not report
-    /// its log directories; a full or offline log directory; a certificate that has expired or expires within 30 days;
+    /// its log directories; a full or offline log directory; a certificate that is not valid or expires within 30 days;
+    /// a clock that differs enough to make clients fail;
     /// a partition with no leader or fewer in-sync replicas than min.insync.replicas; a partition, coordinator or share
     /// partition that its leader fails to serve; a hanging transaction; a node that is not in sync, or waits for a restart
-    /// lease. Cordons, maintenance mode, reassignments and unacknowledged losses are shown but are not problems.
+    /// lease. Cordons, maintenance mode, reassignments, notices and unacknowledged losses are shown but are not problems.
     #[arg(long)]
     pub check: bool,
     /// Refresh the status at this interval in seconds (2 by default) until Ctrl-C.

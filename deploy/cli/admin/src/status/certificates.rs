@@ -1,19 +1,22 @@
-//! Collects the certificates in use and their expiry dates: those that the brokers present, and those in this command's
-//! configuration.
+//! Collects the certificates in use and their expiry dates: those that the nodes report or present, and those in this
+//! command's configuration.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::BrokerView;
 use cli_client::quorum_status::QuorumView;
 use cli_io::address::Address;
+use cli_io::terminal::times::format_time;
 use host::{Clock as _, OsClock};
 use net::Stream;
 use rustls::pki_types::CertificateDer;
 use serde::Serialize;
 use tls::Tls;
 use x509_parser::prelude::{FromDer as _, X509Certificate};
+
+use super::nodes::{ReportingNode, Risk};
 
 /// Timeout for a broker's TLS handshake. All brokers are queried concurrently with the other checks.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -30,6 +33,11 @@ pub struct CertificateView {
     pub subject: Option<String>,
     /// The parties that present or trust it, such as `broker 1` or `ssl.truststore.location here`.
     pub of: Vec<String>,
+    /// The configuration keys of the nodes' stores that contain it.
+    pub keys: BTreeSet<String>,
+    /// The start of its validity in ms since 1970, while that is in the future.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub starts_ms: Option<i64>,
     /// The expiry time in ms since 1970.
     pub ends_ms: i64,
     /// Whole days until expiry; negative once expired.
@@ -48,20 +56,43 @@ impl CertificateView {
         }
     }
 
-    /// Returns a message if the certificate has expired or expires soon.
+    /// Returns a message if the certificate is not valid yet, has expired or expires soon.
     pub fn problem(&self) -> Option<String> {
+        self.risk().map(|Risk { text, fix }| format!("{text}: {fix}"))
+    }
+
+    /// Returns the parts of [`Self::problem`].
+    pub fn risk(&self) -> Option<Risk> {
+        let (state, mut fix) = match self.starts_ms {
+            Some(start) => (
+                format!("is not valid before {}", format_time(start)),
+                "check the clocks, or replace it".to_owned(),
+            ),
+            None if self.days_left < EXPIRY_WARNING_DAYS => (self.expiry_text(), "replace it".to_owned()),
+            None => return None,
+        };
+        if !self.keys.is_empty() {
+            fix = format!("{fix} in {}", Vec::from_iter(self.keys.clone()).join(", "));
+        }
         let owner = self.of.join(", ");
-        let end = self.expiry_text();
-        (self.days_left < EXPIRY_WARNING_DAYS).then(|| match &self.subject {
-            Some(subject) => format!("the certificate of {subject} ({owner}) {end}: replace it"),
-            None => format!("a certificate of {owner} {end}: replace it"),
-        })
+        let text = match &self.subject {
+            Some(subject) => format!("the certificate of {subject} ({owner}) {state}"),
+            None => format!("a certificate of {owner} {state}"),
+        };
+        Some(Risk { text, fix })
     }
 }
 
-/// The certificates found so far, each with its holders.
+/// The certificates found so far, by expiry time and subject.
 #[derive(Debug, Default)]
-pub struct CertificateInventory(BTreeMap<(i64, Option<String>), Vec<String>>);
+pub struct CertificateInventory(BTreeMap<(i64, Option<String>), Usage>);
+
+#[derive(Debug, Default)]
+struct Usage {
+    holders: Vec<String>,
+    keys: BTreeSet<String>,
+    starts_ms: Option<i64>,
+}
 
 impl CertificateInventory {
     /// Collects the certificates in this command's configuration.
@@ -74,16 +105,29 @@ impl CertificateInventory {
     }
 
     /// Adds a certificate. Several holders can share one.
-    fn insert(&mut self, owner: &str, subject: Option<String>, ends_ms: i64) {
-        let known = self.0.entry((ends_ms, subject)).or_default();
-        if !known.iter().any(|item| item == owner) {
-            known.push(owner.to_owned());
+    fn insert(&mut self, owner: &str, subject: Option<String>, ends_ms: i64) -> &mut Usage {
+        let usage = self.0.entry((ends_ms, subject)).or_default();
+        if !usage.holders.iter().any(|holder| holder == owner) {
+            usage.holders.push(owner.to_owned());
+        }
+        usage
+    }
+
+    /// Adds the certificates that the nodes report for all their listeners.
+    pub fn add_nodes(&mut self, nodes: &[ReportingNode<'_>]) {
+        for node in nodes {
+            for certificate in &node.report.certificates {
+                let subject = Some(certificate.subject.clone());
+                let usage = self.insert(&node.to_string(), subject, certificate.not_after_ms);
+                usage.keys.insert(certificate.key.clone());
+                usage.starts_ms = Some(certificate.not_before_ms);
+            }
         }
     }
 
-    /// Adds the certificate expiry times that the controllers reported.
-    pub fn add_controllers(&mut self, quorum: &QuorumView) {
-        for item in &quorum.controllers {
+    /// Adds the earliest expiry time of each controller whose release reports nothing else.
+    pub fn add_older_controllers(&mut self, quorum: &QuorumView) {
+        for item in quorum.controllers.iter().filter(|item| item.node.is_none()) {
             if let (Some(id), Some(ends_ms)) = (item.id, item.certificate_ends_ms) {
                 self.insert(&format!("controller {id}"), None, ends_ms);
             }
@@ -95,10 +139,13 @@ impl CertificateInventory {
         self.into_views_at(OsClock::new().wall().0)
     }
 
-    fn into_views_at(self, now_ms: i64) -> Vec<CertificateView> {
-        let view = |((ends_ms, subject), owner): ((i64, Option<String>), Vec<String>)| CertificateView {
+    /// Returns all certificates as they are at this time.
+    pub fn into_views_at(self, now_ms: i64) -> Vec<CertificateView> {
+        let view = |((ends_ms, subject), usage): ((i64, Option<String>), Usage)| CertificateView {
             subject,
-            of: owner,
+            of: usage.holders,
+            keys: usage.keys,
+            starts_ms: usage.starts_ms.filter(|start| now_ms < *start),
             ends_ms,
             days_left: ends_ms.saturating_sub(now_ms).div_euclid(DAY_MS),
         };
@@ -182,5 +229,38 @@ mod tests {
                 "the certificate of CN=two (broker 2) expires in 29 days: replace it",
             ]
         );
+    }
+
+    #[test]
+    fn reported_certificate_is_named_with_its_key_until_it_is_valid() {
+        let report = cli_client::node_report::NodeView {
+            certificates: vec![grpc::v1::NodeCertificate {
+                key: "listener.name.apps.ssl.keystore.location".to_owned(),
+                subject: "CN=one".to_owned(),
+                not_before_ms: DAY_MS,
+                not_after_ms: 100 * DAY_MS,
+            }],
+            ..Default::default()
+        };
+        let problem_at = |now_ms| {
+            let mut inventory = CertificateInventory::default();
+            inventory.add_nodes(&[ReportingNode {
+                role: "broker",
+                id: 1,
+                report: &report,
+            }]);
+            inventory.into_views_at(now_ms)[0].problem()
+        };
+
+        let early = problem_at(0).unwrap();
+        assert!(
+            early.starts_with("the certificate of CN=one (broker 1) is not valid before 1970-01-02"),
+            "{early}"
+        );
+        assert!(
+            early.ends_with("replace it in listener.name.apps.ssl.keystore.location"),
+            "{early}"
+        );
+        assert_eq!(problem_at(DAY_MS), None);
     }
 }

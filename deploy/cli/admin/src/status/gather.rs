@@ -9,6 +9,7 @@ use cli_client::controller_set::{ClusterIdentity, ControllerQuery, ControllerSet
 use cli_client::describe::{self, BrokerView, ClusterView, TopicView};
 use cli_client::following;
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
+use cli_client::node_report::timed;
 use cli_client::quorum::Quorum;
 use cli_client::quorum_status::{self, QuorumView};
 use cli_io::address::Address;
@@ -17,6 +18,8 @@ use cli_io::parse::flatten_lists;
 use metadata::feature::MIN_ISR_CONFIG;
 
 use super::args::StatusArgs;
+use super::internal_topics::find_unreplicated;
+use super::nodes::reporting_nodes;
 use super::partitions::{PartitionsView, check_partitions, list_reassignments, min_isr_by_topic};
 use super::view::StatusView;
 use super::{certificates, disks, from_image, leaderless, offline_logs, scale_down, transactions};
@@ -81,7 +84,8 @@ async fn collect_from_controllers(
     let controllers = quorum_status::poll(async || query.run().await).await;
     let quorum = quorum_status::summarize(&controllers);
     let mut certificates = certificates::CertificateInventory::from_client_config(conn_config);
-    certificates.add_controllers(&quorum);
+    certificates.add_nodes(&reporting_nodes(&[], Some(&quorum)));
+    certificates.add_older_controllers(&quorum);
     let mut unknown = vec![format!("the brokers' own state: {error}")];
     let load = async {
         let history =
@@ -145,11 +149,15 @@ async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> Sta
     if let Some(brokers) = &mut brokers {
         add_broker_details(brokers, &disks, quorum.as_ref(), &conn_config).await;
     }
+    let probed = brokers.as_deref().unwrap_or_default();
+    certificates.add_nodes(&reporting_nodes(probed, quorum.as_ref()));
     if let Some(quorum) = &quorum {
-        certificates.add_controllers(quorum);
+        certificates.add_older_controllers(quorum);
     }
-    let paused_retention =
-        paused_retention(brokers.as_deref().unwrap_or_default(), &conn_config, &mut unknown).await;
+    let paused_retention = paused_retention(probed, &conn_config, &mut unknown).await;
+    let reassigning = partitions.as_ref().and_then(|view| view.reassigning.as_deref());
+    let unreplicated_internal_topics =
+        find_unreplicated(&mut client, probed, &topics, reassigning.unwrap_or_default()).await;
     let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
     // A broker that lags may lack the newest loss.
     let reporter = brokers.iter().flatten().max_by_key(|broker| broker.loss_count);
@@ -164,6 +172,7 @@ async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> Sta
         partitions,
         unserved: offline_logs,
         blocked_scale_downs,
+        unreplicated_internal_topics,
         paused_retention,
         transactions,
         certificates: certificates.into_views(),
@@ -311,8 +320,11 @@ async fn query_directly(query: &ControllerQuery) -> QuorumView {
 
 async fn query_through_broker(client: &mut Client) -> QuorumView {
     let query = async || {
-        let report = broker_report::fetch(client, ReportScope::WithControllers).await;
-        ControllerSet::from_report(&report.unwrap_or_default())
+        let (report, round_trip) = timed(broker_report::fetch(client, ReportScope::WithControllers)).await;
+        ControllerSet {
+            round_trip: Some(round_trip),
+            ..ControllerSet::from_report(&report.unwrap_or_default())
+        }
     };
     quorum_status::summarize(&quorum_status::poll(query).await)
 }

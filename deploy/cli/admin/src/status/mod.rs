@@ -2,14 +2,18 @@
 //! blocking transactions. Anything that cannot be queried is reported as unknown, never as healthy.
 
 pub mod args;
-mod certificates;
+pub mod certificates;
+pub mod clocks;
 mod disks;
 pub mod from_image;
 pub mod gather;
+mod internal_topics;
 mod leaderless;
+pub mod nodes;
 mod offline_logs;
 mod partitions;
 pub mod render;
+pub mod replication;
 mod scale_down;
 #[cfg(test)]
 mod tests;

@@ -57,9 +57,11 @@ pub fn lines(view: &StatusView) -> Vec<String> {
     }
     lines.extend(view.balancer().into_iter().flat_map(balancer_lines));
     lines.extend(certificate_lines(&view.certificates));
-    if !view.unknown.is_empty() {
+    let notices = view.notices();
+    if !notices.is_empty() || !view.unknown.is_empty() {
         lines.push(String::new());
     }
+    lines.extend(notices.iter().map(|line| format!("notice: {line}")));
     lines.extend(view.unknown.iter().map(|line| format!("unknown: {line}")));
     lines
 }
@@ -218,7 +220,7 @@ fn certificate_lines(certificates: &[CertificateView]) -> Vec<String> {
     let row = |item: &CertificateView| {
         vec![
             text(item.subject.as_ref()),
-            item.expiry_text(),
+            item.expiry_text() + item.starts_ms.map_or("", |_| ", not valid yet"),
             item.of.join(", "),
         ]
     };

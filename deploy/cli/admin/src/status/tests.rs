@@ -56,6 +56,7 @@ fn status_view(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> St
         loss_count: 0,
         paused_retention: None,
         blocked_scale_downs: vec![],
+        unreplicated_internal_topics: vec![],
         transactions: None,
         certificates: vec![],
         unknown: unknown.iter().map(|line| (*line).to_owned()).collect(),

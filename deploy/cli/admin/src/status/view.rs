@@ -3,12 +3,13 @@
 use cli_client::describe::BrokerView;
 use cli_client::outages::LossView;
 use cli_client::quorum_status::{BalancerView, QuorumView, RejectedBroker, UnmetGoalView};
-use cli_client::security_settings;
 use cli_io::terminal::table::{format_ids, pluralize};
 use serde::Serialize;
 
 use super::certificates::CertificateView;
+use super::clocks;
 use super::disks::LogDirView;
+use super::nodes::{ReportingNode, reporting_nodes, security_differences, stray_logs};
 use super::offline_logs::OfflineLogs;
 use super::partitions::PartitionsView;
 use super::transactions::BlockingTransactionsView;
@@ -38,6 +39,9 @@ pub struct StatusView {
     /// One message for each broker that a Kubernetes scale-down cannot drain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub blocked_scale_downs: Vec<String>,
+    /// One message for each internal topic that has one replica, although there are brokers for more.
+    #[serde(skip)]
+    pub unreplicated_internal_topics: Vec<String>,
     /// Set while retention waits for an operator after a metadata rollback.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub paused_retention: Option<PausedRetention>,
@@ -121,6 +125,29 @@ impl StatusView {
                 .map(UnmetGoalView::describe),
         );
         found
+    }
+
+    /// Returns one line for each risk that harms no client now, and so does not fail `--check`.
+    pub fn notices(&self) -> Vec<String> {
+        let nodes = self.reporting_nodes();
+        let clocks = clocks::compare(&nodes)
+            .into_iter()
+            .filter(|clock| !clock.is_harmful);
+        let risks = clocks.map(|clock| clock.risk).chain(stray_logs(&nodes));
+        let mut lines = self.unreplicated_internal_topics.clone();
+        lines.extend(risks.map(|risk| risk.to_string()));
+        lines
+    }
+
+    fn reporting_nodes(&self) -> Vec<ReportingNode<'_>> {
+        reporting_nodes(self.brokers.as_deref().unwrap_or_default(), self.quorum.as_ref())
+    }
+
+    fn clock_problems(&self) -> impl Iterator<Item = String> {
+        let clocks = clocks::compare(&self.reporting_nodes()).into_iter();
+        clocks
+            .filter(|clock| clock.is_harmful)
+            .map(|clock| clock.risk.to_string())
     }
 
     /// Returns the balancer's latest plan.
@@ -259,31 +286,11 @@ impl StatusView {
                     .iter()
                     .flat_map(|broker| broker.internal_topic_problems.clone()),
             )
-            .chain(self.security_differences())
+            .chain(security_differences(brokers, self.quorum.as_ref()))
+            .chain(self.clock_problems())
             .chain(self.mirror_problems())
             .chain(self.outages())
             .collect()
-    }
-
-    fn security_differences(&self) -> Vec<String> {
-        let controllers = self
-            .quorum
-            .iter()
-            .flat_map(|quorum| quorum.controllers.iter().chain(&quorum.observers));
-        let controllers = controllers.filter_map(|controller| {
-            Some((
-                format!("controller {}", controller.name()),
-                controller.security_settings.as_ref()?,
-            ))
-        });
-        let brokers = self.brokers.iter().flatten();
-        let brokers = brokers.filter_map(|broker| {
-            Some((
-                format!("broker {}", broker.id),
-                broker.security_settings.as_ref()?,
-            ))
-        });
-        security_settings::differences(&Vec::from_iter(controllers.chain(brokers)))
     }
 
     /// A lost source affects every partition, so each mirror gets one line.
@@ -301,7 +308,7 @@ impl StatusView {
             .collect()
     }
 
-    /// Returns the JSON output: all fields, and the problems that `--check` reports.
+    /// Returns the JSON output: all fields, the problems that `--check` reports, and the notices.
     pub fn to_json(&self) -> impl Serialize {
         #[derive(Serialize)]
         struct WithProblems<'a> {
@@ -309,11 +316,13 @@ impl StatusView {
             view: &'a StatusView,
             balancer: Option<&'a BalancerView>,
             problems: Vec<String>,
+            notices: Vec<String>,
         }
         WithProblems {
             view: self,
             balancer: self.balancer(),
             problems: self.problems(),
+            notices: self.notices(),
         }
     }
 }

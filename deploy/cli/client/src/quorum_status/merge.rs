@@ -10,6 +10,7 @@ use super::restarts::RestartView;
 use super::view::{ControllerView, LEADER, QuorumView, RejectedBroker, unresponsive_state};
 use crate::controller_set::{AddressSource, ControllerSet};
 use crate::controllers::is_uninitialized;
+use crate::node_report::NodeView;
 
 /// Returns the view without a remedy.
 pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
@@ -139,6 +140,7 @@ impl<'a> Statuses<'a> {
             quarantine: reply.quarantine.clone(),
             certificate_ends_ms: reply.certificate_end_ms,
             security_settings: reply.security_settings.clone().map(Into::into),
+            node: (reply.node.clone()).map(|node| NodeView::new(node, self.set.round_trip.as_ref())),
             release: Some(reply.release.clone()).filter(|release| !release.is_empty()),
             ..ControllerView::default()
         }

@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::balancer::BalancerView;
 use super::restarts::RestartView;
 use crate::controller_set::ForeignController;
+use crate::node_report::NodeView;
 use crate::security_settings::SecuritySettings;
 use crate::stalls::StallView;
 
@@ -89,6 +90,9 @@ pub struct ControllerView {
     /// True if `state` reports that it has never fetched from the current leader.
     #[serde(skip)]
     pub never_fetched: bool,
+    /// `None` unless it was queried and reports it.
+    #[serde(skip)]
+    pub node: Option<NodeView>,
 }
 
 /// A broker that may not follow the metadata.

@@ -12,8 +12,8 @@ use axum::routing::{MethodFilter, MethodRouter, get, on};
 use super::{authentication, guard, response};
 use crate::audit_events;
 use crate::pages::{
-    changes, clients, cluster, config, download, group, groups, history, mirrors, records, schemas, security,
-    topic, topics, transactions,
+    changes, clients, cluster, config, download, group, groups, history, mirrors, records, risks, schemas,
+    security, topic, topics, transactions,
 };
 use crate::request::{Console, PageRequest};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
@@ -51,6 +51,7 @@ pub fn router(console: Arc<Console>) -> Router {
     };
     assets
         .route("/", from_state(cluster::show))
+        .route("/risks", from_state(risks::show))
         .route("/topics", from_state(topics::show))
         .route("/topic", from_state(topic::show))
         .route("/groups", from_state(groups::show))

@@ -3,6 +3,7 @@
 //!
 //! `follower`, `status` and `sampler` query the cluster. `state` holds the results, in the types of the other modules.
 
+pub mod check;
 pub mod failovers;
 mod follower;
 pub mod groups;

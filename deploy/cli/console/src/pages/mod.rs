@@ -15,6 +15,7 @@ pub mod history;
 mod lag;
 pub mod mirrors;
 pub mod records;
+pub mod risks;
 pub mod schemas;
 pub mod security;
 pub mod topic;

@@ -141,8 +141,9 @@ pub struct Layout<'a> {
 
 impl Layout<'_> {
     /// The entries of the main navigation, with their paths.
-    const SECTIONS: [(&'static str, &'static str); 9] = [
+    const SECTIONS: [(&'static str, &'static str); 10] = [
         ("Overview", "/"),
+        ("Risks", "/risks"),
         ("Topics", "/topics"),
         ("Schemas", "/schemas"),
         ("Groups", "/groups"),

@@ -27,18 +27,18 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
 /// A chunk has 256 KiB and one more record, which is at most half this size.
 const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Returns a backup of the current metadata. Retries through an election.
+/// Returns a backup of the current metadata, and the controllers that responded. Retries through an election.
 ///
 /// # Errors
 /// Fails if no controller responds, or none is active within `timeout`.
-pub async fn fetch_backup(cluster: &ControllerArgs, timeout: Duration) -> Result<Backup, CliError> {
+pub async fn fetch_backup(cluster: &ControllerArgs, timeout: Duration) -> Result<(Backup, Quorum), CliError> {
     let clock = OsClock::new();
     let began = clock.now();
     let mut quorum = cluster.quorum().await?;
     let mut retry = Retry::every(RETRY_BACKOFF).with_timeout(timeout);
     loop {
         let reason = match fetch_from_active(&quorum, clock.now().since(began)).await {
-            Ok(backup) => return Ok(backup),
+            Ok(backup) => return Ok((backup, quorum)),
             Err(reason) => reason,
         };
         if retry.is_exhausted() {

@@ -8,15 +8,23 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use cli_client::controllers;
 use cli_client::options::ControllerArgs;
+use cli_client::quorum::Quorum;
+use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::parse::parse_duration;
 use cli_io::terminal::table::{format_bytes, pluralize};
 use cli_io::terminal::{Style, eprint, eprint_json, print_dry_run, print_json, print_lines};
+use futures::future::join_all;
+use grpc::v1::RecordBackupRequest;
+use grpc::v1::backups_client::BackupsClient;
 use serde::Serialize;
 
 use super::backup_file::BackupSummary;
 use destination::{Destination, Stored};
+
+const NOTIFY_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Options of `backup`.
 #[derive(Debug, Args)]
@@ -51,7 +59,7 @@ struct Report {
 /// Fails if no controller is active, or the file cannot be written.
 pub async fn run(args: &BackupArgs, style: Style) -> Result<(), CliError> {
     let destination = Destination::new(&args.file, args.keep)?;
-    let backup = fetch::fetch_backup(&args.cluster, args.timeout).await?;
+    let (backup, quorum) = fetch::fetch_backup(&args.cluster, args.timeout).await?;
     if args.dry_run {
         print_dry_run(&destination.preview(&backup)?, style);
         return Ok(());
@@ -60,6 +68,7 @@ pub async fn run(args: &BackupArgs, style: Style) -> Result<(), CliError> {
         stored: destination.store(&backup)?,
         backup: BackupSummary::new(&backup, backup.image().ok().as_ref()),
     };
+    notify_controllers(&quorum, &backup.cluster_id).await;
     match (style, destination == Destination::Stdout) {
         (Style::Json, false) => print_json(&report),
         (Style::Json, true) => eprint_json(&serde_json::json!(report)),
@@ -67,6 +76,21 @@ pub async fn run(args: &BackupArgs, style: Style) -> Result<(), CliError> {
         (Style::Text, true) => describe(&report).iter().for_each(|line| eprint(line)),
     }
     Ok(())
+}
+
+/// Lets `millrace cluster check` know of the backup. The backup is complete without this, and the check reports a backup
+/// that no controller knows of as missing, so failures are ignored.
+async fn notify_controllers(quorum: &Quorum, cluster_id: &str) {
+    let notify = |(address, _): &(Address, _)| {
+        let address = address.clone();
+        let cluster_id = cluster_id.to_owned();
+        let send = async |channel| {
+            let request = RecordBackupRequest { cluster_id };
+            BackupsClient::new(channel).record_backup(request).await
+        };
+        async move { controllers::call(&address, quorum.conn_config.clone(), NOTIFY_TIMEOUT, send).await }
+    };
+    join_all(quorum.members.iter().map(notify)).await;
 }
 
 fn describe(Report { stored, backup }: &Report) -> Vec<String> {

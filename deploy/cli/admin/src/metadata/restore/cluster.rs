@@ -5,24 +5,13 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::{Args, Subcommand};
-use cli_io::command::CommandFuture;
+use clap::Args;
 use cli_io::error::CliError;
 use cli_io::parse::parse_duration;
 use cli_io::terminal::{Style, print};
 
 use super::{RestoreOptions, restore, store_copy};
 use crate::store::open::StoreConfigArgs;
-
-/// The subcommands of `cluster`.
-#[derive(Debug, Subcommand)]
-pub enum ClusterCommand {
-    /// Restore the metadata and the diskless topics from the object store, after all nodes are lost.
-    ///
-    /// First stop every node of the old cluster, and start all controllers with empty directories. Start the brokers once
-    /// the controllers are restored. Without --execute, this only shows the plan.
-    Restore(ClusterRestoreArgs),
-}
 
 /// Options of `cluster restore`.
 #[derive(Debug, Args)]
@@ -41,12 +30,7 @@ pub struct ClusterRestoreArgs {
 ///
 /// # Errors
 /// Fails if the store has no usable copy, a cluster still writes to it, or the restore fails.
-pub fn run(command: &ClusterCommand, style: Style) -> CommandFuture<'_> {
-    Box::pin(execute(command, style))
-}
-
-async fn execute(command: &ClusterCommand, style: Style) -> Result<(), CliError> {
-    let ClusterCommand::Restore(args) = command;
+pub async fn run(args: &ClusterRestoreArgs, style: Style) -> Result<(), CliError> {
     let store_config = Some(args.store_config.clone());
     let store = StoreConfigArgs { store_config }.open()?;
     let copy = store_copy::download(&store, async { tokio::time::sleep(args.observe).await }).await?;
