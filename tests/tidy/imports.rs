@@ -377,6 +377,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "sim",
         &[
             "metadata",
+            "metadata-history",
             "controller-core",
             "broker-core",
             "coordinator-records",

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use tests::clients::millrace;
+use tests::clients::{millrace, millrace_command};
 use tests::cluster::{Cluster, broker};
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
@@ -16,6 +16,8 @@ use tests::{queries, wait};
 use crate::report::{Report, at_least};
 
 const PARTITIONS_PER_TOPIC: i32 = 1_000;
+/// With this many, only `millrace cluster check` is measured.
+const CHECKED_PARTITIONS: i32 = 100_000;
 const TIMEOUT: Duration = Duration::from_secs(300);
 /// The time for the kernel to write the new directories to disk.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
@@ -23,7 +25,7 @@ const REST_TIME: Duration = Duration::from_secs(20);
 
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
-    for count in [0, 3_000, 30_000] {
+    for count in [0, 3_000, 30_000, CHECKED_PARTITIONS] {
         let name = format!("{count} idle:");
         if !report.selects_any(&name) {
             continue;
@@ -35,6 +37,10 @@ pub fn run_suite(report: &mut Report) {
         else {
             continue;
         };
+        if count == CHECKED_PARTITIONS {
+            report.check(&format!("{name} cluster check"), || idle.cluster_check());
+            continue;
+        }
         report.check(&format!("{name} at rest"), || idle.at_rest());
         report.check(&format!("{name} light load"), || idle.light_load());
         if count > 0 {
@@ -105,6 +111,22 @@ impl IdlePartitions {
             total = (total.0 + stats.cpu, total.1 + stats.resident_bytes);
         }
         Ok(total)
+    }
+
+    /// Times the whole command, with the download of the metadata. Its goal is 2 s.
+    fn cluster_check(&self) -> Result<String> {
+        wait::sleep(SETTLE_TIME);
+        let seconds = timed(|| {
+            let output = millrace_command(&self.cluster.bootstrap(), "cluster check --json")?.output()?;
+            let report: Value = serde_json::from_slice(&output.stdout)?;
+            ensure!(report["checked"]["partitions"] == CHECKED_PARTITIONS, "{report}");
+            ensure!(
+                report["unknown"].as_array().is_some_and(Vec::is_empty),
+                "{report}"
+            );
+            Ok(())
+        })?;
+        Ok(format!("{seconds:.2} s"))
     }
 
     fn at_rest(&self) -> Result<String> {

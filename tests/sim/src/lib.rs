@@ -8,6 +8,7 @@ pub mod arguments;
 pub mod assertions;
 pub mod broker;
 pub mod client;
+pub mod cluster_check;
 pub mod consumer_protocol;
 pub mod controller;
 mod controller_api;

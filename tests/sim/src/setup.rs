@@ -338,6 +338,9 @@ pub fn node_config(plan: &Plan, broker: BrokerId) -> NodeConfig {
     if let Some(rack) = plan.balancer.and_then(|balancer| balancer.rack(broker)) {
         keys.push(("broker.rack", rack));
     }
+    if let Some((_, rack)) = plan.racks.iter().find(|(id, _)| *id == broker.0) {
+        keys.push(("broker.rack", rack.clone()));
+    }
     if plan.has_lazy_logs {
         keys.push(("log.lazy.creation.threshold", "0".to_owned()));
     }

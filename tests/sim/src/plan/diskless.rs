@@ -77,6 +77,6 @@ impl DisklessPlan {
             _ => topic,
         };
         let index = TOPICS.iter().position(|name| *name == topic);
-        self.kinds[index.expect("a run has no other topics")]
+        index.map_or(TopicKind::Classic, |index| self.kinds[index])
     }
 }

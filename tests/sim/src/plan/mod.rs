@@ -12,6 +12,7 @@ mod fault_kind;
 mod long_outage;
 mod mirror;
 mod overrides;
+mod placement;
 mod retention;
 mod script;
 mod share_group;
@@ -31,6 +32,7 @@ pub use self::diskless::{DisklessPlan, TopicKind};
 pub use self::extension::Extension;
 pub use self::fault_kind::FaultKind;
 pub use self::mirror::MirrorPlan;
+pub use self::placement::{Degradation, Placement};
 pub use self::retention::RetentionPlan;
 pub use self::script::{FIRST_BROKER_ID, ScriptedFault};
 pub use self::share_group::ShareGroupPlan;
@@ -223,6 +225,8 @@ pub struct Plan {
     pub mirror: Option<MirrorPlan>,
     /// A balancer that acts; some runs have one.
     pub balancer: Option<BalancerPlan>,
+    /// The racks of the brokers in a run without a balancer.
+    pub racks: Vec<(i32, String)>,
     /// If set, a broker whose port has closed gets no grace period.
     pub has_fast_fencing: bool,
     /// If set, brokers start on an older release.
@@ -301,6 +305,7 @@ impl Plan {
             tiering: None,
             mirror: None,
             balancer: None,
+            racks: Vec::new(),
             has_fast_fencing: false,
             witnesses: !limits.without.contains(&Extension::Witnesses),
             leases: !limits.without.contains(&Extension::Leases) && Rng::new(seed, "leases").per_mille(600),

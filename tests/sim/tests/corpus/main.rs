@@ -2,6 +2,7 @@
 //! determinism. Each test names what its runs must reach, through [`sim::assertions`].
 
 mod clients;
+mod cluster_check;
 mod compaction;
 mod determinism;
 mod diskless;

@@ -1,5 +1,6 @@
 //! Searches over many fixed seeds, which together must reach the rare branches of a feature. `.ci/nightly` runs them.
 
+mod cluster_check;
 mod past_failures;
 
 use sim::assertions::{assert_covers, assert_marks, assert_reaches};

@@ -101,13 +101,22 @@ impl SimDisk {
     /// handles and locks become invalid.
     pub fn crash(&self, seed: u64) {
         let entropy = SeededEntropy::new(seed);
+        self.crash_with(&|bound| entropy.below(bound));
+    }
+
+    /// Simulates the worst power loss, which keeps only what was synced.
+    pub fn crash_and_lose_unsynced(&self) {
+        self.crash_with(&|_| 0);
+    }
+
+    fn crash_with(&self, random_below: &dyn Fn(u64) -> u64) {
         let mut state = self.state();
         let state = &mut *state;
         for contents in state.files.values_mut() {
-            contents.crash(|bound| entropy.below(bound));
+            contents.crash(random_below);
         }
         let changes = std::mem::take(&mut state.unsynced_names);
-        let kept = entropy.below(changes.len() as u64 + 1) as usize;
+        let kept = random_below(changes.len() as u64 + 1) as usize;
         for change in &changes[..kept] {
             change.apply(&mut state.durable_names);
         }
