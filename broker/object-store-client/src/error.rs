@@ -12,6 +12,9 @@ pub struct StoreError {
     pub message: String,
 }
 
+/// The objects that a deletion has left, each with its key and the reason.
+pub type Undeleted = Vec<(String, StoreError)>;
+
 /// The class of a [`StoreError`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreErrorKind {
@@ -34,6 +37,14 @@ impl StoreError {
         let characters = message.as_ref().chars().take(MESSAGE_CHARS_MAX);
         let message = characters.map(|c| if c.is_control() { ' ' } else { c }).collect();
         StoreError { kind, message }
+    }
+
+    /// Returns true if a retry may succeed although nobody has changed anything.
+    pub fn is_transient(&self) -> bool {
+        matches!(
+            self.kind,
+            StoreErrorKind::Throttled | StoreErrorKind::TimedOut | StoreErrorKind::Unavailable
+        )
     }
 
     pub(crate) fn denied(message: impl AsRef<str>) -> StoreError {

@@ -18,7 +18,7 @@ use bytes::Bytes;
 use cloud::{Bucket, Host};
 use config::StoreLocation;
 use directory::Directory;
-pub use error::{StoreError, StoreErrorKind};
+pub use error::{StoreError, StoreErrorKind, Undeleted};
 
 /// The most keys that S3 deletes in one request.
 const DELETE_KEYS_MAX: usize = 1000;
@@ -118,14 +118,21 @@ impl Store {
 
     /// Deletes objects. A missing object is not an error. After an error, any of the objects may be deleted.
     pub async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
+        let first_failure = self.delete_each(keys).await?.into_iter().next();
+        first_failure.map_or(Ok(()), |(_, error)| Err(error))
+    }
+
+    /// Like [`Store::delete`], but returns the objects for which the deletion failed. All others are deleted.
+    pub async fn delete_each(&self, keys: &[String]) -> Result<Undeleted, StoreError> {
         keys.iter().try_for_each(|key| validate_key(key))?;
+        let mut undeleted = Vec::new();
         for batch in keys.chunks(DELETE_KEYS_MAX) {
-            match &self.0 {
+            undeleted.extend(match &self.0 {
                 Backend::Directory(directory) => directory.delete(batch).await?,
                 Backend::Cloud(bucket) => bucket.delete(batch).await?,
-            }
+            });
         }
-        Ok(())
+        Ok(undeleted)
     }
 }
 

@@ -35,6 +35,7 @@ mod rebuild;
 mod replica;
 mod segment_chain;
 mod settings;
+mod stalled_deletions;
 mod step;
 mod wal;
 
@@ -49,7 +50,8 @@ pub use reader::{Expiry, RemoteBatches, RemoteRead, RemoteReader};
 pub use rebuild::{RebuildClient, RebuildError, RebuildPlan, VerifiedSegments};
 pub use replica::{LocalLog, may_lead, remote_tier};
 pub use settings::{CompactionPolicy, PackSettings, RemoteSettings, TopicPolicy, WalSettings};
-pub use step::{Outcome, StoreRequest};
+pub use stalled_deletions::{StalledDeletion, StalledDeletions};
+pub use step::{Outcome, StoreRequest, UndeletedObject};
 pub use wal::{
     Appended, EncodeJob, FULL_BATCH_BYTES_MIN, LeadershipCheck, LocalReplica, LogCommand, REQUESTS_IN_FLIGHT,
     WalContext, WalManager, WalStatus, WalStep, WalTicket,

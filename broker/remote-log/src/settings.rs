@@ -89,6 +89,17 @@ impl RemoteSettings {
     pub(crate) fn failure_pause(&self) -> Duration {
         self.task_interval.min(Duration::from_secs(5))
     }
+
+    /// Returns the time after which the deletion of an object that the store has kept is tried again.
+    pub(crate) fn deletion_retry_delay(&self) -> Duration {
+        self.delete_delay.max(self.failure_pause())
+    }
+
+    /// Returns the pause after a deletion that left this many objects. It limits the requests to a store that keeps them
+    /// all, and costs nothing if it keeps a few.
+    pub(crate) fn pause_after_undeleted(&self, objects: usize) -> Duration {
+        self.failure_pause() * objects as u32 / self.request_keys as u32
+    }
 }
 
 /// The configuration of a tiered topic that its leaders apply.

@@ -31,7 +31,7 @@ pub enum StoreRequest {
     },
     /// Lists the names of the folders directly under a prefix. The outcome is [`Outcome::Listed`].
     ListFolders { prefix: String },
-    /// The outcome is [`Outcome::Done`], even if an object is missing.
+    /// The outcome is [`Outcome::Done`], even if an object is missing, or [`Outcome::Undeleted`].
     Delete { keys: Vec<String> },
 }
 
@@ -47,6 +47,16 @@ impl StoreRequest {
     }
 }
 
+/// An object whose deletion has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct UndeletedObject {
+    pub key: String,
+    /// The failure, a semicolon, and the next step.
+    pub reason: String,
+    /// A retry may succeed although nobody has changed anything.
+    pub is_transient: bool,
+}
+
 /// The outcome of a step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -57,6 +67,8 @@ pub enum Outcome {
     ListedSizes(Vec<(String, u64)>),
     /// The object exists, or another write of it is in progress. An earlier attempt of the same request may be the cause.
     Exists,
+    /// The store works, and has deleted all objects but these. They are in the order of the request.
+    Undeleted(Vec<UndeletedObject>),
     /// A WAL object is ready for its upload.
     Encoded(WalObject),
     /// The cleaner has finished.
@@ -74,7 +86,7 @@ pub enum Outcome {
     /// The controller rejected the commit, or the local log did not allow the step.
     Rejected,
     /// The store rejects this object, for the given reason, although it serves others. Only the steps that read for a
-    /// client, and those of the write-ahead log, get this instead of `Failed`.
+    /// client, those of the write-ahead log, and listings and deletions of the collector get this instead of `Failed`.
     Refused(String),
     /// The request failed or timed out. It may have taken effect, or may still do so.
     Failed,

@@ -12,11 +12,14 @@ use object_store::{GetOptions, ObjectStore, PutMode, PutPayload};
 
 use super::errors::{self, Remedy};
 use super::refresh::RefreshFailure;
-use crate::error::{StoreError, StoreErrorKind};
+use crate::error::{StoreError, StoreErrorKind, Undeleted};
 use crate::timeout::{Link, with_timeout};
 
 /// The most keys that S3 lists in one response.
 const LIST_KEYS_MAX: usize = 1000;
+
+/// If a deletion begins with this many transient failures, the store is their cause and not the objects.
+const LEADING_FAILURES_MAX: usize = 20;
 
 /// A client of the library.
 pub(super) trait Client: ObjectStore + PaginatedListStore {}
@@ -153,35 +156,55 @@ impl Bucket {
         }
     }
 
-    pub(crate) async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
-        let paths: Vec<Path> = keys.iter().map(|key| self.path(key)).collect::<Result<_, _>>()?;
+    pub(crate) async fn delete(&self, keys: &[String]) -> Result<Undeleted, StoreError> {
+        let in_batches = self.delete_with(&*self.clients.main, keys, errors::is_batch_item);
         let Some(single) = &self.clients.with_single_deletes else {
-            return self.delete_with(&*self.clients.main, paths).await;
+            return in_batches.await;
         };
-        if !self.needs_single_deletes.load(Ordering::Relaxed) {
-            // Servers without batch deletion reject it with all kinds of status.
-            match self.delete_with(&*self.clients.main, paths.clone()).await {
-                Err(error) if error.kind == StoreErrorKind::Denied => {}
+        let mut is_batch_denied = self.needs_single_deletes.load(Ordering::Relaxed);
+        if !is_batch_denied {
+            // Servers without batch deletion reject it with all kinds of status, and some fail a batch for one object.
+            match in_batches.await {
+                Err(error) if error.kind == StoreErrorKind::Denied => is_batch_denied = true,
+                Err(error) if error.kind == StoreErrorKind::Unavailable => {}
                 result => return result,
             }
         }
-        let result = self.delete_with(&**single, paths).await;
-        self.needs_single_deletes.store(result.is_ok(), Ordering::Relaxed);
+        let result = self.delete_with(&**single, keys, |_| true).await;
+        let has_deleted_all = result.as_ref().is_ok_and(Vec::is_empty);
+        self.needs_single_deletes
+            .store(is_batch_denied && has_deleted_all, Ordering::Relaxed);
         result
     }
 
-    /// An object that must not be deleted does not keep the others.
-    async fn delete_with(&self, client: &dyn Client, paths: Vec<Path>) -> Result<(), StoreError> {
+    /// An object that cannot be deleted does not keep the others. The library returns the results in the keys' order.
+    async fn delete_with(
+        &self,
+        client: &dyn Client,
+        keys: &[String],
+        is_about_object: fn(&object_store::Error) -> bool,
+    ) -> Result<Undeleted, StoreError> {
+        let paths: Vec<Path> = keys.iter().map(|key| self.path(key)).collect::<Result<_, _>>()?;
         let mut results = client.delete_stream(stream::iter(paths).map(Ok).boxed());
-        let mut outcome = Ok(());
-        while let Some(result) = with_timeout(0, results.next().map(Ok)).await? {
-            match result.map_err(|error| self.classify(error)) {
-                Err(error) if error.kind == StoreErrorKind::Denied => outcome = outcome.and(Err(error)),
-                Err(error) if error.kind != StoreErrorKind::NotFound => return Err(error),
-                _ => {}
+        let mut undeleted = Vec::new();
+        let mut transient_failures = 0;
+        for (index, key) in keys.iter().enumerate() {
+            let Some(Err(error)) = with_timeout(0, results.next().map(Ok)).await? else {
+                continue;
+            };
+            if !is_about_object(&error) {
+                return Err(self.classify(error));
+            }
+            let error = self.classify(error);
+            transient_failures += usize::from(error.is_transient());
+            if transient_failures == LEADING_FAILURES_MAX && transient_failures == index + 1 {
+                return Err(error);
+            }
+            if error.kind != StoreErrorKind::NotFound {
+                undeleted.push((key.clone(), error));
             }
         }
-        outcome
+        Ok(undeleted)
     }
 
     async fn write(&self, key: &str, payload: PutPayload, mode: PutMode) -> Result<(), StoreError> {

@@ -10,6 +10,29 @@ use crate::error::StoreErrorKind::{self, AlreadyExists, Denied, NotFound, Thrott
 
 const TOO_LARGE: &str =
     "the store, or a proxy in front of it, limits the size of a request; raise that limit to 20 MiB";
+const OVERLOADED: &str = "if this continues, check the store's load and health";
+const UNHEALTHY: &str = "check the store's health and logs";
+const HAS_SNAPSHOTS: &str = "delete the blob's snapshots, and exclude the prefix from tools that take them";
+const IS_LEASED: &str = "release or break the lease on the blob";
+const IS_RETAINED: &str =
+    "a retention policy or a hold protects the object; remove it, or wait until it ends";
+
+/// The start of the library's message about one object of a batch deletion.
+const BATCH_ITEM_FAILURES: [(Provider, &str); 3] = [
+    (Provider::S3, "DeleteObjects request failed for key "),
+    (Provider::Azure, "Bulk delete request failed for key "),
+    (Provider::Gcs, "Bulk delete failed for "),
+];
+
+/// Parts of the stores' messages about a protected object, in lower case. A batch has no error codes for them.
+const RETENTION_PHRASES: [&str; 6] = [
+    "retention policy",
+    "object retention",
+    "hold and cannot",
+    "is immutable",
+    "object lock",
+    "worm protected",
+];
 
 /// The receiver of a request.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +74,8 @@ impl RequestFailure {
         let (name, (kind, next_step)) = match service {
             Service::Store(provider) => ("store", diagnose(Some(provider), status, code, &message)),
             Service::Credentials => {
-                let kind = if (400..=404).contains(&status) {
+                // Amazon's token service reports throttling and the outage of an identity provider with 400.
+                let kind = if (400..=404).contains(&status) && diagnose_transient(code).is_none() {
                     Denied
                 } else {
                     Unavailable
@@ -97,19 +121,59 @@ pub(super) fn classify(error: object_store::Error) -> StoreError {
     if let Some(failure) = request_failure(&error) {
         return failure.error.clone();
     }
-    // A batch delete reports errors in a 2xx response, for the request or per key. The library exposes them only as text.
     if matches!(error, object_store::Error::NotFound { .. }) {
         return StoreError::new(NotFound, "the object does not exist");
     }
+    // A batch delete reports errors in a 2xx response, for the request or per key. The library exposes them only as text.
     let cause = root_cause(&error);
+    if let Some(failure) = batch_item_failure(&cause) {
+        return failure;
+    }
     let Some(code) =
         code_between(&cause, "<Code>", "</Code>").or_else(|| code_between(&cause, "(code: ", ")"))
     else {
         return StoreError::new(Unavailable, cause);
     };
-    // Azure and Google give a status there, and S3 gives a name.
+    // Azure gives a status there, and S3 gives a name.
     let (kind, next_step) = diagnose(None, code.parse().unwrap_or(200), code, "");
     StoreError::new(kind, format!("the store responded with {code}; {next_step}"))
+}
+
+/// Returns true if the error is the result for one object of a batch deletion, and not for the batch.
+pub(super) fn is_batch_item(error: &object_store::Error) -> bool {
+    batch_item_failure(&root_cause(error)).is_some()
+}
+
+fn batch_item_failure(text: &str) -> Option<StoreError> {
+    let (provider, item) = BATCH_ITEM_FAILURES
+        .into_iter()
+        .find_map(|(provider, start)| Some((provider, text.strip_prefix(start)?)))?;
+    let (_key, detail) = item.split_once(": ")?;
+    let code = match provider {
+        Provider::Gcs => detail.split(' ').next(),
+        Provider::S3 | Provider::Azure => code_between(detail, "(code: ", ")"),
+    };
+    let code = code.unwrap_or("an error");
+    let status = code
+        .parse()
+        .unwrap_or(if code == "AccessDenied" { 403 } else { 200 });
+    let message = detail.to_ascii_lowercase();
+    let (kind, next_step) = match (provider, status) {
+        (Provider::Azure, 409) if message.contains("snapshots") => (Denied, HAS_SNAPSHOTS),
+        (Provider::Azure, 409) if !is_about_retention(&message) => (
+            Denied,
+            "delete the blob's snapshots, or remove the retention policy or hold that protects it",
+        ),
+        (Provider::Azure, 412) => (Denied, IS_LEASED),
+        (_, 200) if diagnose_code(code).is_none() && !is_about_retention(&message) => {
+            (Unavailable, "look this code up in the store's documentation")
+        }
+        _ => diagnose(Some(provider), status, code, &message),
+    };
+    Some(StoreError::new(
+        kind,
+        format!("the store responded with {code}; {next_step}"),
+    ))
 }
 
 pub(super) fn remedy(error: &object_store::Error) -> Option<Remedy> {
@@ -133,9 +197,13 @@ fn diagnose(
     }
     match status {
         304 | 412 => (AlreadyExists, "the object already exists"),
+        // The store or a proxy gave up on this request or its connection.
+        408 | 421 | 425 | 499 => (Unavailable, "if this continues, check the network and any proxy"),
+        ..500 if is_about_retention(message) && !is_about_checksum(code, message) => (Denied, IS_RETAINED),
         409 => (Unavailable, "retry after the conflicting request has finished"),
         413 => (Denied, TOO_LARGE),
-        429 | 503 => (Throttled, "if this continues, check the store's load and health"),
+        429 | 503 => (Throttled, OVERLOADED),
+        403 if message.contains("rate limit") => (Throttled, OVERLOADED),
         501 if message.contains("kms") || message.contains("encrypt") => (
             Denied,
             "the server is not set up for this encryption; check object.store.s3.encryption",
@@ -157,7 +225,7 @@ fn diagnose(
         _ if status == 501 || code == "NotImplemented" => {
             (Denied, "the server lacks a feature that this request needs")
         }
-        500.. => (Unavailable, "check the store's health and logs"),
+        500.. => (Unavailable, UNHEALTHY),
         400.. => (
             Denied,
             "check object.store.endpoint, the bucket's region, and any proxy in front of the store",
@@ -172,32 +240,66 @@ fn diagnose_code(code: &str) -> Option<(StoreErrorKind, &'static str)> {
         "NoSuchBucket" => (Unavailable, "create the bucket or correct object.store.url"),
         "ContainerNotFound" => (Unavailable, "create the container or correct object.store.url"),
         "BlobAlreadyExists" => (AlreadyExists, "the object already exists"),
-        "SlowDown" | "KMS.ThrottlingException" => {
-            (Throttled, "if this continues, check the store's load and health")
-        }
-        "InternalError" => (Unavailable, "check the store's health and logs"),
-        "RequestTimeout" | "IncompleteBody" | "BadDigest" => {
-            (Unavailable, "the upload did not arrive intact; check the network")
-        }
+        "ContainerBeingDeleted" | "ContainerDisabled" => (Unavailable, "restore or enable the container"),
+        "AccountIsDisabled" | "AccountProblem" | "AllAccessDisabled" | "UserProjectAccountProblem" => (
+            Denied,
+            "the provider has disabled the account; check its state and billing",
+        ),
+        "SnapshotsPresent" => (Denied, HAS_SNAPSHOTS),
+        // Only a blob that exists has a lease, which is all that a conditional write needs to know.
+        "LeaseIdMissing" => (AlreadyExists, IS_LEASED),
         "EntityTooLarge" => (Denied, TOO_LARGE),
         "InvalidObjectState" | "BlobArchived" | "BlobBeingRehydrated" => (
             Denied,
             "the object is archived; restore it, and exclude the prefix from lifecycle rules that archive objects",
         ),
-        "BlobImmutableDueToPolicy" | "BlobImmutableDueToLegalHold" | "RetentionPolicyNotMet" => (
-            Denied,
-            "a retention policy or a legal hold of the bucket protects the object",
-        ),
+        "BlobImmutableDueToPolicy"
+        | "BlobImmutableDueToLegalHold"
+        | "RetentionPolicyNotMet"
+        | "ObjectUnderActiveHold"
+        | "ObjectLocked" => (Denied, IS_RETAINED),
         "RequestTimeTooSkewed" => (Denied, "correct this machine's clock"),
         "InvalidAccessKeyId" => (Denied, "check object.store.access.key.id"),
         "SignatureDoesNotMatch" => (Denied, "check object.store.secret.access.key"),
-        "ExpiredToken" | "InvalidToken" => (Denied, "renew object.store.session.token"),
+        "ExpiredToken" | "InvalidToken" | "TokenRefreshRequired" => {
+            (Denied, "renew object.store.session.token")
+        }
         "AuthenticationFailed" => (
             Denied,
             "check the key or the expiry of the SAS token, and this machine's clock",
         ),
+        _ => return diagnose_transient(code),
+    })
+}
+
+/// Recognises the failures that end by themselves. Many of them have the status of a rejected request.
+fn diagnose_transient(code: &str) -> Option<(StoreErrorKind, &'static str)> {
+    Some(match code.strip_prefix("KMS.").unwrap_or(code) {
+        "SlowDown"
+        | "SlowDownRead"
+        | "SlowDownWrite"
+        | "ServerBusy"
+        | "Throttling"
+        | "ThrottlingException"
+        | "RequestThrottled"
+        | "RequestLimitExceeded"
+        | "TooManyRequests" => (Throttled, OVERLOADED),
+        "InternalError"
+        | "ServiceUnavailable"
+        | "OperationTimedOut"
+        | "OperationAborted"
+        | "IDPCommunicationError" => (Unavailable, UNHEALTHY),
+        "KMSInternalException" | "DependencyTimeoutException" | "KeyUnavailableException" => {
+            (Unavailable, "if this continues, check the health of the KMS")
+        }
+        "RequestTimeout" | "IncompleteBody" | "BadDigest" | "CrcMismatch" | "Md5Mismatch"
+        | "Crc64Mismatch" => (Unavailable, "the upload did not arrive intact; check the network"),
         _ => return None,
     })
+}
+
+fn is_about_retention(message: &str) -> bool {
+    RETENTION_PHRASES.iter().any(|phrase| message.contains(phrase))
 }
 
 fn permissions(provider: Option<Provider>) -> &'static str {

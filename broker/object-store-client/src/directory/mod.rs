@@ -16,7 +16,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use crate::error::{StoreError, StoreErrorKind};
+use crate::error::{StoreError, StoreErrorKind, Undeleted};
 use crate::timeout::with_timeout;
 use files::WriteMode;
 
@@ -83,10 +83,16 @@ impl Directory {
         self.run(prefix, 0, listing::folders).await
     }
 
-    pub(crate) async fn delete(&self, keys: &[String]) -> Result<(), StoreError> {
+    pub(crate) async fn delete(&self, keys: &[String]) -> Result<Undeleted, StoreError> {
         let keys = keys.to_vec();
         self.run("", 0, move |root, _| {
-            keys.iter().try_for_each(|key| files::delete(root, key))
+            let undeleted = keys.into_iter().filter_map(|key| {
+                let error = files::delete(root, &key).err()?;
+                let message =
+                    format!("{error}; allow the broker's user to delete the file, or delete it yourself");
+                Some((key, StoreError::new(failure_kind(&error), message)))
+            });
+            Ok(undeleted.collect())
         })
         .await
     }

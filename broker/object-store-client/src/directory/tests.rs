@@ -63,6 +63,21 @@ async fn delete_accepts_missing_keys_and_removes_empty_folders() {
 }
 
 #[tokio::test]
+async fn a_file_that_cannot_be_deleted_keeps_no_other() {
+    let (_folder, root, store) = open();
+    touch(&root.join("a/folder/x"));
+    touch(&root.join("a/file"));
+
+    let undeleted = store
+        .delete_each(&["a/folder".into(), "a/file".into()])
+        .await
+        .unwrap();
+
+    assert_eq!((undeleted.len(), undeleted[0].0.as_str()), (1, "a/folder"));
+    assert!(!root.join("a/file").exists());
+}
+
+#[tokio::test]
 async fn vanished_root_is_unavailable_and_is_not_recreated() {
     let (_folder, root, store) = open();
     fs::remove_dir(&root).unwrap();

@@ -3,6 +3,9 @@
 //!
 //! Every broker runs this machine. A broker waits longer the higher its ID is, so the first one whose store works
 //! writes each copy, and that broker also cleans up. Two at once do no harm.
+//!
+//! A sweep passes over the objects that the store keeps, and over a folder that it refuses to list. Another sweep follows
+//! soon, so every retry is decided by a new listing.
 
 mod context;
 mod identity;
@@ -11,6 +14,7 @@ mod schedule;
 mod topics;
 mod wals;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -35,7 +39,7 @@ use crate::step::{Outcome, StoreRequest};
 const SWEEP_INTERVAL_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// The purpose of the step in flight.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum InFlight {
     Identity,
     Attach,
@@ -50,7 +54,8 @@ enum InFlight {
 /// The progress of deleting the metadata copies before the newest.
 #[derive(Debug)]
 enum OldCopies {
-    Unlisted,
+    /// The store has kept the copy with this key, if any, so the listing starts after it.
+    Unlisted(Option<String>),
     Listed(Vec<String>),
     Deleted,
 }
@@ -77,6 +82,8 @@ pub struct Collector {
     swept_wals: Option<WalImage>,
     packs: PackSweep,
     sweep_at: Moment,
+    /// The times until which a sweep that has left objects lets the others go first.
+    pauses: BTreeMap<InFlight, Moment>,
 }
 
 impl Collector {
@@ -99,6 +106,7 @@ impl Collector {
             swept_wals: None,
             packs: PackSweep::new(settings),
             sweep_at: Moment::START,
+            pauses: BTreeMap::new(),
         }
     }
 
@@ -122,6 +130,7 @@ impl Collector {
             "the collector must have at most one step in flight"
         );
         self.schedule.observe(ctx.image, ctx.now);
+        self.pauses.retain(|_, until| ctx.now < *until);
         if self.is_store_verified(ctx.image) {
             self.problem = None;
             self.unattached_since = None;
@@ -141,7 +150,8 @@ impl Collector {
             Some(store) if self.is_store_verified(ctx.image) => self
                 .plan_copy(ctx, store)
                 .or_else(|at| self.plan_cleanup(ctx, store).map_err(|other| at.min(other)))
-                .or_else(|at| self.plan_packs(ctx, at)),
+                .or_else(|at| self.plan_packs(ctx, at))
+                .map_err(|at| self.pauses.values().copied().fold(at, Moment::min)),
             _ => self.plan_identity(ctx),
         };
         planned.map_or_else(CollectorStep::Wait, |(in_flight, step)| {
@@ -155,7 +165,13 @@ impl Collector {
         let Some(in_flight) = self.in_flight.take() else {
             return;
         };
-
+        if let Outcome::Undeleted(objects) = &outcome {
+            let pause = self.settings.pause_after_undeleted(objects.len());
+            self.pauses.insert(in_flight, now.after(pause));
+        }
+        if matches!(outcome, Outcome::Undeleted(_) | Outcome::Refused(_)) {
+            self.sweep_at = self.sweep_at.min(now.after(self.settings.deletion_retry_delay()));
+        }
         match (in_flight, outcome) {
             (InFlight::Upload, Outcome::Failed) => self.own_copy = None,
             (_, Outcome::Failed) => {}
@@ -164,13 +180,16 @@ impl Collector {
             (InFlight::Upload, _) => self.must_commit = true,
             (InFlight::Commit, Outcome::Done) => {
                 self.must_commit = false;
-                self.old_copies = OldCopies::Unlisted;
+                self.old_copies = OldCopies::Unlisted(None);
             }
             (InFlight::Commit, _) => {
                 // The image shows meanwhile whether an earlier attempt or a newer copy was accepted.
                 self.paused_until = now.after(self.settings.failure_pause());
             }
             (InFlight::OldCopies, Outcome::Listed(keys)) => self.old_copies = OldCopies::Listed(keys),
+            (InFlight::OldCopies, Outcome::Undeleted(mut objects)) => {
+                self.old_copies = OldCopies::Unlisted(objects.pop().map(|object| object.key));
+            }
             (InFlight::OldCopies, _) => self.old_copies = OldCopies::Deleted,
             (InFlight::Packs, outcome) => self.packs.complete(outcome, now),
             (InFlight::Wals, outcome) => {
@@ -235,7 +254,7 @@ impl Collector {
             // The response to the commit was lost, or another broker was faster.
             _ if self.must_commit => {
                 self.must_commit = false;
-                self.old_copies = OldCopies::Unlisted;
+                self.old_copies = OldCopies::Unlisted(None);
             }
             _ => {}
         }
@@ -269,6 +288,9 @@ impl Collector {
         if let Some(request) = self.wals_request(ctx) {
             return Ok((InFlight::Wals, CollectorStep::Store(request)));
         }
+        if self.pauses.contains_key(&InFlight::Topics) {
+            return Err(never);
+        }
         let Some(sweep) = &self.topics else {
             return Err(if self.own_copy.is_some() {
                 self.sweep_at
@@ -287,6 +309,9 @@ impl Collector {
     }
 
     fn plan_packs(&mut self, ctx: &CollectorContext<'_>, idle_until: Moment) -> Planned {
+        if self.pauses.contains_key(&InFlight::Packs) {
+            return Err(idle_until);
+        }
         match self.packs.next_step(ctx.image, ctx.now) {
             Ok(step) => Ok((InFlight::Packs, step)),
             Err(due_at) => Err(due_at.map_or(idle_until, |at| at.min(idle_until))),
@@ -304,7 +329,7 @@ impl Collector {
             .is_some();
         if has_deleted_topics || self.sweep_at <= now {
             self.sweep_at = now.after(self.settings.sweep_interval.min(SWEEP_INTERVAL_MAX));
-            self.old_copies = OldCopies::Unlisted;
+            self.old_copies = OldCopies::Unlisted(None);
             self.swept_wals = None;
             self.packs.request_listing();
             self.topics = Some(TopicSweep::new(
@@ -316,6 +341,9 @@ impl Collector {
     }
 
     fn wals_request(&mut self, ctx: &CollectorContext<'_>) -> Option<StoreRequest> {
+        if self.pauses.contains_key(&InFlight::Wals) {
+            return None;
+        }
         if let Some(request) = self.wals.as_ref().and_then(|sweep| sweep.next_request(ctx.image)) {
             return Some(request);
         }
@@ -338,9 +366,12 @@ impl Collector {
     /// A copy is deleted once the controller has committed a newer one.
     fn old_copies_request(&mut self, image: &Image, store: AttachedStore) -> Option<StoreRequest> {
         match &mut self.old_copies {
-            OldCopies::Unlisted => Some(StoreRequest::List {
+            _ if self.pauses.contains_key(&InFlight::OldCopies) => None,
+            OldCopies::Unlisted(skipped_to) => Some(StoreRequest::List {
                 prefix: METADATA.to_owned(),
-                after: kept_below(image).map(|offset| metadata_copy(MetadataOffset(offset.0 - 1))),
+                after: kept_below(image)
+                    .map(|offset| metadata_copy(MetadataOffset(offset.0 - 1)))
+                    .max(skipped_to.clone()),
                 limit: self.settings.request_keys,
             }),
             OldCopies::Listed(keys) => {

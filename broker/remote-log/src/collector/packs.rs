@@ -29,6 +29,8 @@ pub(super) struct PackSweep {
     /// The time by which the readers of the packs below `copied_cutoff` have finished.
     deletable_at: Moment,
     must_list: bool,
+    /// The last pack that the store has kept, while more pages follow.
+    skipped_to: Option<String>,
     listed: Vec<String>,
     to_delete: Vec<String>,
     /// The next cutoff, and when to request it.
@@ -45,6 +47,7 @@ impl PackSweep {
             copied_cutoff: MetadataOffset(0),
             deletable_at: Moment::START,
             must_list: false,
+            skipped_to: None,
             listed: Vec::new(),
             to_delete: Vec::new(),
             next_cutoff: None,
@@ -94,7 +97,9 @@ impl PackSweep {
         if self.must_list && self.deletable_at <= now {
             return Ok(CollectorStep::Store(StoreRequest::List {
                 prefix: PACKS.to_owned(),
-                after: kept_below(image).map(|offset| format!("{PACKS}{:020}", offset.0)),
+                after: kept_below(image)
+                    .map(|offset| format!("{PACKS}{:020}", offset.0))
+                    .max(self.skipped_to.clone()),
                 limit: self.settings.request_keys,
             }));
         }
@@ -109,6 +114,14 @@ impl PackSweep {
         match (outcome, &mut self.next_cutoff) {
             (Outcome::Listed(keys), _) => self.on_listed(keys),
             (Outcome::Rejected, Some((_, at))) => *at = now.after(self.settings.failure_pause()),
+            (Outcome::Undeleted(mut objects), _) => {
+                self.to_delete.clear();
+                self.skipped_to = objects.pop().filter(|_| self.must_list).map(|object| object.key);
+            }
+            (Outcome::Refused(_), _) => {
+                self.to_delete.clear();
+                self.must_list = false;
+            }
             _ if self.is_raising_cutoff => self.next_cutoff = None,
             _ => self.to_delete.clear(),
         }
@@ -120,6 +133,9 @@ impl PackSweep {
             |key: &String| parse_pack(key).is_some_and(|pack| pack.written_at < self.copied_cutoff);
         (self.to_delete, self.listed) = keys.into_iter().partition(is_deletable);
         self.must_list = is_page_full && !self.to_delete.is_empty();
+        if !self.must_list {
+            self.skipped_to = None;
+        }
     }
 
     fn examine_listing(&mut self, image: &Image, now: Moment) {

@@ -64,7 +64,9 @@ impl TopicSweep {
 
     pub(super) fn complete(&mut self, outcome: Outcome) {
         match outcome {
-            Outcome::Done => self.to_delete.clear(),
+            Outcome::Done | Outcome::Undeleted(_) => self.to_delete.clear(),
+            Outcome::Refused(_) if !self.to_delete.is_empty() => self.to_delete.clear(),
+            Outcome::Refused(_) => self.finish_topic(),
             Outcome::Listed(folders) if self.topics.is_none() => {
                 let topics = folders.iter().filter_map(|name| name.parse().ok().map(TopicId));
                 self.topics = Some(topics.filter(|id| !self.image.topics.contains_key(id)).collect());
@@ -93,12 +95,15 @@ impl TopicSweep {
             self.listed_to = None;
             return;
         }
-        if self.listed_to.is_none()
-            && let Some(topics) = &mut self.topics
-        {
-            topics.pop();
-            self.is_deletable = self.image.rollback.last.is_none();
+        if self.listed_to.is_none() {
+            self.finish_topic();
         }
+    }
+
+    fn finish_topic(&mut self) {
+        self.topics.get_or_insert_default().pop();
+        self.listed_to = None;
+        self.is_deletable = self.image.rollback.last.is_none();
     }
 }
 

@@ -60,6 +60,7 @@ impl WalSweep {
 
     pub(super) fn complete(&mut self, outcome: Outcome) {
         let Outcome::ListedSizes(objects) = outcome else {
+            self.is_listed |= matches!(outcome, Outcome::Refused(_));
             return self.to_delete.clear();
         };
         self.is_listed = objects.len() < self.request_keys;

@@ -210,6 +210,12 @@ impl Cleanup {
             Outcome::Done => {
                 self.queue.drain(..self.deleting);
             }
+            // The objects would fill the queue if they stayed in it. A sweep finds them again.
+            Outcome::Undeleted(objects) => {
+                self.queue.drain(..self.deleting);
+                self.paused_until = now.after(self.settings.pause_after_undeleted(objects.len()));
+                self.sweep_at = self.sweep_at.min(now.after(self.settings.deletion_retry_delay()));
+            }
             Outcome::Listed(keys) => self.on_listed(keys, now),
             _ => self.paused_until = now.after(self.settings.failure_pause()),
         }

@@ -92,6 +92,8 @@ pub struct LeaderTask {
     merger: Merger,
     compaction: Option<Compaction>,
     is_compaction_due: bool,
+    /// The last compaction has failed in the scratch log, and is still needed.
+    has_compaction_failed: bool,
     /// A compaction up to this offset has found nothing to clean.
     fruitless_end: Offset,
     must_evict: bool,
@@ -142,6 +144,7 @@ impl LeaderTask {
             merger: Merger::default(),
             compaction: None,
             is_compaction_due: false,
+            has_compaction_failed: false,
             fruitless_end: Offset::ZERO,
             must_evict: false,
             has_log_failed: false,
@@ -171,6 +174,11 @@ impl LeaderTask {
     /// Returns true while the task needs its scratch log.
     pub fn is_compacting(&self) -> bool {
         self.compaction.is_some()
+    }
+
+    /// Returns true from a failure in the scratch log until a compaction succeeds, or none is due.
+    pub fn has_compaction_failed(&self) -> bool {
+        self.has_compaction_failed
     }
 
     /// Returns the next step.
@@ -304,6 +312,7 @@ impl LeaderTask {
             UpdateKind::Ordinary => {}
             UpdateKind::Compaction => {
                 self.compaction = None;
+                self.has_compaction_failed = false;
                 self.must_evict = true;
             }
             UpdateKind::Merge => _ = self.merger.stop(),
@@ -315,6 +324,7 @@ impl LeaderTask {
     }
 
     fn continue_compaction(&mut self, outcome: Outcome, now: Moment) {
+        self.has_compaction_failed |= outcome == Outcome::Rejected;
         match &mut self.compaction {
             Some(compaction) if compaction.is_fruitless(&outcome) => {
                 self.fruitless_end = compaction.end.offset;

@@ -284,7 +284,9 @@ impl LeaderTask {
         {
             self.compaction = Compaction::start(ctx, policy, self.fruitless_end)?;
             self.is_compaction_due = false;
+            self.has_compaction_failed &= self.compaction.is_some();
         }
+        self.has_compaction_failed &= ctx.policy.compaction.is_some();
         let Some(compaction) = &mut self.compaction else {
             return Ok(None);
         };

@@ -1,6 +1,6 @@
 //! A broker with one tiered or diskless partition, which executes every step at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,6 +58,8 @@ pub struct Fixture {
     pub loses_copy_responses: bool,
     /// If set, a pointer is not committed, and the leader gets this outcome.
     pub commit_outcome: Option<Outcome>,
+    /// The objects that the store does not delete, and the prefixes that it does not list.
+    pub protected: BTreeSet<String>,
     pub commits: Vec<RemoteChange>,
     pub packs: Option<Result<Arc<PackCatalog>, UnreadableObject>>,
     /// False for a leader that must first restart its log from the remote log.
@@ -105,6 +107,7 @@ impl Fixture {
             now: Moment::START,
             loses_copy_responses: false,
             commit_outcome: None,
+            protected: BTreeSet::new(),
             commits: Vec::new(),
             packs: None,
             is_serving: true,
@@ -395,6 +398,9 @@ impl Fixture {
                     }),
                 );
             }
+            StoreRequest::List { prefix, .. } if self.protected.contains(&prefix) => {
+                return Outcome::Refused("403".into());
+            }
             StoreRequest::List { prefix, after, limit } => {
                 self.most_keys_in_a_request = self.most_keys_in_a_request.max(limit);
                 let later = self
@@ -429,10 +435,23 @@ impl Fixture {
             }
             StoreRequest::Delete { keys } => {
                 self.most_keys_in_a_request = self.most_keys_in_a_request.max(keys.len());
-                keys.iter().for_each(|key| drop(self.objects.remove(key)));
+                let (left, deleted): (Vec<_>, _) =
+                    keys.into_iter().partition(|key| self.protected.contains(key));
+                deleted.iter().for_each(|key| drop(self.objects.remove(key)));
+                if !left.is_empty() {
+                    return Outcome::Undeleted(left.iter().map(|key| denied(key)).collect());
+                }
             }
         }
         Outcome::Done
+    }
+}
+
+pub fn denied(key: &str) -> UndeletedObject {
+    UndeletedObject {
+        key: key.to_owned(),
+        reason: "403".into(),
+        is_transient: false,
     }
 }
 

@@ -9,5 +9,6 @@ mod lost_objects;
 mod packs;
 mod producers;
 mod reads;
+mod undeleted;
 mod wal;
 mod wal_manager;

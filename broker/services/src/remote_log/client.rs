@@ -10,7 +10,7 @@ use host::{Clock, Entropy};
 use object_store_client::{StoreError, StoreErrorKind};
 use parking_lot::Mutex;
 use remote_log::keys::IDENTITY;
-use remote_log::{Outcome, RequestKind, StoreHealth, StoreRequest};
+use remote_log::{Outcome, RemoteSettings, RequestKind, StalledDeletions, StoreHealth, StoreRequest};
 use tokio::sync::Notify;
 use tracing::{debug, info, warn};
 
@@ -43,6 +43,7 @@ pub struct StoreClient {
     entropy: Arc<dyn Entropy>,
     pools: [RequestPool; 4],
     pub identity: IdentityGuard,
+    pub stalled_deletions: Mutex<StalledDeletions>,
 }
 
 /// The requests of one kind.
@@ -77,6 +78,7 @@ impl StoreClient {
         limits: Arc<Limits>,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn Entropy>,
+        settings: &RemoteSettings,
     ) -> Self {
         Self {
             store,
@@ -85,6 +87,7 @@ impl StoreClient {
             entropy,
             pools: Default::default(),
             identity: IdentityGuard::default(),
+            stalled_deletions: Mutex::new(StalledDeletions::new(settings)),
         }
     }
 
@@ -98,6 +101,15 @@ impl StoreClient {
         self.pools
             .iter()
             .find_map(|pool| pool.health.lock().problem(self.clock.now()))
+    }
+
+    /// Returns true if listings or deletions have a problem, and no other requests.
+    pub fn is_only_cleanup_failing(&self) -> bool {
+        let is_failing = |kind| self.pool(kind).health.lock().problem(self.clock.now()).is_some();
+        is_failing(RequestKind::Cleanup)
+            && ![RequestKind::Read, RequestKind::Write, RequestKind::Wal]
+                .into_iter()
+                .any(is_failing)
     }
 
     /// Returns the error of a recent request, even if others have succeeded since.
@@ -158,6 +170,7 @@ impl StoreClient {
             let error = match catch_panic(self.identity.run(&*self.store, request)).await {
                 Ok(outcome) => {
                     self.record_success(request);
+                    self.record_deletion(request, &outcome);
                     return outcome;
                 }
                 Err(error) => error,
@@ -237,6 +250,27 @@ impl StoreClient {
         if pool.has_warned.load(Ordering::Relaxed) && !health.is_failing(self.clock.now()) {
             pool.has_warned.store(false, Ordering::Relaxed);
             info!(kind = ?request.kind(), "requests to the object store succeed again");
+        }
+    }
+
+    fn record_deletion(&self, request: &StoreRequest, outcome: &Outcome) {
+        let StoreRequest::Delete { keys } = request else {
+            return;
+        };
+        let now = self.clock.now();
+        let mut stalled = self.stalled_deletions.lock();
+        let Outcome::Undeleted(objects) = outcome else {
+            return stalled.record(keys, &[], now);
+        };
+        self.pool(request.kind()).errors.fetch_add(1, Ordering::Relaxed);
+        let was_stalled = stalled.list(now).next().is_some();
+        stalled.record(keys, objects, now);
+        if !was_stalled && let Some(first) = stalled.list(now).next() {
+            warn!(
+                key = first.object.key,
+                why = first.object.reason,
+                "the object store does not delete some objects; `millrace status` lists them"
+            );
         }
     }
 

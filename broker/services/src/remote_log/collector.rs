@@ -8,7 +8,7 @@ use grpc::backup::Backup;
 use ids::MetadataOffset;
 use metadata::image::Image;
 use metadata::snapshot::snapshot_records;
-use remote_log::{ClusterName, Collector, CollectorContext, CollectorStep, StoreRequest};
+use remote_log::{ClusterName, Collector, CollectorContext, CollectorStep, RequestKind, StoreRequest};
 use tracing::error;
 
 use super::commits::Committer;
@@ -42,6 +42,9 @@ pub(super) async fn run(remote: Arc<RemoteStorage>, committer: Arc<Committer>) {
                 )
                 .await;
                 continue;
+            }
+            CollectorStep::Store(request) if request.kind() == RequestKind::Cleanup => {
+                remote.client.send_or_refuse(&request).await
             }
             CollectorStep::Store(request) => remote.client.send(&request).await,
             CollectorStep::CopyMetadata { key, image } => {

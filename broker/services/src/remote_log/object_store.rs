@@ -3,8 +3,8 @@
 
 use config::{NodeConfig, ObjectStoreSettings, keys};
 use futures::future::{BoxFuture, FutureExt as _};
-use object_store_client::{Store, StoreError, StoreErrorKind};
-use remote_log::{Outcome, PackSettings, RemoteSettings, StoreRequest, WalSettings};
+use object_store_client::{Store, StoreError, StoreErrorKind, Undeleted};
+use remote_log::{Outcome, PackSettings, RemoteSettings, StoreRequest, UndeletedObject, WalSettings};
 use tokio::runtime::{Builder, Handle};
 
 const THREADS: usize = 2;
@@ -101,6 +101,18 @@ async fn execute(store: &Store, request: &StoreRequest) -> Result<Outcome, Store
             .await
             .map(Outcome::ListedSizes),
         StoreRequest::ListFolders { prefix } => store.list_folders(prefix).await.map(Outcome::Listed),
-        StoreRequest::Delete { keys } => store.delete(keys).await.map(|()| Outcome::Done),
+        StoreRequest::Delete { keys } => store.delete_each(keys).await.map(deletion_outcome),
     }
+}
+
+fn deletion_outcome(undeleted: Undeleted) -> Outcome {
+    if undeleted.is_empty() {
+        return Outcome::Done;
+    }
+    let objects = undeleted.into_iter().map(|(key, error)| UndeletedObject {
+        key,
+        is_transient: error.is_transient(),
+        reason: error.message,
+    });
+    Outcome::Undeleted(objects.collect())
 }

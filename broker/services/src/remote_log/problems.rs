@@ -100,10 +100,12 @@ pub fn store_problem(node: &Node, remote: Option<&RemoteStorage>, image: &Image)
         ));
     }
     if let Some(why) = remote.client.problem() {
-        let cause = format!(
-            "the object store {} is failing, so {effect} and remote reads wait: {why}",
-            remote.url
-        );
+        let url = &remote.url;
+        let cause = if remote.client.is_only_cleanup_failing() {
+            format!("the object store {url} fails to list or delete, so unused objects stay there: {why}")
+        } else {
+            format!("the object store {url} is failing, so {effect} and remote reads wait: {why}")
+        };
         // An empty store passes `millrace store check`.
         let next_step = if remote.client.identity.is_replaced() {
             "bring the original bucket or mount back"

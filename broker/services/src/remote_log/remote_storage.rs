@@ -51,6 +51,7 @@ impl RemoteStorage {
             Arc::clone(&limits),
             Arc::clone(&node.clock),
             Arc::clone(&node.entropy),
+            &opened.settings,
         );
         Arc::new(Self {
             node: Arc::clone(node),

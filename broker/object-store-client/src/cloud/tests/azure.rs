@@ -2,7 +2,7 @@
 
 use config::{AzureCredentials, AzureLocation, Secret};
 
-use super::{Recorder, error_body};
+use super::{Recorder, batch_body, error_body, only};
 use crate::StoreError;
 use crate::StoreErrorKind::{AlreadyExists, Denied, NotFound, Throttled, Unavailable};
 use crate::cloud::{Bucket, azure};
@@ -34,6 +34,8 @@ async fn a_conditional_write_is_signed_and_its_failures_are_classified() {
         (404, "BlobNotFound", NotFound),
         (404, "ContainerNotFound", Unavailable),
         (409, "BlobArchived", Denied),
+        (412, "LeaseIdMissing", AlreadyExists),
+        (400, "Md5Mismatch", Unavailable),
         (403, "AuthorizationPermissionMismatch", Denied),
         (503, "ServerBusy", Throttled),
     ] {
@@ -109,5 +111,29 @@ fn incomplete_credentials_fail_without_showing_them() {
             .unwrap();
         assert_eq!(error.kind, Denied);
         assert!(!error.message.contains("hunter2"), "{error}");
+    }
+}
+
+#[tokio::test]
+async fn a_batch_names_the_blob_that_stays_and_the_reason() {
+    for (status, kind, advice) in [
+        ("409 The blob has snapshots", Denied, "snapshots"),
+        ("409 The blob is immutable", Denied, "retention policy"),
+        ("409 Conflict", Denied, "snapshots"),
+        ("412 Precondition Failed", Denied, "lease"),
+        ("500 Internal Server Error", Unavailable, "health"),
+    ] {
+        let parts = [
+            ("0", "404 Not Found", ""),
+            ("1", status, ""),
+            ("2", "202 Accepted", ""),
+        ];
+        let server = Recorder::new(&[(202, &batch_body(&parts))]);
+        let bucket = open(&server, account_key("a2V5"), &[]).unwrap();
+
+        let (key, error) = only(bucket.delete(&["a".into(), "b".into(), "c".into()]).await);
+
+        assert_eq!((key.as_str(), error.kind), ("b", kind), "{status}");
+        assert!(error.message.contains(advice), "{error}");
     }
 }

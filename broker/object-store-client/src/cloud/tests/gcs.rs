@@ -2,9 +2,9 @@
 
 use config::{GcsCredentials, GcsLocation, Secret};
 
-use super::{Recorder, error_body};
+use super::{Recorder, batch_body, error_body, only};
 use crate::StoreError;
-use crate::StoreErrorKind::AlreadyExists;
+use crate::StoreErrorKind::{AlreadyExists, Denied, Throttled, Unavailable};
 use crate::cloud::{Bucket, gcs};
 
 fn open(
@@ -62,5 +62,40 @@ fn an_invalid_key_fails_without_showing_it() {
             error.message.contains("service account") && !error.message.contains("hunter2"),
             "{error}"
         );
+    }
+}
+
+#[tokio::test]
+async fn a_batch_names_the_object_that_stays_and_the_reason() {
+    for (status, message, kind, advice) in [
+        (
+            "403 Forbidden",
+            "b is under a hold and cannot be deleted",
+            Denied,
+            "hold",
+        ),
+        (
+            "403 Forbidden",
+            "b has a retention policy",
+            Denied,
+            "retention policy",
+        ),
+        ("403 Forbidden", "no access", Denied, "Storage Object User"),
+        ("429 Too Many Requests", "", Throttled, "load"),
+        ("408 Request Timeout", "", Unavailable, "network"),
+    ] {
+        let body = format!(r#"{{"error":{{"message":"{message}"}}}}"#);
+        let parts = [
+            ("<response-x+0>", "404 Not Found", ""),
+            ("<response-x+1>", status, &body),
+        ];
+        let token = r#"{"access_token":"role","expires_in":3600}"#;
+        let server = Recorder::new(&[(200, token), (200, &batch_body(&parts))]);
+        let bucket = open(&server, GcsCredentials::Instance, &[]).unwrap();
+
+        let (key, error) = only(bucket.delete(&["a".into(), "b".into()]).await);
+
+        assert_eq!((key.as_str(), error.kind), ("b", kind), "{status}");
+        assert!(error.message.contains(advice), "{error}");
     }
 }

@@ -11,6 +11,7 @@ use futures::future::BoxFuture;
 use object_store::client::{HttpClient, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService};
 
 use super::Host;
+use crate::{StoreError, Undeleted};
 
 /// Takes the place of a status in a script.
 const BROKEN_CONNECTION: u16 = 0;
@@ -32,10 +33,16 @@ impl HttpService for Recorder {
             let error = std::io::Error::from(std::io::ErrorKind::ConnectionReset);
             return Box::pin(async { Err(HttpError::new(HttpErrorKind::Interrupted, error)) });
         }
+        let content_type = if body.starts_with("--part") {
+            "multipart/mixed; boundary=part"
+        } else {
+            "application/xml"
+        };
         let mut response = HttpResponse::new(body.into());
         *response.status_mut() = status.try_into().unwrap();
         for (name, value) in [
             ("etag", "1"),
+            ("content-type", content_type),
             ("content-length", "3"),
             ("content-range", "bytes 2-4/5"),
         ] {
@@ -94,4 +101,22 @@ impl Recorder {
 
 fn error_body(code: &str, message: &str) -> String {
     format!("<Error><Code>{code}</Code><Message>{message}</Message></Error>")
+}
+
+/// Returns the response to a batch, from the content ID, the status line and the body of each part.
+fn batch_body(parts: &[(&str, &str, &str)]) -> String {
+    let parts = parts.iter().map(|(id, status, body)| {
+        format!(
+            "--part\r\nContent-Type: application/http\r\nContent-ID: {id}\r\n\r\n\
+             HTTP/1.1 {status}\r\nContent-Length: {}\r\n\r\n{body}\r\n",
+            body.len()
+        )
+    });
+    parts.chain(["--part--\r\n".to_owned()]).collect()
+}
+
+/// Returns the only object that a deletion has left.
+fn only(result: Result<Undeleted, StoreError>) -> (String, StoreError) {
+    let [object] = result.unwrap().try_into().unwrap();
+    object
 }

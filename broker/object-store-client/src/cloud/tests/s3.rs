@@ -4,7 +4,7 @@ use config::{S3Addressing, S3Checksum, S3Credentials, S3Encryption, S3Location, 
 use object_store::client::{HttpRequest, HttpRequestBody};
 use proptest::prelude::*;
 
-use super::{BROKEN_CONNECTION, Recorder, error_body};
+use super::{BROKEN_CONNECTION, Recorder, error_body, only};
 use crate::StoreError;
 use crate::StoreErrorKind::{AlreadyExists, Denied, NotFound, Throttled, Unavailable};
 use crate::cloud::errors::{Provider, RequestFailure, Service};
@@ -93,6 +93,12 @@ async fn failures_are_classified_and_not_retried() {
         (400, "KMS.DisabledException", Denied),
         (400, "RequestTimeout", Unavailable),
         (413, "", Denied),
+        (408, "", Unavailable),
+        (499, "", Unavailable),
+        (400, "Throttling", Throttled),
+        (400, "KMS.ThrottlingException", Throttled),
+        (400, "KMS.KeyUnavailableException", Unavailable),
+        (400, "CrcMismatch", Unavailable),
     ] {
         let body = format!("<Error><Code>{code}</Code><Token>session-token</Token></Error>");
         let server = Recorder::new(&[(status, body.as_str()); 3]);
@@ -163,17 +169,30 @@ async fn list_folders_returns_the_names_from_all_pages() {
 async fn delete_reports_a_denied_key_but_not_a_missing_one() {
     let result =
         |code| format!("<R><Error><Key>p/a</Key><Code>{code}</Code><Message>m</Message></Error></R>");
-    let bucket = Recorder::new(&[
-        (200, &result("NoSuchKey")),
-        (200, &result("AccessDenied")),
-        (403, ""),
-        (204, ""),
-    ])
-    .bucket();
+    let bucket = Recorder::new(&[(200, &result("NoSuchKey")), (200, &result("AccessDenied"))]).bucket();
     let keys = ["a".to_owned(), "b".to_owned()];
 
-    assert_eq!(bucket.delete(&keys).await, Ok(()));
-    assert_eq!(bucket.delete(&keys).await.unwrap_err().kind, Denied);
+    assert_eq!(bucket.delete(&keys).await, Ok(vec![]));
+    let (key, error) = only(bucket.delete(&keys).await);
+    assert_eq!((key.as_str(), error.kind), ("a", Denied));
+}
+
+#[tokio::test]
+async fn one_object_that_fails_the_whole_batch_keeps_no_other() {
+    for status in [403, 409, 500] {
+        let server = Recorder::new(&[(status, ""), (status, ""), (204, "")]);
+        let (key, _) = only(server.bucket().delete(&["a".into(), "b".into()]).await);
+        assert_eq!(key, "a");
+        assert_eq!(server.urls()[2], "http://store.invalid/bucket/p/b");
+    }
+}
+
+#[tokio::test]
+async fn a_failing_store_does_not_get_a_request_for_every_key() {
+    let server = Recorder::new(&[(500, ""); 1001]);
+    let keys: Vec<_> = (0..1000).map(|number| number.to_string()).collect();
+    assert_eq!(server.bucket().delete(&keys).await.unwrap_err().kind, Unavailable);
+    assert!(server.urls().len() < 50);
 }
 
 #[tokio::test]
