@@ -406,6 +406,7 @@ impl DriverTask {
                     self.metrics.record_delta(&published.delta);
                     self.record_balancer_batch(&published);
                     log_changes::log_delta(&self.published.image(), &published.delta);
+                    log_changes::warn_of_late_handovers(&self.published.image(), &published);
                     let has_acls = |image: &Image| !image.security.acls.is_empty();
                     if !published.delta.configs.is_empty()
                         || !published.delta.brokers.is_empty()

@@ -1,8 +1,13 @@
 //! Logs one line for each committed state change that matters to operators. Only the active controller logs them; the
 //! others would repeat the same lines, and again after every restart.
 
+use std::collections::BTreeMap;
+
+use controller_core::diskless::leaders::HANDOVER_TIMED_OUT;
+use controller_core::driver::event::PublishedBatch;
 use metadata::delta::Delta;
 use metadata::image::Image;
+use metadata::wal::HandoverStage;
 
 /// Logs the broker, topic, leader and feature changes of a committed batch.
 pub fn log_delta(before: &Image, delta: &Delta) {
@@ -47,5 +52,34 @@ pub fn log_delta(before: &Image, delta: &Delta) {
     }
     for (feature, level) in &delta.features {
         tracing::info!(feature, level, "feature finalised");
+    }
+}
+
+/// Warns of the handovers that a committed batch has replaced with elections, once for each broker that was late.
+pub fn warn_of_late_handovers(before: &Image, published: &PublishedBatch) {
+    if !published.batch.provenance.reason.contains(HANDOVER_TIMED_OUT) {
+        return;
+    }
+    let mut late: BTreeMap<_, usize> = BTreeMap::new();
+    for id in published.delta.partitions.keys() {
+        let leader = before.partition(*id).and_then(|partition| partition.leader);
+        let (Some(leader), Some(handover)) = (leader, before.wal.running_handover(*id)) else {
+            continue;
+        };
+        let waited_for = match handover.stage {
+            HandoverStage::Requested => (leader, "it had not flushed them to the object store"),
+            HandoverStage::Flushed(_) => (handover.to, "it had not read them from the object store"),
+            _ => (leader, "the object store had not confirmed its last records"),
+        };
+        *late.entry(waited_for).or_default() += 1;
+    }
+    for ((broker, why), partitions) in late {
+        tracing::warn!(
+            partitions,
+            late_broker = %broker,
+            why,
+            "a handover of diskless partitions became a failover: their writes wait longer, and producers without \
+             idempotence may write duplicates; run `millrace store check`"
+        );
     }
 }

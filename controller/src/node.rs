@@ -242,8 +242,16 @@ impl ControllerServer {
     pub async fn stop(self) {
         self.inbox.close();
         if !self.quorum.transfer_leadership(LEADERSHIP_TRANSFER_TIMEOUT).await {
-            // This is normal when all controllers stop together.
-            tracing::info!("stopping as the leader: no other controller took over in time");
+            if self.quorum.can_elect_another().await {
+                tracing::warn!(
+                    timeout_ms = LEADERSHIP_TRANSFER_TIMEOUT.as_millis(),
+                    "stopping as the leader, because no other controller caught up and took over in time: metadata \
+                     changes wait for an election; check the disks and the network of the other controllers"
+                );
+            } else {
+                // This is normal when all controllers stop together.
+                tracing::info!("stopping as the leader: no other controller took over in time");
+            }
         }
         // Brokers collect the events for the audit topic through the listeners.
         self.audit.close().await;

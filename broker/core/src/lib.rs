@@ -26,6 +26,7 @@ pub mod replica;
 pub mod replica_changes;
 pub mod replica_fetcher;
 pub mod replication_quota;
+pub mod role_changes;
 pub mod rollback;
 pub mod short_log;
 #[cfg(any(test, feature = "testing"))]

@@ -145,7 +145,7 @@ impl FetcherTask {
                 log,
                 high_watermark,
             } => {
-                info!(partition = %name, %leader, %leader_epoch, from = log.end.0.0, "following");
+                debug!(partition = %name, %leader, %leader_epoch, from = log.end.0.0, "following");
                 self.followed.insert(partition, name);
                 let effects = self
                     .fetcher

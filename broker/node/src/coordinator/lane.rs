@@ -16,7 +16,7 @@ use coordinators::coordinator::{
 use coordinators::shard::{Now, ReplyId};
 use ids::{LeaderEpoch, Moment, Offset, PartitionId};
 use metadata::image::Image;
-use tracing::{info, warn};
+use tracing::{debug, warn};
 
 use super::event::{CoordinatorHandle, CoordinatorServices, Event, ShardListing};
 use super::load::{self, LoadOptions};
@@ -183,7 +183,7 @@ impl CoordinatorLane {
             } => self.on_elected(kind, leader_epoch, handle, image, services),
             Event::Resigned(partition_id) => {
                 if let Some(runtime) = self.runtimes.remove(&partition_id) {
-                    info!(partition = %runtime.handle.name, epoch = runtime.context.leader_epoch().0, "{} coordinator unloaded", runtime.kind.label());
+                    debug!(partition = %runtime.handle.name, epoch = runtime.context.leader_epoch().0, "{} coordinator unloaded", runtime.kind.label());
                 }
             }
             Event::Report(partition_id, leader_epoch, report) => {

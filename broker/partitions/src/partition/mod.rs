@@ -33,7 +33,7 @@ use broker_core::replica_fetcher::LocalLog;
 use broker_core::short_log::ShortLog;
 use ids::Moment;
 use local_log::{Log, LogFault, ReadError};
-use tracing::{error, info};
+use tracing::{debug, error};
 
 pub use self::append_cost::AppendCost;
 pub use self::lifecycle::OpenFailure;
@@ -137,7 +137,7 @@ impl LocalPartition {
     fn apply_effect(&mut self, shared: &LaneContext, effect: &Effect) {
         match effect {
             Effect::EpochStarted { leader_epoch, at } => {
-                info!(partition = %self.handle.name, %leader_epoch, log_end = at.0.0, "leading");
+                debug!(partition = %self.handle.name, %leader_epoch, log_end = at.0.0, "leading");
                 self.log.assign_epoch_start(*leader_epoch);
             }
             Effect::StartFetching {
@@ -168,7 +168,7 @@ impl LocalPartition {
                 self.record_isr_change(shared, isr.len());
                 self.publish_role();
                 let members: Vec<i32> = isr.iter().map(|broker| broker.0).collect();
-                info!(partition = %self.handle.name, ?members, "ISR changed");
+                debug!(partition = %self.handle.name, ?members, "ISR changed");
             }
             Effect::Completed { waiter, outcome } => {
                 if let Some(pending) = self.waiters.remove(waiter) {

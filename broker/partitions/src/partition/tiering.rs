@@ -7,7 +7,7 @@ use broker_core::replica_fetcher::LogWriteOutcome;
 use local_log::{LeaderEpochCache, Log, LogFault, RestartPoint};
 use metadata::image::Image;
 use remote_log::{LocalLog, may_lead};
-use tracing::info;
+use tracing::{debug, info};
 
 use super::LocalPartition;
 use crate::convert;
@@ -66,7 +66,13 @@ impl LocalPartition {
         self.observe(shared, Change::Truncated);
         self.sync_as_needed(restarted?, shared)?;
         self.opened_end = None;
-        info!(partition = %self.handle.name, local_start = point.offset.0, "restarted the local log from the remote log");
+        let partition = &self.handle.name;
+        // Every new leader of a diskless partition does this.
+        if self.log.config().is_diskless() {
+            debug!(%partition, local_start = point.offset.0, "restarted the local log from the remote log");
+        } else {
+            info!(%partition, local_start = point.offset.0, "restarted the local log from the remote log");
+        }
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         if let Some(assignment) = self.deferred_leadership.take() {
             let effects = self.replica.apply_assignment(*assignment, shared.now());

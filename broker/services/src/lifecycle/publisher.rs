@@ -3,6 +3,7 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use broker_core::role_changes::RoleChanges;
 use broker_core::{replica_changes, rollback};
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;
@@ -71,7 +72,9 @@ impl ImagePublisher {
         let configured = configured_min_isr(&self.node.config);
         let mut actions_by_lane: Vec<Vec<replica_changes::ReplicaChange>> =
             vec![Vec::new(); self.lanes.len()];
-        for action in replica_changes::replica_changes(before, after, self.node.id, configured) {
+        let actions = replica_changes::replica_changes(before, after, self.node.id, configured);
+        log_role_changes(&RoleChanges::new(&actions, before, after, self.node.id));
+        for action in actions {
             actions_by_lane[replica_changes::lane_for(action.partition(), self.lane_count)].push(action);
         }
         self.node.lineage_file().advance(before, after);
@@ -91,5 +94,30 @@ impl ImagePublisher {
         }
         // Notify lanes first, so an event sent on the basis of this image reaches a lane after the image.
         self.node.publish(Arc::clone(after));
+    }
+}
+
+fn log_role_changes(changes: &RoleChanges) {
+    if *changes == RoleChanges::default() {
+        return;
+    }
+    let unless_zero = |count: usize| (count > 0).then_some(count);
+    let left_isr: Vec<i32> = changes.left_isr.iter().map(|broker| broker.0).collect();
+    tracing::info!(
+        leading = unless_zero(changes.leading),
+        following = unless_zero(changes.following),
+        removed = unless_zero(changes.removed),
+        isr_shrunk = unless_zero(changes.isr_shrunk),
+        left_isr = (!left_isr.is_empty()).then(|| tracing::field::debug(&left_isr)),
+        isr_expanded = unless_zero(changes.isr_expanded),
+        "partitions changed"
+    );
+    for (why, partitions) in &changes.failed_handovers {
+        tracing::warn!(
+            partitions,
+            why,
+            "a handover of diskless partitions became a failover: their writes wait longer, and producers without \
+             idempotence may write duplicates; run `millrace store check`"
+        );
     }
 }

@@ -14,6 +14,9 @@ use crate::command::Reply;
 use crate::decision::{Atomicity, Decision};
 use crate::directories::DirectoryAssigner;
 
+/// The reason of a batch that ends handovers before they have finished.
+pub const HANDOVER_TIMED_OUT: &str = "a handover of diskless partitions timed out";
+
 /// Elects successors in the same decision that takes leaders away, so that clients see no leaderless partition. After an
 /// atomic decision, whose size is limited, [`place`] does that.
 pub fn add_elections(image: &Image, decision: &mut Decision) {
@@ -84,7 +87,7 @@ pub fn expire_handovers(image: &Image, partitions: &[PartitionId]) -> Decision {
     }
     let mut records = handover_records(cancelled);
     records.extend(election_records(image, elections));
-    decision(records, "a handover of diskless partitions timed out")
+    decision(records, HANDOVER_TIMED_OUT)
 }
 
 fn decision(records: Vec<Record>, reason: &'static str) -> Decision {

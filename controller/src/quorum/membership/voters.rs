@@ -32,6 +32,8 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum wait for an operator's request (R5.13). Shorter than a broker's request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The probe only selects a log message, and must hardly delay the exit, which starts the election.
+const STOP_PROBE_TIMEOUT: Duration = Duration::from_millis(50);
 
 /// The log ID of the membership that a change was decided on.
 type MembershipLogId = Option<LogId>;
@@ -124,6 +126,19 @@ impl RaftNode {
             members,
         };
         Some((view, membership_log_id))
+    }
+
+    /// Returns true if enough other voters respond now to elect a leader without this controller.
+    pub async fn can_elect_another(&self) -> bool {
+        let membership = self.raft.metrics().borrow_watched().membership_config.clone();
+        let voters: Vec<u64> = membership.voter_ids().collect();
+        let mut targets = self.peers.address_book().others();
+        targets.retain(|id| voters.contains(&raft_id(*id)));
+        let majority = voters.len() / 2 + 1;
+        let responses =
+            locate_all(&self.peers, targets).filter(|(_, found)| std::future::ready(found.is_some()));
+        let counted = tokio::time::timeout(STOP_PROBE_TIMEOUT, responses.take(majority).count());
+        counted.await == Ok(majority)
     }
 
     /// Probes every controller that may need a change.

@@ -176,7 +176,8 @@ impl Subscriber for Collector {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         // A disk fault that repeats is logged at the debug level.
         let is_disk_fault = metadata.fields().field("whom").is_some();
-        metadata.is_event() && (*metadata.level() <= Level::INFO || is_disk_fault)
+        let is_coordinator_load = metadata.fields().field("share_partitions").is_some();
+        metadata.is_event() && (*metadata.level() <= Level::INFO || is_disk_fault || is_coordinator_load)
     }
 
     fn max_level_hint(&self) -> Option<LevelFilter> {

@@ -15,7 +15,7 @@ use broker_partitions::delayed_fetch::FetchWatcher;
 use broker_partitions::partition_handle::PartitionHandle;
 use coordinators::coordinator::{self, CommitStatus, CoordinatorType};
 use ids::{LeaderEpoch, Moment, Offset};
-use tracing::{debug, error, info, warn};
+use tracing::{debug, error, warn};
 
 pub use self::replay::LoadOptions;
 use self::replay::{LoadError, LoadedLog, ReplayWatch};
@@ -73,7 +73,7 @@ pub async fn run(
             "cannot decode some records, so their groups or transactional IDs are unavailable; run `millrace status`");
     }
     let count_for = |kind| (options.kind == kind).then(|| shard.count());
-    info!(%partition, epoch = leader_epoch.0, groups = count_for(CoordinatorType::Groups), ids = count_for(CoordinatorType::Transactions),
+    debug!(%partition, epoch = leader_epoch.0, groups = count_for(CoordinatorType::Groups), ids = count_for(CoordinatorType::Transactions),
         share_partitions = count_for(CoordinatorType::Share), log_end = end.0, "{kind_name} coordinator loaded");
     coordinator_handle.report(CoordinatorReport::Loaded(Some(shard), damaged));
 }
