@@ -215,6 +215,7 @@ drills: false
 
 placement:
   # Allows at most one broker and one controller per worker node. With false, this is only a scheduling preference.
+  # Change it to false before the upgrade that adds pods, not in the same one.
   onePerMachine: true
   # The node label that identifies zones. Pods are spread across its values.
   zoneLabel: topology.kubernetes.io/zone

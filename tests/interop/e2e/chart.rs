@@ -545,3 +545,42 @@ fn diskless_rejects_a_missing_bucket_and_settings_for_disks() {
     assert!(rejection("broker", json!({ "volume": { "count": 2 } })).contains("one emptyDir"));
     assert!(rejection("config", json!({ "log.dirs.ephemeral": false })).contains("managed by the chart"));
 }
+
+/// One upgrade that did both left the new pod Pending, and the old pods were never replaced.
+#[test]
+fn a_scale_up_onto_shared_worker_nodes_waits_until_the_running_pods_allow_it() {
+    // `helm template` looks nothing up, so a copy of the chart gives the pods to the check.
+    let copy = tempfile::tempdir().unwrap();
+    let mut cp = std::process::Command::new("cp");
+    assert!(
+        cp.arg("-r")
+            .arg(path("chart"))
+            .arg(copy.path())
+            .status()
+            .unwrap()
+            .success()
+    );
+    let chart = copy.path().join("chart");
+    let check = r#"{{ include "millrace.checkScaleUp" (list $ "broker" (list (.Files.Get "pod.json" | fromJson))) }}"#;
+    std::fs::write(chart.join("templates/scale-up.yaml"), check).unwrap();
+    let scale_up_from = |one_per_machine: bool| {
+        let rendered = render(&json!({ "placement": { "onePerMachine": one_per_machine } })).unwrap();
+        let is_brokers = |object: &Value| {
+            object["kind"] == "StatefulSet" && object["metadata"]["name"] == "millrace-broker"
+        };
+        let set = objects(&rendered).unwrap().into_iter().find(is_brokers).unwrap();
+        let pod =
+            json!({ "metadata": { "name": "millrace-broker-0" }, "spec": set["spec"]["template"]["spec"] });
+        std::fs::write(chart.join("pod.json"), pod.to_string()).unwrap();
+        let mut helm = interop::chart::tool("helm").unwrap();
+        helm.args(["template", "millrace", "--set", "placement.onePerMachine=false"]);
+        helm.arg(&chart).output().unwrap()
+    };
+
+    let error = String::from_utf8(scale_up_from(true).stderr).unwrap();
+    assert!(
+        error.contains("placement.onePerMachine=false and broker.replicas=1"),
+        "{error}"
+    );
+    assert!(scale_up_from(false).status.success());
+}

@@ -72,6 +72,12 @@
   {{- if and (lt $wanted $now) (eq $wanted (dig "annotations" "millrace/replicas" 0 .metadata | int)) }}
     {{- fail (printf "%s was scaled to %d outside Helm, and this upgrade would scale it down to %d; set %s.replicas=%d" .metadata.name $now $wanted $role $now) }}
   {{- end }}
+  {{- if and (lt $now $wanted) (not $root.Values.placement.onePerMachine) }}
+    {{- $pods := list }}
+    {{- $set := .metadata }}
+    {{- range until $now }}{{ $pods = append $pods (lookup "v1" "Pod" $set.namespace (print $set.name "-" .)) }}{{ end }}
+    {{- include "millrace.checkScaleUp" (list $root $role $pods) }}
+  {{- end }}
   {{- $count := $own.volume.count | default 1 | int }}
   {{- $claims := .spec.volumeClaimTemplates }}
   {{- if and (eq $role "broker") (eq (empty $claims) (empty $root.Values.diskless)) }}
@@ -86,6 +92,25 @@
     {{- if or (ne $count (len $claims)) (ne $class ($own.volume.storageClass | default "")) (ne (include "millrace.bytes" $size) (include "millrace.bytes" $own.volume.size)) }}
       {{- fail (printf "%s.volume differs from the StatefulSet (count %d, size %s, storageClass %q), which Kubernetes cannot change. For a larger size, expand the PersistentVolumeClaims first. Then run `kubectl -n %s delete statefulset %s --cascade=orphan`, and upgrade again" $role (len $claims) $size $class .metadata.namespace .metadata.name) }}
     {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Rejects a scale-up with onePerMachine=false while a running pod still has the required anti-affinity: (list $ ROLE PODS). That rule
+also keeps new pods off its worker node, and Kubernetes replaces no old pod while a new one is Pending.
+*/}}
+{{- define "millrace.checkScaleUp" -}}
+{{- $root := index . 0 }}
+{{- $role := index . 1 }}
+{{- $pods := index . 2 }}
+{{- $required := "requiredDuringSchedulingIgnoredDuringExecution" }}
+{{- $fellows := dict "matchLabels" (include "millrace.selector" (list $root $role) | fromYaml) }}
+{{- $apart := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $fellows }}
+{{- $isWanted := (get $root.Values $role).affinity | default dict | dig "podAntiAffinity" $required list | has $apart }}
+{{- range $pods }}
+  {{- if and (not $isWanted) (dig "spec" "affinity" "podAntiAffinity" $required list . | has $apart) }}
+    {{- fail (printf "cannot raise %s.replicas yet: pod %s still requires a worker node of its own, so a new pod could stay Pending and block the rollout. First upgrade with placement.onePerMachine=false and %s.replicas=%d, and wait for `kubectl -n %s rollout status statefulset/%s-%s`. Then raise %s.replicas" $role .metadata.name $role (len $pods) $root.Release.Namespace (include "millrace.name" $root) $role $role) }}
   {{- end }}
 {{- end }}
 {{- end }}
