@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ids::PartitionId;
 use local_log::TopicPartition;
-use tracing::info;
+use tracing::{debug, info};
 
 use crate::dirs::DirIndex;
 use crate::outbox::PendingDeletion;
@@ -21,6 +21,8 @@ pub struct RemovedLog {
     pub dir: DirIndex,
     /// The time for which readers may still use the files.
     pub delay: Duration,
+    /// The log was only a cache, which goes with every change of the leader.
+    pub is_diskless: bool,
 }
 
 /// A lane's deletions in progress.
@@ -37,7 +39,11 @@ impl DeletedLogs {
     pub fn delete(&mut self, shared: &LaneContext, partition: PartitionId, log: RemovedLog) {
         match shared.dirs.delete(&log.name, partition.topic) {
             Ok(Some((dir, path))) => {
-                info!(partition = %log.name, "log deleted");
+                if log.is_diskless {
+                    debug!(partition = %log.name, "log deleted");
+                } else {
+                    info!(partition = %log.name, "log deleted");
+                }
                 self.renamed.entry(dir).or_default().push((path, log.delay));
             }
             Ok(None) => {}

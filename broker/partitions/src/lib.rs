@@ -41,6 +41,7 @@ pub mod remote_status;
 pub mod reports;
 pub mod settings;
 pub mod shared;
+pub mod stalled_work;
 pub mod sync;
 #[cfg(test)]
 mod testing;

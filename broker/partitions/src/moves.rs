@@ -97,12 +97,12 @@ impl LogMoves {
         self.state.lock().accepted.clone()
     }
 
-    /// Returns the next move to run.
-    pub fn first(&self) -> Option<(PartitionId, LogMove)> {
+    /// Returns the next move to run: the first after the partition `after`, or else the first of all.
+    pub fn next(&self, after: Option<PartitionId>) -> Option<(PartitionId, LogMove)> {
         let state = self.state.lock();
-        state
-            .accepted
-            .first_key_value()
+        let later = state.accepted.iter().find(|(id, _)| after < Some(**id));
+        later
+            .or(state.accepted.first_key_value())
             .map(|(id, log_move)| (*id, log_move.clone()))
     }
 

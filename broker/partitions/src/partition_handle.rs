@@ -27,6 +27,7 @@ use crate::metrics::TopicMetrics;
 use crate::outages::Outages;
 use crate::remote_status::RemoteStatus;
 use crate::reports::ReplicaReports;
+use crate::stalled_work::StalledWork;
 
 /// A request with a shorter timeout can expire on a healthy broker.
 const USUAL_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -61,6 +62,7 @@ pub struct PartitionHandle {
     /// does.
     pub lso_blocked_since_ms: AtomicI64,
     pub remote: RemoteStatus,
+    pub stalled: StalledWork,
 }
 
 impl PartitionHandle {

@@ -27,6 +27,8 @@ pub mod lifecycle;
 
 pub mod outages;
 
+pub mod stalls;
+
 pub mod services;
 
 pub mod gauges;

@@ -172,6 +172,13 @@ spec:
           annotations:
             summary: "A log on {{ $labels.pod }} cannot be compacted and keeps growing."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+        - alert: MillraceCleanupStalled
+          expr: 'max by (pod) (millrace_broker_stalls{namespace="millrace",millrace_cluster="millrace"}) > 0'
+          for: 15m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A cleanup or a move between log directories on {{ $labels.pod }} makes no progress."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
         - alert: MillraceObjectStoreFailing
           expr: 'max by (pod) (millrace_broker_object_store_failing{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 5m

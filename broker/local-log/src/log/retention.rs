@@ -13,6 +13,9 @@ use crate::files::{DELETED, file_name, remove_if_exists, with_suffix};
 use crate::segment::Segment;
 use ids::Offset;
 
+/// The default of `message.timestamp.after.max.ms`. A timestamp that is less far ahead delays retention only a little.
+const FUTURE_MS_MAX: i64 = 60 * 60 * 1000;
+
 /// A segment that was deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeletedSegment {
@@ -66,6 +69,29 @@ impl Log {
         let copied = self.apply_local_retention(reasons.len(), now)?;
         reasons.extend(std::iter::repeat_n(DeletionReason::LocalRetention, copied));
         self.delete_first_segments(reasons)
+    }
+
+    /// Returns the end offset and the timestamp of the oldest segment, if only its timestamp in the future keeps a later
+    /// segment that has expired (L-31). The object store's segments are not examined.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn retention_blocker(&self, now: WallMs) -> Result<Option<(Offset, WallMs)>, LogFault> {
+        let has_limit = self.config.cleanup.deletes() && self.config.remote.is_none();
+        let retention_ms = self.config.retention_ms.filter(|_| has_limit);
+        let (Some(retention_ms), [oldest, closed @ .., _]) = (retention_ms, &self.segments[..]) else {
+            return Ok(None);
+        };
+        let timestamp = oldest.largest_timestamp()?;
+        if timestamp.saturating_sub(now.0) <= FUTURE_MS_MAX {
+            return Ok(None);
+        }
+        for segment in closed {
+            if segment.largest_timestamp()? < now.0.saturating_sub_unsigned(retention_ms) {
+                return Ok(Some((closed[0].base, WallMs(timestamp))));
+            }
+        }
+        Ok(None)
     }
 
     /// Deletes one segment for each reason.

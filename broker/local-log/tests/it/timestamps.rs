@@ -1,5 +1,6 @@
 //! Offset lookup by timestamp (L-47, L-48).
 
+use host::WallMs;
 use ids::Offset;
 use local_log::{Log, LogConfig};
 use wire::batch::{Batch, BatchBuilder};
@@ -125,4 +126,22 @@ fn truncation_removes_timestamps_of_truncated_records() {
     assert_eq!(offset_for_time(&log, 1_023), None);
     append(&mut log, &batch_with_timestamps(Codec::None, &[500]));
     assert_eq!(max_timestamp(&log), Some((22, 1_022)));
+}
+
+#[test]
+fn a_future_timestamp_is_named_once_it_keeps_expired_segments() {
+    const DAY: i64 = 24 * 60 * 60 * 1000;
+    let (_disk, mut log) = new_log(LogConfig {
+        segment_bytes: 100,
+        retention_ms: Some(1000),
+        ..LogConfig::default()
+    });
+    for timestamp in [DAY, 5000, 5000] {
+        append(&mut log, &batch_at(timestamp));
+    }
+    let blocker = |now| log.retention_blocker(WallMs(now)).unwrap();
+
+    assert_eq!(blocker(5500), None);
+    assert_eq!(blocker(7000), Some((Offset(1), WallMs(DAY))));
+    assert_eq!(blocker(DAY), None);
 }

@@ -115,9 +115,7 @@ impl LogDirs {
     /// Removes the future logs of a deleted topic's partition.
     pub(super) fn remove_future_logs(&self, partition: &TopicPartition, topic: TopicId) {
         for (dir, copy) in self.future_logs_for(partition, topic) {
-            if let Err(fault) = self.remove(dir, &copy.path) {
-                warn!(%partition, %fault, "cannot remove a copy of a deleted log");
-            }
+            self.remove_directory(dir, &copy.path);
         }
     }
 

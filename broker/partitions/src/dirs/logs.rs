@@ -291,21 +291,7 @@ impl LogDirs {
     ///
     /// # Errors
     /// Disk errors.
-    pub fn remove(&self, dir: DirIndex, path: &Path) -> Result<(), LogFault> {
+    pub(super) fn remove(&self, dir: DirIndex, path: &Path) -> Result<(), LogFault> {
         self.dirs[dir.0].log_dir.lock().remove(path)
-    }
-
-    /// Finishes the deletions that an earlier process started.
-    ///
-    /// # Errors
-    /// Disk errors.
-    pub fn finish_deletions(&self) -> Result<(), LogFault> {
-        for dir in &self.dirs {
-            let log_dir = dir.log_dir.lock();
-            for path in log_dir.pending_deletions()? {
-                log_dir.remove(&path)?;
-            }
-        }
-        Ok(())
     }
 }

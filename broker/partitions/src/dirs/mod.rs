@@ -11,9 +11,11 @@ mod earlier_ends;
 mod empty_logs;
 mod exhaustion;
 mod exhaustion_state;
+mod failed_removal;
 mod future_logs;
 mod identity;
 mod logs;
+mod removals;
 mod stored_logs;
 mod strays;
 mod usage;
@@ -39,6 +41,7 @@ pub use self::checkpoints::LogLoading;
 use self::directory::FutureLogs;
 pub use self::directory::{DirIndex, DiskSpace, LogDirStatus};
 use self::exhaustion_state::ExhaustionState;
+pub use self::failed_removal::FailedRemoval;
 pub use self::identity::{LockedDirs, LogDirsError, lock, read_cluster_id};
 pub use self::strays::StrayLogs;
 use crate::recovery::RecoveryProgress;
@@ -96,6 +99,7 @@ pub struct LogDirs {
     /// Indexed by directory.
     exhaustion: Mutex<Vec<ExhaustionState>>,
     disk_full_notify: Notify,
+    failed_removals: Mutex<BTreeMap<PathBuf, FailedRemoval>>,
     /// Logs that may be outside their assigned directory.
     misplaced: Mutex<BTreeMap<PartitionId, DirIndex>>,
     misplaced_notify: Notify,
@@ -181,6 +185,7 @@ impl LogDirs {
             offline_dirs: Mutex::default(),
             next_failure: Notify::new(),
             disk_full_notify: Notify::new(),
+            failed_removals: Mutex::default(),
         };
         opened.load_earlier_ends().map_err(LogDirError::Fault)?;
         opened.find_strays().map_err(LogDirError::Fault)?;

@@ -145,6 +145,7 @@ impl LocalPartition {
             name: self.handle.name.clone(),
             dir: self.dir,
             delay: self.log.config().file_delete_delay,
+            is_diskless: self.log.config().is_diskless(),
         }
     }
 
@@ -246,6 +247,7 @@ fn new_handle(
         produced_bytes: 0.into(),
         consumed_bytes: 0.into(),
         remote: Default::default(),
+        stalled: Default::default(),
     })
 }
 

@@ -4,7 +4,7 @@ use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogStart;
 use broker_core::produce::BatchSequence;
 use config::keys;
-use local_log::CleanupPolicy;
+use local_log::{CleanupPolicy, LogFault};
 use tokio::sync::oneshot;
 use tracing::info;
 
@@ -12,7 +12,10 @@ use super::LocalPartition;
 use crate::event::{DelayedDeleteRecords, DeletionFailure};
 use crate::outbox::PendingDeletion;
 use crate::shared::LaneContext;
+use crate::stalled_work::Work;
 use crate::waiter::Waiter;
+
+const HOUR_MS: i64 = 60 * 60 * 1000;
 
 impl LocalPartition {
     /// Advances the log start offset to `before` (−1 means the high watermark) and starts waiting for the replicas
@@ -90,12 +93,23 @@ impl LocalPartition {
         }
         let retention = shared.config().millis(keys::LOG_TRUNCATED_RETENTION_MS);
         if let Err(fault) = self.log.delete_expired_truncated(retention, shared.wall()) {
-            return self.handle_fault(shared, "cannot delete old copies of truncated records", &fault);
+            self.handle_fault(shared, "cannot delete old copies of truncated records", &fault);
+            if self.is_offline() {
+                return;
+            }
         }
         let start = self.log.log_start();
         let deleted = self.log.delete_old_segments(shared.wall());
         if start < self.log.log_start() {
             self.on_log_start_moved(shared, LogStart(self.log.log_start()));
+        }
+        match self.retention_obstacle(shared, deleted.as_ref().err()) {
+            Some((cause, next_step)) => {
+                self.handle
+                    .stalled
+                    .record(Work::Retention, cause, next_step, shared.now())
+            }
+            None => self.handle.stalled.clear(Work::Retention),
         }
         match deleted {
             Ok(deleted) if deleted.is_empty() => {}
@@ -108,6 +122,42 @@ impl LocalPartition {
                     .remove_later(self.log.config().file_delete_delay, PendingDeletion::Files(paths));
             }
             Err(fault) => self.handle_fault(shared, "cannot delete old segments", &fault),
+        }
+    }
+
+    /// Returns why expired segments stay, and the next step. A full or failed disk has its own report.
+    fn retention_obstacle(&self, shared: &LaneContext, fault: Option<&LogFault>) -> Option<(String, String)> {
+        let name = &self.handle.name;
+        let delete_records = format!(
+            "millrace topic delete-records {} --partition {} --before",
+            name.topic, name.partition
+        );
+        match fault {
+            Some(LogFault::DiskFull { .. } | LogFault::Io { .. }) => None,
+            Some(fault @ LogFault::Exhausted { .. }) => Some((
+                fault.to_string(),
+                "raise the broker's limit of open files or memory".to_owned(),
+            )),
+            Some(fault @ LogFault::Corrupt { .. }) => Some((
+                fault.to_string(),
+                format!(
+                    "if that segment's records are no longer needed, run `{delete_records} OFFSET` with the offset of the next one"
+                ),
+            )),
+            None if !self.handle.is_leader() => None,
+            None => {
+                let (end, timestamp) = self.log.retention_blocker(shared.wall()).ok()??;
+                let hours = (timestamp.0 - shared.wall().0) / HOUR_MS;
+                Some((
+                    format!(
+                        "its oldest segment has a timestamp {hours} h in the future, and keeps the expired segments after it"
+                    ),
+                    format!(
+                        "if the records before offset {0} are no longer needed, run `{delete_records} {0}`",
+                        end.0
+                    ),
+                ))
+            }
         }
     }
 }

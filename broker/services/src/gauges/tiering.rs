@@ -62,6 +62,11 @@ pub(super) fn collect(services: &Services, collected: &mut Collected) {
         "Partitions whose remote log cannot be read or extended.",
         problems.into(),
     );
+    collected.gauge(
+        "millrace_broker_stalls",
+        "Cleanups and moves between log directories that make no progress, up to 100.",
+        crate::stalls::describe(node, services.remote.as_deref()).len() as f64,
+    );
 }
 
 fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected) {

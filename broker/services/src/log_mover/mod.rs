@@ -1,11 +1,15 @@
-//! Moves logs between this broker's log directories, one at a time (AlterReplicaLogDirs, L-1).
+//! Moves logs between this broker's log directories, one at a time (AlterReplicaLogDirs, L-1). A move that does not gain
+//! on its log lets the others go first.
 //!
 //! A move's only persistent state is its `-future` directory; startup restarts any move that it finds.
 //!
 //! This module must not wait for a disk on a network thread.
 
 pub mod directory_assignment;
+mod gain;
 
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,11 +18,14 @@ use broker_partitions::dirs::DirIndex;
 use broker_partitions::event::Event;
 use broker_partitions::moves::{FinishMove, LogMove};
 use broker_partitions::partition_handle::PartitionHandle;
+use broker_partitions::stalled_work::Work;
 use config::keys;
 use ids::PartitionId;
 use local_log::{CopyProgress, FutureLog, LogFault};
 use tokio::sync::oneshot;
-use tracing::{error, info, warn};
+use tracing::{error, info};
+
+use self::gain::Gain;
 
 /// The minimum and maximum chunk size. Within these bounds, a chunk is what the throttle allows in
 /// [`THROTTLE_CHECK_INTERVAL`].
@@ -38,6 +45,7 @@ pub fn start_move(node: &Node, handle: &PartitionHandle, to: DirIndex) -> Result
     } else if node.moves.destination(handle.id) != Some(to) {
         let copy = node.dirs.create_future_log(&handle.name, to)?;
         info!(partition = %handle.name, copy = %copy.path.display(), "starting to move a log to another log directory");
+        handle.stalled.clear(Work::DirectoryMove);
         let progress = CopyProgress::default();
         node.moves.set(
             handle.id,
@@ -57,6 +65,9 @@ pub async fn run(node: Arc<Node>) {
     // The logs are open once the first metadata is applied.
     let _ = visible.wait_for(|offset| offset.0 > 0).await;
     run_blocking(&node, resume).await;
+    // The copies of the moves that have let others go first, and the last of those moves.
+    let mut paused: BTreeMap<PartitionId, (PathBuf, FutureLog)> = BTreeMap::new();
+    let mut last_paused = None;
     loop {
         let deferred = node.moves.take_deferred(|id| {
             node.partitions.get(id).is_some() || node.published.load().image.partition(id).is_none()
@@ -65,7 +76,8 @@ pub async fn run(node: Arc<Node>) {
         if !deferred.is_empty() || !abandoned.is_empty() {
             run_blocking(&node, move |node| process_pending(node, deferred, abandoned)).await;
         }
-        let Some((id, log_move)) = node.moves.first() else {
+        paused.retain(|id, _| node.moves.destination(*id).is_some());
+        let Some((id, log_move)) = node.moves.next(last_paused.filter(|_| !paused.is_empty())) else {
             tokio::select! {
                 biased;
                 () = node.moves.changed.notified() => {}
@@ -74,10 +86,21 @@ pub async fn run(node: Arc<Node>) {
             continue;
         };
         let handle = node.partitions.get(id);
-        if let Some(handle) = &handle
-            && let Err(fault) = run_move(&node, handle, log_move.clone()).await
-        {
-            abort_move(&node, handle, &log_move, &fault);
+        if let Some(handle) = &handle {
+            let path = &log_move.future_dir.path;
+            let copy = match paused.remove(&id) {
+                Some((paused_path, copy)) if paused_path == *path => copy,
+                _ => FutureLog::new(node.dirs.host(), path),
+            };
+            match run_move(&node, handle, log_move.clone(), copy).await {
+                Ok(Some(copy)) => {
+                    paused.insert(id, (path.clone(), copy));
+                    last_paused = Some(id);
+                    continue;
+                }
+                Ok(None) => {}
+                Err(fault) => abort_move(&node, handle, &log_move, &fault),
+            }
         }
         node.moves.finish(id, &log_move);
         // If the source directory failed, the copy may be all that is left. The next start handles it.
@@ -112,20 +135,14 @@ fn resume(node: &Node) {
     }
 }
 
-fn process_pending(
-    node: &Node,
-    deferred: Vec<(PartitionId, DirIndex)>,
-    abandoned: Vec<(DirIndex, std::path::PathBuf)>,
-) {
+fn process_pending(node: &Node, deferred: Vec<(PartitionId, DirIndex)>, abandoned: Vec<(DirIndex, PathBuf)>) {
     for (id, to) in deferred {
         if let Some(handle) = node.partitions.get(id) {
             start_move_or_report(node, &handle, to);
         }
     }
     for (dir, path) in abandoned {
-        if let Err(fault) = node.dirs.remove(dir, &path) {
-            warn!(%fault, "cannot remove the copy left by a cancelled log move");
-        }
+        node.dirs.remove_directory(dir, &path);
     }
 }
 
@@ -137,13 +154,18 @@ pub fn start_move_or_report(node: &Node, handle: &PartitionHandle, to: DirIndex)
     }
 }
 
+/// Returns the copy if the move has not ended, but gives way to the others.
 async fn run_move(
     node: &Arc<Node>,
     handle: &Arc<PartitionHandle>,
     mut log_move: LogMove,
-) -> Result<(), LogFault> {
-    let mut copy = FutureLog::new(node.dirs.host(), &log_move.future_dir.path);
+    mut copy: FutureLog,
+) -> Result<Option<FutureLog>, LogFault> {
     let started = node.clock.now();
+    let mut gain = Gain {
+        at: started,
+        remaining_bytes: remaining_bytes(handle, &log_move),
+    };
     let mut last_logged = node.clock.now();
     while is_still_requested(node, handle, &log_move) {
         let chunk = (throttle_rate(node, handle.id) / 10).clamp(CHUNK_BYTES.0, CHUNK_BYTES.1) as u32;
@@ -160,6 +182,14 @@ async fn run_move(
             last_logged = node.clock.now();
             info!(partition = %handle.name, copied_bytes = log_move.progress.size_bytes, of = handle.log.size_bytes(),
                 "log move in progress");
+        }
+        match gain.measure(remaining_bytes(handle, &log_move), node.now()) {
+            Some(false) if !log_move.progress.has_caught_up => {
+                record_no_gain(node, handle, gain.remaining_bytes);
+                return Ok(Some(copy));
+            }
+            Some(_) => handle.stalled.clear(Work::DirectoryMove),
+            None => {}
         }
         if !log_move.progress.has_caught_up || !is_still_requested(node, handle, &log_move) {
             continue;
@@ -182,7 +212,27 @@ async fn run_move(
             break;
         }
     }
-    Ok(())
+    Ok(None)
+}
+
+fn remaining_bytes(handle: &PartitionHandle, log_move: &LogMove) -> u64 {
+    handle
+        .log
+        .size_bytes()
+        .saturating_sub(log_move.progress.size_bytes)
+}
+
+fn record_no_gain(node: &Node, handle: &PartitionHandle, remaining_bytes: u64) {
+    let cause = format!("the log changes as fast as it is copied, and {remaining_bytes} bytes remain");
+    let throttle = if balancer_throttle(node, handle.id) == Some(throttle_rate(node, handle.id)) {
+        "balancer.throttle.bytes.per.second"
+    } else {
+        keys::REPLICA_ALTER_LOG_DIRS_IO_MAX_BYTES_PER_SECOND.name
+    };
+    let next_step = format!("raise {throttle} if it limits the copy, or slow the producers down");
+    handle
+        .stalled
+        .record(Work::DirectoryMove, cause, next_step, node.now());
 }
 
 fn is_still_requested(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove) -> bool {
@@ -198,10 +248,13 @@ fn throttle_rate(node: &Node, id: PartitionId) -> u64 {
     let image = &node.published.load().image;
     let rate = node.dynamic_config(image, keys::REPLICA_ALTER_LOG_DIRS_IO_MAX_BYTES_PER_SECOND);
     let rate = u64::try_from(rate).unwrap_or(u64::MAX);
-    match image.balancer_moves.get(&id) {
-        Some(running) if running.is_local() && running.to == node.id => rate.min(running.throttle),
-        _ => rate,
-    }
+    balancer_throttle(node, id).map_or(rate, |throttle| rate.min(throttle))
+}
+
+fn balancer_throttle(node: &Node, id: PartitionId) -> Option<u64> {
+    let image = &node.published.load().image;
+    let running = image.balancer_moves.get(&id)?;
+    (running.is_local() && running.to == node.id).then_some(running.throttle)
 }
 
 /// Sleeps for the time that the last chunk takes at the allowed rate.

@@ -12,9 +12,10 @@ use broker_partitions::event::Event;
 use broker_partitions::metrics::RemoteCounter;
 use broker_partitions::partition_handle::PartitionHandle;
 use broker_partitions::remote_status::LeaderStatus;
+use broker_partitions::stalled_work::Work;
 use bytes::Bytes;
 use ids::{LeaderEpoch, PartitionId};
-use local_log::{LogFault, ReadView, ScratchEnvironment, ScratchLog};
+use local_log::{CleaningError, LogFault, ReadView, ScratchEnvironment, ScratchLog};
 use remote_log::format::{CopiedSegment, CopyJob};
 use remote_log::{
     CompactionStep, LeaderContext, LeaderStep, LeaderTask, LocalLog, LogCommand, Outcome, StoreRequest,
@@ -43,6 +44,7 @@ struct Leader {
 impl Drop for Leader {
     fn drop(&mut self) {
         *self.handle.remote.leader.lock() = LeaderStatus::default();
+        self.handle.stalled.clear(Work::DisklessCompaction);
     }
 }
 
@@ -163,6 +165,9 @@ impl Leader {
         if task.take_pointer_replaced() {
             handle.remote.forget_unreadable();
         }
+        if !task.has_compaction_failed() {
+            handle.stalled.clear(Work::DisklessCompaction);
+        }
         let mut status = handle.remote.leader.lock();
         status.is_copying = policy.copy_lag.is_some();
         status.blocked_by = task.problem().cloned();
@@ -176,7 +181,7 @@ impl Leader {
             self.handle
                 .traffic
                 .remote
-                .request(RemoteCounter::DeleteRequests, outcome == Outcome::Failed);
+                .request(RemoteCounter::DeleteRequests, outcome != Outcome::Done);
         }
         outcome
     }
@@ -252,6 +257,20 @@ impl Leader {
             && handle.is_leader()
         {
             warn!(partition = %handle.name, %why, "cannot compact a diskless partition; it must fit on this broker's disk");
+            let next_step = match why.downcast_ref() {
+                Some(CleaningError::RecordTooLarge { .. } | CleaningError::TooManyKeys { .. }) => {
+                    "raise log.cleaner.dedupe.buffer.size"
+                }
+                _ => {
+                    "give this broker's disk room for the whole partition, or reassign the partition to another broker"
+                }
+            };
+            handle.stalled.record(
+                Work::DisklessCompaction,
+                why.to_string(),
+                next_step.to_owned(),
+                node.now(),
+            );
         }
         result.unwrap_or(Outcome::Rejected)
     }

@@ -11,7 +11,6 @@ use broker_partitions::outbox::PendingDeletion;
 use ids::Moment;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
-use tracing::warn;
 
 /// The minimum interval for checkpointing recovery points, which applies while logs are compacted back to back.
 const RECOVERY_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -21,8 +20,8 @@ const FULL_HIGH_WATERMARKS_INTERVAL: Duration = Duration::from_secs(300);
 const RETENTION_INITIAL_DELAY: Duration = Duration::from_secs(30);
 /// The retention check interval while a disk is full.
 const FULL_DISK_RETENTION_INTERVAL: Duration = Duration::from_secs(5);
-/// The backoff before retrying a deletion that ran out of a resource.
-const REMOVE_RETRY_BACKOFF: Duration = Duration::from_secs(10);
+/// The backoff before retrying a removal that has failed.
+const REMOVE_RETRY_BACKOFF: Duration = Duration::from_secs(5);
 /// The interval for checking whether a disk is full.
 const FULL_DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -151,39 +150,31 @@ pub async fn run_deletions(
             continue;
         }
         let dirs = Arc::clone(&dirs);
-        let remaining = task::run_blocking(move || {
-            let due = due.into_iter().map(|(_, deletion)| deletion);
-            due.filter_map(|deletion| remove(&dirs, deletion))
-                .collect::<Vec<_>>()
-        });
-        let retry_at = now.after(REMOVE_RETRY_BACKOFF);
-        pending.extend(remaining.await.into_iter().map(|deletion| (retry_at, deletion)));
+        task::run_blocking(move || due.into_iter().for_each(|(_, deletion)| remove(&dirs, deletion))).await;
     }
 }
 
-/// Deletes the files. Returns the deletion if it must be retried.
-fn remove(dirs: &LogDirs, deletion: PendingDeletion) -> Option<PendingDeletion> {
-    match &deletion {
-        PendingDeletion::Partition(dir, path) => match dirs.remove(*dir, path) {
-            Ok(()) => {}
-            // Most likely out of file descriptors.
-            Err(fault) if fault.is_retriable() => return Some(deletion),
-            Err(fault) => warn!(%fault, "cannot remove the files of a deleted log"),
-        },
-        PendingDeletion::Files(paths) => {
-            for path in paths {
-                match dirs.host().disk.remove_file(path) {
-                    // Its partition was deleted meanwhile.
-                    Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-                    Err(error) => {
-                        warn!(%error, path = %path.display(), "cannot remove a file of a deleted segment")
-                    }
-                    Ok(()) => {}
-                }
-            }
+fn remove(dirs: &LogDirs, deletion: PendingDeletion) {
+    match deletion {
+        PendingDeletion::Partition(dir, path) => dirs.remove_directory(dir, &path),
+        PendingDeletion::Files(paths) => paths.iter().for_each(|path| dirs.remove_file(path)),
+    }
+}
+
+/// Retries the removals that have failed, until the node stops.
+pub async fn retry_removals(dirs: Arc<LogDirs>) {
+    loop {
+        task::sleep(if dirs.needs_space() {
+            FULL_DISK_POLL_INTERVAL
+        } else {
+            REMOVE_RETRY_BACKOFF
+        })
+        .await;
+        if !dirs.failed_removals().is_empty() {
+            let dirs = Arc::clone(&dirs);
+            task::run_blocking(move || dirs.retry_removals()).await;
         }
     }
-    None
 }
 
 #[cfg(test)]
@@ -246,6 +237,24 @@ mod tests {
 
             assert_eq!(disk.exists(gone).unwrap(), !is_full);
         }
+    }
+
+    /// Regression: a file whose removal had failed once stayed until the next start.
+    #[test]
+    fn a_removal_that_fails_is_listed_until_a_retry_succeeds() {
+        let disk = SimDisk::new();
+        let dirs = dirs_on(&disk);
+        let file = PathBuf::from("/logs/0.log.deleted");
+        disk.open(&file, OpenMode::CreateNew).unwrap();
+        disk.set_broken(true);
+        remove(&dirs, PendingDeletion::Files(vec![file.clone()]));
+        assert!(dirs.failed_removals().contains_key(&file));
+
+        disk.set_broken(false);
+        dirs.retry_removals();
+
+        assert!(!disk.exists(&file).unwrap());
+        assert!(dirs.failed_removals().is_empty());
     }
 
     #[tokio::test]

@@ -151,6 +151,7 @@ impl Services {
                 retention_interval,
             )),
             task::spawn_guarded(housekeeping::run_deletions(dirs(), deletions)),
+            task::spawn_guarded(housekeeping::retry_removals(dirs())),
         ]
     }
 }

@@ -43,7 +43,7 @@ pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest
         client_failures,
         client_errors: outages::clients::other_failures(&ctx.node).await,
         policies: Vec::new(),
-        stalls: Vec::new(),
+        stalls: broker_services::stalls::describe(&ctx.node, ctx.services.remote.as_deref()),
         unusable_replicas: ctx.node.unusable_replicas().into_iter().map(Into::into).collect(),
         shortfall: ctx.node.health.shortfall(),
         losses: grpc::convert::losses(&ctx.image).take(LISTED_MAX).collect(),

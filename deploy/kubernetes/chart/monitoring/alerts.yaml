@@ -98,6 +98,12 @@ alerts:
     severity: warning
     summary: A log on POD cannot be compacted and keeps growing.
     command: exec POD -- millrace status --check
+  - name: CleanupStalled
+    when: max by (pod) (millrace_broker_stalls{OURS}) > 0
+    for: 15m
+    severity: warning
+    summary: A cleanup or a move between log directories on POD makes no progress.
+    command: exec POD -- millrace status --check
   - name: ObjectStoreFailing
     when: max by (pod) (millrace_broker_object_store_failing{OURS}) > 0
     for: 5m

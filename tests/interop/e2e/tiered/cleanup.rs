@@ -69,6 +69,30 @@ fn a_new_leader_deletes_what_the_old_leader_uploaded_but_did_not_commit() {
 }
 
 #[test]
+fn status_names_the_deletions_that_the_store_denies_until_they_succeed() {
+    const DENIED: &[u8] = b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n";
+    let tiered = on_minio(1);
+    let proxy = tiered.bucket.proxy();
+    create(&tiered, "orders", 1, &[1]);
+    write_remote(&tiered, ORDERS, 0..10);
+    proxy.inject(StoreFault::Respond(DENIED), |request| {
+        request.operation == Operation::Delete
+    });
+
+    set_topic_key(&tiered, "orders", "retention.ms", "1");
+
+    wait_for_output(
+        &tiered,
+        "explain partition orders-0",
+        "remote segments of orders-0 has been stalled",
+    );
+    wait_for_output(&tiered, "status", "s3:DeleteObject");
+    proxy.heal();
+    orphans::wait_for_none(&tiered).unwrap();
+    wait::until("a healthy cluster", TIMEOUT, || tiered.cli.run("status --check")).unwrap();
+}
+
+#[test]
 fn the_bucket_of_another_cluster_is_neither_written_nor_deleted() {
     let mut owner = on_directory(brokers(1));
     create(&owner, "orders", 1, &[1]);
