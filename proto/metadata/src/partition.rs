@@ -40,6 +40,24 @@ impl Partition {
         !self.adding_replicas.is_empty() || !self.removing_replicas.is_empty()
     }
 
+    /// Returns the replicas that remain once the reassignment in progress has completed.
+    pub fn target_replicas(&self) -> impl Iterator<Item = BrokerId> + Clone + '_ {
+        let replicas = self.replicas.iter().copied();
+        replicas.filter(|id| !self.removing_replicas.contains(id))
+    }
+
+    /// Returns the replicas that remain if the reassignment in progress is cancelled.
+    pub fn original_replicas(&self) -> impl Iterator<Item = BrokerId> + Clone + '_ {
+        let replicas = self.replicas.iter().copied();
+        replicas.filter(|id| !self.adding_replicas.contains(id))
+    }
+
+    /// Returns the intended number of replicas. During a reassignment, `replicas` lists more.
+    #[must_use]
+    pub fn replication_factor(&self) -> usize {
+        self.target_replicas().count()
+    }
+
     /// Returns true if this ISR has the replicas that the reassignment in progress needs to complete (R3.62).
     #[must_use]
     pub fn is_reassignment_copied(&self) -> bool {

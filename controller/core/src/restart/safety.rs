@@ -36,6 +36,14 @@ pub struct RestartImpact {
     pub never_safe: BTreeSet<PartitionId>,
 }
 
+/// The number of a partition's replicas on other brokers than the one that stops.
+#[derive(Clone, Copy)]
+struct OtherReplicas {
+    assigned: usize,
+    /// Those in the ISR, on brokers that can be counted on.
+    in_sync: usize,
+}
+
 impl BrokerRestart {
     /// Returns the effect of the stop.
     #[must_use]
@@ -78,32 +86,44 @@ impl BrokerRestart {
             // Any replica may become the leader, and each applies its own default.
             let defaults = partition.replicas.iter().filter_map(|id| *by_broker.get(id)?);
             let configured = of_topic.or_else(|| defaults.max()).unwrap_or(1);
-            let min_isr = (configured as usize).min(partition.replicas.len());
-            if self.is_needed(partition, min_isr) {
-                impact.blocking.insert(id);
-            }
-            if self.other_replicas(partition).count() < min_isr {
-                impact.never_safe.insert(id);
-            }
+            self.assess(id, partition, configured as usize, &mut impact);
         }
         impact
     }
 
-    fn is_needed(&self, partition: &Partition, min_isr: usize) -> bool {
-        let others = self.other_replicas(partition).count();
-        let required = min_isr.saturating_add(self.margin).min(others);
-        let remaining = self
-            .other_replicas(partition)
-            .filter(|id| self.stays_in_isr(partition, *id))
-            .count()
-            + usize::from(mutants::is_selected(Mutant::LeaseLeavesTooFew));
+    /// A partition that is being reassigned can spare the broker if its target replicas can, or its original ones. Those
+    /// are removed only when the new ones are in the ISR, so the move takes no in-sync replica away.
+    fn assess(&self, id: PartitionId, partition: &Partition, min_isr: usize, impact: &mut RestartImpact) {
+        let target = self.count_others(partition, partition.target_replicas());
+        let mut original = self.count_others(partition, partition.original_replicas());
+        let original_factor = partition.original_replicas().count();
+        // A higher replication factor is worth waiting for if only it makes the restart safe.
+        if original_factor <= min_isr && min_isr < partition.replication_factor() {
+            original = target;
+        }
+        let is_enough = |others: OtherReplicas| {
+            min_isr.saturating_add(self.margin).min(others.assigned) <= others.in_sync
+        };
         // A partition has an ELR only while it is under its minimum, and then it waits for those replicas.
-        remaining < required || partition.elr.contains(&self.broker)
+        if !(is_enough(target) || is_enough(original)) || partition.elr.contains(&self.broker) {
+            impact.blocking.insert(id);
+        }
+        if target.assigned.min(original.assigned) < min_isr.min(original_factor) {
+            impact.never_safe.insert(id);
+        }
     }
 
-    fn other_replicas(&self, partition: &Partition) -> impl Iterator<Item = BrokerId> {
-        let replicas = partition.replicas.iter().copied();
-        replicas.filter(|id| *id != self.broker && !partition.removing_replicas.contains(id))
+    fn count_others(
+        &self,
+        partition: &Partition,
+        replicas: impl Iterator<Item = BrokerId> + Clone,
+    ) -> OtherReplicas {
+        let others = replicas.filter(|id| *id != self.broker);
+        OtherReplicas {
+            assigned: others.clone().count(),
+            in_sync: others.filter(|id| self.stays_in_isr(partition, *id)).count()
+                + usize::from(mutants::is_selected(Mutant::LeaseLeavesTooFew)),
+        }
     }
 
     fn stays_in_isr(&self, partition: &Partition, id: BrokerId) -> bool {

@@ -39,7 +39,7 @@ fn waiting_helps(all: Nodes, members: Nodes, doubtful: Nodes, goal: u32) -> bool
 proptest! {
     #[test]
     fn a_broker_is_blocked_exactly_where_waiting_helps(
-        partitions in prop::collection::vec([0..=ALL, 0..=ALL, 0..=ALL, 0..=ALL], 1..20),
+        partitions in prop::collection::vec([0..=ALL, 0..=ALL, 0..=ALL, 0..=ALL, 0..=ALL], 1..20),
         doubtful in 0..=ALL,
         min_isr in 1..4_u32,
         margin in 0..3_u32,
@@ -48,7 +48,7 @@ proptest! {
     }
 }
 
-fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, margin: u32) {
+fn check_partitions(partitions: &[[Nodes; 5]], doubtful: Nodes, min_isr: u32, margin: u32) {
     let mut cluster = Fixture::new(settings(&[]));
     cluster.start(&[10, 11, 12]);
     create(
@@ -59,11 +59,12 @@ fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, ma
     cluster.start(&[0, 1, 2, 3, 4, 5]);
     let mut image = cluster.image().clone();
     let (mut blocking, mut never_safe) = (BTreeSet::new(), BTreeSet::new());
-    for (index, &[isr, lagging, one, other]) in
+    for (index, &[isr, lagging, one, other, third]) in
         (1..).zip(partitions.iter().filter(|partition| partition[0] != 0))
     {
         let replicas = isr | lagging;
         let removing = replicas & one & other;
+        let adding = replicas & !removing & other & third;
         let elr = if isr.count_ones() < min_isr {
             replicas & !isr & one
         } else {
@@ -79,6 +80,7 @@ fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, ma
             isr: ids(isr, BrokerId),
             elr: ids(elr, BrokerId),
             removing_replicas: ids(removing, BrokerId),
+            adding_replicas: ids(adding, BrokerId),
             leader: ids::<_, Vec<_>>(isr, BrokerId).pop(),
             ..state(&cluster, "t").clone()
         };
@@ -86,10 +88,15 @@ fn check_partitions(partitions: &[[Nodes; 4]], doubtful: Nodes, min_isr: u32, ma
             .replay(&Record::PartitionCreated(PartitionCreated { partition, state }))
             .unwrap();
         if (isr | elr) & REQUESTER != 0 {
-            let is_blocked = elr & REQUESTER != 0
-                || waiting_helps(replicas & !removing, isr, doubtful | removing, min_isr + margin);
+            let target = replicas & !removing;
+            let original = replicas & !adding;
+            let needs = |nodes: Nodes| waiting_helps(nodes, isr & nodes, doubtful, min_isr + margin);
+            let gains_a_spare = original.count_ones() <= min_isr && min_isr < target.count_ones();
+            let is_blocked = elr & REQUESTER != 0 || (needs(target) && (needs(original) || gains_a_spare));
             blocking.extend(is_blocked.then_some(partition));
-            never_safe.extend((!survives(replicas, removing, min_isr)).then_some(partition));
+            let has_spare = |nodes| survives(nodes, 0, min_isr.min(original.count_ones()));
+            let can_be_safe = has_spare(target) && (has_spare(original) || gains_a_spare);
+            never_safe.extend((!can_be_safe).then_some(partition));
         }
     }
     let restart = BrokerRestart {
