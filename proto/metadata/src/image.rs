@@ -22,7 +22,7 @@ use crate::security::SecurityImage;
 use crate::wal::WalImage;
 use ids::{
     BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionId, PartitionIndex,
-    ProducerId, Term, TopicId,
+    ProducerId, StorageMode, Term, TopicId,
 };
 
 /// The whole metadata of a cluster at one offset.
@@ -100,6 +100,12 @@ impl Broker {
     #[must_use]
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
+    }
+
+    /// Returns true if a topic in this mode needs an object store, and the broker has none.
+    #[must_use]
+    pub fn lacks_store_for(&self, mode: StorageMode) -> bool {
+        mode != StorageMode::Local && !self.has_object_store
     }
 
     /// Returns true if the metadata shows the directory as online (R3.12). `UNASSIGNED` counts as online: new replicas

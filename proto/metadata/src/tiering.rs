@@ -17,6 +17,18 @@ pub fn is_enabled(overrides: &BTreeMap<String, String>, key: &str) -> bool {
         .is_some_and(|value| value.trim_matches(|c| c <= ' ').eq_ignore_ascii_case("true"))
 }
 
+/// Returns where the records of a topic with these overrides are stored.
+#[must_use]
+pub fn storage_mode_of(topic: &str, overrides: &BTreeMap<String, String>) -> StorageMode {
+    if is_enabled(overrides, DISKLESS_ENABLE) {
+        StorageMode::Diskless
+    } else if is_enabled(overrides, REMOTE_STORAGE_ENABLE) && !INTERNAL_TOPICS.contains(&topic) {
+        StorageMode::Tiered
+    } else {
+        StorageMode::Local
+    }
+}
+
 /// Returns the records that set or remove these pointers.
 pub fn pointer_records(logs: impl IntoIterator<Item = (PartitionId, Option<RemoteLog>)>) -> Vec<Record> {
     let logs: Vec<_> = logs.into_iter().collect();
@@ -29,17 +41,10 @@ impl Image {
     /// Returns where a topic's records are stored. A topic that does not exist counts as local.
     #[must_use]
     pub fn storage_mode(&self, topic: TopicId) -> StorageMode {
-        let Some(overrides) = self.topic_overrides(topic) else {
-            return StorageMode::Local;
-        };
-        let is_internal = || INTERNAL_TOPICS.contains(&self.topics[&topic].name.as_str());
-        if is_enabled(overrides, DISKLESS_ENABLE) {
-            StorageMode::Diskless
-        } else if is_enabled(overrides, REMOTE_STORAGE_ENABLE) && !is_internal() {
-            StorageMode::Tiered
-        } else {
-            StorageMode::Local
-        }
+        self.topic_overrides(topic)
+            .map_or(StorageMode::Local, |overrides| {
+                storage_mode_of(&self.topics[&topic].name, overrides)
+            })
     }
 
     /// Returns true if the topic exists and has remote logs. That includes diskless topics.

@@ -138,7 +138,7 @@ fn replication_problem(node: &Node, image: &Image, kind: InternalTopic, topic: &
     let fewest = topic
         .partitions
         .values()
-        .map(|state| state.replicas.len())
+        .map(|state| state.replication_factor())
         .min()?;
     let is_possible = wanted <= image.brokers.len() && !image.is_diskless(topic.id);
     if wanted <= fewest || !is_possible {

@@ -3,7 +3,7 @@
 //! This module must not complete a reassignment. [`crate::leaders::election`] completes it once the new replicas are
 //! in the ISR, and have synced their logs if they replace others.
 
-use ids::{BrokerId, PartitionId, PartitionIndex};
+use ids::{BrokerId, PartitionId, PartitionIndex, StorageMode};
 use metadata::diskless::handover_records;
 use metadata::image::{Image, Partition};
 use metadata::record::{LeaderChange, PartitionChanged, Record};
@@ -93,7 +93,7 @@ impl ReassignmentPlanner<'_> {
             None if !current.is_reassigning() => return Err(Refusal::NoReassignmentInProgress(named())),
             None => cancel(id, current, &self.after, config)?,
             Some(target) => {
-                self.validate_target(current, target)?;
+                self.validate_target(current, target, self.after.storage_mode(id.topic))?;
                 // An empty replica must not be elected just because it was added.
                 let unclean = UncleanPolicy::Forbidden;
                 let change = PartitionChangeBuilder::new(
@@ -197,11 +197,16 @@ impl ReassignmentPlanner<'_> {
         Ok(())
     }
 
-    fn validate_target(&self, current: &Partition, target: &[BrokerId]) -> Result<(), Refusal> {
-        if let Some(reason) = invalid_replicas_reason(&self.after, target, &current.replicas) {
+    fn validate_target(
+        &self,
+        current: &Partition,
+        target: &[BrokerId],
+        mode: StorageMode,
+    ) -> Result<(), Refusal> {
+        if let Some(reason) = invalid_replicas_reason(&self.after, target, &current.replicas, mode) {
             return Err(Refusal::InvalidReplicaAssignment(reason));
         }
-        let factor = current.replicas.len() - current.removing_replicas.len();
+        let factor = current.replication_factor();
         if self.keep_replication_factor && target.len() != factor {
             return Err(Refusal::InvalidReplicationFactor {
                 given: i32::try_from(target.len()).unwrap_or(i32::MAX),

@@ -132,7 +132,13 @@ fn add_partitions(
         None if image.is_diskless(topic.id) => {
             place_diskless(&mut LeaderPlacer::new(image), topic.id, additional)?
         }
-        None => place(image, additional, replication_factor(topic), rng)?,
+        None => place(
+            image,
+            additional,
+            replication_factor(topic),
+            image.storage_mode(topic.id),
+            rng,
+        )?,
         Some(manual) => manual_assignment(image, manual, current, additional, topic)?,
     };
     let factor = (!image.is_diskless(topic.id)).then_some(replicas[0].len());
@@ -156,10 +162,10 @@ fn add_partitions(
     Ok(created.collect())
 }
 
-/// Returns the replica count of the first partition, including replicas that are being added (R2.31).
+/// Returns the replication factor of the first partition. Unlike in Kafka (R2.31), a reassignment does not inflate it.
 fn replication_factor(topic: &Topic) -> usize {
     let first = topic.partitions.values().next();
-    first.map_or(1, |partition| partition.replicas.len())
+    first.map_or(1, |partition| partition.replication_factor())
 }
 
 fn manual_assignment(
@@ -177,10 +183,10 @@ fn manual_assignment(
         return Err(Refusal::InvalidReplicaAssignment(reason));
     }
     let factor = replication_factor(topic);
-    let is_diskless = image.is_diskless(topic.id);
+    let mode = image.storage_mode(topic.id);
     manual
         .iter()
         .zip(current..)
-        .map(|(replicas, index)| validate_manual_assignment(image, index, replicas, factor, is_diskless))
+        .map(|(replicas, index)| validate_manual_assignment(image, index, replicas, factor, mode))
         .collect()
 }

@@ -1,13 +1,12 @@
 //! Creates topics (R2.1–R2.9). Each topic succeeds or fails independently, and all records go into one batch.
 
 use config::validate_topic;
-use ids::{BrokerId, PartitionId, PartitionIndex, TopicId, Uuid};
-use metadata::diskless::DISKLESS_ENABLE;
+use ids::{BrokerId, PartitionId, PartitionIndex, StorageMode, TopicId, Uuid};
 use metadata::image::Image;
 use metadata::internal_topics::InternalTopic;
 use metadata::record::{ConfigResource, PartitionCreated, Record};
 use metadata::security::Operation;
-use metadata::tiering::is_enabled;
+use metadata::tiering::storage_mode_of;
 use planner::diskless::LeaderPlacer;
 
 use super::names::{NormalisedNames, validate_name};
@@ -158,7 +157,8 @@ fn create_one<'a>(
     remote_log::drop_unfinalised_keys(image, &mut configs)?;
     schema_registry::check_overrides(image, &topic.name, &mut configs)?;
     gate::check_leader_rack(image, &mut configs)?;
-    let diskless_id = is_enabled(&configs, DISKLESS_ENABLE).then(|| new_topic_id(image, rng));
+    let mode = storage_mode_of(&topic.name, &configs);
+    let diskless_id = (mode == StorageMode::Diskless).then(|| new_topic_id(image, rng));
     let replicas = if topic.assignments.is_empty() {
         let (partitions, factor) = requested_size(context, topic)?;
         match diskless_id {
@@ -167,10 +167,10 @@ fn create_one<'a>(
                 id,
                 partitions,
             )?,
-            None => place(image, partitions, factor, rng)?,
+            None => place(image, partitions, factor, mode, rng)?,
         }
     } else {
-        manual_assignment(image, topic, diskless_id.is_some())?
+        manual_assignment(image, topic, mode)?
     };
     let factor = diskless_id.is_none().then_some(replicas[0].len());
     policies.check_creation(&topic.name, replicas.len(), factor, &configs)?;
@@ -245,7 +245,7 @@ fn requested_size(context: &DecisionContext<'_>, topic: &NewTopic) -> Result<(us
 fn manual_assignment(
     image: &Image,
     topic: &NewTopic,
-    is_diskless: bool,
+    mode: StorageMode,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     if topic.replication_factor.is_some() || topic.partitions.is_some() {
         return Err(Refusal::InvalidRequest(
@@ -270,7 +270,7 @@ fn manual_assignment(
             given,
             &assignment.replicas,
             factor,
-            is_diskless,
+            mode,
         )?);
     }
     Ok(replicas)

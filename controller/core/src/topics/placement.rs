@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use ids::BrokerId;
+use ids::{BrokerId, StorageMode};
 use metadata::image::Image;
 
 use crate::rng::SeededRng;
@@ -52,12 +52,13 @@ impl ReplicaPlacer {
     /// Collects the brokers that may take replicas: all that are not shutting down or cordoned, with fenced brokers as
     /// a last resort (R2.20). A broker that has finished its shutdown is fenced like any other.
     #[must_use]
-    pub fn from_image(image: &Image) -> Self {
+    pub fn from_image(image: &Image, mode: StorageMode) -> Self {
         let mut candidates = Self::default();
         let staying = image.brokers.iter().filter(|(id, broker)| {
             (broker.fenced || !broker.in_controlled_shutdown)
                 && !image.is_cordoned(**id)
                 && !broker.is_ephemeral
+                && !broker.lacks_store_for(mode)
         });
         for (id, broker) in staying {
             let rack = candidates.racks.entry(broker.rack.clone()).or_default();

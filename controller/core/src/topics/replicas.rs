@@ -1,6 +1,6 @@
 //! The replicas of new partitions, assigned automatically or manually, and their initial state.
 
-use ids::{BrokerId, LeaderEpoch, PartitionEpoch, TopicId};
+use ids::{BrokerId, LeaderEpoch, PartitionEpoch, StorageMode, TopicId};
 use metadata::image::{Image, Partition};
 use metadata::record::LeaderRecovery;
 use planner::diskless::{LeaderPlacer, can_lead};
@@ -15,13 +15,14 @@ pub(super) fn place(
     image: &Image,
     partitions: usize,
     factor: usize,
+    mode: StorageMode,
     rng: &mut SeededRng,
 ) -> Result<Vec<Vec<BrokerId>>, Refusal> {
     let given = i32::try_from(factor).unwrap_or(i32::MAX);
-    let replicas = ReplicaPlacer::from_image(image)
+    let replicas = ReplicaPlacer::from_image(image, mode)
         .place(partitions, factor, rng)
         .map_err(|reason| {
-            invalid_replication_factor(given, format!("{reason}{}", describe_excluded(image)))
+            invalid_replication_factor(given, format!("{reason}{}", describe_excluded(image, mode)))
         })?;
     let has_active = |replicas: &Vec<BrokerId>| replicas.iter().any(|id| is_active(image, *id));
     if !replicas.iter().all(has_active) {
@@ -34,7 +35,7 @@ pub(super) fn place(
 }
 
 /// Explains why some registered brokers were not considered.
-fn describe_excluded(image: &Image) -> String {
+fn describe_excluded(image: &Image, mode: StorageMode) -> String {
     let mut text = String::new();
     let cordoned = image.brokers.keys().filter(|id| image.is_cordoned(**id));
     let cordoned: Vec<String> = cordoned.map(ToString::to_string).collect();
@@ -43,6 +44,9 @@ fn describe_excluded(image: &Image) -> String {
     }
     if image.brokers.values().any(|broker| broker.is_ephemeral) {
         text += "; ephemeral brokers host only topics with diskless.enable=true";
+    }
+    if image.brokers.values().any(|broker| broker.lacks_store_for(mode)) {
+        text += "; brokers without an object store host no tiered topics";
     }
     text
 }
@@ -82,9 +86,9 @@ pub(super) fn validate_manual_assignment(
     partition: i32,
     replicas: &[BrokerId],
     factor: usize,
-    is_diskless: bool,
+    mode: StorageMode,
 ) -> Result<Vec<BrokerId>, Refusal> {
-    if is_diskless {
+    if mode == StorageMode::Diskless {
         return Ok(vec![diskless_leader(image, replicas)?]);
     }
     let invalid = |reason: &str| {
@@ -94,7 +98,7 @@ pub(super) fn validate_manual_assignment(
     if !replicas.is_empty() && replicas.len() != factor {
         return invalid(&format!("it has {} replicas, not {factor}", replicas.len()));
     }
-    if let Some(cause) = invalid_replicas_reason(image, replicas, &[]) {
+    if let Some(cause) = invalid_replicas_reason(image, replicas, &[], mode) {
         return invalid(&cause);
     }
     if !replicas.iter().any(|id| is_active(image, *id)) {
@@ -108,6 +112,7 @@ pub(crate) fn invalid_replicas_reason(
     image: &Image,
     replicas: &[BrokerId],
     current: &[BrokerId],
+    mode: StorageMode,
 ) -> Option<String> {
     for (at, id) in replicas.iter().enumerate() {
         if !image.brokers.contains_key(id) {
@@ -121,6 +126,12 @@ pub(crate) fn invalid_replicas_reason(
         }
         if !current.contains(id) && image.is_cordoned(*id) {
             return Some(format!("broker {id} is cordoned"));
+        }
+        if !current.contains(id) && image.brokers[id].lacks_store_for(mode) {
+            return Some(format!(
+                "broker {id} has no object store, which a tiered topic needs; restart it with \
+                 remote.log.storage.system.enable=true and object.store.url, or cordon it"
+            ));
         }
     }
     replicas

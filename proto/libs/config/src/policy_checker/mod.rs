@@ -157,9 +157,12 @@ impl<'a> PolicyChecker<'a> {
             self.check_partitions(topic.partitions.len()),
         ];
         if !image.is_diskless(topic.id) {
-            results.push(topic.partitions.values().try_for_each(|partition| {
-                self.check_replication_factor(partition.replicas.len() - partition.removing_replicas.len())
-            }));
+            results.push(
+                topic
+                    .partitions
+                    .values()
+                    .try_for_each(|partition| self.check_replication_factor(partition.replication_factor())),
+            );
         }
         results.push(self.check_configs(None, &EffectiveConfigs::of_topic(image, node, &topic.name)));
         results.into_iter().filter_map(Result::err).collect()
