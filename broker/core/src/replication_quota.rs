@@ -11,8 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerId, Moment, Offset, PartitionId, PartitionIndex, TopicId};
-use metadata::image::Image;
-use metadata::reassignment_keys::{ALL, ThrottleKeys};
+use metadata::image::{Image, Partition};
+use metadata::reassignment_keys::{ALL, LEADER, ThrottleKeys};
 use metadata::record::ConfigResource;
 
 const MICROS: i128 = 1_000_000;
@@ -24,6 +24,7 @@ pub type ThrottledReplica = (PartitionId, BrokerId);
 #[derive(Clone, Debug, Default)]
 #[doc(alias = "ReplicationQuotaManager")]
 pub struct ReplicationQuota {
+    is_leader_side: bool,
     bucket: TokenBucket,
     /// The throttled partitions on this broker. `None` means all partitions of the topic.
     throttled_partitions: BTreeMap<TopicId, Option<BTreeSet<PartitionIndex>>>,
@@ -45,6 +46,7 @@ struct TokenBucket {
 impl ReplicationQuota {
     /// Applies the dynamic configuration for this broker. `own` is the rate from its configuration file.
     pub fn configure(&mut self, image: &Image, me: BrokerId, keys: ThrottleKeys, own: i64) {
+        self.is_leader_side = keys == LEADER;
         self.configure_listed(image, me, keys, own);
         self.balancer_replicas.clear();
         for (id, running) in &image.balancer_moves {
@@ -97,7 +99,14 @@ impl ReplicationQuota {
         (self.is_listed(partition) || self.balancer_replicas.contains(&(partition, follower)))
             && image
                 .partition(partition)
-                .is_some_and(|state| !state.isr.contains(&follower))
+                .is_some_and(|state| self.applies_to(state, follower))
+    }
+
+    /// During a reassignment, a leader throttles only the new replicas. A restarted broker would otherwise wait behind them,
+    /// and hold up a rolling restart.
+    fn applies_to(&self, state: &Partition, follower: BrokerId) -> bool {
+        let is_original = !state.adding_replicas.is_empty() && !state.adding_replicas.contains(&follower);
+        !(state.isr.contains(&follower) || (self.is_leader_side && is_original))
     }
 
     /// Returns true if a throttled replica that fetches at `from` must wait, given `pending_bytes` that are about to be
@@ -173,6 +182,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::testing::{brokers, partition_state};
 
     const FAR: Offset = Offset(1_000);
 
@@ -218,6 +228,19 @@ mod tests {
         assert!(!quota.is_quota_exceeded(replica(), FAR, 0, at(2_000)));
         quota.bucket.rate = 1_000_000;
         assert!(!quota.is_quota_exceeded(replica(), Offset(999), 0, at(2_000)));
+    }
+
+    #[test]
+    fn a_leader_does_not_throttle_an_original_replica_during_a_reassignment() {
+        let mut quota = ReplicationQuota::default();
+        quota.configure(&Image::default(), BrokerId(1), LEADER, 1);
+        let mut state = partition_state(Some(1), &[1, 2, 3]);
+        state.isr = brokers(&[1]);
+        assert!(quota.applies_to(&state, BrokerId(2)));
+
+        state.adding_replicas = brokers(&[3]);
+        assert!(!quota.applies_to(&state, BrokerId(2)));
+        assert!(quota.applies_to(&state, BrokerId(3)));
     }
 
     #[test]
