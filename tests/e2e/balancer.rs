@@ -1,5 +1,6 @@
 //! The balancer on real nodes, and what operators see of it. `cargo acceptance balancer` measures it under load.
 
+use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
@@ -11,6 +12,7 @@ use tests::raw::batch::Batch;
 use tests::raw::requests::{NewTopic, code};
 use tests::scenarios::drills::{run_with_hook, signal_hook};
 use tests::scenarios::reassignment::{replica_and_leader_counts, wait_for_replicas};
+use tests::tiered::partition::reassign;
 use tests::{queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -89,6 +91,32 @@ fn a_repair_is_advised_and_then_runs_throttled_with_its_reason_in_every_view() -
     )?;
     cluster.kill(broker(3))?;
     wait_for_output(&bootstrap, "status", "cannot meet its repair goal for big-0")
+}
+
+#[test]
+fn a_move_that_fails_on_a_damaged_batch_is_reported_and_finishes_after_the_advised_step() -> Result<()> {
+    let cluster = builder(3).start()?;
+    let bootstrap = cluster.bootstrap();
+    queries::create_topic(&bootstrap, NewTopic::new("big", 1, 2).assigned(&[(0, &[1, 2])]))?;
+    write(&bootstrap, 0, 1000)?;
+    let segment = cluster
+        .data_dir(broker(1))?
+        .join("big-0/00000000000000000000.log");
+    std::fs::File::options()
+        .write(true)
+        .open(segment)?
+        .write_all_at(b"damage", 500)?;
+    std::thread::scope(|scope| {
+        let moved = scope.spawn(|| reassign(&bootstrap, "big", &[1, 2, 3]));
+        wait_for_output(&bootstrap, "status", "broker 1, is corrupt or unreadable")?;
+        wait_for_output(
+            &bootstrap,
+            "explain partition big-0",
+            "`millrace broker maintenance on 1`",
+        )?;
+        millrace(&bootstrap, "broker maintenance on 1")?;
+        moved.join().expect("the reassignment returns its errors")
+    })
 }
 
 #[test]

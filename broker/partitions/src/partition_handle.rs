@@ -15,6 +15,7 @@ use broker_core::replica::{Replica, ReplicaAssignment, ReplicaView, ServingState
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId};
 use local_log::{ReadView, TopicPartition};
 use metadata::image::{LogEndPosition, LogReport, Partition};
+use metadata::load_report::CopyFailure;
 use parking_lot::{Mutex, RwLock};
 use wire::batch::BatchHeader;
 
@@ -53,6 +54,8 @@ pub struct PartitionHandle {
     pub consumed_bytes: AtomicU64,
     /// On a follower, the number of committed records that it lacked after the last fetch.
     pub lag: AtomicU64,
+    /// On a follower, the latest failure to copy, with the leader epoch and the log end offset at that time.
+    pub(super) copy_failure: Mutex<Option<(CopyFailure, (LeaderEpoch, Offset))>>,
     /// The checkpointed high watermark and the leader epoch before it, while the log lacks that record.
     pub(super) missing_end: Mutex<Option<(Offset, Option<LeaderEpoch>)>>,
     pub(super) unknown_producers: Mutex<UnknownProducers>,
@@ -81,6 +84,21 @@ impl PartitionHandle {
     pub fn record_consumed(&self, bytes: u64) {
         self.traffic.consumed(bytes);
         self.consumed_bytes.fetch_add(bytes, Ordering::Relaxed);
+    }
+
+    /// Notes that this follower cannot copy the next records.
+    pub fn record_copy_failure(&self, failure: CopyFailure) {
+        *self.copy_failure.lock() = Some((failure, self.copy_position()));
+    }
+
+    /// Returns the latest failure to copy, unless the log has grown or the leader has changed since.
+    pub fn copy_failure(&self) -> Option<CopyFailure> {
+        let (failure, position) = (*self.copy_failure.lock())?;
+        (position == self.copy_position()).then_some(failure)
+    }
+
+    fn copy_position(&self) -> (LeaderEpoch, Offset) {
+        (self.snapshot.load().view.leader_epoch, self.log.bounds().log_end)
     }
 
     /// Returns true if this replica serves as the leader.

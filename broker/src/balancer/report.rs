@@ -51,18 +51,23 @@ impl Reporter {
     pub(super) fn measure(&mut self, node: &Node) -> v1::ReportLoadRequest {
         self.local_moves.follow(node);
         let rates = self.sample_rates(node);
+        let moves = node.moves.all();
         let mut logs = Vec::new();
         for handle in node.partitions.all() {
+            let log_move = moves.get(&handle.id);
+            let failure = handle.copy_failure();
             let log = v1::LogLoad {
                 topic_id: handle.id.topic.to_string(),
                 partition: handle.id.index.0,
                 size_bytes: handle.log.size_bytes(),
                 log_end: handle.log.bounds().log_end.0,
                 rates: rates.get(&handle.id).copied(),
-                is_moving: node.moves.destination(handle.id).is_some(),
+                is_moving: log_move.is_some(),
                 is_move_abandoned: self.local_moves.is_abandoned(node, &handle),
+                moved_bytes: log_move.map(|log_move| log_move.progress.size_bytes),
+                copy_failure: failure.map_or(v1::CopyFailure::None, Into::into).into(),
             };
-            if log.log_end > 0 {
+            if log.log_end > 0 || failure.is_some() {
                 logs.push((handle.dir(), log));
             }
         }

@@ -69,6 +69,8 @@ pub struct Topic {
     pub leader_rack: Option<String>,
     /// For a diskless topic, the brokers that may lead it.
     pub diskless_leaders: Option<Vec<BrokerId>>,
+    /// For a tiered topic, the brokers without an object store. They get neither its replicas nor its leaders.
+    pub brokers_without_store: Vec<BrokerId>,
 }
 
 impl Topic {
@@ -78,7 +80,7 @@ impl Topic {
         let leader_rack = leader_rack.map(str::trim).filter(|rack| !rack.is_empty());
         Self {
             leader_rack: leader_rack.map(str::to_owned),
-            diskless_leaders: None,
+            ..Self::default()
         }
     }
 }
@@ -100,6 +102,8 @@ pub struct Partition {
     pub traffic: u64,
     /// It is written faster than a throttled replica could catch up.
     pub outruns_throttle: bool,
+    /// Its logs cannot move between the log directories of a broker.
+    pub keeps_directory: bool,
     pub restriction: Option<Restriction>,
 }
 
@@ -139,6 +143,8 @@ impl Partition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restriction {
     Moving,
+    /// It is moving, and makes no progress.
+    Stalled,
     /// An operator has recently cancelled its move.
     Cancelled,
     /// It has recently moved, or is under-replicated. Only the goals that protect data may move it.

@@ -58,6 +58,7 @@ impl Planner {
         let topics = cluster.topics.into_iter().map(|topic| TopicLoad {
             leader_rack: topic.leader_rack.map(|rack| rack_number(&brokers, &rack)),
             diskless_leaders: topic.diskless_leaders,
+            brokers_without_store: topic.brokers_without_store,
             replicas_per_broker: Vec::new(),
         });
         let empty_brokers = brokers.iter().enumerate().map(|(index, broker)| BrokerLoad {
@@ -134,6 +135,13 @@ impl Planner {
         self.brokers
             .iter()
             .filter(move |broker| broker.is_open() || (resource == Resource::Traffic && broker.may_lead()))
+    }
+
+    /// Returns true if the partition is tiered, and the broker has no object store.
+    pub(crate) fn lacks_store(&self, partition: &Partition, broker: &BrokerLoad) -> bool {
+        self.topics[partition.topic]
+            .brokers_without_store
+            .contains(&broker.id)
     }
 
     pub(crate) fn is_small(&self, partition: &Partition) -> bool {

@@ -57,7 +57,7 @@ impl Planner {
     }
 
     fn local_move(&self, index: usize, broker: BrokerId) -> Option<Move> {
-        if !self.broker(broker).is_open() {
+        if !self.broker(broker).is_open() || self.partitions[index].keeps_directory {
             return None;
         }
         let directory = self

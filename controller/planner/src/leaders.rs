@@ -186,6 +186,6 @@ impl Planner {
             .unwrap_or(&partition.replicas)
             .iter()
             .map(|id| self.broker(*id));
-        brokers.filter(|broker| broker.may_lead())
+        brokers.filter(|broker| broker.may_lead() && !self.lacks_store(partition, broker))
     }
 }

@@ -33,6 +33,7 @@ pub(crate) struct TopicLoad {
     pub leader_rack: Option<usize>,
     /// For a diskless topic, the brokers that may lead it.
     pub diskless_leaders: Option<Vec<BrokerId>>,
+    pub brokers_without_store: Vec<BrokerId>,
     /// Indexed by [`BrokerLoad::index`]. Empty if the topic is diskless, or has one partition, whose replicas tell the same.
     pub replicas_per_broker: Vec<u32>,
 }

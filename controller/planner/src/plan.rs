@@ -49,9 +49,13 @@ pub struct Obstacle {
 pub enum Cause {
     NoLeader,
     Cancelled,
+    /// A move of the partition makes no progress, and must end first.
+    Stalled,
     OutrunsThrottle,
     /// Every suitable broker already has a replica.
     NoBroker,
+    /// Only brokers without an object store could take the tiered partition.
+    NoStore,
     NoSpace,
     /// The partition would span fewer racks.
     FewerRacks,

@@ -60,8 +60,12 @@ impl Planner {
     }
 
     pub(crate) fn replace_or_report(&mut self, goal: Goal, index: usize, from: BrokerId) {
-        if self.partitions[index].restriction == Some(Restriction::Moving) {
-            return;
+        match self.partitions[index].restriction {
+            Some(Restriction::Stalled) if goal == Goal::Repair => {
+                return self.report(goal, Cause::Stalled, Some(index));
+            }
+            Some(Restriction::Moving | Restriction::Stalled) => return,
+            _ => {}
         }
         match self.replacement(goal, index, from) {
             Ok(planned) => self.apply(planned),
@@ -106,6 +110,10 @@ impl Planner {
         }
         if candidates.is_empty() {
             return Err(Cause::NoBroker);
+        }
+        candidates.retain(|broker| !self.lacks_store(partition, broker));
+        if candidates.is_empty() {
+            return Err(Cause::NoStore);
         }
         let racks = self.other_racks(partition, replaced);
         let is_last_in_rack = replaced.is_some_and(|id| racks.shared_with(self.broker(id)) == 0);

@@ -133,6 +133,7 @@ impl Planner {
                 if best.is_none_or(|(best_rank, _)| rank < best_rank)
                     && is_useful(from, to)
                     && !partition.replicas.contains(&to.id)
+                    && !self.lacks_store(partition, to)
                     && self.keeps_leader_goals(search, partition, from, to)
                     && let Some(directory) = to.directory_for(partition.size_bytes, self.limits.fill_percent)
                 {

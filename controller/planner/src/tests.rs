@@ -357,3 +357,14 @@ proptest! {
         prop_assert!(percents.iter().sum::<u64>() <= 10 * 110, "{percents:?}");
     }
 }
+
+#[test]
+fn a_log_that_cannot_change_its_directory_moves_to_another_broker() {
+    let pinned = Partition {
+        keeps_directory: true,
+        ..partition(&[0], 30, 0)
+    };
+    let mut cluster = cluster("--", [pinned]);
+    cluster.brokers[0].disks = vec![disk(1, 90), disk(2, 0)];
+    assert_eq!(moves(&plan(&cluster, Goal::DiskUsage)), [(Goal::DiskUsage, 0, 1)]);
+}

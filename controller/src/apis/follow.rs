@@ -83,11 +83,9 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         .map(|learner| voter_status(context, learner.clone()))
         .collect();
     let mut observers = context.observers.lock().status(context.clock.now());
-    observers.extend(
-        learners
-            .into_iter()
-            .filter_map(|learner| learner_status(context, learner)),
-    );
+    for learner in learners {
+        observers.extend(learner_status(context, learner));
+    }
     let security_problem = context
         .security_problem()
         .or_else(|| context.audit.problem())
@@ -130,7 +128,7 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         cordoned_brokers: cordoned_brokers(&image),
         balancer: super::balancer::status(context),
         security_settings: Some(context.security_settings.clone()),
-        stalls: Vec::new(),
+        stalls: super::balancer::stalls(context),
         node: Some(super::node_report::build(context, &image)),
     }
 }

@@ -1448,6 +1448,9 @@ pub struct UnmetGoal {
     /// The mode pursues this goal, and the goal protects data.
     #[prost(bool, tag = "6")]
     pub needs_operator: bool,
+    /// The first thousand of the partitions. Empty from releases that do not report it.
+    #[prost(string, repeated, tag = "7")]
+    pub listed_partitions: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RejectedBroker {
@@ -3133,6 +3136,10 @@ pub struct LogLoad {
     pub is_moving: bool,
     #[prost(bool, tag = "7")]
     pub is_move_abandoned: bool,
+    #[prost(uint64, optional, tag = "8")]
+    pub moved_bytes: ::core::option::Option<u64>,
+    #[prost(enumeration = "CopyFailure", tag = "9")]
+    pub copy_failure: i32,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ByteRates {
@@ -3779,6 +3786,38 @@ pub struct ReadAuditLogReply {
     pub batch: u64,
     #[prost(string, repeated, tag = "2")]
     pub lines: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum CopyFailure {
+    None = 0,
+    LeaderLog = 1,
+    OwnLog = 2,
+    ObjectStore = 3,
+}
+impl CopyFailure {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::None => "COPY_FAILURE_NONE",
+            Self::LeaderLog => "COPY_FAILURE_LEADER_LOG",
+            Self::OwnLog => "COPY_FAILURE_OWN_LOG",
+            Self::ObjectStore => "COPY_FAILURE_OBJECT_STORE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "COPY_FAILURE_NONE" => Some(Self::None),
+            "COPY_FAILURE_LEADER_LOG" => Some(Self::LeaderLog),
+            "COPY_FAILURE_OWN_LOG" => Some(Self::OwnLog),
+            "COPY_FAILURE_OBJECT_STORE" => Some(Self::ObjectStore),
+            _ => None,
+        }
+    }
 }
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]

@@ -11,7 +11,7 @@ pub struct LoadReport {
     pub broker: BrokerId,
     pub epoch: BrokerEpoch,
     pub disks: Vec<DiskLoad>,
-    /// Logs that were never written are left out.
+    /// Logs that were never written are left out, unless they have a failure.
     pub logs: BTreeMap<PartitionId, LogLoad>,
 }
 
@@ -38,6 +38,19 @@ pub struct LogLoad {
     pub is_moving: bool,
     /// The balancer's move to another log directory has failed, or an operator has replaced it.
     pub is_move_abandoned: bool,
+    /// The size of the copy in the other log directory. `None` if there is none, or the broker runs an older release.
+    pub moved_bytes: Option<u64>,
+    pub copy_failure: Option<CopyFailure>,
+}
+
+/// The reason why a follower could not copy the records at the end of its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CopyFailure {
+    /// The leader cannot read the records, or sends corrupt ones.
+    LeaderLog,
+    /// The follower cannot write its log.
+    OwnLog,
+    ObjectStore,
 }
 
 /// The bytes per second of a partition's clients.

@@ -32,6 +32,7 @@ use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, PartitionIndex};
 use local_log::TopicPartition;
+use metadata::load_report::CopyFailure;
 use task::SmallFutureSet;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
@@ -287,6 +288,9 @@ impl FetcherTask {
     }
 
     fn on_completion(&mut self, partition: PartitionId, leader_epoch: LeaderEpoch, completion: Completion) {
+        if let Completion::Applied(_, Some(outcome)) = &completion {
+            self.record_outcome(partition, *outcome);
+        }
         let fetcher = &mut self.fetcher;
         let now = self.node.now();
         let effects = match completion {
@@ -310,6 +314,23 @@ impl FetcherTask {
             }
         };
         self.apply_effects(effects);
+    }
+
+    fn record_outcome(&self, partition: PartitionId, outcome: LogWriteOutcome) {
+        let failure = match outcome {
+            LogWriteOutcome::Done(_) | LogWriteOutcome::OffsetMismatch(_) => return,
+            LogWriteOutcome::CorruptRecords => CopyFailure::LeaderLog,
+            LogWriteOutcome::RemoteUnavailable => CopyFailure::ObjectStore,
+            LogWriteOutcome::DiskFull | LogWriteOutcome::Failed => CopyFailure::OwnLog,
+        };
+        self.record_failure(partition, failure);
+    }
+
+    /// The controller needs the failure to explain a stalled move.
+    fn record_failure(&self, partition: PartitionId, failure: CopyFailure) {
+        if let Some(handle) = self.node.partitions.get(partition) {
+            handle.record_copy_failure(failure);
+        }
     }
 
     fn process_response(&mut self, request: FetchRequestId, response: FetchResponse) {
@@ -351,7 +372,12 @@ impl FetcherTask {
                         last_stable: Offset(data.last_stable_offset),
                         log_start: LogStart(Offset(data.log_start_offset)),
                     },
-                    error => PartitionResponse::Error(classify_error(error)),
+                    error => {
+                        if [ErrorCode::KAFKA_STORAGE_ERROR, ErrorCode::CORRUPT_MESSAGE].contains(&error) {
+                            self.record_failure(partition, CopyFailure::LeaderLog);
+                        }
+                        PartitionResponse::Error(classify_error(error))
+                    }
                 };
                 if let Records::Bytes(bytes) = data.records {
                     self.records.insert(partition, bytes);

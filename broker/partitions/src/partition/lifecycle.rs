@@ -240,6 +240,7 @@ fn new_handle(
         delayed_fetches: DelayedFetches::default(),
         followers: Default::default(),
         lag: AtomicU64::new(0),
+        copy_failure: Default::default(),
         missing_end: Default::default(),
         unknown_producers: Default::default(),
         producers: 0.into(),

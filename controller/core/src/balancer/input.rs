@@ -5,7 +5,7 @@ use std::iter::Peekable;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ids::{BrokerId, Moment, PartitionId};
+use ids::{BrokerId, DirectoryId, Moment, PartitionId};
 use metadata::balancer::BalancerSettings;
 use metadata::image::Image;
 use metadata::load_report::{LoadReport, LogLoad};
@@ -32,6 +32,8 @@ pub(crate) struct RoundInput {
     pub watching_since: Moment,
     /// The last time at which a node held a restart lease or was shutting down.
     pub restarting_at: Option<Moment>,
+    /// One of the brokers that wait for a restart lease.
+    pub lease_waiter: Option<BrokerId>,
 }
 
 impl RoundInput {
@@ -52,6 +54,13 @@ impl RoundInput {
     pub(super) fn down_for(&self, broker: BrokerId) -> Duration {
         self.now
             .since(*self.unfenced_at.get(&broker).unwrap_or(&self.watching_since))
+    }
+
+    /// Returns true if a broker has reported that more than this percentage of a log directory is used.
+    pub(super) fn is_fuller_than(&self, broker: BrokerId, directory: DirectoryId, percent: u64) -> bool {
+        let report = self.reports.get(&broker);
+        let mut disks = report.iter().flat_map(|received| &received.report.disks);
+        disks.any(|disk| disk.directory == directory && disk.used_bytes > disk.capacity_bytes / 100 * percent)
     }
 
     pub(super) fn log(&self, broker: BrokerId, id: PartitionId) -> Option<&LogLoad> {

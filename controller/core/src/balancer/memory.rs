@@ -9,6 +9,7 @@ use metadata::image::Image;
 use metadata::load_report::ByteRates;
 
 use super::input::{LogCursor, RoundInput};
+use super::progress::Progress;
 
 /// The number of reports over which a partition's traffic is averaged.
 pub(super) const RATE_SAMPLES: u32 = 4;
@@ -24,6 +25,9 @@ pub(crate) struct Memory {
     pub(super) unfinished: BTreeSet<Goal>,
     pub(super) moved_at: BTreeMap<PartitionId, Moment>,
     pub(super) cancelled_at: BTreeMap<PartitionId, Moment>,
+    pub(super) progress: Progress,
+    /// The partitions whose move is stalled.
+    pub(super) stalled: BTreeSet<PartitionId>,
     /// The samples belong to the partition, and so stay valid when its leader moves.
     samples: BTreeMap<PartitionId, VecDeque<ByteRates>>,
     previous_round_at: Option<Moment>,

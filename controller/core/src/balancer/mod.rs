@@ -6,20 +6,25 @@
 //!     └── commit, which checks each step again ◄──────── FinishedRound ────────┘
 //! ```
 //!
+//! Each round also finds the moves that are stalled, whoever has started them.
+//!
 //! Only the moves in progress are in the metadata. Everything else is soft state, which a failover resets.
 
 mod admission;
 pub(crate) mod commit;
+mod copies;
 mod input;
 mod memory;
 mod model;
 mod obstacles;
 mod pauses;
+mod progress;
 mod round;
 mod running;
+mod stalls;
 mod status;
 
 pub(crate) use input::{ReceivedReport, RoundInput};
 pub(crate) use memory::Memory;
 pub use round::{FinishedRound, Round};
-pub use status::{BalancerStatus, MoveStatus, UnmetGoal};
+pub use status::{BalancerStatus, MoveStatus, Stall, UnmetGoal, Wait};

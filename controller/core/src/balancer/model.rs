@@ -25,6 +25,9 @@ pub(super) const REPAIR_FILL_PERCENT: u64 = 95;
 /// Other moves stay this many points below the limit, so that their target does not need relief at once.
 const FILL_MARGIN_PERCENT: u64 = 5;
 
+/// The name of a log's copy in another log directory is 40 bytes longer than its own, and is limited to 255 bytes.
+const MOVABLE_NAME_BYTES_MAX: usize = 215;
+
 pub(super) fn limits(input: &RoundInput, memory: &Memory) -> Limits {
     let settings = input.settings;
     Limits {
@@ -66,6 +69,8 @@ pub(super) fn build(
                 .collect();
             let mut partition = describe_partition(input, memory, id, state, &logs);
             partition.topic = cluster.topics.len();
+            let index_digits = index.0.checked_ilog10().unwrap_or(0) as usize + 1;
+            partition.keeps_directory = topic.name.len() + 1 + index_digits > MOVABLE_NAME_BYTES_MAX;
             if described.diskless_leaders.is_some() {
                 adapt_to_diskless(image, id, &mut partition);
             }
@@ -134,11 +139,21 @@ fn broker(input: &RoundInput, id: BrokerId, lost: &BTreeSet<BrokerId>) -> Broker
 fn describe_topic(image: &Image, placer: &LeaderPlacer<'_>, topic: &Topic) -> planner::Topic {
     if image.is_diskless(topic.id) {
         return planner::Topic {
-            leader_rack: None,
             diskless_leaders: Some(placer.suitable_brokers(topic.id)),
+            ..planner::Topic::default()
         };
     }
-    planner::Topic::classic(image.config(&ConfigResource::Topic(topic.name.clone()), PREFERRED_LEADER_RACK))
+    let mode = image.storage_mode(topic.id);
+    let without_store = image
+        .brokers
+        .iter()
+        .filter(|(_, broker)| broker.lacks_store_for(mode));
+    planner::Topic {
+        brokers_without_store: without_store.map(|(id, _)| *id).collect(),
+        ..planner::Topic::classic(
+            image.config(&ConfigResource::Topic(topic.name.clone()), PREFERRED_LEADER_RACK),
+        )
+    }
 }
 
 /// `logs` has an entry for each replica.
@@ -186,7 +201,9 @@ fn restriction(
     logs: &[Option<&LogLoad>],
 ) -> Option<Restriction> {
     let is_healthy = state.isr.len() == state.replicas.len() && state.recovery == LeaderRecovery::Recovered;
-    if state.is_reassigning()
+    if memory.stalled.contains(&id) {
+        Some(Restriction::Stalled)
+    } else if state.is_reassigning()
         || input.image.balancer_moves.contains_key(&id)
         || logs.iter().flatten().any(|log| log.is_moving)
     {

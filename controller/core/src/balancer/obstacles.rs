@@ -9,6 +9,9 @@ use planner::Cause;
 
 use super::status::UnmetGoal;
 
+/// The number of partitions that the status lists for one cause.
+const LISTED_MAX: usize = 1000;
+
 /// The obstacles of a round. Thousands of partitions can have the same one, so they are counted.
 #[derive(Debug, Default)]
 pub(super) struct Obstacles(BTreeMap<(Goal, Cause), UnmetGoal>);
@@ -17,12 +20,17 @@ impl Obstacles {
     pub(super) fn add(&mut self, image: &Image, goal: Goal, cause: Cause, partition: Option<PartitionId>) {
         let unmet = self.0.entry((goal, cause)).or_insert_with(|| UnmetGoal {
             goal,
-            partition: partition.map(|id| image.partition_name(id)),
+            listed_partitions: Vec::new(),
             partitions: 0,
             cause: describe(goal, cause),
             next_step: next_step(goal, cause),
         });
         unmet.partitions += u64::from(partition.is_some());
+        if unmet.listed_partitions.len() < LISTED_MAX {
+            unmet
+                .listed_partitions
+                .extend(partition.map(|id| image.partition_name(id)));
+        }
     }
 
     pub(super) fn into_unmet_goals(self) -> Vec<UnmetGoal> {
@@ -35,6 +43,8 @@ fn describe(goal: Goal, cause: Cause) -> String {
     match cause {
         Cause::NoLeader => "there is no leader to copy from".to_owned(),
         Cause::Cancelled => "its last move was cancelled".to_owned(),
+        Cause::Stalled => "its move is stalled, and must end first".to_owned(),
+        Cause::NoStore => "it is tiered, and no broker that could take it has an object store".to_owned(),
         Cause::OutrunsThrottle => {
             "it is written faster than the throttle, so a new replica cannot catch up".to_owned()
         }
@@ -64,6 +74,8 @@ fn next_step(goal: Goal, cause: Cause) -> &'static str {
         Cause::Cancelled => {
             "wait for ten times balancer.interval.ms, or move it with `millrace partition move`"
         }
+        Cause::Stalled => "`millrace status` shows how to finish or cancel that move",
+        Cause::NoStore => "start a broker with remote.log.storage.system.enable=true and object.store.url",
         Cause::OutrunsThrottle => "raise balancer.throttle.bytes.per.second",
         Cause::NoBroker if goal == Goal::LeaderRack => {
             "start a broker in that rack, or correct the topic's config"

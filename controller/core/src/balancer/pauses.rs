@@ -9,13 +9,14 @@ use metadata::restart::ClusterNode;
 
 use super::input::RoundInput;
 use super::memory::Memory;
+use super::status::Wait;
 
 /// The restrictions of one round.
 #[derive(Debug)]
 pub(super) struct Pauses {
     /// `None` if nothing may move.
     pub last_goal: Option<Goal>,
-    pub reasons: Vec<String>,
+    pub reasons: Vec<Wait>,
     /// The brokers whose replicas must be replaced.
     pub lost: BTreeSet<BrokerId>,
 }
@@ -36,19 +37,21 @@ impl Pauses {
         for broker in missing {
             pauses.check_missing_broker(input, memory, broker);
         }
-        pauses.check_operators(input);
+        pauses.check_operators(input, memory);
         pauses.check_reports(input, memory);
         pauses
     }
 
-    fn add(&mut self, last_goal: Option<Goal>, reason: &str) {
+    fn add(&mut self, last_goal: Option<Goal>, reason: &str) -> &mut Wait {
         let effect = match last_goal {
             None => "nothing is planned",
             Some(Goal::Repair) => "only repairs are planned",
             Some(_) => "only repairs, rack spread and disk usage are planned",
         };
         self.last_goal = self.last_goal.min(last_goal);
-        self.reasons.push(format!("{effect}, because {reason}"));
+        self.reasons
+            .push(Wait::new(format!("{effect}, because {reason}")));
+        self.reasons.last_mut().expect("a reason was just added")
     }
 
     fn check_missing_broker(&mut self, input: &RoundInput, memory: &Memory, broker: BrokerId) {
@@ -59,6 +62,7 @@ impl Pauses {
             .outage_at
             .map_or(down_for, |at| down_for.min(input.now.since(at)));
         let left = input.settings.repair_delay.saturating_sub(waited);
+        let mut countdown = None;
         let detail = if image.is_draining(broker) {
             "; its replicas are left to `millrace broker drain`".to_owned()
         } else if image.restarts.maintenance.contains(&broker) {
@@ -66,18 +70,17 @@ impl Pauses {
         } else if image.restarts.leases.contains_key(&ClusterNode::Broker(broker)) {
             "; it is not replaced until its restart lease expires (restart.lease.timeout.ms)".to_owned()
         } else if !left.is_zero() {
-            format!(
-                "; it counts as lost in about {} s (balancer.repair.delay.ms)",
-                left.as_millis().div_ceil(1000)
-            )
+            countdown = Some((input.now.after(left), " (balancer.repair.delay.ms)"));
+            "; it counts as lost in about".to_owned()
         } else {
             self.lost.insert(broker);
             " and still has replicas".to_owned()
         };
-        self.add(Some(Goal::DiskUsage), &format!("broker {broker} is down{detail}"));
+        let wait = self.add(Some(Goal::DiskUsage), &format!("broker {broker} is down{detail}"));
+        wait.countdown = countdown;
     }
 
-    fn check_operators(&mut self, input: &RoundInput) {
+    fn check_operators(&mut self, input: &RoundInput, memory: &Memory) {
         let image = &input.image;
         // A rolling restart holds no lease between two nodes.
         if input
@@ -89,12 +92,18 @@ impl Pauses {
                 "a graceful restart is in progress or has just ended",
             );
         }
+        // The goals that protect data continue, because the broker may be waiting for their moves.
+        if let Some(broker) = input.lease_waiter {
+            self.add(
+                Some(Goal::DiskUsage),
+                &format!("broker {broker} waits for its restart lease"),
+            );
+        }
         if let Some(broker) = image.brokers.keys().find(|id| image.is_draining(**id)) {
             self.add(Some(Goal::Repair), &format!("broker {broker} is being drained"));
-        } else if image
-            .partitions()
-            .any(|(id, state)| state.is_reassigning() && !image.balancer_moves.contains_key(&id))
-        {
+        } else if image.partitions().any(|(id, state)| {
+            state.is_reassigning() && !image.balancer_moves.contains_key(&id) && !memory.stalled.contains(&id)
+        }) {
             self.add(Some(Goal::Repair), "an operator's reassignment is in progress");
         }
         if let Some(broker) = image.restarts.maintenance.iter().find(|id| !input.is_down(**id)) {

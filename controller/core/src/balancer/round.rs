@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use ids::PartitionId;
 use metadata::balancer::{BalancerMode, BalancerMove, Goal};
@@ -15,13 +16,16 @@ use super::input::{RoundInput, size_bytes};
 use super::memory::{Memory, RATE_SAMPLES};
 use super::obstacles::Obstacles;
 use super::pauses::Pauses;
-use super::status::{BalancerStatus, MoveStatus};
-use super::{model, running};
+use super::status::{BalancerStatus, MoveStatus, Wait};
+use super::{copies, model, running, stalls};
 use crate::command::{BalancerAction, BalancerStep};
 use crate::decision::catch_panic;
 
 /// The number of planned moves that the status lists.
 const LISTED_MAX: usize = 100;
+
+/// The longest time between two rounds while something moves, so that a stall and its end are noticed soon.
+const WATCH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A round that has yet to run.
 #[derive(Clone, Debug)]
@@ -57,9 +61,9 @@ impl Round {
         let Self { input, memory } = self;
         catch_panic(|| RoundBuilder::new(&input, memory).run()).unwrap_or_else(|message| {
             let mut empty = RoundBuilder::new(&input, Memory::default());
-            empty.status.waits.push(
-                "nothing moves, because planning has failed; see the active controller's log".to_owned(),
-            );
+            empty.status.waits.push(Wait::new(
+                "nothing moves, because planning has failed; see the active controller's log",
+            ));
             FinishedRound {
                 failure: Some(message),
                 ..empty.finish()
@@ -83,16 +87,18 @@ impl<'a> RoundBuilder<'a> {
     fn run(mut self) -> FinishedRound {
         let input = self.input;
         if !RequiredLevel::FOR_BALANCER.is_met(&input.image) {
+            self.find_stalls();
             self.status.mode = BalancerMode::Off;
             let RequiredLevel { feature, level, .. } = RequiredLevel::FOR_BALANCER;
-            self.status.waits.push(format!(
+            self.status.waits.push(Wait::new(format!(
                 "the balancer is off below {feature} {level}; run `millrace features upgrade`"
-            ));
+            )));
             return self.finish();
         }
         self.memory.observe(input);
+        let obstructing = self.find_stalls();
         for (id, running) in &input.image.balancer_moves {
-            self.review(*id, running);
+            self.review(*id, running, &obstructing);
         }
         if input.settings.mode != BalancerMode::Off {
             self.plan();
@@ -103,7 +109,10 @@ impl<'a> RoundBuilder<'a> {
     fn finish(mut self) -> FinishedRound {
         self.status
             .waits
-            .extend(self.admission.waits.into_iter().map(str::to_owned));
+            .extend(self.admission.waits.into_iter().map(Wait::new));
+        let countdowns = self.status.waits.iter().filter_map(|wait| wait.countdown);
+        let ends = countdowns.map(|(ends_at, _)| ends_at);
+        self.status.expires_at = ends.chain(self.status.expires_at).min();
         self.status.unmet_goals = self.obstacles.into_unmet_goals();
         FinishedRound {
             memory: self.memory,
@@ -113,12 +122,34 @@ impl<'a> RoundBuilder<'a> {
         }
     }
 
+    /// Reports the stalls. Returns the partitions whose stalled move takes the throttle from other moves.
+    fn find_stalls(&mut self) -> BTreeSet<PartitionId> {
+        let input = self.input;
+        let copies = copies::list(input, |id| self.memory.rates(id).produced);
+        let progress = &mut self.memory.progress;
+        progress.observe(input, &copies);
+        if !progress.is_idle() {
+            self.status.expires_at = Some(input.now.after(WATCH_INTERVAL));
+        }
+        let stalled = progress.stalled_copies(input, &copies);
+        self.status.stalls = stalls::describe_all(input, &stalled, progress.stalled_drains(input));
+        self.memory.stalled = stalled.iter().map(|stalled| stalled.copy.id.partition).collect();
+        stalled
+            .iter()
+            .filter_map(|stalled| stalled.cause.obstructing_partition())
+            .collect()
+    }
+
     /// Cancels a move in progress, or accounts for it.
-    fn review(&mut self, id: PartitionId, running: &BalancerMove) {
+    fn review(&mut self, id: PartitionId, running: &BalancerMove, obstructing: &BTreeSet<PartitionId>) {
         let input = self.input;
         let state = self.state(id);
-        if let Some(reason) = running::cancellation_reason(input, id, state, running) {
-            if running::is_abandoned(input, id, running) {
+        let mut reason = running::cancellation_reason(input, id, state, running);
+        if obstructing.contains(&id) {
+            reason = Some("it is stalled, and takes the throttle from other moves".to_owned());
+        }
+        if let Some(reason) = reason {
+            if running::is_abandoned(input, id, running) || obstructing.contains(&id) {
                 self.memory.cancelled_at.insert(id, input.now);
             }
             self.add_step(
@@ -147,7 +178,9 @@ impl<'a> RoundBuilder<'a> {
             to,
         };
         let transfer = self.transfer(id, &planned);
-        self.admission.add(transfer);
+        if !self.memory.stalled.contains(&id) {
+            self.admission.add(transfer);
+        }
         if state.leader.is_none() {
             self.obstacles.add(&input.image, goal, Cause::NoLeader, Some(id));
         } else if transfer.write_rate >= input.settings.throttle {
@@ -216,21 +249,27 @@ impl<'a> RoundBuilder<'a> {
     }
 
     /// Traffic must stay uneven until every sample is new. Brokers report at different times, so any change of the load
-    /// looks uneven at first.
+    /// looks uneven at first. After a failover, storage moves wait for the samples too, or they would undo even traffic.
     fn last_confirmed_goal(&mut self, moves: &[Move]) -> Goal {
-        if moves.iter().all(|planned| planned.goal != Goal::Traffic) {
-            return Goal::Storage;
-        }
         let RoundInput { now, settings, .. } = *self.input;
-        let since = *self.memory.traffic_uneven_since.get_or_insert(now);
-        let left = ((RATE_SAMPLES + 1) * settings.interval).saturating_sub(now.since(since));
-        if left.is_zero() || !settings.mode.acts_on(Goal::Traffic) {
+        let is_planned = |goal| moves.iter().any(|planned| planned.goal == goal);
+        let (since, text) = if is_planned(Goal::Traffic) {
+            let since = *self.memory.traffic_uneven_since.get_or_insert(now);
+            (since, "leaders move if the traffic is still uneven in about")
+        } else if is_planned(Goal::Storage) {
+            let since = self.memory.first_round_at.unwrap_or(now);
+            (since, "storage moves wait until the traffic is known, in about")
+        } else {
+            return Goal::Storage;
+        };
+        let ends_at = since.after((RATE_SAMPLES + 1) * settings.interval);
+        if ends_at <= now || !settings.mode.acts_on(Goal::Traffic) {
             return Goal::Storage;
         }
-        self.status.waits.push(format!(
-            "leaders move if the traffic is still uneven in about {} s",
-            left.as_millis().div_ceil(1000)
-        ));
+        self.status.waits.push(Wait {
+            text: text.to_owned(),
+            countdown: Some((ends_at, "")),
+        });
         Goal::LeaderRack
     }
 

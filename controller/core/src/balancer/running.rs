@@ -34,15 +34,10 @@ pub(super) fn cancellation_reason(
     if input.image.is_cordoned(to) || target.cordoned.contains(&running.directory) {
         return Some(format!("its log directory on broker {to} is cordoned"));
     }
-    let mut disks = input
-        .reports
-        .get(&to)
-        .into_iter()
-        .flat_map(|received| &received.report.disks);
-    let is_full = disks.any(|disk| {
-        disk.directory == running.directory
-            && disk.used_bytes > disk.capacity_bytes / 100 * REPAIR_FILL_PERCENT
-    });
+    if target.lacks_store_for(input.image.storage_mode(id.topic)) && !running.is_local() {
+        return Some(format!("broker {to} has no object store"));
+    }
+    let is_full = input.is_fuller_than(to, running.directory, REPAIR_FILL_PERCENT);
     if is_full || !target.is_directory_online(running.directory) || !input.image.is_replica_online(state, to)
     {
         return Some(format!(

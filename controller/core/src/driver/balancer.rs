@@ -24,7 +24,11 @@ impl Driver {
         self.balancer.active.status.clone()
     }
 
-    pub(super) fn observe_load_report(&mut self, request: &CommandRequest) {
+    /// Keeps a load report, and notes that a reassignment may start or end.
+    pub(super) fn observe_for_balancer(&mut self, request: &CommandRequest) {
+        if matches!(request.command.as_ref(), Command::AlterPartitionReassignments(_)) {
+            self.balancer.active.needs_early_round = true;
+        }
         if let Command::ReportLoad(report) = request.command.as_ref()
             && check_broker_epoch(&self.decided, report.broker, report.epoch).is_ok()
         {
@@ -54,6 +58,11 @@ impl Driver {
             interval: settings.interval,
             duration: Duration::ZERO,
         });
+        let lease_waiter = self
+            .liveness
+            .restarts
+            .waiters(now.at)
+            .find_map(|denial| denial.node.broker());
         let input = RoundInput {
             now: now.at,
             image: image.clone(),
@@ -63,6 +72,7 @@ impl Driver {
             unfenced_at: self.balancer.unfenced_at.clone(),
             watching_since: self.balancer.watching_since.unwrap_or(now.at),
             restarting_at: self.balancer.restarting_at,
+            lease_waiter,
         };
         let memory = std::mem::take(&mut active.memory);
         self.balancer.is_round_running = true;
@@ -101,8 +111,12 @@ impl Driver {
             return !self.decided.brokers.is_empty();
         };
         let elapsed = now.at.since(last.started_at);
+        let status = self.balancer.active.status.as_ref();
         let has_changed = || {
             self.balancer.active.needs_early_round
+                || status
+                    .and_then(|status| status.expires_at)
+                    .is_some_and(|at| at <= now.at)
                 || last.image.balancer_moves.len() != self.decided.balancer_moves.len()
                 || !has_same_conditions(&last.image, &self.decided)
         };

@@ -4,8 +4,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ids::{BrokerId, MetadataOffset, Moment, PartitionId, Term};
+use metadata::balancer::Goal;
 use metadata::image::Image;
 use planner::diskless::{plan, ready_brokers};
+
+use crate::settings::Settings;
 
 /// A handover usually takes one or two seconds. A controlled shutdown waits this long at most.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -24,14 +27,20 @@ pub(super) struct DisklessTimers {
 
 impl DisklessTimers {
     /// Brokers that join one after the other get their shares in one step, so that no partition moves twice.
-    pub fn observe(&mut self, image: &Image, balance_delay: Duration, now: Moment) {
+    pub fn observe(&mut self, image: &Image, settings: &Settings, now: Moment) {
         let ready = ready_brokers(image);
-        let has_joined = ready.iter().any(|id| !self.ready.contains(id));
+        let is_new_term = self.placed_in.0 != image.last_term;
+        // To a new active controller, every broker seems to have joined. Even counts would undo the balancer's even traffic.
+        let keeps_placement = is_new_term
+            && config::balancer_settings(image, &settings.node)
+                .mode
+                .acts_on(Goal::Traffic);
+        let has_joined = !keeps_placement && ready.iter().any(|id| !self.ready.contains(id));
         if has_joined && (self.balance_at.is_some() || !plan(image, true).is_empty()) {
-            self.balance_at = Some(now.after(balance_delay));
+            self.balance_at = Some(now.after(settings.diskless_balance_delay));
         }
         self.ready = ready;
-        if self.placed_in.0 != image.last_term {
+        if is_new_term {
             self.handovers.clear();
         }
         self.handovers

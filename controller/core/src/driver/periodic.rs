@@ -143,8 +143,7 @@ impl Driver {
         let position = (image.last_term, image.next_offset);
         let has_changed = self.diskless.placed_in != position;
         if has_changed {
-            self.diskless
-                .observe(image, self.settings.diskless_balance_delay, now.at);
+            self.diskless.observe(image, &self.settings, now.at);
         }
         let balances = self.diskless.balance_at.is_some_and(|at| at <= now.at);
         if has_changed || balances {

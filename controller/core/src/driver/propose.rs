@@ -35,7 +35,7 @@ impl Driver {
             return self.reply_when_committed(request.id, Err(refusal), effects);
         }
         self.observe_heartbeat(&request);
-        self.observe_load_report(&request);
+        self.observe_for_balancer(&request);
         if self.reply_to_retry(now, &request, effects) {
             return;
         }

@@ -14,7 +14,7 @@ use metadata::snapshot::snapshot_records;
 use metadata::wal::{HandoverStage, LeaderRequest, WalPosition, WalRequest};
 
 use crate::diskless::{as_leader, cluster, join, leader, open, orders, report, request};
-use crate::fixture::Fixture;
+use crate::fixture::{Fixture, settings};
 use crate::rollback::create;
 
 const MOMENT: Duration = Duration::from_millis(200);
@@ -251,4 +251,19 @@ fn a_reassignment_to_a_broker_in_maintenance_mode_is_rejected() {
 
     assert!(!reassign(&mut cluster, Some(2)));
     assert!(reassign(&mut cluster, Some(3)));
+}
+
+#[test]
+fn a_failover_keeps_the_leaders_where_the_balancer_has_put_them() {
+    let mut cluster = cluster();
+    (1..6).for_each(|index| create(&mut cluster, &format!("topic-{index}"), &[]));
+    (1..=3).for_each(|id| report(&mut cluster, id, true));
+    assert!(reassign(&mut cluster, Some(2)));
+    let mut successor = Fixture::follower(settings(&[("balancer.mode", "full")]), cluster.image().clone());
+    successor.brokers = cluster.brokers;
+
+    successor.become_leader();
+    successor.advance(Duration::from_secs(5));
+
+    assert_eq!(led_counts(&successor, [1, 2, 3]), [1, 3, 2]);
 }

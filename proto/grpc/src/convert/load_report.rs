@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use ids::{BrokerEpoch, BrokerId, DirectoryId, Offset};
 use metadata::balancer::{BalancerSettings, Goal};
-use metadata::load_report::{ByteRates, DiskLoad, LoadReport, LogLoad};
+use metadata::load_report::{ByteRates, CopyFailure, DiskLoad, LoadReport, LogLoad};
 
 use super::topic::parse_partition;
 use super::{MalformedField, parse_id};
@@ -34,6 +34,13 @@ impl TryFrom<&v1::ReportLoadRequest> for LoadReport {
                     }),
                     is_moving: log.is_moving,
                     is_move_abandoned: log.is_move_abandoned,
+                    moved_bytes: log.moved_bytes,
+                    copy_failure: match log.copy_failure() {
+                        v1::CopyFailure::None => None,
+                        v1::CopyFailure::LeaderLog => Some(CopyFailure::LeaderLog),
+                        v1::CopyFailure::OwnLog => Some(CopyFailure::OwnLog),
+                        v1::CopyFailure::ObjectStore => Some(CopyFailure::ObjectStore),
+                    },
                 };
                 logs.insert(parse_partition(&log.topic_id, log.partition)?, load);
             }
@@ -44,6 +51,16 @@ impl TryFrom<&v1::ReportLoadRequest> for LoadReport {
             disks,
             logs,
         })
+    }
+}
+
+impl From<CopyFailure> for v1::CopyFailure {
+    fn from(failure: CopyFailure) -> Self {
+        match failure {
+            CopyFailure::LeaderLog => Self::LeaderLog,
+            CopyFailure::OwnLog => Self::OwnLog,
+            CopyFailure::ObjectStore => Self::ObjectStore,
+        }
     }
 }
 

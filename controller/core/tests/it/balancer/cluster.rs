@@ -9,7 +9,7 @@ use controller_core::command::*;
 use controller_core::liveness::StreamEnd;
 use ids::{BrokerId, Offset, PartitionId};
 use metadata::image::Partition;
-use metadata::load_report::{ByteRates, DiskLoad, LoadReport, LogLoad};
+use metadata::load_report::{ByteRates, CopyFailure, DiskLoad, LoadReport, LogLoad};
 use metadata::record::{ConfigResource, LeaderRecovery};
 
 use crate::fixture::{Fixture, settings};
@@ -23,6 +23,12 @@ pub struct Cluster {
     pub write_rate: u64,
     /// If false, the controller keeps the last reports.
     pub sends_reports: bool,
+    /// The log end offset of the replicas that are not being added.
+    pub log_end: i64,
+    /// By partition, the log end offset of a replica that is being added, and its failure. The others stay empty.
+    pub added_logs: BTreeMap<i32, (i64, Option<CopyFailure>)>,
+    /// By partition, the size of its copy in another log directory.
+    pub moved_bytes: BTreeMap<i32, u64>,
 }
 
 impl Cluster {
@@ -37,6 +43,7 @@ impl Cluster {
             let rack = (rack != '-').then(|| rack.to_string());
             let registration = RegisterBroker {
                 rack,
+                has_object_store: true,
                 ..fixture.registration(id)
             };
             fixture.register(registration).unwrap();
@@ -66,6 +73,9 @@ impl Cluster {
             fixture,
             write_rate: 0,
             sends_reports: true,
+            log_end: 1,
+            added_logs: BTreeMap::new(),
+            moved_bytes: BTreeMap::new(),
         }
     }
 
@@ -112,6 +122,13 @@ impl Cluster {
     }
 
     pub fn reassign(&mut self, partition: i32, target: Option<&[i32]>) {
+        assert_eq!(
+            self.try_reassign(partition, target),
+            Reply::Reassigned(vec![None])
+        );
+    }
+
+    pub fn try_reassign(&mut self, partition: i32, target: Option<&[i32]>) -> Reply {
         let partitions = vec![Reassignment {
             topic: "orders".to_owned(),
             partition,
@@ -122,10 +139,9 @@ impl Cluster {
             keep_replication_factor: false,
             timeout_ms: 1000,
         };
-        assert_eq!(
-            self.fixture.call(Command::AlterPartitionReassignments(command)),
-            Ok(Reply::Reassigned(vec![None]))
-        );
+        self.fixture
+            .call(Command::AlterPartitionReassignments(command))
+            .unwrap()
     }
 
     /// Lets a broker join the ISR of all its partitions.
@@ -162,6 +178,42 @@ impl Cluster {
         self.fixture.driver.balancer_status().unwrap()
     }
 
+    /// Returns each stall as one line.
+    pub fn stalls(&self) -> Vec<String> {
+        let status = self.status();
+        let stalls = status.stalls.iter();
+        stalls
+            .map(|stall| format!("{}: {}; {}", stall.work, stall.cause, stall.next_step))
+            .collect()
+    }
+
+    /// Asserts that a stall has this text.
+    #[track_caller]
+    pub fn assert_stall(&self, text: &str) {
+        let stalls = self.stalls();
+        assert!(stalls.iter().any(|stall| stall.contains(text)), "{stalls:?}");
+    }
+
+    pub fn set_on_topic(&mut self, key: &str, value: &str) {
+        assert!(self.set_on(ConfigResource::Topic("orders".to_owned()), key, value));
+    }
+
+    pub fn grow(&mut self, count: i32) {
+        let topics = vec![NewPartitions {
+            name: "orders".to_owned(),
+            count,
+            assignments: None,
+        }];
+        let command = CreatePartitions {
+            topics,
+            validate_only: false,
+            timeout_ms: 1000,
+            strict_quota: false,
+            entropy: 7,
+        };
+        self.fixture.call(Command::CreatePartitions(command)).unwrap();
+    }
+
     /// Asserts that nothing moves, and that the status gives this reason.
     #[track_caller]
     pub fn assert_waits(&self, reason: &str) {
@@ -192,13 +244,18 @@ impl Cluster {
             .unwrap();
     }
 
-    /// A replica that is being added stays empty.
     fn report(&self, broker: BrokerId) -> LoadReport {
         let process = &self.fixture.brokers[&broker];
         let directory = process.directories[0];
         let mut logs = BTreeMap::new();
         for (id, state) in self.fixture.image().partitions() {
-            if state.replicas.contains(&broker) && !state.adding_replicas.contains(&broker) {
+            let log = if state.adding_replicas.contains(&broker) {
+                self.added_logs.get(&id.index.0).copied()
+            } else {
+                state.replicas.contains(&broker).then_some((self.log_end, None))
+            };
+            if let Some((log_end, copy_failure)) = log {
+                let moved_bytes = self.moved_bytes.get(&id.index.0).copied();
                 let rates = (state.leader == Some(broker)).then_some(ByteRates {
                     produced: self.write_rate,
                     consumed: 0,
@@ -208,10 +265,12 @@ impl Cluster {
                     LogLoad {
                         directory,
                         size_bytes: PARTITION_BYTES,
-                        log_end: Offset(1),
+                        log_end: Offset(log_end),
                         rates,
-                        is_moving: false,
+                        is_moving: moved_bytes.is_some(),
                         is_move_abandoned: false,
+                        moved_bytes,
+                        copy_failure,
                     },
                 );
             }

@@ -107,3 +107,16 @@ fn a_disk_is_relieved_once_although_its_report_is_older_than_the_moves() {
     cluster.run(1);
     assert_eq!((cluster.moves(), cluster.status().waits.len()), (vec![], 0));
 }
+
+#[test]
+fn after_a_failover_storage_moves_wait_until_the_traffic_is_known() {
+    let mut cluster = Cluster::new("advise", "--", &[&[1], &[1], &[1], &[1], &[1], &[2], &[2]]);
+    cluster.run(10);
+    cluster.fixture.lose_leadership();
+    cluster.fixture.become_leader();
+    cluster.set("balancer.mode", "full");
+    cluster.run(4);
+    cluster.assert_waits("until the traffic is known");
+    cluster.run(4);
+    assert_eq!(cluster.moves(), [(1, 2)]);
+}

@@ -3,3 +3,6 @@
 mod cluster;
 mod full_mode;
 mod repair;
+mod restarts;
+mod stalls;
+mod tiered;

@@ -1,7 +1,9 @@
 //! The repair of a lost broker, and what holds it back.
 
+use std::time::Duration;
+
 use controller_core::command::Command;
-use ids::BrokerId;
+use ids::{BrokerId, Moment};
 use metadata::image::Image;
 use metadata::reassignment_keys::drain_marker;
 use metadata::snapshot::snapshot_records;
@@ -212,6 +214,35 @@ fn moves_start_only_within_their_limit_and_as_fast_as_the_throttle_lets_them_fin
             .values()
             .map(|running| running.throttle);
         assert_eq!(Vec::from_iter(throttles), vec![throttle; expected]);
-        assert!(cluster.status().waits.iter().any(|reason| reason.contains(wait)));
+        assert!(
+            cluster
+                .status()
+                .waits
+                .iter()
+                .any(|reason| reason.describe(Moment::START).contains(wait))
+        );
     }
+}
+
+#[test]
+fn partitions_that_are_added_during_a_repair_get_the_intended_replication_factor() {
+    let mut cluster = repairing();
+    cluster.grow(2);
+    assert_eq!(cluster.replicas(1).len(), 3);
+}
+
+#[test]
+fn the_countdown_runs_between_plans_and_its_end_brings_the_next_plan_forward() {
+    let mut cluster = Cluster::new("repair", "----", &[&[1, 2, 3]]);
+    cluster.set("balancer.interval.ms", "600000");
+    cluster.set("balancer.repair.delay.ms", "30000");
+    cluster.stop(1);
+    cluster.run(25);
+    let wait = &cluster.status().waits[0];
+    let much_later = Moment::START.after(Duration::from_secs(1_000_000));
+    assert!(!wait.describe(Moment::START).contains("about 0 s"));
+    assert!(wait.describe(much_later).contains("lost in about 0 s"));
+
+    cluster.run(10);
+    assert_eq!(cluster.moves(), [(1, 4)]);
 }

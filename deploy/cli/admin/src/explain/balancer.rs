@@ -78,20 +78,28 @@ fn add_obstacles(explanation: &mut Explanation, balancer: &BalancerView, subject
         );
     }
     for unmet in &balancer.unmet_goals {
-        // Only the first of several partitions is named.
-        let may_concern = is_unhealthy && unmet.needs_operator && unmet.partitions != 1;
-        let concerns = match subject {
-            Subject::Cluster => unmet.needs_operator,
-            Subject::Broker(_) => is_unhealthy && unmet.needs_operator,
-            Subject::Topic(name, None) => unmet.topic() == Some(name),
-            Subject::Topic(name, Some(index)) => unmet.partition == Some(format!("{name}-{index}")),
+        let is_urgent = is_unhealthy && unmet.needs_operator;
+        let concerning = match subject {
+            Subject::Cluster => unmet.needs_operator.then(|| unmet.clone()),
+            Subject::Broker(_) => is_urgent.then(|| unmet.clone()),
+            Subject::Topic(name, None) => {
+                unmet.starting_with(|listed| listed.rsplit_once('-').is_some_and(|(topic, _)| topic == name))
+            }
+            Subject::Topic(name, Some(index)) => {
+                unmet.starting_with(|listed| listed == format!("{name}-{index}"))
+            }
         };
-        if concerns || may_concern {
+        if let Some(unmet) = concerning {
             explanation.causes.push(finding(unmet.describe()));
-        }
-        if concerns && unmet.needs_operator {
-            explanation.health = explanation.health.max(Health::Degraded);
-            explanation.next_step.get_or_insert_with(|| unmet.next.clone());
+            if unmet.needs_operator {
+                explanation.health = explanation.health.max(Health::Degraded);
+                explanation.next_step.get_or_insert(unmet.next);
+            }
+        } else if is_urgent && unmet.has_unlisted_partitions() {
+            explanation.causes.push(finding(format!(
+                "the balancer cannot meet its {} goal for {} partitions; see `millrace explain balancer`",
+                unmet.goal, unmet.partitions
+            )));
         }
     }
 }
@@ -103,4 +111,52 @@ fn describe_move((state, listed): (&str, &MoveView)) -> String {
         listed.change(),
         listed.reason
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use cli_client::quorum_status::UnmetGoalView;
+
+    use super::*;
+
+    fn causes_of(topic: &str, index: i32) -> Vec<String> {
+        let balancer = BalancerView {
+            mode: "repair".to_owned(),
+            waits: Vec::new(),
+            running: Vec::new(),
+            next: Vec::new(),
+            planned_moves: 0,
+            bytes_left: 0,
+            unmet_goals: vec![UnmetGoalView {
+                goal: "repair".to_owned(),
+                partition: Some("orders-0".to_owned()),
+                partitions: 2,
+                listed_partitions: vec!["orders-0".to_owned(), "refunds-3".to_owned()],
+                cause: "cause".to_owned(),
+                next: "step".to_owned(),
+                needs_operator: true,
+            }],
+        };
+        let mut explanation = Explanation {
+            health: Health::Degraded,
+            state: finding(String::new()),
+            causes: Vec::new(),
+            next_step: None,
+        };
+        add_obstacles(
+            &mut explanation,
+            &balancer,
+            &Subject::Topic(topic.to_owned(), Some(index)),
+        );
+        explanation.causes.into_iter().map(|cause| cause.text).collect()
+    }
+
+    #[test]
+    fn a_partition_gets_only_the_unmet_goals_that_apply_to_it() {
+        assert!(causes_of("invoices", 0).is_empty());
+        assert_eq!(
+            causes_of("refunds", 3),
+            ["the balancer cannot meet its repair goal for refunds-3 and 1 more: cause; step"]
+        );
+    }
 }

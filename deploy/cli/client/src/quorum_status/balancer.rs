@@ -40,6 +40,9 @@ pub struct UnmetGoalView {
     /// The first of the `partitions` to which the cause applies.
     pub partition: Option<String>,
     pub partitions: u64,
+    /// The first thousand of them. An older release lists none.
+    #[serde(skip)]
+    pub listed_partitions: Vec<String>,
     pub cause: String,
     pub next: String,
     pub needs_operator: bool,
@@ -51,6 +54,7 @@ impl BalancerView {
             goal: unmet.goal,
             partition: unmet.partition,
             partitions: unmet.partitions,
+            listed_partitions: unmet.listed_partitions,
             cause: unmet.cause,
             next: unmet.next_step,
             needs_operator: unmet.needs_operator,
@@ -165,6 +169,20 @@ impl UnmetGoalView {
     /// Returns the topic of `partition`.
     pub fn topic(&self) -> Option<&str> {
         self.partition.as_ref()?.rsplit_once('-').map(|(topic, _)| topic)
+    }
+
+    /// Returns the same goal with one of its known partitions as the first, if any is selected.
+    pub fn starting_with(&self, is_selected: impl Fn(&str) -> bool) -> Option<Self> {
+        let mut known = self.partition.iter().chain(&self.listed_partitions);
+        Some(Self {
+            partition: Some(known.find(|name| is_selected(name))?.clone()),
+            ..self.clone()
+        })
+    }
+
+    /// Returns true if it has partitions whose names are unknown.
+    pub fn has_unlisted_partitions(&self) -> bool {
+        self.partitions > self.listed_partitions.len().max(1) as u64
     }
 
     /// Returns a sentence with the cause and the next step.
