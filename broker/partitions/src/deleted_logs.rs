@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use ids::PartitionId;
 use local_log::TopicPartition;
-use tracing::{debug, info};
+use tracing::{debug, info, warn};
 
 use crate::dirs::DirIndex;
 use crate::outbox::PendingDeletion;
@@ -23,6 +23,8 @@ pub struct RemovedLog {
     pub delay: Duration,
     /// The log was only a cache, which goes with every change of the leader.
     pub is_diskless: bool,
+    /// The log may have the only copy of records that an unclean election gave up, so it becomes a stray.
+    pub is_kept: bool,
 }
 
 /// A lane's deletions in progress.
@@ -37,7 +39,14 @@ pub struct DeletedLogs {
 impl DeletedLogs {
     /// Renames a log's directory. Call [`DeletedLogs::finish`] afterwards.
     pub fn delete(&mut self, shared: &LaneContext, partition: PartitionId, log: RemovedLog) {
-        match shared.dirs.delete(&log.name, partition.topic) {
+        let renamed = if log.is_kept {
+            warn!(partition = %log.name, "the replica was reassigned after an unclean election; keeping its log as a stray");
+            let kept = shared.dirs.keep_as_stray(&log.name, partition.topic);
+            kept.map(|()| None)
+        } else {
+            shared.dirs.delete(&log.name, partition.topic)
+        };
+        match renamed {
             Ok(Some((dir, path))) => {
                 if log.is_diskless {
                     debug!(partition = %log.name, "log deleted");

@@ -244,6 +244,42 @@ fn a_lost_broker_is_drained_once_the_operator_gives_up_its_only_copies() {
 }
 
 #[test]
+fn a_broker_that_only_seemed_lost_keeps_the_log_that_was_given_up() {
+    let mut cluster = brokers(2).start().unwrap();
+    create_topic(&cluster, "scratch", &[2]);
+    run_with_input(&cluster, "produce scratch", "given up\n").success();
+    cluster.pause(broker(2)).unwrap();
+    wait::until("the fence", TIMEOUT, || {
+        let partitions = queries::partitions(&cluster.address(broker(1))?, "scratch")?;
+        anyhow::ensure!(partitions[0].leader == -1, "{partitions:?}");
+        Ok(())
+    })
+    .unwrap();
+    let survivor = cluster.address(broker(1)).unwrap();
+    RunningCommand::spawn(&survivor, "partition recover scratch-0 --allow-empty --execute")
+        .finish()
+        .success();
+    wait::until("the reassignment", TIMEOUT, || {
+        let partitions = queries::partitions(&survivor, "scratch")?;
+        anyhow::ensure!(partitions[0].replicas == [1], "{partitions:?}");
+        Ok(())
+    })
+    .unwrap();
+
+    cluster.resume(broker(2)).unwrap();
+
+    let log_dir = cluster.directories(broker(2)).unwrap().remove(0);
+    let segment = wait::until("the stray log", TIMEOUT, || {
+        let mut paths = std::fs::read_dir(&log_dir)?.flatten().map(|entry| entry.path());
+        let stray = paths.find(|path| path.to_string_lossy().ends_with("-stray"));
+        let stray = anyhow::Context::context(stray, "there is none")?;
+        Ok(std::fs::read(stray.join("00000000000000000000.log"))?)
+    })
+    .unwrap();
+    assert!(String::from_utf8_lossy(&segment).contains("given up"));
+}
+
+#[test]
 fn cancelling_a_running_drain_restores_the_operators_cordon() {
     let cluster = brokers(2).directories(2).start().unwrap();
     create_large_topic(&cluster, "logs");

@@ -107,6 +107,17 @@ impl ReplicaAssignment {
         self.state.last_unclean_epoch.max(self.rollback_epoch)
     }
 
+    /// Returns true if a replica that was reassigned away may hold records that an unclean election gave up. `current`
+    /// is the partition without this replica, and `last_epoch` the leader epoch of the log's last record.
+    #[must_use]
+    pub fn may_hold_lost_records(&self, current: &Partition, last_epoch: Option<LeaderEpoch>) -> bool {
+        let unclean_epoch = current.last_unclean_epoch;
+        let has_caught_up =
+            unclean_epoch <= Some(self.state.leader_epoch) && self.state.isr.contains(&self.me);
+        let is_reassigned = !current.replicas.contains(&self.me) && !self.is_diskless();
+        is_reassigned && !has_caught_up && last_epoch.is_some() && last_epoch < unclean_epoch
+    }
+
     /// Returns true if an operator has discarded the log whose last leader epoch this is.
     #[must_use]
     pub fn discards_log(&self, last_epoch: Option<LeaderEpoch>) -> bool {

@@ -213,6 +213,25 @@ impl LogDirs {
         Ok(renamed)
     }
 
+    /// Like [`LogDirs::delete`], but the log stays on the disk as a stray.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn keep_as_stray(&self, partition: &TopicPartition, topic: TopicId) -> Result<(), LogFault> {
+        let mut owners = self.owners.lock();
+        let dir = self.locations.lock().get(partition).copied();
+        if !owners.release(partition, topic) {
+            return Ok(());
+        }
+        self.release_as_stray(partition)?;
+        self.truncations.lock().forget(partition);
+        self.remove_future_logs(partition, topic);
+        // After a crash, its checkpointed offsets would pass for those of a lost log.
+        dir.map_or(Ok(()), |dir| {
+            self.dirs[dir.0].log_dir.lock().remove_from_checkpoints(partition)
+        })
+    }
+
     /// Makes the deletions in a directory durable.
     ///
     /// # Errors

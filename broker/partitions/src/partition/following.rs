@@ -183,7 +183,7 @@ impl LocalPartition {
         true
     }
 
-    fn before_truncation(&self, shared: &LaneContext) -> LogBeforeTruncation {
+    pub(super) fn before_truncation(&self, shared: &LaneContext) -> LogBeforeTruncation {
         let bounds = self.log.bounds();
         let was_clean = shared.dirs.was_clean(self.dir);
         LogBeforeTruncation {

@@ -134,6 +134,12 @@ impl LocalPartition {
     /// Stops a replica that was reassigned away or whose topic was deleted, and returns the log to delete.
     pub fn remove(mut self, shared: &LaneContext, image: &Image) -> RemovedLog {
         shared.partitions.remove(self.handle.id);
+        let last_epoch = self.before_truncation(shared).last_epoch;
+        let is_kept = image.partition(self.handle.id).is_some_and(|current| {
+            self.replica
+                .assignment()
+                .may_hold_lost_records(current, last_epoch)
+        });
         let offline = Replica::offline(self.replica.assignment().clone(), shared.lag_max);
         let ended = std::mem::replace(&mut self.replica, offline);
         let effects = ended.remove(image.partition(self.handle.id).map(AsRef::as_ref));
@@ -146,6 +152,7 @@ impl LocalPartition {
             dir: self.dir,
             delay: self.log.config().file_delete_delay,
             is_diskless: self.log.config().is_diskless(),
+            is_kept,
         }
     }
 

@@ -118,7 +118,7 @@ async fn restart_empty(
     let state = ClusterState::fetch(client).await?;
     let placement = state.placement(name)?;
     let target = plan::empty_replicas(&state, placement);
-    if let Some(reason) = obstacle_to_empty(placement, reply, &target) {
+    if let Some(reason) = obstacle_to_empty(placement, &target) {
         return Err(CliError::Failed(format!(
             "{topic}-{index} gets no empty replicas: {reason}"
         )));
@@ -169,13 +169,11 @@ async fn restart_empty(
     Ok(())
 }
 
-fn obstacle_to_empty(placement: &Placement, reply: &PreviewElectionReply, target: &[i32]) -> Option<String> {
+fn obstacle_to_empty(placement: &Placement, target: &[i32]) -> Option<String> {
     if placement.is_diskless {
         Some("it is diskless, so its records are in the object store".to_owned())
     } else if placement.leader.is_some() {
         Some("it has a leader again".to_owned())
-    } else if !reply.starting.is_empty() {
-        Some(starting_note(reply))
     } else if target.is_empty() {
         Some("no other broker accepts replicas, so start one".to_owned())
     } else {
