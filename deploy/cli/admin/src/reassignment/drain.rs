@@ -100,10 +100,8 @@ pub async fn run(
     let validated = validate(&mut client, &state, leaving)
         .await
         .map_err(|error| with_next_step(error, &resumed))?;
-    // An earlier run may have moved any diskless partition to a leader that does not serve it.
-    let inherited = state.select(|_, placement| {
-        !resumed.is_empty() && placement.is_diskless && !placement.has_replica_on(leaving)
-    });
+    // An earlier run may have moved any partition to a leader that does not serve it.
+    let inherited = state.select(|_, placement| !resumed.is_empty() && !placement.has_replica_on(leaving));
     if let Err(error) = validated.plan.require_leaders() {
         eprint(&format!("warning: only the other partitions will move; {error}"));
     }
@@ -301,10 +299,15 @@ impl Drain<'_> {
         pending.retain(|name, target| {
             !state.is_reassigning(name) || (state.is_stuck(name) && *target != state.partitions[name].target)
         });
+        let has_pending = !pending.is_empty();
         let step = self.executor.step(client, state, pending, |name, placement| {
             placement.has_replica_on(self.leaving) && plan.leaderless.binary_search(name).is_err()
         });
         let is_done = step.await?;
+        // A stuck move that cannot be cancelled never ends, so the drain fails once nothing else is left.
+        if !has_pending && state.reassigning().all(|(name, _)| state.is_stuck(name)) {
+            requests::require_accepted(&rejected)?;
+        }
         if self.emptied_at.is_none() {
             let stall = self.executor.longest_stall();
             let lasting = stall.filter(|stall| stall.duration_ms >= BLOCKED_AFTER_MS);
