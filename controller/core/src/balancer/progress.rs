@@ -84,6 +84,11 @@ impl StallCause {
 }
 
 impl StalledCopy<'_> {
+    /// Returns true if it only lacks throttle, so that any move in its place would stall too.
+    pub(super) fn lacks_throttle(&self) -> bool {
+        matches!(self.cause, StallCause::Outrun(_) | StallCause::Throttled(_)) && !self.wastes_throttle()
+    }
+
     /// Returns true if it keeps fetching, and would not finish even if it had the throttle to itself.
     fn wastes_throttle(&self) -> bool {
         match self.cause {

@@ -49,6 +49,8 @@ struct RoundBuilder<'a> {
     input: &'a RoundInput,
     memory: Memory,
     admission: Admission,
+    /// The stalled moves that leave their place among the concurrent moves to others.
+    set_aside: BTreeSet<PartitionId>,
     obstacles: Obstacles,
     steps: BTreeMap<String, Vec<BalancerStep>>,
     status: BalancerStatus,
@@ -78,6 +80,7 @@ impl<'a> RoundBuilder<'a> {
             input,
             memory,
             admission: Admission::default(),
+            set_aside: BTreeSet::new(),
             obstacles: Obstacles::default(),
             steps: BTreeMap::new(),
             status: BalancerStatus::new(input.settings.mode),
@@ -134,6 +137,8 @@ impl<'a> RoundBuilder<'a> {
         let stalled = progress.stalled_copies(input, &copies);
         self.status.stalls = stalls::describe_all(input, &stalled, progress.stalled_drains(input));
         self.memory.stalled = stalled.iter().map(|stalled| stalled.copy.id.partition).collect();
+        let stuck = stalled.iter().filter(|stalled| !stalled.lacks_throttle());
+        self.set_aside = stuck.map(|stalled| stalled.copy.id.partition).collect();
         stalled
             .iter()
             .filter_map(|stalled| stalled.cause.obstructing_partition())
@@ -178,7 +183,7 @@ impl<'a> RoundBuilder<'a> {
             to,
         };
         let transfer = self.transfer(id, &planned);
-        if !self.memory.stalled.contains(&id) {
+        if !self.set_aside.contains(&id) {
             self.admission.add(transfer);
         }
         if state.leader.is_none() {

@@ -175,6 +175,17 @@ fn a_stalled_repair_gives_up_its_place_among_the_concurrent_moves() {
 }
 
 #[test]
+fn a_repair_that_only_lacks_throttle_keeps_its_place() {
+    let mut cluster = Cluster::new("repair", "----", &[&[1, 2, 3][..]; 2]);
+    cluster.set("balancer.max.concurrent.moves", "1");
+    cluster.set("balancer.throttle.bytes.per.second", "1024");
+    cluster.stop(3);
+    cluster.run(700);
+    cluster.assert_stall("throttle");
+    assert_eq!(cluster.moves().len(), 1);
+}
+
+#[test]
 fn the_balancer_cancels_a_stalled_move_that_takes_the_throttle_from_another() {
     let mut cluster = repairing_a_corrupt_log("2");
     cluster.run(20);
