@@ -130,7 +130,12 @@ fn node_value(key: &Key, layers: &ConfigLayers<'_>) -> String {
             .filter(|item| !item.is_empty()),
     );
     items.sort_unstable();
-    items.join(separator)
+    let joined = items.join(separator);
+    // Reading the principals needs the permission to describe configs. A checksum is enough to compare them.
+    if key.name == "super.users" && !joined.is_empty() {
+        return format!("checksum {:08x}", crc32c::crc32c(joined.as_bytes()));
+    }
+    joined
 }
 
 #[cfg(test)]
@@ -158,6 +163,13 @@ mod tests {
                 .chain(&node_keys)
                 .all(|key| !key.unwrap().sensitive)
         );
+    }
+
+    #[test]
+    fn super_users_can_be_compared_but_not_read() {
+        let with_ann = reported("super.users=User:ann");
+        assert_ne!(with_ann, reported("super.users=User:bob"));
+        assert!(with_ann.iter().all(|setting| !setting.value.contains("ann")));
     }
 
     #[test]
