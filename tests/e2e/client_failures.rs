@@ -1,6 +1,5 @@
 //! `status` and `explain` name the failures that belong to a listener, and blame the cluster only for its own.
 
-use std::net::TcpStream;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -73,12 +72,39 @@ fn a_full_listener_is_named_until_its_limit_is_raised() -> Result<()> {
     let address = &users::addresses(&cluster)[0];
 
     fail_until(&cluster, 1, "sasl_plaintext.max.connections is 1", || {
-        Ok(TcpStream::connect(address).map(drop)?)
+        let mut client = users::authenticate(address, &users::properties("ann", users::PASSWORD))?;
+        client.find_coordinator("billing").map(drop)
     })?;
 
     set_limit(10)?;
     diagnosis::wait_for(&cluster, "status --check", 0, &[]);
     Ok(())
+}
+
+#[test]
+fn a_full_broker_still_serves_the_operator() -> Result<()> {
+    let cluster = brokers(1).start()?;
+    let address = cluster.bootstrap();
+    let _leaked = [Connection::open(&address)?, Connection::open(&address)?];
+    millrace(&address, "config set broker:1 max.connections=2")?;
+    let attempt = || Connection::open(&address)?.auto_create_topic("t").map(drop);
+
+    fail_until(&cluster, 1, "max.connections is 2", attempt)?;
+
+    millrace(&address, "config set broker:1 max.connections=100")?;
+    fail_until(&cluster, 0, "brokers: 1", attempt)
+}
+
+#[test]
+fn a_producer_that_asks_for_no_response_is_named_too() -> Result<()> {
+    let cluster = session::cluster_with_records(&[0]);
+    millrace(&cluster.bootstrap(), "config set topic:t max.message.bytes=100")?;
+    let large = Batch::new(&[&[0; 200]]).bytes();
+
+    fail_until(&cluster, 0, "MESSAGE_TOO_LARGE", || {
+        let mut client = Connection::open(&cluster.bootstrap())?;
+        client.produce("t", 0, 0, &large).map(drop)
+    })
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_node::client_failures::{Attempt, Cause};
-use broker_node::sockets::connection_limits::Limit;
+use broker_node::sockets::connection_limits::{ConnectionLimits, Limit};
 use broker_node::sockets::socket::Socket;
 use host::FdHeadroom;
 use net::Listener;
@@ -78,13 +78,7 @@ async fn accept(
             continue;
         }
         match headroom {
-            FdHeadroom::Available if ctx.listener.is_plaintext() => ctx.serve_any(
-                AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous()),
-                host,
-            ),
-            FdHeadroom::Available => {
-                task::spawn_isolated(ctx.clone().handshake_and_serve(stream, host));
-            }
+            FdHeadroom::Available => ctx.admit(stream, host),
             FdHeadroom::Reserved => {
                 acceptor.warn_out_of_fds();
                 task::spawn_isolated(
@@ -101,23 +95,50 @@ async fn accept(
 }
 
 impl ListenerContext {
-    /// Authenticates a client and then serves it. A client that sends nothing does not take a connection slot.
-    async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
-        let node = &self.dispatcher.services.node;
-        let limits = node.connection_limits(&self.listener.name, host);
-        if let Err(limit) = node.connections.check(&self.listener.name, host, limits) {
-            return self.on_limit_reached(limit, host);
-        }
-        if let Some(accepted) = self.listener.handshake(&self.dispatcher, stream, host).await {
-            self.serve_any(accepted, host);
+    /// Serves a client if the limits allow it. One that has not finished its handshakes takes no connection slot.
+    fn admit(&self, stream: TcpStream, host: IpAddr) {
+        let connections = &self.dispatcher.services.node.connections;
+        match connections.check(&self.listener.name, host, self.limits(host)) {
+            Ok(()) if self.listener.is_plaintext() => {
+                let accepted = AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous());
+                self.serve_within(self.limits(host), accepted, host);
+            }
+            Ok(()) => {
+                task::spawn_isolated(self.clone().handshake_and_serve(stream, host));
+            }
+            Err(limit) => self.admit_beyond(limit, stream, host),
         }
     }
 
-    /// Serves a connection that any client could have made.
-    fn serve_any(&self, accepted: AcceptedConnection, host: IpAddr) {
-        match self.spawn_connection(accepted, host) {
-            Ok(()) => self.listener.failures.record_success(Attempt::Connection),
-            Err(limit) => self.on_limit_reached(limit, host),
+    async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
+        if let Some(accepted) = self.listener.handshake(&self.dispatcher, stream, host).await {
+            self.serve_within(self.limits(host), accepted, host);
+        }
+    }
+
+    /// Lets replication go on at a full broker, and lets the operator see the cause and raise the limit.
+    fn admit_beyond(&self, limit: Limit, stream: TcpStream, host: IpAddr) {
+        let cause = self.record_rejection(limit, host);
+        let permit = Arc::clone(&self.listener.throttled_permits).try_acquire_owned();
+        let Some(permit) = permit.ok().filter(|_| limit != Limit::Address) else {
+            return self.record_failure(cause, host);
+        };
+        let ctx = self.clone();
+        task::spawn_isolated(async move {
+            ctx.serve_if_internal(stream, host, cause).await;
+            drop(permit);
+        });
+    }
+
+    fn limits(&self, host: IpAddr) -> ConnectionLimits {
+        let node = &self.dispatcher.services.node;
+        node.connection_limits(&self.listener.name, host)
+    }
+
+    fn serve_within(&self, limits: ConnectionLimits, accepted: AcceptedConnection, host: IpAddr) {
+        if let Err(limit) = self.spawn_connection(limits, accepted, host) {
+            let cause = self.record_rejection(limit, host);
+            self.record_failure(cause, host);
         }
     }
 
@@ -137,9 +158,7 @@ impl ListenerContext {
             self.record_failure(cause, host);
             return Some(accepted);
         }
-        if let Err(limit) = self.spawn_connection(accepted, host) {
-            self.on_limit_reached(limit, host);
-        }
+        self.serve_within(self.limits(host).with_reserve(), accepted, host);
         None
     }
 
@@ -163,10 +182,14 @@ impl ListenerContext {
         });
     }
 
-    fn spawn_connection(&self, accepted: AcceptedConnection, host: IpAddr) -> Result<(), Limit> {
+    fn spawn_connection(
+        &self,
+        limits: ConnectionLimits,
+        accepted: AcceptedConnection,
+        host: IpAddr,
+    ) -> Result<(), Limit> {
         let dispatcher = self.dispatcher.clone();
         let node = &dispatcher.services.node;
-        let limits = node.connection_limits(&self.listener.name, host);
         let admitted = node.connections.try_acquire(&self.listener.name, host, limits)?;
         node.metrics.connections.inc();
         let client = ConnectionContext {
@@ -202,7 +225,8 @@ impl ListenerContext {
         Ok(())
     }
 
-    fn on_limit_reached(&self, limit: Limit, host: IpAddr) {
+    /// Counts and logs a connection beyond a limit. Returns the cause for the client's failure.
+    fn record_rejection(&self, limit: Limit, host: IpAddr) -> Cause {
         let (cause, detail) = match limit {
             Limit::Total => (Cause::ConnectionLimit, "the broker has reached max.connections"),
             Limit::Listener => (
@@ -215,7 +239,7 @@ impl ListenerContext {
             ),
         };
         self.listener.record_rejection(host, "limit", &detail);
-        self.record_failure(cause, host);
+        cause
     }
 
     fn record_failure(&self, cause: Cause, host: IpAddr) {

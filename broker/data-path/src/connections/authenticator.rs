@@ -108,7 +108,7 @@ impl SaslAuthenticator {
             .await;
         match result.and_then(|result| result) {
             Ok(Ok(session)) => {
-                self.record_success(&self.auth_metrics.authentication, &session);
+                self.auth_metrics.authentication.successful.inc();
                 Ok(Some(AuthenticatedConnection {
                     session,
                     socket,
@@ -154,7 +154,7 @@ impl SaslAuthenticator {
         .await;
         match result.map_err(|_| io::ErrorKind::TimedOut)?? {
             Ok(session) => {
-                self.record_success(&self.auth_metrics.reauthentication, &session);
+                self.auth_metrics.reauthentication.successful.inc();
                 Ok(Some(session))
             }
             Err(failure) => {
@@ -168,14 +168,6 @@ impl SaslAuthenticator {
     /// Counts a request that arrived after its SASL session expired.
     pub fn record_expired(&self) {
         self.auth_metrics.expired.inc();
-    }
-
-    fn record_success(&self, counters: &AuthCounters, session: &ClientSession) {
-        counters.successful.inc();
-        if let Some(session) = session.sasl_session() {
-            self.failures
-                .record_success(Attempt::Authentication(session.mechanism.name()));
-        }
     }
 
     fn record_failure(&self, host: IpAddr, counters: &AuthCounters, failure: &AuthFailure) {

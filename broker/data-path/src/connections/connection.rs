@@ -514,7 +514,7 @@ impl Connection {
             return Some(Event::Completed(id, RequestOutcome::Close));
         };
         self.frame = queued.frame;
-        self.client_kind = Some(ClientKind::of(&header));
+        self.record_sender(ClientKind::of(&header));
         let mut timings = RequestTimings::arrived(header.api_key, header.api_version, queued.received_at);
         timings.first_byte = queued.first_byte;
         timings.started = Some(self.node.clock.now());
@@ -534,6 +534,17 @@ impl Connection {
                 }
                 None
             }
+        }
+    }
+
+    /// Only an application shows that clients can connect. Brokers and the CLI have reserved connections, and often other
+    /// credentials.
+    fn record_sender(&mut self, kind: ClientKind) {
+        let is_first = self.client_kind.replace(kind).is_none();
+        if is_first && kind == ClientKind::Application {
+            let session = self.client.session.sasl_session();
+            self.failures
+                .record_connected(session.map(|session| session.mechanism.name()));
         }
     }
 
@@ -578,11 +589,13 @@ impl Connection {
             let (_, timings, meter) = self.timings.swap_remove(index);
             meter.record_request_time(timings.local_time());
             self.node.metrics.requests.record(&timings, sent);
-            if let (Some(sent), Some(kind)) = (sent, self.client_kind)
-                && kind.stands_for_applications(timings.api)
+            if self
+                .client_kind
+                .is_some_and(|kind| kind.stands_for_applications(timings.api))
             {
+                let counts = sent.into_iter().flat_map(|sent| sent.errors.iter());
                 self.failures
-                    .record_response(timings.api, sent.errors, self.client.host);
+                    .record_response(timings.api, counts.map(|(code, _)| code), self.client.host);
             }
         }
     }

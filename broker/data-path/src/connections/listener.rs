@@ -60,7 +60,7 @@ pub struct ClientListener {
     pending_handshakes: PendingHandshakes,
     /// Permits for sending error responses to plaintext clients.
     plaintext_permits: Semaphore,
-    /// Permits for holding connections that exceeded the connection rate.
+    /// Permits for holding connections that exceeded the connection rate or a limit.
     pub throttled_permits: Arc<Semaphore>,
     pub failures: Arc<ListenerFailures>,
     metrics: Arc<BrokerMetrics>,
@@ -128,10 +128,7 @@ impl ClientListener {
             return Some((Socket::Plain(stream), Peer::anonymous()));
         };
         match self.pending_handshakes.accept_tls(stream, tls).await {
-            Ok((stream, peer)) => {
-                self.failures.record_success(Attempt::TlsHandshake);
-                return Some((stream.into(), peer));
-            }
+            Ok((stream, peer)) => return Some((stream.into(), peer)),
             // Load balancer probes connect and close without sending anything.
             Err(TlsAcceptError::Failed(error))
                 if matches!(

@@ -515,12 +515,13 @@ fn build_response(
         .collect();
     if validated.acks == Some(Acks::None) {
         let all = responses.iter().flat_map(|topic| &topic.partition_responses);
-        let failed = all.into_iter().any(|partition| partition.error_code.is_error());
-        return if failed {
-            HandlerResult::Close
-        } else {
-            HandlerResult::NoResponse
-        };
+        let codes = all.map(|partition| partition.error_code);
+        if !codes.clone().any(|code| code.is_error()) {
+            return HandlerResult::NoResponse;
+        }
+        let failures = ctx.node.metrics.client_failures.listener(&ctx.listener);
+        failures.record_response(header.api_key, codes, ctx.client_host);
+        return HandlerResult::Close;
     }
     let response = ProduceResponse {
         responses,

@@ -144,7 +144,7 @@ fn is_caused_by_cluster(api: ApiKey, code: ErrorCode) -> bool {
                 | Api::InitProducerId
                 | Api::EndTxn
         ),
-        ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND | ErrorCode::SHARE_SESSION_LIMIT_REACHED => true,
+        ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => true,
         _ => false,
     }
 }
@@ -213,6 +213,7 @@ mod tests {
             (ApiKey::Produce, ErrorCode::NOT_ENOUGH_REPLICAS),
             (ApiKey::Produce, ErrorCode::REQUEST_TIMED_OUT),
             (ApiKey::TxnOffsetCommit, ErrorCode::COORDINATOR_LOAD_IN_PROGRESS),
+            (ApiKey::ShareFetch, ErrorCode::SHARE_SESSION_LIMIT_REACHED),
             (ApiKey::Metadata, ErrorCode::UNKNOWN_SERVER_ERROR),
             (ApiKey::AlterReplicaLogDirs, ErrorCode::KAFKA_STORAGE_ERROR),
         ] {

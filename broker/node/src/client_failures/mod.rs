@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use host::Clock;
 use parking_lot::Mutex;
-use wire::{ApiKey, ErrorCounts};
+use wire::{ApiKey, ErrorCode};
 
 use self::kinds::ResponseOutcome;
 pub use self::kinds::{Attempt, Cause};
@@ -82,22 +82,25 @@ impl ListenerFailures {
         }
     }
 
-    /// Records an attempt that has succeeded.
-    pub fn record_success(&self, attempt: Attempt) {
+    /// Records that an application has connected and passed the handshakes, with this SASL mechanism.
+    pub fn record_connected(&self, mechanism: Option<&'static str>) {
         let mut streaks = self.streaks.lock();
-        streaks.record_success(attempt);
-        if let Attempt::Api(api) = attempt {
-            self.has_api_failed[api.index()].store(false, Ordering::Relaxed);
+        streaks.record_success(Attempt::Connection);
+        streaks.record_success(Attempt::TlsHandshake);
+        if let Some(mechanism) = mechanism {
+            streaks.record_success(Attempt::Authentication(mechanism));
         }
     }
 
     /// Records the error codes of a response.
-    pub fn record_response(&self, api: ApiKey, errors: &ErrorCounts, host: IpAddr) {
+    pub fn record_response(&self, api: ApiKey, codes: impl Iterator<Item = ErrorCode>, host: IpAddr) {
         let attempt = Attempt::Api(api);
-        match ResponseOutcome::of(api, errors.iter().map(|(code, _)| code)) {
+        match ResponseOutcome::of(api, codes) {
             ResponseOutcome::Failed(cause) => self.record_failure(attempt, cause, host, String::new()),
             ResponseOutcome::Succeeded if self.has_api_failed[api.index()].load(Ordering::Relaxed) => {
-                self.record_success(attempt);
+                let mut streaks = self.streaks.lock();
+                streaks.record_success(attempt);
+                self.has_api_failed[api.index()].store(false, Ordering::Relaxed);
             }
             ResponseOutcome::Succeeded | ResponseOutcome::Undecided => {}
         }

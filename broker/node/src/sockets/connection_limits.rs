@@ -10,6 +10,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+/// Enough for the fetchers of a large cluster and a few commands. Anyone can claim to be a broker, so it is bounded.
+const RESERVED_CONNECTIONS: usize = 128;
+
 /// The number of open connections.
 #[derive(Debug, Default)]
 #[doc(alias = "ConnectionQuotas")]
@@ -35,6 +38,18 @@ pub struct ConnectionLimits {
     pub per_listener: usize,
     /// `max.connections.per.ip`.
     pub per_ip: usize,
+}
+
+impl ConnectionLimits {
+    /// Returns the limits for brokers and the CLI. That of an address stays, because it can be meant to keep a host out.
+    #[must_use]
+    pub fn with_reserve(self) -> Self {
+        Self {
+            total: self.total.saturating_add(RESERVED_CONNECTIONS),
+            per_listener: self.per_listener.saturating_add(RESERVED_CONNECTIONS),
+            ..self
+        }
+    }
 }
 
 /// One of the [`ConnectionLimits`].

@@ -119,12 +119,12 @@ pub(super) fn for_missing_topic(topic: &str) -> &'static str {
              restart the brokers"
         }
         Some(CoordinatorType::Transactions) => {
-            "start at least transaction.state.log.replication.factor brokers, or set that key and \
-             transaction.state.log.min.isr to the number of brokers and restart the brokers"
+            "start at least transaction.state.log.replication.factor brokers, or set that key to the number of brokers \
+             and transaction.state.log.min.isr to one less (at least 1), and restart the brokers"
         }
         Some(CoordinatorType::Share) => {
-            "start at least share.coordinator.state.topic.replication.factor brokers, or set that key and \
-             share.coordinator.state.topic.min.isr to the number of brokers and restart the brokers"
+            "start at least share.coordinator.state.topic.replication.factor brokers, or set that key to the number \
+             of brokers and share.coordinator.state.topic.min.isr to one less (at least 1), and restart the brokers"
         }
         None => {
             "start or uncordon more brokers, lower default.replication.factor, or create the topic with `millrace \

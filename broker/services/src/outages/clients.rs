@@ -141,7 +141,15 @@ fn diagnose_limit(node: &Node, listener: &str, failure: &LastingFailure) -> Opti
             format!("listener.name.{}.max.connections", listener.to_lowercase()),
             limits.per_listener,
         ),
-        (Cause::AddressLimit, Limit::Address) => ("max.connections.per.ip".to_owned(), limits.per_ip),
+        (Cause::AddressLimit, Limit::Address) => {
+            let cause = format!(
+                "the address has reached its limit of {} connections",
+                limits.per_ip
+            );
+            let next_step = "raise max.connections.per.ip, or the address's entry in max.connections.per.ip.overrides, or \
+                             find the client that leaks connections with `millrace clients`";
+            return Some((cause, next_step.to_owned()));
+        }
         _ => return None,
     };
     let next_step = format!(

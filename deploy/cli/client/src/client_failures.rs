@@ -1,6 +1,7 @@
 //! The kinds of attempts that fail at a broker's listeners.
 
 use grpc::v1;
+use metadata::internal_topics::InternalTopic;
 use serde::Serialize;
 
 /// A kind of attempt that has failed for some seconds at one listener.
@@ -56,7 +57,8 @@ impl ClientFailureView {
     /// Returns true if the failure keeps groups from finding or using their coordinator.
     pub fn affects_groups(&self) -> bool {
         let others = ["FindCoordinator", "Heartbeat", "OffsetCommit", "OffsetFetch"];
-        self.precedes_apis() || self.attempt.contains("Group") || others.contains(&self.attempt.as_str())
+        let is_group_api = self.attempt.contains("Group") || others.contains(&self.attempt.as_str());
+        self.precedes_apis() || (is_group_api && !self.cause.contains(InternalTopic::Transactions.name()))
     }
 
     fn precedes_apis(&self) -> bool {
