@@ -49,7 +49,8 @@ impl Replication<'_> {
         }
         if factor <= min_isr {
             steps.push(format!(
-                "run `millrace config set topic:{topic} {MIN_ISR_CONFIG}={}`",
+                "run `millrace config set topic:{topic} {MIN_ISR_CONFIG}={}`, which acknowledges writes with fewer \
+                 copies",
                 factor - 1
             ));
         }
@@ -97,7 +98,8 @@ mod tests {
             .fix()
         };
         let alter = |factor: usize| format!("run `millrace topic alter t --replication-factor {factor}`");
-        let lower = "run `millrace config set topic:t min.insync.replicas=2`";
+        let lower = "run `millrace config set topic:t min.insync.replicas=2`, which acknowledges writes with fewer \
+                     copies";
 
         assert_eq!(fix(1..=1, 1, 2), alter(2));
         assert_eq!(fix(1..=1, 1, 9), alter(3));

@@ -113,8 +113,8 @@ fn authorizer(nodes: &[ReportingNode<'_>]) -> Option<Risk> {
     Some(Risk {
         text: format!("there is no authorizer on {on}, so every client may do everything there"),
         fix: format!(
-            "authenticate the clients; on every node, set {AUTHORIZER}=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
-             with allow.everyone.if.no.acl.found=true; run `millrace acl add`; then remove the second key"
+            "authenticate the clients, and set {AUTHORIZER} and super.users on every node; follow the manual's page \
+             on securing a cluster, because another order locks out clients or the nodes themselves"
         ),
     })
 }
