@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
 use tests::fixtures::roll::expect_output;
@@ -115,7 +115,11 @@ fn a_client_that_always_fails_is_named_but_leaves_the_cluster_healthy() -> Resul
     let large = Batch::new(&[&[0; 200]]).bytes();
 
     fail_until(&cluster, 0, "MESSAGE_TOO_LARGE", || {
-        client.produce("t", 0, 1, &large).map(drop)
+        client.produce("t", 0, 1, &large)?;
+        // The writes that succeed must not hide it.
+        client
+            .produce("t", 0, 1, &Batch::new(&[b"small"]).bytes())
+            .map(drop)
     })?;
     diagnosis::wait_for(
         &cluster,
@@ -124,8 +128,9 @@ fn a_client_that_always_fails_is_named_but_leaves_the_cluster_healthy() -> Resul
         &["all in sync\n", "max.message.bytes"],
     );
 
-    client.produce("t", 0, 1, &Batch::new(&[b"small"]).bytes())?;
-    let status = millrace(&cluster.bootstrap(), "status")?;
-    assert!(!status.contains("MESSAGE_TOO_LARGE"), "{status}");
-    Ok(())
+    wait::until("the end of the report", TIMEOUT, || {
+        let status = millrace(&cluster.bootstrap(), "status")?;
+        ensure!(!status.contains("MESSAGE_TOO_LARGE"), "{status}");
+        Ok(())
+    })
 }

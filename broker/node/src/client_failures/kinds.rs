@@ -83,6 +83,9 @@ impl Cause {
     /// Returns true if a success of the same attempt says nothing about this cause. Groups may find their coordinator, for
     /// example, while the topic of transactions is missing.
     pub(super) fn outlasts_success(self) -> bool {
+        if let Self::OtherError(code) = self {
+            return is_caused_by_setting(code);
+        }
         matches!(
             self,
             Self::ListenerRate
@@ -147,6 +150,27 @@ fn is_caused_by_cluster(api: ApiKey, code: ErrorCode) -> bool {
         ErrorCode::NOT_ENOUGH_REPLICAS_AFTER_APPEND => true,
         _ => false,
     }
+}
+
+/// Returns true if a setting of one topic, group or principal causes the error, so that no retry helps.
+fn is_caused_by_setting(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED
+            | ErrorCode::GROUP_AUTHORIZATION_FAILED
+            | ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED
+            | ErrorCode::MESSAGE_TOO_LARGE
+            | ErrorCode::RECORD_LIST_TOO_LARGE
+            | ErrorCode::INVALID_TIMESTAMP
+            | ErrorCode::INVALID_RECORD
+            | ErrorCode::POLICY_VIOLATION
+            | ErrorCode::INVALID_SESSION_TIMEOUT
+            | ErrorCode::INVALID_TRANSACTION_TIMEOUT
+            | ErrorCode::GROUP_MAX_SIZE_REACHED
+            | ErrorCode::OFFSET_METADATA_TOO_LARGE
+            | ErrorCode::UNSUPPORTED_ASSIGNOR
+            | ErrorCode::SHARE_SESSION_LIMIT_REACHED
+    )
 }
 
 fn is_ordinary(api: ApiKey, code: ErrorCode) -> bool {

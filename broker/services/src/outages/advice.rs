@@ -54,7 +54,7 @@ const ERROR_ADVICE: &[(&[ErrorCode], &str)] = &[
     ),
     (
         &[ErrorCode::INVALID_REPLICATION_FACTOR],
-        "start more brokers, or lower the request's replication factor or default.replication.factor",
+        "start more brokers, or lower the request's replication factor or the controllers' default.replication.factor",
     ),
     (
         &[ErrorCode::POLICY_VIOLATION],
@@ -127,7 +127,7 @@ pub(super) fn for_missing_topic(topic: &str) -> &'static str {
              of brokers and share.coordinator.state.topic.min.isr to one less (at least 1), and restart the brokers"
         }
         None => {
-            "start or uncordon more brokers, lower default.replication.factor, or create the topic with `millrace \
+            "start or uncordon more brokers, lower default.replication.factor on all nodes, or create the topic with `millrace \
              topic create --replication-factor N`"
         }
     }

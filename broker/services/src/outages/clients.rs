@@ -107,7 +107,7 @@ fn diagnose(node: &Node, listener: &str, failure: &LastingFailure) -> Option<Dia
         Cause::Rejected if failure.attempt == Attempt::TlsHandshake => worded(
             detail,
             "check that the client trusts the listener's certificate, that this names the advertised host, and that \
-             the listener's ssl.client.auth and trust store accept the client",
+             the listener's trust store has the client's CA, without which a client presents no certificate",
         ),
         Cause::Rejected => worded(
             detail,
@@ -126,7 +126,7 @@ fn diagnose(node: &Node, listener: &str, failure: &LastingFailure) -> Option<Dia
             "raise that key above the clients' longest wait",
         ),
         Cause::ClusterError(code) | Cause::OtherError(code) => worded(
-            &format!("every response has the error {code}"),
+            &format!("responses keep having the error {code}"),
             advice::for_error(code),
         ),
     }

@@ -91,6 +91,11 @@ fn underlying_cause(
     {
         return Some(reason);
     }
+    if node.dirs.is_any_full() && matches!(failure.activity, Activity::Start | Activity::Write) {
+        return Some(
+            "a disk of this broker has no free space or no free inodes; check `df` and `df -i`".to_owned(),
+        );
+    }
     let needs_store = image.is_diskless(id.topic)
         || (image.is_tiered(id.topic) && matches!(failure.activity, Activity::Start | Activity::Read(_)));
     if needs_store {
