@@ -152,15 +152,19 @@ impl BrokerRestart {
 
     fn describe_missing(&self, image: &Image, blocking: &BTreeSet<PartitionId>) -> String {
         let mut missing = BTreeSet::new();
+        let mut advice = "";
         for partition in blocking.iter().filter_map(|id| image.partition(*id)) {
             let others = partition.replicas.iter().copied().filter(|id| *id != self.broker);
             missing.extend(others.filter(|id| !self.stays_in_isr(partition, *id)));
+            if partition.original_replicas().count() < partition.replication_factor() {
+                advice = " (a replication factor is being raised: wait for that, or stop it with `millrace partition cancel`)";
+            }
         }
         if missing.is_empty() {
             return String::new();
         }
         let names: Vec<String> = missing.iter().map(|id| format!("broker {id}")).collect();
-        format!(" without {}", names.join(", "))
+        format!(" without {}{advice}", names.join(", "))
     }
 }
 

@@ -134,8 +134,9 @@ impl ClusterView {
     pub fn objection(&self, node: ClusterNode, margin: u32) -> Option<String> {
         let id = match node {
             ClusterNode::Broker(id) => {
-                let objection = self.broker_restart(id, margin).objection(&self.image);
-                return objection.or_else(|| self.store_objection(id));
+                // The brokers' reports also have the cause for which the store fails.
+                let objection = self.store_objection(id);
+                return objection.or_else(|| self.broker_restart(id, margin).objection(&self.image));
             }
             ClusterNode::Controller(id) => id,
         };
