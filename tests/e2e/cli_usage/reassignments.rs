@@ -209,6 +209,21 @@ fn a_drain_redirects_a_move_that_cannot_be_cancelled() {
 }
 
 #[test]
+fn a_cancelled_drain_lifts_its_cordon_although_a_move_must_go_on() {
+    let mut cluster = brokers(3).start().unwrap();
+    create_topic(&cluster, "logs", &[1, 2]);
+    run(&cluster, "config set topic:logs min.insync.replicas=2").success();
+    cluster.terminate(broker(2)).unwrap();
+    let mut drain = RunningCommand::spawn(&cluster.bootstrap(), "broker drain 1");
+    run_with_input(&cluster, "produce logs", "on brokers 1 and 3\n").success();
+
+    run(&cluster, "broker drain 1 --cancel").expect_exit(1, "that reassignment goes on");
+
+    drain.finish().expect_exit(1, "that reassignment goes on");
+    assert_eq!(run_json(&cluster, "status")["brokers"][0]["cordoned"], false);
+}
+
+#[test]
 fn a_lost_broker_is_drained_once_the_operator_gives_up_its_only_copies() {
     let mut cluster = brokers(3).start().unwrap();
     create_topic(&cluster, "logs", &[1, 3]);

@@ -53,6 +53,8 @@ pub struct BrokerState {
     pub is_cordoned: bool,
     /// True if the broker can only lead diskless partitions.
     pub is_ephemeral: bool,
+    /// True if the broker responds, and is not known to have an object store.
+    pub lacks_store: bool,
     /// The total free space of its disks, in bytes.
     pub free_bytes: u64,
 }
@@ -70,6 +72,8 @@ pub struct Placement {
     pub isr: Vec<i32>,
     /// True if the controller places the partition. Only [`ClusterState::fetch`] sets this.
     pub is_diskless: bool,
+    /// True if the topic is tiered. [`ClusterState::fetch`] sets this only if some brokers have a store and others none.
+    pub needs_store: bool,
     /// The log size in bytes on each broker that reports it. A diskless partition has nothing to copy, and no sizes.
     pub sizes: BTreeMap<i32, u64>,
 }
@@ -126,20 +130,16 @@ impl ClusterState {
         )
         .await;
         for (broker, reported) in brokers.into_iter().zip(disks) {
-            let (conn_config, disks, is_ephemeral) = match reported {
-                Some((own, disks, is_ephemeral)) => (Some(own), disks, is_ephemeral),
-                None => (None, Vec::new(), false),
-            };
+            let (described, disks) = reported.unwrap_or_default();
             let has_open_disk = disks
                 .iter()
                 .any(|disk| !disk.is_cordoned && !disk.error_code.is_error());
             let broker_state = BrokerState {
                 rack: broker.rack,
-                conn_config,
                 accepts_replicas: has_open_disk && !state.is_draining(broker.id),
                 is_cordoned: !has_open_disk && !disks.is_empty(),
-                is_ephemeral,
                 free_bytes: disks.iter().map(|disk| non_negative(disk.usable_bytes)).sum(),
+                ..described
             };
             state.brokers.insert(broker.id, broker_state);
             for topic in disks.into_iter().flat_map(|disk| disk.topics) {
@@ -159,6 +159,7 @@ impl ClusterState {
                 }
             }
         }
+        state.mark_tiered(client).await?;
         Ok(state)
     }
 
@@ -195,6 +196,31 @@ impl ClusterState {
             placement.is_diskless = topics.contains(topic);
         }
         Ok(())
+    }
+
+    async fn mark_tiered(&mut self, client: &mut Client) -> Result<(), CliError> {
+        let responding = || {
+            self.brokers
+                .values()
+                .filter(|broker| broker.conn_config.is_some())
+        };
+        if responding().all(|broker| broker.lacks_store) || !responding().any(|broker| broker.lacks_store) {
+            return Ok(());
+        }
+        let first_partitions = self.select(|name, _| name.1 == 0).into_iter();
+        let topics =
+            diskless::tiered_topics(client, first_partitions.map(|(topic, _)| topic).collect()).await?;
+        for ((topic, _), placement) in &mut self.partitions {
+            placement.needs_store = topics.contains(topic);
+        }
+        Ok(())
+    }
+
+    /// Returns the brokers that cannot hold this partition, because they have no object store.
+    pub fn without_store_for(&self, placement: &Placement) -> Vec<i32> {
+        let brokers = self.brokers.iter();
+        let unfit = brokers.filter(|(_, broker)| placement.needs_store && broker.lacks_store);
+        unfit.map(|(id, _)| *id).collect()
     }
 
     /// Returns the diskless partitions that these brokers lead.
@@ -376,11 +402,11 @@ async fn fetch_placements(client: &mut Client) -> Result<BTreeMap<PartitionKey, 
     Ok(all)
 }
 
-/// Returns the connection settings of a broker, its log directories, and true if they are ephemeral.
+/// Returns what the configuration of a broker says about it, and its log directories.
 async fn describe_log_dirs(
     broker: &BrokerView,
     conn_config: &ConnectionConfig,
-) -> Option<(ConnectionConfig, Vec<DescribeLogDirsResult>, bool)> {
+) -> Option<(BrokerState, Vec<DescribeLogDirsResult>)> {
     if broker.fenced {
         return None;
     }
@@ -397,8 +423,13 @@ async fn describe_log_dirs(
         )
         .await
         .ok()?;
-    let is_ephemeral = diskless::is_ephemeral(&mut client, broker.id).await.ok()?;
-    Some((own, response.results, is_ephemeral))
+    let described = BrokerState {
+        is_ephemeral: diskless::is_ephemeral(&mut client, broker.id).await.ok()?,
+        lacks_store: !diskless::has_object_store(&mut client, broker.id).await.ok()?,
+        conn_config: Some(own),
+        ..BrokerState::default()
+    };
+    Some((described, response.results))
 }
 
 fn non_negative(reported: i64) -> u64 {

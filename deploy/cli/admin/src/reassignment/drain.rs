@@ -150,12 +150,14 @@ pub async fn run(
 /// # Errors
 /// Fails if the cluster does not respond or rejects a request.
 pub async fn cancel(conn_config: &ConnectionConfig, staying: &[i32]) -> Result<(), CliError> {
+    let mut rejections = requests::Rejections::new();
     let round = async |client: &mut Client, state: ClusterState| {
         markers::write(client, marker_deletions(staying)).await?;
         let moving =
             state.select(|_, placement| placement.removing_replicas.iter().any(|id| staying.contains(id)));
-        if !moving.is_empty() {
-            return requests::cancel(client, &moving).await.map(|()| false);
+        rejections = requests::try_cancel(client, &moving).await?;
+        if rejections.len() < moving.len() {
+            return Ok(false);
         }
         Throttles::default().clear(client, &state).await?;
         for id in staying {
@@ -163,7 +165,13 @@ pub async fn cancel(conn_config: &ConnectionConfig, staying: &[i32]) -> Result<(
         }
         Ok(true)
     };
-    reconcile_until_done(conn_config, round).await
+    reconcile_until_done(conn_config, round).await?;
+    requests::require_accepted(&rejections).map_err(|error| {
+        CliError::Failed(format!(
+            "{error}\nthe drain is cancelled and its cordons are removed, but that reassignment goes on; \
+             `millrace partition reassignments` shows its progress"
+        ))
+    })
 }
 
 enum DrainPhase {
@@ -305,7 +313,9 @@ impl Drain<'_> {
         });
         let is_done = step.await?;
         // A stuck move that cannot be cancelled never ends, so the drain fails once nothing else is left.
-        if !has_pending && state.reassigning().all(|(name, _)| state.is_stuck(name)) {
+        let mut awaited =
+            (state.reassigning()).filter(|(_, placement)| placement.has_replica_on(self.leaving));
+        if !has_pending && awaited.all(|(name, _)| state.is_stuck(name)) {
             requests::require_accepted(&rejected)?;
         }
         if self.emptied_at.is_none() {

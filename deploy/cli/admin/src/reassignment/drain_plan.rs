@@ -67,10 +67,12 @@ impl DrainPlan {
         let all_leaving: Vec<i32> = current.draining().chain(leaving.iter().copied()).collect();
         let mut state = current.clone();
         let mut cancellations = Vec::new();
+        let mut retargeted = Vec::new();
         for (name, placement) in &mut state.partitions {
             let adds = |brokers: &[i32]| placement.adding_replicas.iter().any(|id| brokers.contains(id));
             // The controller may reject its cancellation, so it gets another target instead.
             if adds(leaving) && current.is_stuck(name) && may_need_added_replica(placement, leaving) {
+                retargeted.push(name.clone());
                 continue;
             }
             if adds(leaving) || (adds(lost) && placement.has_replica_on(leaving)) {
@@ -88,6 +90,13 @@ impl DrainPlan {
         }
         let (mut targets, shortage) = plan::drain(&settled, &all_leaving);
         targets.retain(|name, _| settled.partitions[name].has_replica_on(leaving));
+        if !retargeted.is_empty() && !lost.is_empty() {
+            let (mut without_lost, _) = plan::drain(&settled, &[&all_leaving[..], lost].concat());
+            without_lost.retain(|name, target| {
+                retargeted.contains(name) && !target.iter().any(|id| all_leaving.contains(id))
+            });
+            targets.extend(without_lost);
+        }
         for (name, placement) in state
             .reassigning()
             .filter(|(_, placement)| placement.has_replica_on(leaving))

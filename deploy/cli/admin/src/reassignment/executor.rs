@@ -201,7 +201,8 @@ impl ReassignmentExecutor {
             return;
         }
         self.reported_at = Some(now);
-        let left = pluralize(running.len() + pending.len(), "partition");
+        let waiting = pending.keys().filter(|name| !running.contains_key(*name));
+        let left = pluralize(running.len() + waiting.count(), "partition");
         let bytes = format_bytes(bytes_to_copy(state, running) + bytes_to_copy(state, pending));
         let stalled = match self.progress.stalls.len() {
             0 => String::new(),

@@ -89,7 +89,7 @@ impl FixedPlan {
         };
         reconcile_until_done(client.conn_config(), round).await.map_err(|error| {
             CliError::Failed(format!(
-                "{error}\nreassignments that have started keep running with their throttle; run the command \
+                "{error}\nif reassignments have started, they keep running with their throttle; run the command \
                  again to finish, or stop them with `millrace partition cancel`"
             ))
         })?;

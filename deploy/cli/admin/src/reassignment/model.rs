@@ -23,6 +23,9 @@ pub fn planner(state: &ClusterState, leaving: &[i32]) -> Planner {
             cluster.topics.push(Topic {
                 // The controller places them.
                 diskless_leaders: placement.is_diskless.then(Vec::new),
+                brokers_without_store: Vec::from_iter(
+                    state.without_store_for(placement).into_iter().map(BrokerId),
+                ),
                 ..Topic::classic(state.leader_racks.get(topic).map(String::as_str))
             });
         }

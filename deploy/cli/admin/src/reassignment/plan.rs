@@ -44,7 +44,9 @@ pub fn drain(state: &ClusterState, leaving: &[i32]) -> (TargetAssignments, Optio
         .find(|obstacle| obstacle.cause != Cause::NoLeader)
         .and_then(|obstacle| {
             let ((topic, index), placement) = state.partitions.iter().nth(obstacle.partition?)?;
-            let reason = no_placement_reason(obstacle.cause, placement, &model::open_brokers(state, leaving));
+            let mut reason =
+                no_placement_reason(obstacle.cause, placement, &model::open_brokers(state, leaving));
+            reason.push_str(&without_store_note(state, placement));
             Some(format!("{topic}-{index} {reason}"))
         });
     (changed(state, &plan), shortage)
@@ -54,7 +56,8 @@ pub fn drain(state: &ClusterState, leaving: &[i32]) -> (TargetAssignments, Optio
 /// fewest replicas. There are fewer than before if too few brokers accept replicas.
 pub fn empty_replicas(state: &ClusterState, placement: &Placement) -> Vec<i32> {
     let mut candidates = model::open_brokers(state, &[]);
-    candidates.retain(|id| !placement.has_replica_on(&[*id]));
+    let without_store = state.without_store_for(placement);
+    candidates.retain(|id| !placement.has_replica_on(&[*id]) && !without_store.contains(id));
     candidates.sort_by_cached_key(|id| state.select(|_, other| other.has_replica_on(&[*id])).len());
     let mut chosen: Vec<i32> = Vec::new();
     while chosen.len() < placement.target.len() && !candidates.is_empty() {
@@ -109,6 +112,9 @@ pub fn move_partition(
     for (at, id) in target.iter().enumerate() {
         let problem = match state.brokers.get(id) {
             _ if target[..at].contains(id) => return Err(format!("broker {id} is listed twice")),
+            Some(broker) if placement.needs_store && broker.lacks_store && !placement.target.contains(id) => {
+                "has no object store, which a tiered topic needs"
+            }
             _ if placement.target.contains(id) || planner.has_space(BrokerId(*id), placement.size()) => {
                 continue;
             }
@@ -156,9 +162,10 @@ pub fn replication_factor(
         if replicas.len() < factor {
             return Err(format!(
                 "{topic}-{} can have only {}, because no other broker accepts replicas and has \
-                     enough disk space; start another broker, or run `millrace status` to list the brokers",
+                     enough disk space; start another broker, or run `millrace status` to list the brokers{}",
                 name.1,
-                pluralize(replicas.len(), "replica")
+                pluralize(replicas.len(), "replica"),
+                without_store_note(state, placement)
             ));
         }
         targets.insert(name.clone(), replicas);
@@ -204,6 +211,17 @@ fn require_idle((topic, index): &PartitionKey, placement: &Placement) -> Result<
     } else {
         Ok(())
     }
+}
+
+fn without_store_note(state: &ClusterState, placement: &Placement) -> String {
+    let brokers = state.without_store_for(placement);
+    if brokers.is_empty() {
+        return String::new();
+    }
+    format!(
+        " (the topic is tiered, and these brokers have no object store: {})",
+        format_ids(&brokers)
+    )
 }
 
 fn no_placement_reason(cause: Cause, placement: &Placement, candidates: &[i32]) -> String {

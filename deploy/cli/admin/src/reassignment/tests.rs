@@ -224,6 +224,41 @@ fn a_lost_target_is_replaced_only_if_another_broker_can_take_the_replica() {
 }
 
 #[test]
+fn a_move_that_cannot_be_cancelled_gets_a_target_without_the_lost_broker() {
+    let mut state = cluster(7, [100]);
+    for down in [1, 2, 4] {
+        state.brokers.get_mut(&down).unwrap().accepts_replicas = false;
+    }
+    let placement = state.partitions.get_mut(&first()).unwrap();
+    placement.target = vec![0, 3, 4];
+    placement.adding_replicas = vec![3, 4];
+    placement.removing_replicas = vec![1, 2];
+    placement.isr = vec![0, 3];
+
+    let plan = DrainPlan::new(&state, &[3], &[4]);
+
+    assert!(plan.cancellations.is_empty());
+    assert_eq!(BTreeSet::from_iter(&plan.targets[&first()]), [&0, &5, &6].into());
+}
+
+#[test]
+fn tiered_replicas_go_only_to_brokers_with_an_object_store() {
+    let mut state = cluster(5, [100]);
+    state.brokers.get_mut(&3).unwrap().lacks_store = true;
+    state.partitions.get_mut(&first()).unwrap().needs_store = true;
+
+    assert_eq!(drain(&state, &[2]).unwrap()[&first()], [0, 1, 4]);
+    assert_eq!(
+        replication_factor(&state, "t", 4).unwrap()[&first()],
+        [0, 1, 2, 4]
+    );
+    assert!(replication_factor(&state, "t", 5).is_err());
+    assert_eq!(plan::empty_replicas(&state, &state.partitions[&first()]), [4]);
+    let error = plan::move_partition(&state, &first(), &[0, 1, 3]).unwrap_err();
+    assert!(error.contains("object store"), "{error}");
+}
+
+#[test]
 fn a_new_replication_factor_keeps_leaders_and_spreads_over_racks_and_brokers() {
     let mut state = cluster(6, [100; 2]);
     for (broker, rack) in state.brokers.values_mut().zip(["a", "b", "a", "b", "c", "c"]) {

@@ -42,7 +42,8 @@ impl<'a> Inputs<'a> {
     }
 
     pub(super) fn replication(&self, topic: &'a Topic, min_isr: usize) -> Replication<'a> {
-        let brokers = self.image.brokers.values();
+        let mode = self.image.storage_mode(topic.id);
+        let brokers = (self.image.brokers.values()).filter(|broker| !broker.lacks_store_for(mode));
         Replication {
             topic: &topic.name,
             factors: intended_factors(topic),

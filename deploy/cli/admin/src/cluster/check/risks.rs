@@ -140,7 +140,7 @@ fn backup(inputs: &Inputs<'_>, nodes: &[ReportingNode<'_>]) -> Option<Risk> {
         ),
         None => "no controller knows of a metadata backup".to_owned(),
     };
-    let fix = "run `millrace metadata backup DIRECTORY --keep 48` at least daily, with a directory that is not on a \
+    let fix = "run `millrace metadata backup DIRECTORY --keep 48` at least daily, with an existing directory that is not on a \
                controller's disk";
     Some(Risk {
         text,
