@@ -64,6 +64,12 @@ impl DisklessPlan {
         }
     }
 
+    /// Returns a plan whose brokers keep their disks, because a topic is classic.
+    pub(super) fn with_classic_topic(mut self) -> Self {
+        self.kinds[TOPICS.len() - 1] = TopicKind::Classic;
+        self
+    }
+
     /// Returns true if every topic is diskless, so that no disk has anything of value.
     #[must_use]
     pub fn is_exclusive(&self) -> bool {

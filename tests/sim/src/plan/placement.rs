@@ -54,8 +54,9 @@ impl Placement {
             Vec::from_iter((0..LOCAL_TOPICS).map(|index| local_topic(index, &brokers, &mut rng)));
         if seed.is_multiple_of(3) {
             let mut tiering = TieringPlan::generate(seed);
-            tiering.diskless = Some(DisklessPlan::generate(seed));
+            tiering.diskless = Some(DisklessPlan::generate(seed).with_classic_topic());
             tiering.failed_per_mille = 0;
+            tiering.segment_bytes = plan.segment_bytes;
             plan.tiering = Some(tiering);
             topics.extend(store_topics(&brokers, &mut rng));
         }
