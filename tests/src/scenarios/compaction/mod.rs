@@ -19,6 +19,14 @@ pub fn fast_cleaner() -> ClusterBuilder {
     Cluster::builder().set("log.cleaner.backoff.ms", 50)
 }
 
+/// Lets one broker create the offsets topic. librdkafka's readers look for a coordinator although they join no group, and
+/// `status --check` fails once they have found none for some seconds.
+pub fn with_offsets_topic(builder: ClusterBuilder) -> ClusterBuilder {
+    builder
+        .set("offsets.topic.replication.factor", 1)
+        .set("offsets.topic.num.partitions", 1)
+}
+
 /// Returns a topic that is compacted up to its last record shortly after each write.
 pub fn compacted_topic(name: &str, partitions: i32, replicas: i16) -> NewTopic {
     NewTopic::new(name, partitions, replicas)

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use tests::clients::millrace;
 use tests::cluster::{Cluster, broker};
 use tests::raw::requests::NewTopic;
-use tests::scenarios::compaction::{TIMEOUT, fast_cleaner, file_sizes, metric};
+use tests::scenarios::compaction::{TIMEOUT, fast_cleaner, file_sizes, metric, with_offsets_topic};
 use tests::scenarios::expect_failure;
 use tests::{queries, wait};
 
@@ -113,7 +113,7 @@ pub fn respects_configured_limits() -> Result<String> {
 /// BC-096: a corrupt log is reported in the broker log, the metrics and `status`. It does not block other logs, and is
 /// cleaned once repaired.
 pub fn reports_uncleanable_log() -> Result<String> {
-    let mut cluster = fast_cleaner().start()?;
+    let mut cluster = with_offsets_topic(fast_cleaner()).start()?;
     cluster.expect_in_logs("a log is uncleanable");
     let (bootstrap, data) = (cluster.bootstrap(), cluster.data_dir(broker(1))?);
     let (damaged, intact) = (

@@ -5,7 +5,7 @@ use tests::clients::millrace;
 use tests::cluster::broker;
 use tests::queries;
 use tests::raw::requests::{NewTopic, code};
-use tests::scenarios::compaction::{TIMEOUT, compacted_topic, fast_cleaner};
+use tests::scenarios::compaction::{TIMEOUT, compacted_topic, fast_cleaner, with_offsets_topic};
 use tests::scenarios::expect;
 
 use crate::load::keyed::{KeyedProducer, expect_same, latest_per_key, read, round, wait_for_records};
@@ -80,7 +80,7 @@ pub fn tombstones_wait_for_all_replicas() -> Result<String> {
 
 /// BC-098: DeleteRecords on a topic with `cleanup.policy=compact,delete`.
 pub fn delete_records_during_compaction() -> Result<String> {
-    let cluster = fast_cleaner()
+    let cluster = with_offsets_topic(fast_cleaner())
         .set("log.retention.check.interval.ms", 100)
         .start()?;
     let bootstrap = cluster.bootstrap();
