@@ -43,7 +43,7 @@ pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Re
         });
     }
     if wanted.is_none_or(|file| file.topics.is_some()) {
-        state.topics = Some(read_topics(client).await?);
+        state.topics = Some(read_topics(client, wanted).await?);
     }
     if wanted.is_none_or(|file| file.users.is_some()) {
         let specs = state.users.insert(BTreeMap::new());
@@ -65,7 +65,10 @@ pub async fn read_state(client: &mut Client, wanted: Option<&ClusterSpec>) -> Re
     Ok(state)
 }
 
-async fn read_topics(client: &mut Client) -> Result<BTreeMap<String, TopicSpec>, CliError> {
+async fn read_topics(
+    client: &mut Client,
+    wanted: Option<&ClusterSpec>,
+) -> Result<BTreeMap<String, TopicSpec>, CliError> {
     let (mut topics, moving) = reassignments::describe_all_topics(client).await?;
     topics.retain(|topic| !topic.internal && topic.name != AUDIT_TOPIC);
     let mut found = BTreeMap::new();
@@ -78,7 +81,17 @@ async fn read_topics(client: &mut Client) -> Result<BTreeMap<String, TopicSpec>,
                 .into_iter()
                 .flatten()
                 .filter(|(_, config)| config.overridden);
-            let factor = moving.replication_factor(topic);
+            // During a move, older releases exported the number of old and new replicas together. Such a file still applies.
+            let in_file =
+                wanted.and_then(|wanted| wanted.topics.as_ref()?.get(&topic.name)?.replication_factor);
+            let listed = topic
+                .partitions
+                .iter()
+                .map(|partition| partition.replicas.len())
+                .min();
+            let factor = listed
+                .filter(|listed| i16::try_from(*listed).ok() == in_file)
+                .or_else(|| moving.replication_factor(topic));
             let spec = TopicSpec {
                 partitions: topic.partitions.len().try_into().ok(),
                 replication_factor: factor.and_then(|factor| factor.try_into().ok()),
