@@ -1,4 +1,4 @@
-//! Lists the copies of logs that the moves in progress wait for, whoever has started them.
+//! Lists the copies of logs that the moves in progress wait for, including the moves of operators.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,7 +6,7 @@
 //!     └── commit, which checks each step again ◄──────── FinishedRound ────────┘
 //! ```
 //!
-//! Each round also finds the moves that are stalled, whoever has started them.
+//! Each round also finds the moves that are stalled, including the moves of operators.
 //!
 //! Only the moves in progress are in the metadata. Everything else is soft state, which a failover resets.
 
