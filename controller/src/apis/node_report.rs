@@ -29,7 +29,8 @@ impl v1::backups_server::Backups for BackupsService {
     ) -> Result<Response<v1::RecordBackupReply>, Status> {
         let peers = self.0.quorum.peers();
         let is_own = peers.cluster_id() == Some(request.into_inner().cluster_id);
-        let Some(founding_id) = peers.founding_id().filter(|_| is_own) else {
+        let founding_id = if is_own { peers.founding_id() } else { None };
+        let Some(founding_id) = founding_id else {
             return Err(Status::failed_precondition("the backup is of another cluster"));
         };
         let context = Arc::clone(&self.0);

@@ -213,7 +213,11 @@ fn node_facts(placement: &Placement) -> NodeFacts {
             .map(setup::controller_id)
             .map(voter)
             .collect(),
-        syncing_brokers: brokers.filter(|_| plan.flush_every_batch).collect(),
+        syncing_brokers: if plan.flush_every_batch {
+            brokers.collect()
+        } else {
+            Default::default()
+        },
         ..NodeFacts::default()
     }
 }

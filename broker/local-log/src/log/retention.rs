@@ -77,9 +77,11 @@ impl Log {
     /// # Errors
     /// I/O errors.
     pub fn retention_blocker(&self, now: WallMs) -> Result<Option<(Offset, WallMs)>, LogFault> {
-        let has_limit = self.config.cleanup.deletes() && self.config.remote.is_none();
-        let retention_ms = self.config.retention_ms.filter(|_| has_limit);
-        let (Some(retention_ms), [oldest, closed @ .., _]) = (retention_ms, &self.segments[..]) else {
+        if !self.config.cleanup.deletes() || self.config.remote.is_some() {
+            return Ok(None);
+        }
+        let (Some(retention_ms), [oldest, closed @ .., _]) = (self.config.retention_ms, &self.segments[..])
+        else {
             return Ok(None);
         };
         let timestamp = oldest.largest_timestamp()?;

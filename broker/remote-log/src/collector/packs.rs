@@ -116,7 +116,11 @@ impl PackSweep {
             (Outcome::Rejected, Some((_, at))) => *at = now.after(self.settings.failure_pause()),
             (Outcome::Undeleted(mut objects), _) => {
                 self.to_delete.clear();
-                self.skipped_to = objects.pop().filter(|_| self.must_list).map(|object| object.key);
+                self.skipped_to = if self.must_list {
+                    objects.pop().map(|object| object.key)
+                } else {
+                    None
+                };
             }
             (Outcome::Refused(_), _) => {
                 self.to_delete.clear();

@@ -77,7 +77,8 @@ pub async fn run(node: Arc<Node>) {
             run_blocking(&node, move |node| process_pending(node, deferred, abandoned)).await;
         }
         paused.retain(|id, _| node.moves.destination(*id).is_some());
-        let Some((id, log_move)) = node.moves.next(last_paused.filter(|_| !paused.is_empty())) else {
+        let after = if paused.is_empty() { None } else { last_paused };
+        let Some((id, log_move)) = node.moves.next(after) else {
             tokio::select! {
                 biased;
                 () = node.moves.changed.notified() => {}

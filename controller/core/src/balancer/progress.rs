@@ -251,10 +251,9 @@ impl Track {
         let is_blocked = !is_rolling && obstacle(input, copy).is_some();
         let was_blocked = self.blocked_since.is_some();
         self.blocked_since = is_blocked.then(|| self.blocked_since.unwrap_or(now));
-        let Some(position) = copy
-            .position(input)
-            .filter(|_| !is_rolling && !is_blocked && !was_blocked)
-        else {
+        let can_progress = !is_rolling && !is_blocked && !was_blocked;
+        let position = if can_progress { copy.position(input) } else { None };
+        let Some(position) = position else {
             self.progressed_at = now;
             self.least_left = None;
             return None;

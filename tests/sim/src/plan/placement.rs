@@ -45,8 +45,10 @@ impl Placement {
         let controllers = Vec::from_iter((0..topology.controllers).map(setup::controller_id));
         let racks = *rng.pick(&[0, 2, 3, 3]);
         let mut in_racks = |ids: &[i32]| {
-            let placed = ids.iter().filter(|_| racks > 0);
-            Vec::from_iter(placed.map(|id| (*id, format!("rack-{}", rng.below(racks)))))
+            if racks == 0 {
+                return Vec::new();
+            }
+            Vec::from_iter(ids.iter().map(|id| (*id, format!("rack-{}", rng.below(racks)))))
         };
         plan.racks = in_racks(&brokers);
         let controller_racks = in_racks(&controllers);

@@ -156,7 +156,11 @@ impl Plan {
                 topic: topic.name.clone(),
                 partitions: topic.partitions.len(),
                 offsets,
-                bytes: bytes.filter(|_| sizes.unreported_brokers.is_empty()),
+                bytes: if sizes.unreported_brokers.is_empty() {
+                    bytes
+                } else {
+                    None
+                },
             });
         }
         Ok((topics, moving))

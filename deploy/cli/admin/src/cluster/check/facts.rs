@@ -52,7 +52,11 @@ fn rack_of(image: &Image, controller: &ControllerView) -> Option<String> {
             .any(|endpoint| endpoint.host == address.host)
     });
     let mut racks = BTreeSet::from_iter(on_host.map(|broker| broker.rack.clone()));
-    racks.pop_first().filter(|_| racks.is_empty())?
+    if racks.len() == 1 {
+        racks.pop_first()?
+    } else {
+        None
+    }
 }
 
 /// Returns one line for each node whose report is missing.
