@@ -5,7 +5,14 @@ const EXACT_DIGITS_MAX: usize = 11;
 
 /// Returns true if valid UTF-8 has control characters that text does not have.
 pub fn is_binary(text: &str) -> bool {
-    text.chars().any(|ch| ch.is_control() && !"\n\r\t".contains(ch))
+    let bytes = text.as_bytes();
+    let is_ascii_control = |byte: u8| byte.is_ascii_control() && !matches!(byte, b'\n' | b'\r' | b'\t');
+    // Without an early exit, the compiler checks many bytes at once.
+    let has_ascii_control = bytes
+        .iter()
+        .fold(false, |found, byte| found | is_ascii_control(*byte));
+    // The other control characters are U+0080 to U+009F.
+    has_ascii_control || memchr::memchr_iter(0xc2, bytes).any(|at| bytes[at + 1] < 0xa0)
 }
 
 /// Appends a comma and a quoted cell of CSV.
@@ -41,6 +48,14 @@ fn needs_apostrophe(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_control_character_but_line_breaks_and_tabs_makes_text_binary() {
+        for character in '\0'..'\u{900}' {
+            let expected = character.is_control() && !"\n\r\t".contains(character);
+            assert_eq!(is_binary(&format!("é{character}")), expected, "{character:?}");
+        }
+    }
 
     #[test]
     fn only_text_that_a_spreadsheet_would_change_gets_an_apostrophe() {

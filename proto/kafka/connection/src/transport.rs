@@ -13,6 +13,9 @@ use wire::{Encoded, Part, frame};
 /// bytes of TLS or HTTP would be a larger frame size.
 pub const RESPONSE_BYTES_MAX: usize = 256 << 20;
 
+/// Beyond this size, a response's buffer grows with the data received, and not with the claimed length.
+const TRUSTED_BYTES_MAX: usize = 8 << 20;
+
 /// A carrier of frames. A broker has its own, for its receive buffers and for the simulator.
 pub trait Transport {
     /// Sends a request frame, and returns the response frame without its length prefix.
@@ -54,7 +57,7 @@ impl Transport for StreamTransport {
     }
 }
 
-/// Reads a frame and strips its length prefix. The buffer grows with the data received, not with the claimed length.
+/// Reads a frame and strips its length prefix.
 async fn read_frame(stream: &mut Stream) -> io::Result<Bytes> {
     let mut prefix = [0; frame::PREFIX];
     stream.read_exact(&mut prefix).await?;
@@ -62,7 +65,7 @@ async fn read_frame(stream: &mut Stream) -> io::Result<Bytes> {
         return Err(Error::other(other));
     }
     let size = frame::length(prefix, RESPONSE_BYTES_MAX).map_err(Error::other)?;
-    let mut body = Vec::new();
+    let mut body = Vec::with_capacity(size.min(TRUSTED_BYTES_MAX));
     let read = stream.take(size as u64).read_to_end(&mut body).await?;
     if read < size {
         return Err(ErrorKind::UnexpectedEof.into());

@@ -338,10 +338,8 @@ impl Writer {
             "a schema must not have records inside a tagged field"
         );
         let size = self.bytes[start..].len();
-        let mut prefix = Vec::with_capacity(5);
-        varint::write_u64(size as u64, |byte| prefix.push(byte));
-        self.bytes.put_slice(&prefix);
-        self.bytes[start..].rotate_right(prefix.len());
+        varint::write_u64(size as u64, |byte| self.bytes.put_u8(byte));
+        self.bytes[start..].rotate_left(size);
     }
 }
 

@@ -83,6 +83,18 @@ pub fn release_large_allocations() {
     }
 }
 
+/// Makes the allocator keep freed memory for reuse. By default, a program that passes a stream through buffers of some hundred
+/// KiB gets new pages for most of them.
+#[allow(unsafe_code, reason = "neither rustix nor nix has this call")]
+pub fn keep_freed_memory() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the calls take numbers only.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 16 << 20);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, 32 << 20);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

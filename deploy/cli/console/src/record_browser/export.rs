@@ -111,10 +111,12 @@ impl Export {
     }
 
     async fn flush(&mut self) -> Result<(), CliError> {
-        let sent = self
-            .chunks
-            .send_timeout(std::mem::take(&mut self.buffer), BROWSER_TIMEOUT)
-            .await;
+        // A chunk ends with the record that exceeds its size.
+        let chunk = std::mem::replace(
+            &mut self.buffer,
+            Vec::with_capacity(CHUNK_BYTES + CHUNK_BYTES / 4),
+        );
+        let sent = self.chunks.send_timeout(chunk, BROWSER_TIMEOUT).await;
         sent.map_err(|_| CliError::Failed("the browser has stopped reading".to_owned()))
     }
 }

@@ -1,6 +1,5 @@
 //! Formats a record with a template or as JSON.
 
-use std::fmt;
 use std::io::{self, Write as _};
 use std::str::FromStr;
 
@@ -10,6 +9,7 @@ use schema_formats::framing::{RecordPart, SchemaId};
 use wire::batch::{Header, Record};
 
 use super::decoder::Decoded;
+use super::json_string;
 use super::record::ConsumerRecord;
 
 /// An output template with placeholders for the fields of a record.
@@ -74,9 +74,9 @@ impl RecordFormat {
             match token {
                 Token::Text(text) => out.extend_from_slice(text),
                 Token::Topic => out.extend_from_slice(record.topic.as_bytes()),
-                Token::Partition => out.extend_from_slice(record.partition.to_string().as_bytes()),
-                Token::Offset => out.extend_from_slice(record.offset.to_string().as_bytes()),
-                Token::Timestamp => out.extend_from_slice(record.timestamp.to_string().as_bytes()),
+                Token::Partition => write_number(out, record.partition.into()),
+                Token::Offset => write_number(out, record.offset),
+                Token::Timestamp => write_number(out, record.timestamp),
                 Token::Key => out.extend_from_slice(record.key.as_deref().unwrap_or_default()),
                 Token::Value => out.extend_from_slice(record.value.as_deref().unwrap_or_default()),
                 Token::Headers => write_headers(record, out),
@@ -165,12 +165,14 @@ impl JsonLine<'_> {
         }
         out.extend(b"],");
         write_part(out, RecordPart::Key, self.key, decoded)?;
-        write!(
-            out,
-            r#","offset":{},"partition":{},"timestamp":{},"topic":"#,
-            self.offset, self.partition, self.timestamp
-        )?;
-        serde_json::to_writer(&mut *out, self.topic)?;
+        out.extend(br#","offset":"#);
+        write_number(out, self.offset);
+        out.extend(br#","partition":"#);
+        write_number(out, self.partition.into());
+        out.extend(br#","timestamp":"#);
+        write_number(out, self.timestamp);
+        out.extend(br#","topic":"#);
+        json_string::write(out, self.topic);
         out.push(b',');
         write_part(out, RecordPart::Value, self.value, decoded)?;
         out.write_all(b"}\n")
@@ -185,7 +187,8 @@ fn write_part(
     decoded: &[Decoded],
 ) -> io::Result<()> {
     let name = part.name();
-    write!(out, r#""{name}":"#)?;
+    json_string::write(out, name);
+    out.push(b':');
     let Some(bytes) = bytes else {
         return out.write_all(b"null");
     };
@@ -201,10 +204,11 @@ fn write_part(
         if let Some(message) = message {
             write!(out, r#","{name}_message":"{message}""#)?;
         }
-    } else if let Ok(text) = str::from_utf8(bytes) {
-        return Ok(serde_json::to_writer(out, text)?);
+    } else if let Ok(text) = simdutf8::compat::from_utf8(bytes) {
+        json_string::write(out, text);
+        return Ok(());
     } else {
-        serde_json::to_writer(&mut *out, &format_args!("{}", LossyText(bytes)))?;
+        json_string::write_lossy(out, bytes);
     }
     write!(
         out,
@@ -213,19 +217,8 @@ fn write_part(
     )
 }
 
-/// Displays what `String::from_utf8_lossy` returns, without allocating.
-struct LossyText<'a>(&'a [u8]);
-
-impl fmt::Display for LossyText<'_> {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for chunk in self.0.utf8_chunks() {
-            out.write_str(chunk.valid())?;
-            if !chunk.invalid().is_empty() {
-                out.write_str("\u{fffd}")?;
-            }
-        }
-        Ok(())
-    }
+fn write_number(out: &mut Vec<u8>, number: i64) {
+    out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ pub mod args;
 mod connect;
 mod decoder;
 pub mod format;
+mod json_string;
 mod member;
 mod position;
 mod printer;

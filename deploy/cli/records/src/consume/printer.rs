@@ -21,6 +21,8 @@ pub struct Printer {
     max_messages: Option<u64>,
     read_timeout: Rc<ReadTimeout>,
     stdout_closed: bool,
+    /// Kept between calls, because new memory costs a page fault for every few records.
+    buffer: Vec<u8>,
     pub decoder: Option<Decoder>,
 }
 
@@ -33,6 +35,7 @@ impl Printer {
             max_messages: args.max_messages,
             read_timeout,
             stdout_closed: false,
+            buffer: Vec::new(),
             decoder: None,
         }
     }
@@ -63,7 +66,8 @@ impl Printer {
             return 0;
         }
         self.read_timeout.record_progress(0);
-        let mut text = Vec::new();
+        let mut text = std::mem::take(&mut self.buffer);
+        text.clear();
         let take = usize::try_from(self.records_left())
             .unwrap_or(usize::MAX)
             .min(records.len());
@@ -79,6 +83,7 @@ impl Printer {
             self.stdout_closed = true;
             return 0;
         }
+        self.buffer = text;
         self.read_timeout.record_progress(take as u64);
         take
     }

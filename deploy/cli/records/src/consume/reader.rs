@@ -27,7 +27,7 @@ use wire::messages::FetchResponse;
 use super::aborted::AbortedTransactions;
 use super::args::ConsumeArgs;
 use super::position::PartitionPosition;
-use super::record::{ConsumerRecord, FetchedBatch, decode_records};
+use super::record::{ConsumerRecord, FetchedBatch, RecordMemory, decode_records};
 use super::timeout::ReadTimeout;
 
 /// After this long without a response, the consumer checks whether the leader has changed.
@@ -430,7 +430,14 @@ impl Fetcher {
         {
             let position = self.partition_mut(partition).position.unwrap_or(0);
             let read = batch.and_then(|batch| {
-                let reached = decode_records(&self.topic.name, partition, &batch, position, &mut records);
+                let reached = decode_records(
+                    &self.topic.name,
+                    partition,
+                    &batch,
+                    position,
+                    RecordMemory::Shared,
+                    &mut records,
+                );
                 Ok((reached.map_err(|error| error.to_string())?, batch))
             });
             let end = self.partitions[&partition].end.unwrap_or(i64::MAX);

@@ -31,6 +31,14 @@ pub struct FetchedBatch {
     pub is_aborted: bool,
 }
 
+/// The memory that the keys, values and headers of decoded records use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RecordMemory {
+    /// That of the response where possible. One record then keeps the whole response alive.
+    Shared,
+    Own,
+}
+
 /// Decodes records from `position`, up to the size limit, and returns the next position.
 ///
 /// # Errors
@@ -40,6 +48,7 @@ pub fn decode_records(
     partition: i32,
     FetchedBatch { batch, is_aborted }: &FetchedBatch,
     position: i64,
+    memory: RecordMemory,
     records: &mut Vec<ConsumerRecord>,
 ) -> Result<i64, wire::batch::BatchError> {
     batch.check()?;
@@ -48,6 +57,15 @@ pub fn decode_records(
     if next == position || *is_aborted || batch.header.attributes.is_control() {
         return Ok(next);
     }
+    // The stream lends the parts of a compressed batch only until its next record.
+    let is_shared = memory == RecordMemory::Shared && batch.header.attributes.codec() == Some(Codec::None);
+    let keep = |part: &[u8]| {
+        if is_shared {
+            batch.bytes.slice_ref(part)
+        } else {
+            Bytes::copy_from_slice(part)
+        }
+    };
     let mut size = 0;
     let mut stream = batch.stream(usize::MAX)?;
     while let Some(record) = stream.next_record() {
@@ -65,10 +83,7 @@ pub fn decode_records(
         let mut headers = Vec::new();
         for header in record.headers {
             size += header.key.len() + header.value.map_or(0, <[u8]>::len) + 2 * size_of::<Bytes>();
-            headers.push((
-                Bytes::copy_from_slice(header.key),
-                header.value.map(Bytes::copy_from_slice),
-            ));
+            headers.push((keep(header.key), header.value.map(keep)));
         }
         records.push(ConsumerRecord {
             topic: topic.to_owned(),
@@ -76,8 +91,8 @@ pub fn decode_records(
             offset,
             codec: batch.header.attributes.codec().unwrap_or(Codec::None),
             timestamp: record_timestamp(&batch.header, record.timestamp_delta),
-            key: record.key.map(Bytes::copy_from_slice),
-            value: record.value.map(Bytes::copy_from_slice),
+            key: record.key.map(keep),
+            value: record.value.map(keep),
             headers,
         });
     }

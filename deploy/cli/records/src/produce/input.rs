@@ -4,11 +4,15 @@
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
 
+use bytes::{Bytes, BytesMut};
 use cli_io::terminal::eprint;
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
 /// The maximum line length: ten times a broker's default request limit.
 const LINE_BYTES_MAX: u64 = 1 << 30;
+
+/// The most input that one read takes.
+const READ_BYTES: usize = 256 << 10;
 
 const RAW_HINT: &str = "use --raw to send the bytes unchanged";
 
@@ -28,7 +32,7 @@ pub enum InputFormat {
 pub fn for_each_line<'a>(
     input: impl BufRead + 'a,
     format: InputFormat,
-    mut on_line: impl FnMut(Vec<u8>) -> bool,
+    mut on_line: impl FnMut(Bytes) -> bool,
 ) -> io::Result<()> {
     let (mut input, end): (Box<dyn BufRead + 'a>, u8) = match format {
         InputFormat::Raw => (Box::new(input), b'\n'),
@@ -48,25 +52,77 @@ pub fn for_each_line<'a>(
             }
         }
     };
-    loop {
-        let mut line = read_until(end, &mut input)?;
-        if line.is_empty() {
-            return Ok(());
-        }
-        line.pop_if(|last| *last == end);
-        while matches!(format, InputFormat::Text(_)) && line.ends_with(b"\r") {
-            line.pop();
-        }
-        if !on_line(line) {
-            return Ok(());
+    let mut reader = ChunkReader::default();
+    while let Some(chunk) = reader.next_chunk(&mut input, end)? {
+        if !split_lines(&chunk, end, format).all(&mut on_line) {
+            break;
         }
     }
+    Ok(())
+}
+
+/// Reads whole lines, as many at once as are available.
+#[derive(Default)]
+struct ChunkReader {
+    /// The start of the next line, and then room for the next read.
+    buffer: BytesMut,
+    filled: usize,
+    has_ended: bool,
+}
+
+impl ChunkReader {
+    /// Returns at least one line. Only the last line of the input may lack its `end`.
+    fn next_chunk(&mut self, input: &mut dyn Read, end: u8) -> io::Result<Option<Bytes>> {
+        while !self.has_ended {
+            if self.filled as u64 >= LINE_BYTES_MAX {
+                return Err(line_too_long());
+            }
+            if self.buffer.len() - self.filled < READ_BYTES / 4 {
+                self.buffer.resize(self.filled + READ_BYTES, 0);
+            }
+            let start = self.filled;
+            match input.read(&mut self.buffer[start..]) {
+                Ok(0) => self.has_ended = true,
+                Ok(read) => self.filled += read,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+            if let Some(last) = memchr::memrchr(end, &self.buffer[start..self.filled]) {
+                return Ok(Some(self.take(start + last + 1)));
+            }
+        }
+        Ok((self.filled > 0).then(|| self.take(self.filled)))
+    }
+
+    fn take(&mut self, size: usize) -> Bytes {
+        self.filled -= size;
+        self.buffer.split_to(size).freeze()
+    }
+}
+
+fn split_lines(chunk: &Bytes, end: u8, format: InputFormat) -> impl Iterator<Item = Bytes> {
+    let text = chunk.strip_suffix(&[end]).unwrap_or(chunk);
+    let mut start = 0;
+    memchr::memchr_iter(end, text)
+        .chain([text.len()])
+        .map(move |stop| {
+            let mut line = &text[start..stop];
+            while let (InputFormat::Text(_), [rest @ .., b'\r']) = (format, line) {
+                line = rest;
+            }
+            start = stop + 1;
+            chunk.slice_ref(line)
+        })
+}
+
+fn line_too_long() -> io::Error {
+    io::Error::other("the line is longer than 1 GiB")
 }
 
 fn read_until(end: u8, input: &mut impl BufRead) -> io::Result<Vec<u8>> {
     let mut line = Vec::new();
     match input.take(LINE_BYTES_MAX).read_until(end, &mut line)? as u64 {
-        LINE_BYTES_MAX => Err(io::Error::other("the line is longer than 1 GiB")),
+        LINE_BYTES_MAX => Err(line_too_long()),
         _ => Ok(line),
     }
 }
@@ -138,11 +194,19 @@ mod tests {
 
     use super::*;
 
+    struct Trickle<'a>(&'a [u8]);
+
+    impl Read for Trickle<'_> {
+        fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+            (&mut self.0).take(3).read(into)
+        }
+    }
+
     /// Reads an input that arrives in three-byte chunks.
     fn read(bytes: &[u8], format: InputFormat) -> (Vec<Vec<u8>>, io::Result<()>) {
         let mut found = Vec::new();
-        let ended = for_each_line(BufReader::with_capacity(3, bytes), format, |line| {
-            found.push(line);
+        let ended = for_each_line(BufReader::with_capacity(3, Trickle(bytes)), format, |line| {
+            found.push(line.to_vec());
             true
         });
         (found, ended)
@@ -159,6 +223,31 @@ mod tests {
             read(b"\xc4\n", InputFormat::Text(Some(encoding_rs::WINDOWS_1252))).0,
             ["Ä".as_bytes()]
         );
+    }
+
+    #[test]
+    fn lines_are_whole_across_reads_whatever_their_length() {
+        let sizes = [
+            5,
+            READ_BYTES - 7,
+            0,
+            0,
+            3 * READ_BYTES,
+            1,
+            READ_BYTES / 2,
+            READ_BYTES,
+            9,
+        ];
+        let typed = Vec::from_iter(sizes.iter().zip(b'a'..).map(|(size, letter)| vec![letter; *size]));
+        let mut found = Vec::new();
+
+        let ended = for_each_line(&typed.join(&b"\r\n"[..])[..], InputFormat::Text(None), |line| {
+            found.push(line);
+            true
+        });
+
+        ended.unwrap();
+        assert!(found == typed);
     }
 
     #[test]

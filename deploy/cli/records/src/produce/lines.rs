@@ -42,10 +42,7 @@ impl LineParser<'_> {
         if args.from_json {
             messages = json::read(&line, args, &mut record).map_err(invalid)?;
         } else if let Some(separator) = &args.key_separator {
-            let at = match line
-                .windows(separator.len())
-                .position(|part| part == separator.as_bytes())
-            {
+            let at = match memchr::memmem::find(&line, separator.as_bytes()) {
                 Some(at) => at,
                 None if is_blank => return Ok(None),
                 None => return Err(format!("{origin} has no key separator")),
@@ -74,7 +71,7 @@ pub fn warnings(args: &ProduceArgs) -> Vec<LineWarning> {
     let mut warnings: Vec<LineWarning> = Vec::new();
     if args.from_json && !args.encode && !args.encode_key {
         warnings.push((
-            |line| str::from_utf8(line).is_ok_and(|line| line.contains("_schema\":")),
+            |line| memchr::memmem::find(line, b"_schema\":").is_some() && str::from_utf8(line).is_ok(),
             "was decoded by a schema; its original bytes and schema ID are sent, so use --encode or \
              --encode-key if you have edited it or it is from another registry",
         ));
@@ -89,7 +86,7 @@ pub fn warnings(args: &ProduceArgs) -> Vec<LineWarning> {
         ));
     }
     warnings.push((
-        |line| line.contains(&0) || str::from_utf8(line).is_err(),
+        |line| memchr::memchr(0, line).is_some() || simdutf8::basic::from_utf8(line).is_err(),
         "is not UTF-8 text and is sent unchanged; use --encoding (such as --encoding latin1) to convert the input",
     ));
     warnings.push((

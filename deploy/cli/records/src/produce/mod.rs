@@ -13,6 +13,7 @@ mod stand_ins;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use bytes::Bytes;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
@@ -20,6 +21,7 @@ use cli_io::terminal::{Style, eprint, print, print_json};
 use host::{Clock, OsClock};
 use serde::Serialize;
 use tokio::sync::mpsc;
+use tokio::sync::mpsc::error::TrySendError;
 
 use crate::producer::PartitionWritten;
 use args::ProduceArgs;
@@ -65,6 +67,7 @@ async fn execute(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
 }
 
 async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
+    host::keep_freed_memory();
     let clock = OsClock::new();
     let started = clock.now();
     let (mut cluster, mut producer) = connect::connect(&args.at.conn_config()?, args).await?;
@@ -91,7 +94,7 @@ async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
         }
         let now_ms = clock.wall().0;
         for line in pending.drain(..) {
-            match parser.parse(line.into(), &producer.topic, now_ms) {
+            match parser.parse(line, &producer.topic, now_ms) {
                 Ok(Some(record)) => producer.send(&mut cluster, record).await?,
                 Ok(None) => {}
                 Err(reason) if args.dry_run => return Err(CliError::Failed(reason)),
@@ -152,7 +155,7 @@ fn records_due(rate: u64, elapsed: Duration) -> u64 {
 type ReaderThread = JoinHandle<Result<(), CliError>>;
 
 /// Reads standard input on a separate thread, because reading blocks. Returns the lines and the thread's result.
-fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Vec<u8>>, ReaderThread), CliError> {
+fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Bytes>, ReaderThread), CliError> {
     let (sender, lines) = mpsc::channel(LINE_BUFFER);
     let format = if args.raw {
         InputFormat::Raw
@@ -167,7 +170,11 @@ fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Vec<u8>>, Re
                 eprint(&format!("warning: line {number} {warning}"));
             }
             number += 1;
-            sender.blocking_send(line).is_ok()
+            // Preparing to block takes longer than the send.
+            match sender.try_send(line) {
+                Err(TrySendError::Full(line)) => sender.blocking_send(line).is_ok(),
+                sent => sent.is_ok(),
+            }
         });
         ended.map_err(|error| CliError::io(&format!("cannot read standard input at line {number}"), &error))
     });

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use bytes::Bytes;
 use wire::batch::ProducerState;
 
 use super::batch::{ProducerBatch, ProducerRecord, advance};
@@ -11,9 +10,6 @@ use super::murmur::partition_for_key;
 
 /// The maximum uncompressed batch size, far below the brokers' default limit of 1 MiB.
 const BATCH_BYTES_MAX: usize = 256 << 10;
-
-/// About the size of the lengths and deltas of a record, and more than that of the lengths of a header.
-const OVERHEAD_BYTES: usize = 10;
 
 /// Partitions records and builds batches from them.
 #[derive(Debug)]
@@ -62,11 +58,7 @@ impl Accumulator {
 
     /// Adds a record, or gives it back if its batch is full.
     pub fn append(&mut self, record: ProducerRecord) -> Option<ProducerRecord> {
-        let header_bytes = |(name, value): &(Bytes, Option<Bytes>)| {
-            OVERHEAD_BYTES + name.len() + value.as_ref().map_or(0, Bytes::len)
-        };
-        let size =
-            OVERHEAD_BYTES + record.payload_bytes() + record.headers.iter().map(header_bytes).sum::<usize>();
+        let size = record.size_in_batch();
         let fixed = self.partition_of(&record);
         loop {
             let partition = fixed.unwrap_or((self.sticky_index % self.partition_count) as i32);
@@ -105,6 +97,7 @@ impl Accumulator {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use wire::batch::Batch;
 
     use super::*;

@@ -8,6 +8,9 @@ use wire::codec::Codec;
 
 use crate::consume::record::ConsumerRecord;
 
+/// About the size of the lengths and deltas of a record, and more than that of the lengths of a header.
+const OVERHEAD_BYTES: usize = 10;
+
 /// The place that a record was taken from. It names the record in errors.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
@@ -59,6 +62,14 @@ impl ProducerRecord {
     pub fn payload_bytes(&self) -> usize {
         self.key.iter().chain(&self.value).map(Bytes::len).sum()
     }
+
+    /// Returns about the size of the record in an uncompressed batch.
+    pub(super) fn size_in_batch(&self) -> usize {
+        let header_bytes = |(name, value): &(Bytes, Option<Bytes>)| {
+            OVERHEAD_BYTES + name.len() + value.as_ref().map_or(0, Bytes::len)
+        };
+        OVERHEAD_BYTES + self.payload_bytes() + self.headers.iter().map(header_bytes).sum::<usize>()
+    }
 }
 
 /// A copy keeps the codec, because it may be too large for its topic without compression.
@@ -92,6 +103,7 @@ impl ProducerBatch {
         if let Some(producer) = producer {
             builder = builder.producer(producer);
         }
+        builder.reserve(records.iter().map(ProducerRecord::size_in_batch).sum());
         let mut headers = Vec::new();
         for record in &records {
             headers.clear();

@@ -14,7 +14,7 @@ use wire::ErrorCode;
 use wire::batch::{Batch, Batches};
 
 use crate::consume::aborted::AbortedTransactions;
-use crate::consume::record::{ConsumerRecord, FetchedBatch, decode_records};
+use crate::consume::record::{ConsumerRecord, FetchedBatch, RecordMemory, decode_records};
 
 const LIMITS: FetchLimits = FetchLimits {
     max_wait_ms: 500,
@@ -95,6 +95,7 @@ impl<'a> BatchReader<'a> {
                 self.partition,
                 &fetched,
                 *position,
+                RecordMemory::Own,
                 &mut records,
             )
             .map_err(|error| CliError::Failed(format!("offset {position}: {error}")))?;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::header::{Attributes, BatchHeader, TimestampType};
+use super::header::{Attributes, BatchHeader, HEADER_SIZE, TimestampType};
 use crate::codec::{self, Codec};
 use crate::varint;
 
@@ -42,7 +42,8 @@ pub struct BatchBuilder {
     max_timestamp: i64,
     next_offset_delta: i32,
     count: i32,
-    body: Vec<u8>,
+    /// Room for the header, and then the uncompressed records.
+    bytes: Vec<u8>,
 }
 
 impl BatchBuilder {
@@ -63,7 +64,7 @@ impl BatchBuilder {
             max_timestamp: -1,
             next_offset_delta: 0,
             count: 0,
-            body: Vec::new(),
+            bytes: vec![0; HEADER_SIZE],
         }
     }
 
@@ -137,26 +138,30 @@ impl BatchBuilder {
         headers: &[(&[u8], Option<&[u8]>)],
     ) {
         let base = *self.base_timestamp.get_or_insert(timestamp);
-        let mut record = vec![0];
-        put_varint(&mut record, timestamp.wrapping_sub(base));
-        put_varint(&mut record, i64::from(offset_delta));
-        put_nullable(&mut record, key);
-        put_nullable(&mut record, value);
-        put_length(&mut record, headers.len());
-        for (key, value) in headers {
-            put_nullable(&mut record, Some(key));
-            put_nullable(&mut record, *value);
-        }
-        put_length(&mut self.body, record.len());
-        self.body.extend_from_slice(&record);
+        let record = RecordFields {
+            timestamp_delta: timestamp.wrapping_sub(base),
+            offset_delta,
+            key,
+            value,
+            headers,
+        };
+        let mut size = 0_usize;
+        record.write(&mut |bytes| size = size.saturating_add(bytes.len()));
+        varint::write_length(size, |byte| self.bytes.push(byte));
+        record.write(&mut |bytes| self.bytes.extend_from_slice(bytes));
         self.max_timestamp = self.max_timestamp.max(timestamp);
         self.next_offset_delta = offset_delta.wrapping_add(1);
         self.count = self.count.saturating_add(1);
     }
 
+    /// Allocates room for this many more bytes of uncompressed records.
+    pub fn reserve(&mut self, size: usize) {
+        self.bytes.reserve(size);
+    }
+
     /// Returns the uncompressed size of the records so far.
     pub fn body_size(&self) -> usize {
-        self.body.len()
+        self.bytes[HEADER_SIZE..].len()
     }
 
     /// Returns the number of records so far.
@@ -176,10 +181,11 @@ impl BatchBuilder {
     }
 
     fn finish(self, append_time: Option<i64>) -> Bytes {
-        let body = match self.codec {
-            Codec::None => self.body,
-            codec => codec::compress(codec, self.level, &self.body),
-        };
+        let mut bytes = self.bytes;
+        if self.codec != Codec::None {
+            let compressed = codec::compress(self.codec, self.level, &bytes[HEADER_SIZE..]);
+            bytes = [&bytes[..HEADER_SIZE], &compressed].concat();
+        }
         let mut header = BatchHeader {
             base_offset: self.base_offset,
             length: 0,
@@ -194,25 +200,44 @@ impl BatchBuilder {
             base_sequence: self.producer.base_sequence,
             record_count: self.count,
         };
-        header.update_length_and_checksum(&body);
-        Bytes::from([&header.to_bytes()[..], &body].concat())
+        header.update_length_and_checksum(&bytes[HEADER_SIZE..]);
+        bytes[..HEADER_SIZE].copy_from_slice(&header.to_bytes());
+        bytes.into()
     }
 }
 
-fn put_varint(out: &mut Vec<u8>, value: i64) {
-    varint::write_i64(value, |byte| out.push(byte));
+/// What follows the length of a record.
+struct RecordFields<'a> {
+    timestamp_delta: i64,
+    offset_delta: i32,
+    key: Option<&'a [u8]>,
+    value: Option<&'a [u8]>,
+    headers: &'a [(&'a [u8], Option<&'a [u8]>)],
 }
 
-fn put_length(out: &mut Vec<u8>, length: usize) {
-    varint::write_length(length, |byte| out.push(byte));
+impl RecordFields<'_> {
+    /// Passes the encoding to `put`, which may also only count it.
+    fn write(&self, put: &mut impl FnMut(&[u8])) {
+        let attributes = 0;
+        put(&[attributes]);
+        varint::write_i64(self.timestamp_delta, |byte| put(&[byte]));
+        varint::write_i64(i64::from(self.offset_delta), |byte| put(&[byte]));
+        write_nullable(self.key, put);
+        write_nullable(self.value, put);
+        varint::write_length(self.headers.len(), |byte| put(&[byte]));
+        for (key, value) in self.headers {
+            write_nullable(Some(key), put);
+            write_nullable(*value, put);
+        }
+    }
 }
 
-fn put_nullable(out: &mut Vec<u8>, value: Option<&[u8]>) {
+fn write_nullable(value: Option<&[u8]>, put: &mut impl FnMut(&[u8])) {
     match value {
         Some(value) => {
-            put_length(out, value.len());
-            out.extend_from_slice(value);
+            varint::write_length(value.len(), |byte| put(&[byte]));
+            put(value);
         }
-        None => put_varint(out, -1),
+        None => varint::write_i64(-1, |byte| put(&[byte])),
     }
 }

@@ -4,7 +4,7 @@ use cli_io::error::CliError;
 use wire::batch::Batches;
 use wire::messages::share_fetch::{AcknowledgementBatch, PartitionData};
 
-use crate::consume::record::{self, ConsumerRecord, FetchedBatch};
+use crate::consume::record::{self, ConsumerRecord, FetchedBatch, RecordMemory};
 
 const GAP: i8 = 0;
 const ACCEPT: i8 = 1;
@@ -28,8 +28,15 @@ pub fn decode(topic: &str, data: &PartitionData) -> Result<Vec<ConsumerRecord>, 
         let mut position = fetched.batch.header.base_offset;
         while position <= fetched.batch.header.last_offset() {
             let mut records = Vec::new();
-            position = record::decode_records(topic, partition, &fetched, position, &mut records)
-                .map_err(corrupt)?;
+            position = record::decode_records(
+                topic,
+                partition,
+                &fetched,
+                position,
+                RecordMemory::Shared,
+                &mut records,
+            )
+            .map_err(corrupt)?;
             acquired.extend(records.into_iter().filter(is_acquired));
         }
     }
