@@ -265,6 +265,10 @@ fn bench_reports_throughput_latency_and_cpu() {
         summary(&half, "ack p50 ms, from due") <= summary(&half, "end to end p99 ms"),
         "{half}"
     );
+    assert!(
+        summary(&half, "brokers' context switches per record") > 0.0,
+        "{half}"
+    );
     let stages = half["stages"].as_array().unwrap();
     let mean = |stage: &serde_json::Value| stage["mean_ms"].as_f64().unwrap();
     assert_eq!(

@@ -10,7 +10,7 @@ use cli_client::unavailable::no_leader_message;
 use cli_client::{Cluster, TopicLeaders, producer_id};
 use cli_io::address::Address;
 use cli_io::error::CliError;
-use host::Process;
+use host::{ContextSwitches, Process, SystemCallCounter};
 use wire::ApiKey;
 
 use super::connection::Connector;
@@ -46,6 +46,7 @@ pub struct LoadResult {
     pub end_to_end: Option<Quantiles>,
     /// The cost of the writes and any concurrent reads.
     pub cost: ResourceCost,
+    pub events: EventCounts,
     /// The brokers' stage timings, if available.
     pub stages: Option<ProduceStages>,
     /// Total memory of all cluster processes at the end of the writes, in bytes.
@@ -71,6 +72,21 @@ pub struct ResourceCost {
     pub brokers_rss: Option<u64>,
     /// This process's CPU time in seconds.
     pub client_cpu: Option<f64>,
+}
+
+/// What the brokers did within the measurement window, as far as it can be counted.
+#[derive(Debug, Clone, Copy)]
+pub struct EventCounts {
+    pub system_calls: Option<u64>,
+    pub context_switches: Option<u64>,
+}
+
+/// What is sampled at the start and the end of the measurement window.
+struct WindowSamples {
+    cost: ResourceCost,
+    events: EventCounts,
+    stages: Option<ProduceStages>,
+    total_memory: Option<u64>,
 }
 
 /// Returns the addresses of all brokers.
@@ -204,10 +220,11 @@ fn measure(
     let partitions: usize = target.leaders.iter().map(|leader| leader.partitions.len()).sum();
     let connections = target.leaders.iter().map(|leader| write::connect(target, leader));
     let connections = connections.collect::<Result<Vec<_>, _>>()?;
+    let system_calls = SystemCallCounter::attach(monitors.brokers.processes());
     let run_state = &RunState::new(&load.shape);
     let mut written = WriteStats::default();
     let mut consumed = ReadStats::default();
-    let (cost, stages, total_memory) = thread::scope(|scope| {
+    let samples = thread::scope(|scope| {
         let mut writers = Vec::new();
         for (leader, connections) in target.leaders.iter().zip(connections) {
             let share = leader.partitions.len() as f64 / partitions as f64;
@@ -222,7 +239,7 @@ fn measure(
             writers.push(scope.spawn(move || writer.run(connections)));
         }
         let readers = start_readers(scope, run_state, target, &load.reads, starts);
-        let sampled = sample_window(run_state, monitors);
+        let sampled = sample_window(run_state, monitors, system_calls.as_ref());
         run_state.stop_writing();
         for stats in writers.into_iter().map(join) {
             written.acks.merge(&stats.acks);
@@ -240,16 +257,17 @@ fn measure(
     let read = matches!(load.reads, Reads::Backlog(_)).then_some(ReadBackResult {
         seconds,
         records: consumed.backlog_records,
-        cost,
+        cost: samples.cost,
     });
     Ok(LoadResult {
         seconds,
         records: written.records,
         ack: written.acks.quantiles(),
         end_to_end: consumed.latencies.quantiles(),
-        cost,
-        stages,
-        total_memory,
+        cost: samples.cost,
+        events: samples.events,
+        stages: samples.stages,
+        total_memory: samples.total_memory,
         read,
     })
 }
@@ -292,20 +310,38 @@ fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
 fn sample_window(
     run_state: &RunState,
     monitors: &Monitors,
-) -> (ResourceCost, Option<ProduceStages>, Option<u64>) {
+    system_calls: Option<&SystemCallCounter>,
+) -> WindowSamples {
     const AHEAD_NS: u64 = 50_000_000;
     run_state
         .clock
         .sleep_until(run_state.window.0.saturating_sub(AHEAD_NS));
     let stages = ProduceStages::scrape(&monitors.metrics_endpoints);
     run_state.clock.sleep_until(run_state.window.0);
+    let count_calls = || system_calls.and_then(SystemCallCounter::count);
+    let read_switches = || ContextSwitches::read(monitors.brokers.processes());
     let before = (monitors.brokers.usage(), process::own_usage());
+    let calls_before = count_calls();
+    let switches_before = read_switches();
     run_state.clock.sleep_until(run_state.window.1);
     let cost = cost_since(before, (monitors.brokers.usage(), process::own_usage()));
-    let memory = process::total_memory(&monitors.all_processes);
+    let events = EventCounts {
+        system_calls: calls_before
+            .zip(count_calls())
+            .map(|(before, after)| after - before),
+        context_switches: switches_before
+            .zip(read_switches())
+            .map(|(before, after)| after.since(&before)),
+    };
+    let total_memory = process::total_memory(&monitors.all_processes);
     let stages =
         stages.and_then(|before| Some(ProduceStages::scrape(&monitors.metrics_endpoints)?.since(&before)));
-    (cost, stages, memory)
+    WindowSamples {
+        cost,
+        events,
+        stages,
+        total_memory,
+    }
 }
 
 /// Reads all written records back, from all leaders concurrently.

@@ -42,6 +42,14 @@ impl UsageSource {
         Self::Processes(found)
     }
 
+    /// Returns the monitored processes of this machine.
+    pub fn processes(&self) -> &[Process] {
+        match self {
+            Self::Processes(processes) => processes,
+            Self::Metrics(_) => &[],
+        }
+    }
+
     /// Returns the total usage, or `None` if it is unavailable or nothing is monitored.
     pub fn usage(&self) -> Option<Usage> {
         let usages: Option<Vec<Usage>> = match self {

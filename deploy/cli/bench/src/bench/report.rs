@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use wire::codec::Codec;
 
 use super::latency::Quantiles;
-use super::load::{LoadResult, ResourceCost};
+use super::load::{EventCounts, LoadResult, ResourceCost};
 use super::spec::{LoadSpec, Reads};
 use super::stages::ProduceStages;
 
@@ -64,6 +64,7 @@ pub fn measurements(load: &LoadSpec, result: &LoadResult) -> Vec<Measurement> {
     // Beside a backlog, nearly all CPU time is spent on the reads.
     if !matches!(load.reads, Reads::Backlog(_)) {
         all.extend(cpu_measurements(names, &result.cost, result.records));
+        all.extend(event_measurements(result.events, result.records));
     }
     all.extend(memory_measurement("brokers' memory MiB", result.cost.brokers_rss));
     all.extend(memory_measurement(
@@ -108,6 +109,20 @@ fn cpu_measurements(names: [&'static str; 2], cost: &ResourceCost, records: u64)
     let each = names.into_iter().zip([cost.brokers_cpu, cost.client_cpu]);
     each.filter_map(|(name, cpu)| Some(measurement(name, cpu? / millions, Better::Lower)))
         .collect()
+}
+
+fn event_measurements(events: EventCounts, records: u64) -> Vec<Measurement> {
+    if records == 0 {
+        return Vec::new();
+    }
+    let counts = [
+        ("brokers' system calls per record", events.system_calls),
+        ("brokers' context switches per record", events.context_switches),
+    ];
+    let per_record = |(name, count): (_, Option<u64>)| {
+        Some(measurement(name, count? as f64 / records as f64, Better::Lower))
+    };
+    counts.into_iter().filter_map(per_record).collect()
 }
 
 /// Creates a measurement in MiB, if `bytes` is known.

@@ -34,6 +34,8 @@ pub enum LoadMode {
     Small,
     /// 1,000 records per second without linger, with concurrent reads.
     Calm,
+    /// Like `Calm`, with 100 records per second, so that no two records share any work.
+    Quiet,
     /// The calm load, beside a topic of 3,000 partitions that get no records.
     Idle,
     /// The calm load, spread over 3,000 partitions.
@@ -83,8 +85,8 @@ impl Scenario {
 
     /// Returns true if the benchmark floor can take the place of the brokers.
     pub fn has_floor(&self) -> bool {
-        use LoadMode::{Calm, Full, Half, Large, Small, Wide};
-        matches!(self.mode, Full | Large | Wide | Half | Small | Calm)
+        use LoadMode::{Calm, Full, Half, Large, Quiet, Small, Wide};
+        matches!(self.mode, Full | Large | Wide | Half | Small | Calm | Quiet)
     }
 }
 
@@ -114,7 +116,7 @@ const fn over_tls(name: &'static str, mut plain: Scenario) -> Scenario {
 }
 
 /// All scenarios. Names with a common prefix must be adjacent.
-pub const SCENARIOS: [Scenario; 30] = [
+pub const SCENARIOS: [Scenario; 31] = [
     scenario("rf1-100b-full", 1, 100, LoadMode::Full),
     scenario("rf1-100b-half", 1, 100, LoadMode::Half),
     scenario("rf1-1k-full", 1, 1024, LoadMode::Full),
@@ -132,6 +134,7 @@ pub const SCENARIOS: [Scenario; 30] = [
     scenario("rf3-1k-half", 3, 1024, LoadMode::Half),
     scenario("rf3-1k-small", 3, 1024, LoadMode::Small),
     scenario("rf3-1k-calm", 3, 1024, LoadMode::Calm),
+    scenario("rf3-1k-quiet", 3, 1024, LoadMode::Quiet),
     scenario("rf3-1k-java", 3, 1024, LoadMode::Java),
     scenario("rf3-1k-large", 3, 1024, LoadMode::Large),
     scenario("rf3-1k-lz4", 3, 1024, LoadMode::Compressed(Codec::Lz4)),

@@ -50,6 +50,10 @@ pub fn load_of(scenario: &Scenario, shape: &LoadShapeArgs, half_rate: Option<u64
             load.rate = Some(10_000);
             load.shape.linger_ms = 0.0;
         }
+        LoadMode::Quiet => {
+            load.rate = Some(100);
+            load.shape.linger_ms = 0.0;
+        }
         LoadMode::Calm | LoadMode::Idle | LoadMode::Trickle => {
             load.rate = Some(1000);
             load.shape.linger_ms = 0.0;
@@ -61,7 +65,9 @@ pub fn load_of(scenario: &Scenario, shape: &LoadShapeArgs, half_rate: Option<u64
 fn reads_of(mode: LoadMode) -> Reads {
     match mode {
         LoadMode::Full | LoadMode::Large | LoadMode::Compressed(_) => Reads::Afterwards,
-        LoadMode::Half | LoadMode::Calm | LoadMode::Idle | LoadMode::Trickle => Reads::Tail(1),
+        LoadMode::Half | LoadMode::Calm | LoadMode::Quiet | LoadMode::Idle | LoadMode::Trickle => {
+            Reads::Tail(1)
+        }
         LoadMode::FanOut => Reads::Tail(3),
         LoadMode::Backlog => Reads::Backlog(Vec::new()),
         LoadMode::Sustained

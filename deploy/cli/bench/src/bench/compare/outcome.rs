@@ -263,7 +263,9 @@ impl ScenarioResult {
             | LoadMode::Producers
             | LoadMode::Wide
             | LoadMode::Java => RECORDS_ACKNOWLEDGED,
-            LoadMode::Half | LoadMode::Calm | LoadMode::Idle | LoadMode::Trickle => "end to end p99 ms",
+            LoadMode::Half | LoadMode::Calm | LoadMode::Quiet | LoadMode::Idle | LoadMode::Trickle => {
+                "end to end p99 ms"
+            }
             LoadMode::Small | LoadMode::Backlog => "ack p99 ms, from due",
             LoadMode::Restart => restart::CLEAN_RESTART_METRIC,
         };
