@@ -15,3 +15,4 @@ pub mod request;
 pub mod produce_fetch;
 
 pub mod connections;
+pub mod cpu_load;

@@ -65,7 +65,7 @@ pub use producer_state::{
     EpochPolicy, ExpiredProducer, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus,
 };
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
-pub use segment::AbortedTxn;
+pub use segment::{AbortedTxn, Cached};
 pub use summary::LogSummary;
 pub use truncated::{TRUNCATED_SUFFIX, TruncatedFile};
 pub use types::{CoordinatorEpoch, ProducerEpoch, TopicPartition};

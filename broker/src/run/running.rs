@@ -9,7 +9,7 @@ use broker_core::lifecycle::StopCause;
 use broker_data_path::connections::accept;
 use broker_data_path::connections::authenticator::SaslAuthenticator;
 use broker_data_path::connections::listener::ClientListener;
-use broker_data_path::replica_fetcher;
+use broker_data_path::{cpu_load, replica_fetcher};
 use broker_node::metrics::HealthStatus;
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;
@@ -23,7 +23,7 @@ use host::ExitReason;
 use ids::Moment;
 use net::BoundSockets;
 use observe::Signals;
-use task::TaskGuard;
+use task::{RunQueue, StallWatchdog, TaskGuard};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
 use tracing::{error, info, warn};
@@ -54,6 +54,8 @@ pub struct RunningBroker {
     /// The SASL authenticator of each listener.
     authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
     lanes: Vec<LaneHandle>,
+    /// Runs the connections, the replica fetchers and the witness.
+    run_queue: Arc<RunQueue>,
     status: watch::Receiver<LifecycleStatus>,
     lifecycle_tx: UnboundedSender<LifecycleInput>,
     stopping: watch::Sender<bool>,
@@ -73,7 +75,9 @@ impl RunningBroker {
         authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
     ) -> std::io::Result<RunningBroker> {
         let node = Arc::clone(&services.node);
-        let (lanes, outbox) = start::lanes(&node)?;
+        let watchdog = StallWatchdog::start(tokio::runtime::Handle::current())?;
+        let run_queue = cpu_load::start_run_queue(&watchdog, &node.clock);
+        let (lanes, outbox) = start::lanes(&node, &watchdog)?;
         let (lifecycle_tx, lifecycle_rx) = unbounded_channel();
         let (status, status_rx) = watch::channel(LifecycleStatus::Starting);
         start::session(&node, lifecycle_rx, status);
@@ -82,6 +86,7 @@ impl RunningBroker {
             &lanes,
             outbox,
             replica_fetcher::start,
+            Some(Arc::clone(&run_queue)),
             &lifecycle_tx,
             RECOVERY_POINT_INTERVAL,
         );
@@ -96,6 +101,7 @@ impl RunningBroker {
             security,
             authenticators,
             lanes,
+            run_queue,
             status: status_rx,
             lifecycle_tx,
             stopping: watch::Sender::new(false),
@@ -160,7 +166,14 @@ impl RunningBroker {
                     .map(|address| format!("{name}://{address}")),
             );
             let dispatcher = admin_apis::dispatcher(&self.services);
-            accept::start(client_listener, listener, dispatcher, self.stopping.subscribe());
+            let run_queue = Arc::clone(&self.run_queue);
+            accept::start(
+                client_listener,
+                listener,
+                dispatcher,
+                run_queue,
+                self.stopping.subscribe(),
+            );
         }
         if let Some(bound) = bound.schema_registry {
             self.serve_schema_registry(bound)?;

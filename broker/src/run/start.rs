@@ -9,7 +9,6 @@ use std::time::Duration;
 use broker_core::lifecycle::{BrokerLifecycle, LifecycleConfig};
 use broker_core::metadata_loader::MetadataLoader;
 use broker_data_path::lanes;
-use broker_data_path::lanes::stall_watchdog::StallWatchdog;
 use broker_node::node::Node;
 use broker_partitions::event::LaneHandle;
 use broker_partitions::outbox::OutboxReceivers;
@@ -19,6 +18,7 @@ use broker_services::lifecycle::lifecycle_manager::{LifecycleManager, LifecycleS
 use broker_services::lifecycle::metadata_loader::MetadataStream;
 use broker_services::lifecycle::rollback;
 use config::keys;
+use task::StallWatchdog;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::sync::watch;
 
@@ -44,13 +44,15 @@ pub fn network_threads() -> usize {
 ///
 /// # Errors
 /// A thread cannot be spawned.
-pub fn lanes(node: &Arc<Node>) -> std::io::Result<(Vec<LaneHandle>, OutboxReceivers)> {
+pub fn lanes(
+    node: &Arc<Node>,
+    watchdog: &Arc<StallWatchdog>,
+) -> std::io::Result<(Vec<LaneHandle>, OutboxReceivers)> {
     let delayed_bytes_max = host::memory_limit().unwrap_or(0) / DELAYED_WRITEBACK_DIVISOR;
     let (syncs, disk_jobs) = SyncQueues::new(&node.dirs, delayed_bytes_max);
     lanes::start_sync_threads(disk_jobs, &node.metrics)?;
     let (shared, receivers) = node.prepare_lanes(syncs);
-    let watchdog = StallWatchdog::start(tokio::runtime::Handle::current())?;
-    let handles = lanes::start(lane_count(), &Arc::new(shared), &watchdog, &node.metrics)?;
+    let handles = lanes::start(lane_count(), &Arc::new(shared), watchdog, &node.metrics)?;
     Ok((handles, receivers))
 }
 

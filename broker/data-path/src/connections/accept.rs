@@ -12,6 +12,7 @@ use broker_node::sockets::socket::Socket;
 use host::FdHeadroom;
 use net::Listener;
 use observe::Acceptor;
+use task::RunQueue;
 use tls::Peer;
 use tokio::net::TcpStream;
 use tokio::sync::watch;
@@ -28,6 +29,7 @@ use crate::request::dispatch::Dispatcher;
 struct ListenerContext {
     listener: Arc<ClientListener>,
     dispatcher: Dispatcher,
+    run_queue: Arc<RunQueue>,
     stopping: watch::Receiver<bool>,
 }
 
@@ -36,23 +38,21 @@ pub fn start(
     client_listener: ClientListener,
     listener: Listener,
     dispatcher: Dispatcher,
+    run_queue: Arc<RunQueue>,
     stopping: watch::Receiver<bool>,
 ) {
-    task::spawn(accept(client_listener, listener, dispatcher, stopping));
-}
-
-async fn accept(
-    client_listener: ClientListener,
-    listener: Listener,
-    dispatcher: Dispatcher,
-    mut stopping: watch::Receiver<bool>,
-) {
-    let mut acceptor = Acceptor::new(&client_listener.name, listener);
     let ctx = ListenerContext {
         listener: Arc::new(client_listener),
         dispatcher,
-        stopping: stopping.clone(),
+        run_queue,
+        stopping,
     };
+    task::spawn(accept(ctx, listener));
+}
+
+async fn accept(ctx: ListenerContext, listener: Listener) {
+    let mut acceptor = Acceptor::new(&ctx.listener.name, listener);
+    let mut stopping = ctx.stopping.clone();
     loop {
         let (stream, peer, headroom) = tokio::select! {
             accepted = acceptor.accept() => accepted,
@@ -119,8 +119,10 @@ impl ListenerContext {
     /// Lets replication go on at a full broker, and lets the operator see the cause and raise the limit.
     fn admit_beyond(&self, limit: Limit, stream: TcpStream, host: IpAddr) {
         let cause = self.record_rejection(limit, host);
-        let permit = Arc::clone(&self.listener.throttled_permits).try_acquire_owned();
-        let Some(permit) = permit.ok().filter(|_| limit != Limit::Address) else {
+        if limit == Limit::Address {
+            return self.record_failure(cause, host);
+        }
+        let Ok(permit) = Arc::clone(&self.listener.throttled_permits).try_acquire_owned() else {
             return self.record_failure(cause, host);
         };
         let ctx = self.clone();
@@ -214,14 +216,14 @@ impl ListenerContext {
         };
         let stopping = self.stopping.clone();
         let client_listener = Arc::clone(&self.listener);
-        task::spawn_isolated(async move {
+        self.run_queue.detach_isolated(Box::pin(async move {
             match connection::serve(transport, dispatcher, client, stopping).await {
                 Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),
                 Ok(ended) => debug!(%host, ?ended, "connection closed"),
                 Err(error) => debug!(%host, %error, "connection failed"),
             }
             drop(admitted);
-        });
+        }));
         Ok(())
     }
 

@@ -30,7 +30,7 @@ use ids::Moment;
 use server::sasl::SessionDecision;
 use smallvec::{SmallVec, smallvec};
 use socket2::SockRef;
-use task::SmallFutureSet;
+use task::{SmallFutureSet, Wait, note_wait};
 use tokio::sync::watch;
 use tracing::debug;
 use wire::{ApiKey, Reader, RequestHeader};
@@ -116,8 +116,10 @@ struct Connection {
     /// The time of the last read, and of the first byte still in the frame reader.
     read_at: Moment,
     first_byte: Option<Moment>,
-    /// Time spent working since the last yield.
-    busy_time: Duration,
+    /// The time of the last wakeup, start of a request or response.
+    active_at: Moment,
+    /// The time since which the task has neither waited for a wakeup nor yielded.
+    resumed_at: Moment,
     idle_timer: IdleTimer,
     /// The frame of the running non-Produce request, if it is large.
     frame: Option<Bytes>,
@@ -161,16 +163,20 @@ pub async fn serve(
     let mut stopped = pin!(async move { drop(stopping.wait_for(|stopping| *stopping).await) });
     let mut connection = Connection::new(transport, dispatcher, client);
     loop {
-        let start = connection.node.clock.now();
         if connection.process_buffered().await?.is_closed() {
             return Ok(close(connection.socket, &connection.frame_reader).await);
         }
         if connection.peer_closed && connection.pipeline.pending() == 0 {
             return Ok(CloseReason::PeerClosed);
         }
-        connection.maybe_yield(start).await;
-        match connection.next_wakeup(stopped.as_mut()).await {
-            Wakeup::Read(Ok(ReadOutcome::Data)) => connection.read_at = connection.node.clock.now(),
+        let (wakeup, wait) = note_wait(pin!(connection.next_wakeup(stopped.as_mut()))).await;
+        connection.active_at = connection.node.clock.now();
+        match wait {
+            Wait::Suspended => connection.resumed_at = connection.active_at,
+            Wait::None => connection.maybe_yield().await,
+        }
+        match wakeup {
+            Wakeup::Read(Ok(ReadOutcome::Data)) => connection.read_at = connection.active_at,
             Wakeup::Read(Ok(ReadOutcome::Eof)) => connection.peer_closed = true,
             Wakeup::Read(Err(error)) => return Err(error),
             Wakeup::Reports(reports) => {
@@ -231,11 +237,13 @@ impl Connection {
         let frame_bytes_max = pool.request_bytes_max.min(limits.request_bytes_max as usize);
         let listener = Arc::clone(&client.listener);
         let pipeline = new_pipeline(&dispatcher);
+        let now = node.clock.now();
         Connection {
             idle_timer: IdleTimer::new(limits.idle_timeout),
-            read_at: node.clock.now(),
+            read_at: now,
             first_byte: None,
-            busy_time: Duration::ZERO,
+            active_at: now,
+            resumed_at: now,
             send_queue: Vec::new(),
             registration: node.clients.register(client.host, listener, node.now()),
             socket,
@@ -275,11 +283,10 @@ impl Connection {
         }
     }
 
-    async fn maybe_yield(&mut self, start: Moment) {
-        self.busy_time += self.node.clock.now().since(start);
-        if self.busy_time >= YIELD_AFTER {
-            self.busy_time = Duration::ZERO;
+    async fn maybe_yield(&mut self) {
+        if self.active_at.since(self.resumed_at) >= YIELD_AFTER {
             tokio::task::yield_now().await;
+            self.resumed_at = self.node.clock.now();
         }
     }
 
@@ -450,6 +457,7 @@ impl Connection {
             }
         }
         let ended = self.node.clock.now();
+        self.active_at = ended;
         self.response_reservation = None;
         for (id, response) in send_queue {
             self.mute(response.throttle);
@@ -517,7 +525,8 @@ impl Connection {
         self.record_sender(ClientKind::of(&header));
         let mut timings = RequestTimings::arrived(header.api_key, header.api_version, queued.received_at);
         timings.first_byte = queued.first_byte;
-        timings.started = Some(self.node.clock.now());
+        self.active_at = self.node.clock.now();
+        timings.started = Some(self.active_at);
         self.timings.push((id, timings, queued.meter.clone()));
         let state = self.dispatcher.start(&self.client, &header, body, queued.meter);
         // This runs after the handler, because the ApiVersions handler records the client's library.
@@ -665,10 +674,9 @@ impl Connection {
     }
 
     async fn next_wakeup(&mut self, stopped: Pin<&mut impl Future<Output = ()>>) -> Wakeup {
-        let now = self.node.clock.now();
         let muted = self
             .muted_until
-            .map(|until| until.since(now).min(MUTE_CHECK_INTERVAL));
+            .map(|until| until.since(self.node.clock.now()).min(MUTE_CHECK_INTERVAL));
         let is_muted = muted.is_some();
         let may_read = !self.peer_closed && (is_muted || self.pipeline.can_read_request());
         let is_drained = self.pipeline.pending() == 0;
@@ -678,7 +686,7 @@ impl Connection {
             read = read_or_detect_close(&mut self.frame_reader, &mut self.socket, is_muted), if may_read => Wakeup::Read(read),
             () = task::sleep_or_pending(muted), if is_muted => Wakeup::CheckMute,
             // Also with requests in flight: one may wait for weeks for a client that is gone.
-            () = self.idle_timer.expired(now, &*self.node.clock), if !is_muted => Wakeup::Idle,
+            () = self.idle_timer.expired(self.active_at, &*self.node.clock), if !is_muted => Wakeup::Idle,
             () = stopped, if is_drained => Wakeup::Stopping,
         }
     }

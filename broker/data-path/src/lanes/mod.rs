@@ -3,7 +3,6 @@
 //! This module must not know what an event does to a partition.
 
 mod schedule;
-pub mod stall_watchdog;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
@@ -18,8 +17,8 @@ use broker_partitions::event::LaneHandle;
 use broker_partitions::shared::LaneContext;
 use broker_partitions::sync::DiskQueue;
 use parking_lot::Mutex;
+use task::StallWatchdog;
 
-use self::stall_watchdog::StallWatchdog;
 use self::worker::LaneWorker;
 
 /// Starts the lanes.

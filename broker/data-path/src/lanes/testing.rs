@@ -31,11 +31,11 @@ use local_log::{DirOwner, Log, LogConfig, LogHost, TopicPartition};
 use metadata::image::{Image, Partition, Topic};
 use metadata::record::{ConfigResource, LeaderRecovery};
 use parking_lot::Mutex;
+use task::StallWatchdog;
 use tokio::sync::oneshot;
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
-use super::stall_watchdog::StallWatchdog;
 use super::worker::LaneWorker;
 
 pub(super) const ORDERS: PartitionId = PartitionId {

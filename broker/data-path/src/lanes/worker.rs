@@ -19,10 +19,10 @@ use broker_partitions::lane::{Lane, TICK};
 use broker_partitions::shared::LaneContext;
 use ids::{Moment, PartitionId};
 use parking_lot::{Mutex, MutexGuard};
+use task::{StallWatchdog, Watch};
 use tracing::warn;
 
 use super::schedule::Schedule;
-use super::stall_watchdog::{StallWatchdog, Watch};
 
 /// The maximum number of events handled between two checks of the timers.
 const BATCH_MAX: usize = 256;

@@ -12,7 +12,7 @@ use broker_core::leader_hint;
 use broker_node::metrics::Requester;
 use bytes::Bytes;
 use ids::BrokerId;
-use local_log::{AbortedTransaction as Aborted, FileSlice};
+use local_log::{AbortedTransaction as Aborted, Cached, FileSlice};
 use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
     NodeEndpoint, PartitionData,
@@ -25,6 +25,8 @@ use crate::request::response::{HandlerResult, respond_with_records};
 
 /// First version with leader hints.
 const LEADER_HINTS_MIN_VERSION: i16 = 16;
+/// Only this many partitions of a response get records from memory, because a client that does not read keeps them there.
+const COPIED_PARTITIONS_MAX: usize = 16;
 
 /// Summarizes a partition's result for the fetch session.
 pub fn session_summary(read: &Result<PartitionRead, PartitionFetchError>) -> PartitionReadResult {
@@ -69,9 +71,9 @@ pub fn build_response<'a>(
     let mut leaders = BTreeSet::new();
     let mut responses: Vec<FetchableTopicResponse> = Vec::new();
     let mut last: Option<&TopicKey> = None;
-    for (key, read) in listed {
+    for (position, (key, read)) in listed.enumerate() {
         let partition = match read {
-            Ok(read) => partition_data(key.index.0, read, &mut slices),
+            Ok(read) => partition_data(key.index.0, position, read, &mut slices),
             Err(failure) => error_result(ctx, key.index.0, &failure, &mut leaders),
         };
         if last != Some(&key.topic) {
@@ -104,8 +106,18 @@ fn topic_response(key: &TopicKey) -> FetchableTopicResponse {
     }
 }
 
-fn partition_data(index: i32, read: PartitionRead, slices: &mut Vec<FileSlice>) -> PartitionData {
+/// `position` is the number of partitions before this one in the response.
+fn partition_data(
+    index: i32,
+    position: usize,
+    read: PartitionRead,
+    slices: &mut Vec<FileSlice>,
+) -> PartitionData {
     let records = match read.slice {
+        Some(FileSlice {
+            cached: Cached::Copied(bytes),
+            ..
+        }) if position < COPIED_PARTITIONS_MAX => Records::Bytes(bytes),
         Some(slice) => {
             let id = u32::try_from(slices.len()).expect("a request must have fewer than 2^32 partitions");
             let size = slice.size_bytes as usize;

@@ -126,7 +126,7 @@ pub async fn run(
                 Some(command) => leader.handle_command(command),
                 None => return,
             },
-            fetched = leader.fetches.next_completed() => fetched.into_iter().for_each(|fetched| leader.on_fetch_result(fetched)),
+            fetched = leader.fetches.next() => leader.on_fetch_result(fetched),
             Some((partition, leader_epoch, completion)) = leader.in_flight.next(), if has_in_flight => {
                 leader.on_completion(partition, leader_epoch, completion);
             }
@@ -546,7 +546,8 @@ async fn reuse_or_connect(
     let address = address.ok_or_else(|| io::Error::other("the leader has no address"))?;
     match client.filter(|client| client.is_usable_for(&address, node.clock.now())) {
         Some(client) => Ok(client),
-        None => node.connector.connect(address).await,
+        // Boxed, so that the future of every fetch does not have room for the handshakes.
+        None => Box::pin(node.connector.connect(address)).await,
     }
 }
 

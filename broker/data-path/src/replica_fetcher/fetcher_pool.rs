@@ -10,19 +10,30 @@ use broker_partitions::fetcher_command::FetcherCommand;
 use broker_services::remote_log::RemoteStorage;
 use broker_services::services::Services;
 use ids::{BrokerId, PartitionId};
+use task::RunQueue;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::fetcher;
 
-/// Starts the task that routes commands until the node stops.
-pub fn start(services: &Services, commands: UnboundedReceiver<FetcherCommand>) {
-    task::detach(run(Arc::clone(&services.node), services.remote.clone(), commands));
+/// Starts the task that routes commands until the node stops. The fetchers run in `run_queue`, if there is one.
+pub fn start(
+    services: &Services,
+    commands: UnboundedReceiver<FetcherCommand>,
+    run_queue: Option<Arc<RunQueue>>,
+) {
+    task::detach(run(
+        Arc::clone(&services.node),
+        services.remote.clone(),
+        commands,
+        run_queue,
+    ));
 }
 
 async fn run(
     node: Arc<Node>,
     remote: Option<Arc<RemoteStorage>>,
     mut commands: UnboundedReceiver<FetcherCommand>,
+    run_queue: Option<Arc<RunQueue>>,
 ) {
     let mut leaders: BTreeMap<BrokerId, UnboundedSender<FetcherCommand>> = BTreeMap::new();
     let mut followed: BTreeMap<PartitionId, BrokerId> = BTreeMap::new();
@@ -43,7 +54,8 @@ async fn run(
             followed.insert(partition, leader);
             let task = leaders.entry(leader).or_insert_with(|| {
                 let (sender, commands) = unbounded_channel();
-                task::detach(fetcher::run(Arc::clone(&node), remote.clone(), leader, commands));
+                let fetcher = fetcher::run(Arc::clone(&node), remote.clone(), leader, commands);
+                task::detach_in(run_queue.as_ref(), fetcher);
                 sender
             });
             let _ = task.send(command);

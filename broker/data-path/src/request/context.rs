@@ -3,6 +3,7 @@
 //! This module must not know an API.
 
 use std::net::IpAddr;
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -85,9 +86,21 @@ impl ConnectionContext {
     }
 }
 
-/// The context of one request.
+/// The context of one request. It is one pointer, because every request clones it and moves it into futures.
 #[derive(Clone)]
-pub struct RequestContext {
+pub struct RequestContext(Arc<RequestState>);
+
+impl Deref for RequestContext {
+    type Target = RequestState;
+
+    fn deref(&self) -> &RequestState {
+        &self.0
+    }
+}
+
+/// The contents of a [`RequestContext`].
+#[derive(Clone)]
+pub struct RequestState {
     pub node: Arc<Node>,
     pub services: Arc<Services>,
     /// The metadata image for the whole response (R5.53).
@@ -130,7 +143,7 @@ impl RequestContext {
         meter: QuotaMeter,
     ) -> RequestContext {
         let published = services.node.published.load_full();
-        RequestContext {
+        RequestContext(Arc::new(RequestState {
             node: Arc::clone(&services.node),
             sender: client.sender(&services.node, &published.image, header),
             services: Arc::clone(services),
@@ -148,17 +161,17 @@ impl RequestContext {
             connection: client.lifetime.subscribe(),
             version: header.api_version,
             meter,
-        }
+        }))
     }
 
     /// Returns this context with the latest metadata image.
     pub fn with_latest_image(self) -> RequestContext {
         let published = self.node.published.load_full();
-        RequestContext {
+        RequestContext(Arc::new(RequestState {
             image: Arc::clone(&published.image),
             published,
-            ..self
-        }
+            ..Arc::unwrap_or_clone(self.0)
+        }))
     }
 
     /// Returns the inputs that this client's cached authorizations depend on.

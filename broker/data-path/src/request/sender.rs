@@ -36,7 +36,7 @@ impl Sender {
     pub fn of(node: &Node, image: &Image, origin: &Origin<'_>, header: &RequestHeader) -> Self {
         if let Some(secret) = header.broker_secret {
             let is_only_for_brokers = matches!(header.api_key, ApiKey::Produce | ApiKey::ForwardSchemaWrite);
-            return match identity::find_broker(image, secret) {
+            return match identity::find_broker(image, origin.session.incarnation_of(secret)) {
                 Some(id) => Self::Broker(id),
                 None if !is_only_for_brokers && has_principal_of_broker(node, image, origin) => Self::Client,
                 None => Self::Unregistered,

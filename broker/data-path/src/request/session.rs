@@ -5,8 +5,11 @@
 use std::sync::{Arc, OnceLock};
 
 use broker_node::node::clients::{Software, truncated};
+use broker_node::peers::identity;
+use ids::IncarnationId;
 use server::sasl::{Authenticated, SaslSession};
 use tls::Peer;
+use wire::BrokerSecret;
 
 /// The identity of a connection until its next authentication.
 #[derive(Debug)]
@@ -15,6 +18,8 @@ pub struct ClientSession {
     sasl_session: Option<SaslSession>,
     token_id: Option<String>,
     software: OnceLock<Software>,
+    /// The first broker secret that the connection has sent, and its hash.
+    first_secret: OnceLock<(BrokerSecret, IncarnationId)>,
 }
 
 impl ClientSession {
@@ -25,6 +30,7 @@ impl ClientSession {
             sasl_session: None,
             token_id: None,
             software: OnceLock::new(),
+            first_secret: OnceLock::new(),
         }
     }
 
@@ -38,6 +44,7 @@ impl ClientSession {
             sasl_session: Some(result.session),
             token_id: result.token_id,
             software: self.software.clone(),
+            first_secret: OnceLock::new(),
         }
     }
 
@@ -54,6 +61,13 @@ impl ClientSession {
     /// Returns the ID of the delegation token with which the client authenticated.
     pub fn token_id(&self) -> Option<&str> {
         self.token_id.as_deref()
+    }
+
+    /// Like [`identity::incarnation_of`], without hashing a broker's secret again for each of its requests.
+    pub fn incarnation_of(&self, secret: BrokerSecret) -> IncarnationId {
+        let hash = || identity::incarnation_of(secret);
+        let (first, incarnation) = self.first_secret.get_or_init(|| (secret, hash()));
+        if *first == secret { *incarnation } else { hash() }
     }
 
     /// Records the client's library. The first one that a connection names applies.
@@ -74,5 +88,18 @@ impl ClientSession {
         self.software().is_some_and(|software| {
             software.name.contains("rdkafka") || software.name.starts_with("confluent-kafka-")
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_secret_of_a_connection_gets_its_own_hash() {
+        let session = ClientSession::new(Peer::anonymous());
+        for secret in [1, 2, 1].map(|byte| BrokerSecret([byte; 16])) {
+            assert_eq!(session.incarnation_of(secret), identity::incarnation_of(secret));
+        }
     }
 }

@@ -135,6 +135,7 @@ impl Log {
         };
         let header = *header;
         let rolled = self.append_batches(&stored, &parts, &markers, append.now)?;
+        self.active_segment().remember_append(&parts);
         if let Some(txn_part) = transaction {
             self.guards.on_append(&header, txn_part);
         }
@@ -149,6 +150,11 @@ impl Log {
             size_bytes: u32::try_from(header.size()).expect("a batch must fit into its segment"),
             sync: self.sync_action(rolled),
         })
+    }
+
+    /// Ends the time in which reads take the earlier appends for [`Cached`](crate::Cached). Call it about once a second.
+    pub fn forget_recent_appends(&self) {
+        self.active_segment().forget_appends();
     }
 
     /// Validates the batch against its producer's state.

@@ -13,6 +13,7 @@ use wire::batch::{BatchBuilder, BatchError, BatchHeader, Batches};
 use super::batch_list::{BatchList, ListLimits, ListedBatch};
 use super::file_slice::FileSlice;
 use super::view::{FirstBatch, TimestampedOffset, find_record};
+use crate::segment::Cached;
 
 /// Consecutive whole batches.
 #[derive(Clone, Debug, Default)]
@@ -104,6 +105,7 @@ impl BatchBuffer {
             base_offset: Offset(self.headers().next()?.1.base_offset),
             is_in_older_segment: true,
             holes: Vec::new(),
+            cached: Cached::Unknown,
         })
     }
 }

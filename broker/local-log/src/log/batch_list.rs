@@ -10,7 +10,7 @@ use wire::batch::{BatchHeader, HEADER_SIZE};
 use super::file_slice::FileSlice;
 use super::view::{FirstBatch, LogSnapshot, ReadView};
 use crate::errors::LogFault;
-use crate::segment::{AbortedTxn, ReadAhead, ScanError};
+use crate::segment::{AbortedTxn, Cached, ReadAhead, ScanError};
 
 /// From this batch size, one read for each header costs less than copying the records between headers.
 const LARGE_BATCH_BYTES: u32 = 2048;
@@ -169,6 +169,7 @@ impl LogSnapshot {
             base_offset: start.base,
             is_in_older_segment: index + 1 < self.segments.len(),
             holes: Vec::new(),
+            cached: Cached::Unknown,
         });
         Ok(list)
     }

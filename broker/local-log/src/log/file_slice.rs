@@ -7,6 +7,8 @@ use std::sync::Arc;
 use host::File;
 use ids::Offset;
 
+use crate::segment::Cached;
+
 /// A range of a segment file that is ready to send.
 ///
 /// A truncation may shorten the file while it is being sent. Only uncommitted offsets are ever truncated.
@@ -24,6 +26,7 @@ pub struct FileSlice {
     pub is_in_older_segment: bool,
     /// The positions that are left out, in order.
     pub(super) holes: Vec<Range<u64>>,
+    pub cached: Cached,
 }
 
 impl FileSlice {
@@ -35,6 +38,7 @@ impl FileSlice {
 
     /// Leaves out a range that follows all earlier holes.
     pub(super) fn leave_out(&mut self, range: Range<u64>) {
+        self.cached = Cached::Unknown;
         self.size_bytes -= (range.end - range.start) as u32;
         match self.holes.last_mut() {
             Some(last) if last.end == range.start => last.end = range.end,

@@ -20,7 +20,7 @@ use crate::journal::{JournalEntry, JournalMarker};
 impl Log {
     /// Returns true if [`Log::records_sync_job`] would use the journal, and so would touch no file, once the records below
     /// `synced_end` are durable.
-    pub fn can_use_journal(&self, synced_end: Offset) -> bool {
+    pub(super) fn can_use_journal(&self, synced_end: Offset) -> bool {
         let JournalState::Buffering(marker, buffer) = &self.journal else {
             return false;
         };

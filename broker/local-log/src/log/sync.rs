@@ -96,13 +96,6 @@ impl SyncJob {
     }
 }
 
-impl SyncReceipt {
-    /// Returns the end of the records that the job made durable, if it did so in the journal.
-    pub fn journaled_end(&self) -> Option<Offset> {
-        self.is_journaled.then_some(self.records_end)
-    }
-}
-
 impl Log {
     /// Returns true if the log ends at `end` or later after a power loss.
     pub fn is_durable_to(&self, end: Offset) -> bool {
@@ -221,6 +214,20 @@ impl Log {
 
     fn has_open_unsynced_files(&self) -> bool {
         !self.unsynced.handles.is_empty() || self.sync_state.has_open_files()
+    }
+
+    /// Returns true if neither [`Log::finish_sync`] nor the next [`Log::records_sync_job`] would touch a file.
+    pub fn can_continue_in_memory(&self, receipt: &SyncReceipt) -> bool {
+        if receipt.is_journaled && self.can_use_journal(receipt.records_end) {
+            return true;
+        }
+        let active = self.active_segment();
+        self.journal
+            .marker()
+            .is_some_and(|marker| marker.base == active.base)
+            && receipt.recovery_point <= self.recovery_point
+            && active.base <= self.recovery_point
+            && active.log.is_open()
     }
 
     /// Records a completed sync, which advances [`Log::synced_end`] and perhaps the recovery point.

@@ -306,6 +306,7 @@ impl LogSnapshot {
             base_offset: start.base,
             is_in_older_segment: !ends_here,
             holes: Vec::new(),
+            cached: segment.cached(start.position, size_bytes),
         }))
     }
 

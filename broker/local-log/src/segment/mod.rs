@@ -6,6 +6,7 @@
 
 mod age;
 mod index;
+mod recent;
 mod relocate;
 mod scan;
 mod tail;
@@ -21,12 +22,14 @@ use host::{Disk, File};
 use wire::batch::BatchHeader;
 
 use self::index::{IndexEntry, OffsetEntry, SparseIndex, TimeEntry};
+use self::recent::RecentAppends;
 use self::scan::LocatedHeader;
 use self::txn_index::TxnIndex;
 use crate::errors::LogFault;
 use crate::files::{Existence, LazyFile, clear, file_name, remove_if_exists, with_suffix};
 use ids::Offset;
 
+pub use self::recent::Cached;
 pub(crate) use self::scan::{BatchScanner, ReadAhead, ScanError};
 pub(crate) use self::tail::{find_end_offset, find_max_timestamp};
 pub use self::txn_index::AbortedTxn;
@@ -63,6 +66,7 @@ pub(crate) struct SegmentIndexes {
     pub offsets: SparseIndex<OffsetEntry>,
     pub times: SparseIndex<TimeEntry>,
     tail: VecDeque<TailBatch>,
+    recent: Option<RecentAppends>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -103,6 +107,7 @@ impl Segment {
             offsets: SparseIndex::on_disk(index, sizes.index),
             times: SparseIndex::on_disk(time_index, sizes.time_index),
             tail: VecDeque::new(),
+            recent: None,
         };
         Segment {
             base,
@@ -150,6 +155,7 @@ impl Segment {
             offsets: SparseIndex::empty(index),
             times: SparseIndex::empty(time_index),
             tail: VecDeque::new(),
+            recent: None,
         };
         Segment {
             base,
@@ -179,6 +185,7 @@ impl Segment {
             offsets: indexes.offsets.prefix(offsets)?,
             times: indexes.times.prefix(times)?,
             tail: VecDeque::new(),
+            recent: None,
         };
         Ok(Segment {
             base: self.base,
@@ -433,6 +440,7 @@ impl Segment {
         indexes.times.unload()?;
         self.txn_index.flush()?;
         indexes.tail = VecDeque::new();
+        indexes.recent = None;
         Ok(())
     }
 

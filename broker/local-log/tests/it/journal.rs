@@ -352,3 +352,30 @@ fn a_power_loss_at_any_point_keeps_the_synced_records_and_restores_no_truncated_
         }
     }
 }
+
+/// A sync thread handles such a result itself, while it holds the lock of a lane.
+#[test]
+fn a_log_that_can_continue_in_memory_after_a_sync_touches_no_file() {
+    let mut broker = Broker::new(indexed_segments(200_000), 1);
+    let log = &mut broker.logs[0];
+    // Too large for the journal, so each sync goes to the segment. Every fifth append rolls.
+    let batch = sized_batch(1, 40_000);
+    append(log, &batch);
+    let mut in_memory = Vec::new();
+
+    let mut job = log.records_sync_job().unwrap().unwrap();
+    for _ in 0..20 {
+        let receipt = job.run().unwrap();
+        append(log, &batch);
+        let is_in_memory = log.can_continue_in_memory(&receipt);
+        if is_in_memory {
+            broker.disk.fail_after(0);
+        }
+        log.finish_sync(receipt);
+        job = log.records_sync_job().unwrap().unwrap();
+        assert_eq!(broker.disk.resume(), None);
+        in_memory.push(is_in_memory);
+    }
+
+    assert!(in_memory.contains(&true) && in_memory.contains(&false));
+}

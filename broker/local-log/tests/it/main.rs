@@ -14,6 +14,7 @@ mod kept_records;
 mod mirror;
 mod producers;
 mod readers;
+mod recent_appends;
 mod recovery;
 mod roll;
 mod sequences;

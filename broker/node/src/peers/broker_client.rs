@@ -147,7 +147,11 @@ impl BrokerClient {
     /// Returns true if the peer closed the idle connection, as a broker does on shutdown or idle timeout.
     pub fn is_closed(&mut self) -> bool {
         match &mut self.connection.transport {
-            PeerTransport::Socket(socket, frame_reader) => frame_reader.fill(socket).now_or_never().is_some(),
+            PeerTransport::Socket(socket, frame_reader) => {
+                // Once the task has used up its budget, every socket would seem to have nothing to read.
+                let read = tokio::task::coop::unconstrained(frame_reader.fill(socket));
+                read.now_or_never().is_some()
+            }
             PeerTransport::Network(..) => false,
         }
     }

@@ -24,9 +24,8 @@ pub fn incarnation_of(secret: BrokerSecret) -> IncarnationId {
     IncarnationId(Uuid::with_version(u128::from_be_bytes(*bits), HASH_UUID_VERSION))
 }
 
-/// Returns the registered broker whose current process has `secret`.
-pub fn find_broker(image: &Image, secret: BrokerSecret) -> Option<BrokerId> {
-    let incarnation = incarnation_of(secret);
+/// Returns the registered broker whose current process has this ID, which must come from [`incarnation_of`].
+pub fn find_broker(image: &Image, incarnation: IncarnationId) -> Option<BrokerId> {
     let mut brokers = image.brokers.iter();
     let (id, _) = brokers.find(|(_, broker)| broker.incarnation == incarnation)?;
     Some(*id)

@@ -10,7 +10,8 @@ pub async fn run<T>(mut read: impl FnMut() -> T) -> T {
     if let Some(result) = host::without_waiting(&mut read) {
         return result;
     }
-    blocking(read).await
+    // Boxed, so that the future of every read does not have room for this rare case.
+    Box::pin(blocking(read)).await
 }
 
 /// Runs `read` after another thread has taken over as network thread. The caller must hold no lock.

@@ -18,6 +18,8 @@ pub struct FileSlice {
     pub file: Arc<dyn File>,
     pub position: u64,
     pub size: usize,
+    /// True if the bytes were written so recently that they are in the page cache.
+    pub is_recent: bool,
 }
 
 /// One part of a response.
@@ -46,6 +48,7 @@ impl ResponsePart {
                 file: Arc::clone(&slice.file),
                 position: slice.position + size as u64,
                 size: slice.size - size,
+                is_recent: slice.is_recent,
             }),
         }
     }
@@ -101,6 +104,7 @@ impl Response {
                             file: Arc::clone(&slice.file),
                             position: range.start,
                             size: (range.end - range.start) as usize,
+                            is_recent: slice.cached != local_log::Cached::Unknown,
                         })
                     }));
                 }

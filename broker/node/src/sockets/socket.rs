@@ -2,6 +2,7 @@
 //!
 //! This module must not know about frames.
 
+use std::future::poll_fn;
 use std::io;
 
 use bytes::BytesMut;
@@ -43,7 +44,7 @@ impl Socket {
     /// Socket errors.
     pub async fn readable(&self) -> io::Result<()> {
         match self {
-            Socket::Plain(stream) => stream.readable().await,
+            Socket::Plain(stream) => poll_fn(|context| stream.poll_read_ready(context)).await,
             Socket::Tls(tls_conn) => tls_conn.readable().await,
         }
     }

@@ -104,6 +104,7 @@ mod tests {
                 file: Arc::clone(&file),
                 position: at as u64,
                 size,
+                is_recent: false,
             })
         };
         let parts = vec![

@@ -4,9 +4,11 @@
 //! This module must not reorder responses, or continue after a partial response.
 
 use std::io::{self, IoSlice};
+use std::pin::pin;
 use std::time::Duration;
 
 use rustix::net::{SendAncillaryBuffer, SendFlags};
+use task::{Wait, note_wait};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -56,16 +58,17 @@ pub async fn send_parts(
         idle,
         memory_pool: pool,
     };
+    // The futures that can wait are large and boxed, because a small response on a plaintext socket needs none of them.
     let stream = match socket {
         Socket::Plain(stream) => &*stream,
-        Socket::Tls(tls_conn) => return tls_writer::send(tls_conn, parts, timeout).await,
+        Socket::Tls(tls_conn) => return Box::pin(tls_writer::send(tls_conn, parts, timeout)).await,
     };
     let writer = TimedWriter { stream, timeout };
     let size = parts.iter().map(ResponsePart::size).sum();
     match send_if_small(stream, parts, size)? {
         sent if sent == size => Ok(()),
-        0 => send_each(writer, parts).await,
-        sent => send_each(writer, &skip_bytes(parts, sent)).await,
+        0 => Box::pin(send_each(writer, parts)).await,
+        sent => Box::pin(send_each(writer, &skip_bytes(parts, sent))).await,
     }
 }
 
@@ -80,6 +83,9 @@ fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io:
     if size > SMALL_BYTES {
         return Ok(0);
     }
+    if let [ResponsePart::Bytes(frame)] = parts {
+        return try_write(stream, frame);
+    }
     with_scratch_buffer(|scratch| {
         let mut free = &mut scratch[..size];
         for part in parts {
@@ -91,11 +97,15 @@ fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io:
             }
             free = rest;
         }
-        match stream.try_write(&scratch[..size]) {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
-            sent => sent,
-        }
+        try_write(stream, &scratch[..size])
     })
+}
+
+fn try_write(stream: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
+    match stream.try_write(bytes) {
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Ok(0),
+        sent => sent,
+    }
 }
 
 /// Returns the parts without their first `sent` bytes.
@@ -108,29 +118,36 @@ fn skip_bytes(parts: &[ResponsePart], mut sent: usize) -> Vec<ResponsePart> {
     rest.filter(|part| part.size() > 0).collect()
 }
 
-async fn send_each(writer: TimedWriter<'_>, parts: &[ResponsePart]) -> io::Result<()> {
-    let mut next = 0;
-    while next < parts.len() {
-        let bytes = parts[next..]
-            .iter()
-            .take(VECTORED_PARTS_MAX)
-            .take_while(|part| matches!(part, ResponsePart::Bytes(_)))
-            .count();
-        if bytes > 0 {
-            let more = next + bytes < parts.len();
-            send_bytes(
-                writer,
-                &parts[next..next + bytes],
-                if more { SendFlags::MORE } else { SendFlags::empty() },
-            )
-            .await?;
-            next += bytes;
-        } else if let ResponsePart::File(slice) = &parts[next] {
-            send_slice(writer, slice).await?;
-            next += 1;
+async fn send_each(writer: TimedWriter<'_>, mut parts: &[ResponsePart]) -> io::Result<()> {
+    let mut so_far = Wait::None;
+    while !parts.is_empty() {
+        let (sent, wait) = note_wait(pin!(send_first(writer, parts, so_far))).await;
+        parts = &parts[sent?..];
+        if wait == Wait::Suspended {
+            so_far = wait;
         }
     }
     Ok(())
+}
+
+/// Sends the first file slice, or the bytes before it, and returns the number of parts sent.
+async fn send_first(writer: TimedWriter<'_>, parts: &[ResponsePart], so_far: Wait) -> io::Result<usize> {
+    if let ResponsePart::File(slice) = &parts[0] {
+        send_slice(writer, slice, so_far).await?;
+        return Ok(1);
+    }
+    let count = parts
+        .iter()
+        .take(VECTORED_PARTS_MAX)
+        .take_while(|part| matches!(part, ResponsePart::Bytes(_)))
+        .count();
+    let flags = if count < parts.len() {
+        SendFlags::MORE
+    } else {
+        SendFlags::empty()
+    };
+    send_bytes(writer, &parts[..count], flags).await?;
+    Ok(count)
 }
 
 /// A socket and its write timeout.
@@ -184,14 +201,16 @@ async fn send_bytes(writer: TimedWriter<'_>, parts: &[ResponsePart], flags: Send
     Ok(())
 }
 
-async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
+/// `so_far` states whether the earlier parts of the response had to wait.
+async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice, so_far: Wait) -> io::Result<()> {
     if slice.size == 0 {
         return Ok(());
     }
     let Some(file) = slice.file.as_fd() else {
         return send_copied(writer, slice).await;
     };
-    let is_cached = is_cached(slice);
+    // A peer may stop reading for so long that recent records leave the page cache.
+    let is_cached = (slice.is_recent && so_far == Wait::None) || is_cached(slice);
     if !is_cached {
         increase_readahead(file);
     }
@@ -256,6 +275,7 @@ mod tests {
                 file,
                 position: at,
                 size,
+                is_recent: false,
             }),
             bytes(47_000, 60_000),
         ];

@@ -33,11 +33,7 @@ impl LocalPartition {
             Event::Append { batch, .. } => self.batch_cost(batch),
             Event::Fetched(data) => self.follower_op_cost(&data.op),
             Event::FollowerFetched { .. } => AppendCost::InMemory,
-            Event::RecordsSynced(_, Ok(receipt))
-                if receipt
-                    .journaled_end()
-                    .is_some_and(|end| self.log.can_use_journal(end)) =>
-            {
+            Event::RecordsSynced(_, Ok(receipt)) if self.log.can_continue_in_memory(receipt) => {
                 AppendCost::InMemory
             }
             _ => AppendCost::Blocking,

@@ -119,6 +119,7 @@ impl LocalPartition {
         }
         self.abort_mirrored_transactions(shared);
         self.publish_producers(shared);
+        self.log.forget_recent_appends();
         if !self.files_are_open && self.log.has_open_files() {
             // A reader reopened the files.
             self.touch(shared);

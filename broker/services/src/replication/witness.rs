@@ -10,10 +10,9 @@ use std::time::Duration;
 use broker_core::witness::{Effect, Event, Neighbour, Witness};
 use broker_node::node::Node;
 use broker_node::peers::broker_client::{BrokerAddress, BrokerClient};
-use futures::StreamExt;
-use futures::stream::FuturesUnordered;
 use metadata::image::Image;
 use metadata::witness_report::{FailureKind, WitnessReport};
+use task::SmallFutureSet;
 
 /// The probe timeout, after which a new connection is tried. A connection that lost packets is slow to notice that the
 /// network has recovered.
@@ -23,13 +22,13 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
     let mut witness = Witness::new(node.id, node.settings.session_timeout, node.now());
     let mut clients: BTreeMap<Neighbour, BrokerClient> = BTreeMap::new();
-    let mut probes = FuturesUnordered::new();
+    let mut probes = SmallFutureSet::default();
     let mut image = Arc::new(Image::default());
     loop {
         let due = witness.next_tick().map(|due| due.since(node.now()));
         let event = tokio::select! {
             biased;
-            Some((neighbour, client, event)) = probes.next() => {
+            (neighbour, client, event) = probes.next() => {
                 clients.extend(Option::map(client, |client| (neighbour, client)));
                 event
             }
@@ -47,7 +46,12 @@ pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
                 Effect::Probe(neighbour) => {
                     let address =
                         BrokerAddress::from_image(&image, neighbour.0, &node.settings.inter_broker_listener);
-                    probes.push(probe(&node, neighbour, address, clients.remove(&neighbour)));
+                    probes.push(Box::pin(probe(
+                        &node,
+                        neighbour,
+                        address,
+                        clients.remove(&neighbour),
+                    )));
                 }
                 Effect::Report {
                     witness_reports,

@@ -16,7 +16,7 @@ use broker_partitions::fetcher_command::FetcherCommand;
 use broker_partitions::outbox::{OutboxReceivers, PendingDeletion};
 use broker_partitions::partition_handle::PartitionHandle;
 use config::keys;
-use task::TaskGuard;
+use task::{RunQueue, TaskGuard};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 
 pub use self::closing::close_logs;
@@ -72,21 +72,23 @@ impl Services {
         }
     }
 
-    /// Starts the background tasks. Returns those that must end before the logs are closed.
+    /// Starts the background tasks. Returns those that must end before the logs are closed. Those that talk to other
+    /// brokers all the time run in `run_queue`, which the simulator does not have.
     pub fn start_tasks(
         self: &Arc<Self>,
         lanes: &[LaneHandle],
         outbox: OutboxReceivers,
-        start_fetchers: fn(&Services, UnboundedReceiver<FetcherCommand>),
+        start_fetchers: fn(&Services, UnboundedReceiver<FetcherCommand>, Option<Arc<RunQueue>>),
+        run_queue: Option<Arc<RunQueue>>,
         lifecycle_tx: &UnboundedSender<LifecycleInput>,
         recovery_point_interval: Duration,
     ) -> Vec<TaskGuard> {
         let node = &self.node;
-        self.start_witness(lifecycle_tx.clone());
+        self.start_witness(lifecycle_tx.clone(), run_queue.as_ref());
         directories::start(&node.dirs, lanes, lifecycle_tx);
         task::detach(reports::watch(Arc::clone(&node.partitions), lifecycle_tx.clone()));
         task::detach(alter_partition::run(Arc::clone(node), outbox.proposals));
-        start_fetchers(self, outbox.fetcher_commands);
+        start_fetchers(self, outbox.fetcher_commands, run_queue);
         task::detach(coordinators::run(Arc::clone(node), Arc::clone(&self.share)));
         let mirrors =
             mirror::supervisor::run(Arc::clone(node), self.remote.clone(), Arc::clone(&self.mirrors));
@@ -109,7 +111,11 @@ impl Services {
     }
 
     /// Starts probing the neighbours, and passes the witness reports to the lifecycle manager.
-    fn start_witness(&self, lifecycle_tx: UnboundedSender<LifecycleInput>) {
+    fn start_witness(
+        &self,
+        lifecycle_tx: UnboundedSender<LifecycleInput>,
+        run_queue: Option<&Arc<RunQueue>>,
+    ) {
         // The receiver is gone only if the session has ended.
         let report = move |witness_reports, is_urgent| {
             drop(lifecycle_tx.send(LifecycleInput::WitnessReports {
@@ -118,7 +124,7 @@ impl Services {
             }))
         };
         if self.node.settings.is_witness {
-            task::detach(witness::run(Arc::clone(&self.node), report));
+            task::detach_in(run_queue, witness::run(Arc::clone(&self.node), report));
         }
     }
 

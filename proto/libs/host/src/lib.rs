@@ -50,7 +50,8 @@ pub use no_wait::{check_may_wait, without_waiting};
 pub use os_disk::OsDisk;
 pub use private_file::{create_files_as_private, replace_private_file, set_owner};
 pub use process::{
-    ProcessUsage, disable_huge_pages, ignores_signal, lower_thread_priority, process_usage, restart_process,
+    ProcessUsage, disable_huge_pages, ignores_signal, lower_thread_priority, process_cpu_time, process_usage,
+    restart_process,
 };
 pub use processes::{LaunchSpec, Process, listening_sockets};
 pub use settings::{MAX_CONFIG_FILE_BYTES, env_var, env_vars, read_config_file, read_text_file};

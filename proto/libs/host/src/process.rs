@@ -40,6 +40,12 @@ pub fn process_usage() -> io::Result<ProcessUsage> {
     })
 }
 
+/// Returns the CPU time of all threads since the start. Unlike [`process_usage`], it takes only one system call.
+pub fn process_cpu_time() -> Duration {
+    let time = rustix::time::clock_gettime(rustix::time::ClockId::ProcessCPUTime);
+    Duration::try_from(time).unwrap_or_default()
+}
+
 fn disk_bytes(io: &str) -> Option<(u64, u64)> {
     let number = |name: &str| {
         io.lines()

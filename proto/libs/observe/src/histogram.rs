@@ -26,9 +26,11 @@ const QUANTILES: [f64; 4] = [0.5, 0.95, 0.99, 0.999];
 const WINDOW: Duration = Duration::from_secs(60);
 
 /// A histogram of the durations of one operation.
+#[repr(C)]
 pub struct LatencyHistogram {
-    buckets: Box<[AtomicU64]>,
+    /// Next to the buckets of the shortest durations, so that recording one of those touches a single cache line.
     sum_us: AtomicU64,
+    buckets: [AtomicU64; BUCKETS],
     window: Mutex<Window>,
 }
 
@@ -48,7 +50,7 @@ impl std::fmt::Debug for LatencyHistogram {
 impl Default for LatencyHistogram {
     fn default() -> LatencyHistogram {
         LatencyHistogram {
-            buckets: (0..BUCKETS).map(|_| AtomicU64::new(0)).collect(),
+            buckets: [const { AtomicU64::new(0) }; BUCKETS],
             sum_us: AtomicU64::new(0),
             window: Mutex::new(Window {
                 older: vec![0; BUCKETS],

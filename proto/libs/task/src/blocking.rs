@@ -9,7 +9,7 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 use crate::detached::detach;
 use crate::join::join;
 use crate::time::sleep;
-use crate::{executor, guard};
+use crate::{executor, guard, run_queue};
 
 type Closure<T> = Box<dyn FnOnce() -> T + Send>;
 type AnyResult = Box<dyn Any + Send>;
@@ -53,6 +53,7 @@ fn run_boxed(work: Closure<AnyResult>) -> BoxFuture<'static, AnyResult> {
 }
 
 fn call_in_place(work: &mut dyn FnMut()) {
+    run_queue::release_current();
     match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
         Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
         _ => work(),

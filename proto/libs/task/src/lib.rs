@@ -16,10 +16,13 @@ mod detached;
 mod executor;
 mod guard;
 mod join;
+mod run_queue;
 mod small_future_set;
+mod stall_watchdog;
 #[cfg(test)]
 mod tests;
 mod time;
+mod wait;
 
 use std::io;
 use std::panic::Location;
@@ -31,10 +34,13 @@ pub use executor::{Executor, with_executor};
 use futures::future::FutureExt as _;
 pub use guard::{abort_on_panic, call};
 pub use join::join;
+pub use run_queue::{RunQueue, detach_in};
 pub use small_future_set::SmallFutureSet;
+pub use stall_watchdog::{StallWatchdog, Watch};
 pub use time::{Elapsed, sleep, sleep_or_pending, timeout};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
+pub use wait::{Wait, note_wait};
 
 /// Spawns a task on the current runtime. Its panic aborts the process.
 #[track_caller]

@@ -25,6 +25,20 @@ impl<F: Future + Unpin> SmallFutureSet<F> {
         self.0.push(future);
     }
 
+    /// Waits for the first future that completes. Waits forever if the set is empty. Cancel-safe.
+    pub async fn next(&mut self) -> F::Output {
+        poll_fn(|context| {
+            for index in 0..self.0.len() {
+                if let Poll::Ready(output) = self.0[index].poll_unpin(context) {
+                    drop(self.0.remove(index));
+                    return Poll::Ready(output);
+                }
+            }
+            Poll::Pending
+        })
+        .await
+    }
+
     /// Waits until at least one future completes, and returns all completed outputs in order. Waits forever if the set
     /// is empty. Cancel-safe.
     pub async fn next_completed(&mut self) -> Vec<F::Output> {

@@ -96,6 +96,7 @@ impl Broker {
             &lanes.handles(),
             outbox,
             broker_data_path::replica_fetcher::start,
+            None,
             &lifecycle_tx,
             plan.checkpoint_interval,
         );

@@ -12,9 +12,9 @@ use broker_partitions::fetched_data::{FetchedData, FollowerOp};
 use bytes::Bytes;
 use host::SimDisk;
 use ids::Offset;
+use task::StallWatchdog;
 use tokio::sync::oneshot;
 
-use super::super::stall_watchdog::StallWatchdog;
 use super::super::testing::{EPOCH, Follower, ORDERS, batch, image};
 
 const NEVER: &str = "9223372036854775807";

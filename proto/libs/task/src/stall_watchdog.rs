@@ -1,9 +1,9 @@
-//! The stall watchdog notices a thread that is blocked on a stalled disk, so that another thread takes over its other work.
+//! The stall watchdog notices a thread that is blocked, as on a stalled disk, so that another thread takes over its other work.
 //!
-//! The runtime has more threads than lanes, but parked threads do not notice that the thread polling the sockets is
-//! blocked. The watchdog wakes one when an inline write takes long. It parks itself while there are no writes.
+//! Parked threads of the runtime do not notice that the thread polling the sockets is blocked. The watchdog wakes one when
+//! work takes long. It parks itself while there is no work.
 //!
-//! This module must not add more than a few atomic additions to a write.
+//! This module must not add more than a few atomic additions to the work.
 
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -14,49 +14,82 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-/// The check interval. Other work waits at most twice this long.
-const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// The interval at which the watchdog looks for work in progress.
+const CHECK_INTERVAL: Duration = Duration::from_millis(16);
+/// Work is stalled if none finishes for this long. Other work waits at most for the sum of both times.
+const STALL_TIME: Duration = Duration::from_millis(4);
+/// The watchdog parks after this many checks in a row without any work. Parking and unparking cost more than a check.
+const IDLE_CHECKS_MAX: u32 = 2;
 
 /// The watchdog's shared state.
 #[derive(Default)]
 pub struct StallWatchdog {
     network: Option<Handle>,
-    watched: Mutex<Vec<Arc<WatchedWrites>>>,
+    watched: Mutex<Vec<Arc<WatchedWork>>>,
     is_parked: AtomicBool,
     thread: OnceLock<Thread>,
 }
 
-/// The counters of one kind of write, on their own cache line.
+/// The counters of one kind of work, on their own cache line.
 #[repr(align(64))]
-struct WatchedWrites {
+struct WatchedWork {
     started: AtomicU64,
     finished: AtomicU64,
     on_stall: Box<dyn Fn() + Send + Sync>,
 }
 
-/// Runs one kind of write under the watchdog.
+impl WatchedWork {
+    fn progress(&self) -> Progress {
+        Progress {
+            finished: self.finished.load(SeqCst),
+            started: self.started.load(SeqCst),
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Progress {
+    finished: u64,
+    started: u64,
+}
+
+impl Progress {
+    fn is_running(&self) -> bool {
+        self.finished < self.started
+    }
+}
+
+/// Runs one kind of work under the watchdog.
 pub struct Watch {
     watchdog: Arc<StallWatchdog>,
-    writes: Arc<WatchedWrites>,
+    work: Arc<WatchedWork>,
 }
 
 impl Watch {
-    /// Runs a write.
-    pub fn run<T>(&self, write: impl FnOnce() -> T) -> T {
-        self.writes.started.fetch_add(1, SeqCst);
+    /// Runs one piece of work.
+    pub fn run<T>(&self, work: impl FnOnce() -> T) -> T {
+        self.start();
+        let result = work();
+        self.finish();
+        result
+    }
+
+    /// Returns true if work is in progress.
+    pub fn is_running(&self) -> bool {
+        self.work.progress().is_running()
+    }
+
+    pub(crate) fn start(&self) {
+        self.work.started.fetch_add(1, SeqCst);
         if self.watchdog.is_parked.load(SeqCst)
             && let Some(thread) = self.watchdog.thread.get()
         {
             thread.unpark();
         }
-        let written = write();
-        self.writes.finished.fetch_add(1, SeqCst);
-        written
     }
 
-    /// Returns true if a write is in progress.
-    pub fn is_running(&self) -> bool {
-        self.writes.finished.load(SeqCst) < self.writes.started.load(SeqCst)
+    pub(crate) fn finish(&self) {
+        self.work.finished.fetch_add(1, SeqCst);
     }
 }
 
@@ -77,60 +110,72 @@ impl StallWatchdog {
             ..StallWatchdog::default()
         });
         let this = Arc::clone(&watchdog);
-        task::spawn_thread("stall-watchdog", move || this.run())?;
+        crate::spawn_thread("stall-watchdog", move || this.run())?;
         Ok(watchdog)
     }
 
-    /// Returns a watch that calls `on_stall` at every check at which writes are in progress and none has started or finished.
+    /// Returns a watch that calls `on_stall` repeatedly while work is in progress and none finishes.
     pub fn watch(self: &Arc<Self>, on_stall: impl Fn() + Send + Sync + 'static) -> Watch {
-        let writes = Arc::new(WatchedWrites {
+        let work = Arc::new(WatchedWork {
             started: AtomicU64::new(0),
             finished: AtomicU64::new(0),
             on_stall: Box::new(on_stall),
         });
-        self.watched.lock().push(Arc::clone(&writes));
+        self.watched.lock().push(Arc::clone(&work));
         let watchdog = Arc::clone(self);
-        Watch { watchdog, writes }
+        Watch { watchdog, work }
     }
 
-    /// Returns a watch for writes on network threads, one at a time.
+    /// Returns a watch for work on network threads, one piece at a time.
     pub fn watch_network_threads(self: &Arc<Self>) -> Watch {
         let network = self.network.clone();
-        // Spawning from outside wakes a parked thread, which then takes over polling the sockets.
-        self.watch(move || drop(network.as_ref().map(|runtime| task::spawn_on(runtime, async {}))))
+        self.watch(move || network.iter().for_each(wake_worker))
     }
 
-    /// Returns the finished and the started writes of each watch.
-    fn sample(&self) -> Vec<(u64, u64)> {
-        let watched = self.watched.lock();
-        watched
-            .iter()
-            .map(|progress| (progress.finished.load(SeqCst), progress.started.load(SeqCst)))
-            .collect()
+    fn sample(&self) -> Vec<Progress> {
+        self.watched.lock().iter().map(|work| work.progress()).collect()
     }
 
     fn run(&self) {
         self.thread.get_or_init(thread::current);
         let mut before = self.sample();
+        let mut idle_checks = 0;
         loop {
-            thread::sleep(CHECK_INTERVAL);
+            let is_running = before.iter().any(Progress::is_running);
+            thread::sleep(if is_running { STALL_TIME } else { CHECK_INTERVAL });
             let now = self.sample();
-            for ((writes, now), before) in self.watched.lock().iter().zip(&now).zip(&before) {
-                if now == before && now.0 < now.1 {
-                    (writes.on_stall)();
+            for ((work, now), before) in self.watched.lock().iter().zip(&now).zip(&before) {
+                if before.is_running() && now.finished == before.finished {
+                    (work.on_stall)();
                 }
             }
-            if now == before && now.iter().all(|(finished, started)| finished == started) {
-                // Set the flag before checking again, so that any write that starts now unparks this thread.
-                self.is_parked.store(true, SeqCst);
-                while self.sample() == now {
-                    thread::park();
-                }
-                self.is_parked.store(false, SeqCst);
+            idle_checks = if now == before && !is_running {
+                idle_checks + 1
+            } else {
+                0
+            };
+            before = now;
+            if idle_checks >= IDLE_CHECKS_MAX {
+                self.park_until_changed(&before);
+                before = self.sample();
+                idle_checks = 0;
             }
-            before = self.sample();
         }
     }
+
+    fn park_until_changed(&self, idle: &[Progress]) {
+        // Set the flag before checking again, so that any work that starts now unparks this thread.
+        self.is_parked.store(true, SeqCst);
+        while self.sample() == idle {
+            thread::park();
+        }
+        self.is_parked.store(false, SeqCst);
+    }
+}
+
+/// Spawning from outside wakes a parked worker, which then takes over polling the sockets.
+pub(crate) fn wake_worker(runtime: &Handle) {
+    drop(runtime.spawn(async {}));
 }
 
 #[cfg(test)]
