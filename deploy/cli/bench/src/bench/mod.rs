@@ -47,6 +47,9 @@ pub fn run(args: &BenchArgs, style: Style) -> CommandFuture<'_> {
 }
 
 async fn execute(args: &BenchArgs, style: Style) -> Result<(), CliError> {
+    // A thousand producers, or a counter for each thread of the brokers, need more descriptors than the usual soft limit. If this
+    // fails, the connections say so.
+    let _ = host::raise_fd_limit();
     match &args.command {
         None if args.run.dry_run => dry_run(&args.run, style).await,
         None => run_single(&args.run, style).await,

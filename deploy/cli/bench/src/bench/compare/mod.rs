@@ -49,8 +49,6 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
             .copied()
             .collect()
     };
-    // A thousand producers need more descriptors than the usual soft limit. If this fails, their connections say so.
-    let _ = host::raise_fd_limit();
     let mut comparison = Comparison::new(&chosen, &args.shape, args.rounds);
     let mut outcome = Ok(());
     // Scenarios that share a cluster are adjacent. The restart scenario gets its own cluster.
