@@ -51,9 +51,9 @@ const DISKLESS_REQUESTS_MAX: usize = 512;
 
 /// The interval at which a muted connection checks whether its quota has changed.
 const MUTE_CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// The amount of work after which a connection yields. Appends run on the connection's own thread, so a client that
+/// The time of reading and working after which a connection yields. Appends run on the connection's own thread, so a client that
 /// never pauses would otherwise starve other tasks, including the fetches that its appends wake.
-const YIELD_AFTER: Duration = Duration::from_micros(500);
+const YIELD_AFTER: Duration = Duration::from_millis(1);
 
 /// The reason a connection closed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
