@@ -2,6 +2,7 @@
 //! killed.
 
 pub(super) mod clean_clone;
+mod cli_speed;
 pub(super) mod conformance;
 mod dump;
 mod hostile;
@@ -18,6 +19,7 @@ pub(super) use scenarios::check_logs;
 pub fn run_suite(report: &mut Report) {
     clean_clone::checks(report);
     tools::checks(report);
+    cli_speed::checks(report);
     conformance::checks(report);
     dump::checks(report);
     hostile::checks(report);
