@@ -15,4 +15,3 @@ pub mod request;
 pub mod produce_fetch;
 
 pub mod connections;
-pub mod cpu_load;

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::lifecycle::StopCause;
-use broker_data_path::connections::accept;
 use broker_data_path::connections::authenticator::SaslAuthenticator;
 use broker_data_path::connections::listener::ClientListener;
-use broker_data_path::{cpu_load, replica_fetcher};
+use broker_data_path::connections::{accept, cpu_load};
+use broker_data_path::replica_fetcher;
 use broker_node::metrics::HealthStatus;
 use broker_node::node::Node;
 use broker_node::node::stop::StopReason;

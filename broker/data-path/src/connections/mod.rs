@@ -11,6 +11,7 @@ pub mod accept;
 pub mod authenticator;
 mod client_kind;
 mod connection;
+pub mod cpu_load;
 pub mod credentials;
 mod idle_timeout;
 pub mod listener;

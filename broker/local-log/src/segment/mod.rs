@@ -14,6 +14,7 @@ mod txn_index;
 pub(crate) mod txn_index_checkpoint;
 
 use std::collections::VecDeque;
+use std::io::IoSlice;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
@@ -306,6 +307,33 @@ impl Segment {
             }
         }
         Ok(None)
+    }
+
+    /// Records that `parts` have just been appended as one batch.
+    pub(crate) fn remember_append(&self, parts: &[IoSlice<'_>]) {
+        let mut indexes = self.indexes_mut();
+        indexes.recent = Some(RecentAppends::with_batch(
+            indexes.recent.as_ref(),
+            parts,
+            self.size(),
+        ));
+    }
+
+    pub(crate) fn forget_appends(&self) {
+        if self.indexes().recent.is_some() {
+            self.indexes_mut().recent = None;
+        }
+    }
+
+    /// Looks for a range of the file among the recent appends. Never waits.
+    pub(crate) fn cached(&self, position: u32, size: u32) -> Cached {
+        let Ok(indexes) = self.indexes.try_read() else {
+            return Cached::Unknown;
+        };
+        indexes
+            .recent
+            .as_ref()
+            .map_or(Cached::Unknown, |recent| recent.find(position, size))
     }
 
     /// Returns the segment's max timestamp.

@@ -85,11 +85,8 @@ impl Broker {
         let watcher = Watcher::new(ports.clone(), Arc::clone(&plan), id, &node);
         node.metrics.observer.get_or_init(|| Box::new(watcher.clone()));
         let remote = open_store(&plan, &ports).map(|store| RemoteStorage::new(&node, store));
-        let services = Services::new(
-            Arc::clone(&node),
-            remote,
-            plan.share_group().map(|group| group.config()),
-        );
+        let share_config = plan.share_group().map(|group| group.config());
+        let services = Services::new(Arc::clone(&node), remote, share_config);
         let (lanes, outbox) = Lanes::new(&node, &plan, &watcher, at.elapsed, config.rng("disks"));
         let (lifecycle_tx, inputs) = unbounded_channel();
         let mut housekeeping = services.start_tasks(

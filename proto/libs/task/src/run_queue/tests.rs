@@ -1,3 +1,5 @@
+//! The run queue on a runtime with four workers.
+
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
