@@ -98,7 +98,8 @@ fn a_move_that_fails_on_a_damaged_batch_is_reported_and_finishes_after_the_advis
     let cluster = builder(3).start()?;
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("big", 1, 2).assigned(&[(0, &[1, 2])]))?;
-    write(&bootstrap, 0, 1000)?;
+    // A smaller batch would be copied from the leader's memory.
+    write(&bootstrap, 0, 5000)?;
     let segment = cluster
         .data_dir(broker(1))?
         .join("big-0/00000000000000000000.log");
