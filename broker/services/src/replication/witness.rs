@@ -28,8 +28,11 @@ pub async fn run(node: Arc<Node>, report: impl Fn(Vec<WitnessReport>, bool)) {
         let due = witness.next_tick().map(|due| due.since(node.now()));
         let event = tokio::select! {
             biased;
-            (neighbour, client, event) = probes.next() => {
-                clients.extend(Option::map(client, |client| (neighbour, client)));
+            probed = probes.next() => {
+                let (neighbour, client, event): (Neighbour, Option<BrokerClient>, Event) = probed;
+                if let Some(client) = client {
+                    clients.insert(neighbour, client);
+                }
                 event
             }
             () = task::sleep_or_pending(due) => Event::Tick,
