@@ -5,6 +5,7 @@ use local_log::{Log, LogFault, TopicPartition};
 
 use super::LogDirs;
 use super::directory::DirIndex;
+use super::reused_names::deleted_topic_fault;
 
 impl LogDirs {
     /// Adds the listed empty logs to those found on disk. An entry is out of date if its log has any other trace.
@@ -36,11 +37,7 @@ impl LogDirs {
     ) -> Result<(), LogFault> {
         let owners = self.owners.lock();
         if !owners.contains(partition) || owners.is_owned_by_other(partition, topic) {
-            return Err(LogFault::Exhausted {
-                operation: "create",
-                path: log.dir().to_owned(),
-                source: std::io::Error::other("the topic was deleted"),
-            });
+            return Err(deleted_topic_fault(log.dir().to_owned()));
         }
         log.create_directory()?;
         self.dirs[dir.0].log_dir.lock().remove_empty_log(partition);
@@ -66,6 +63,7 @@ mod tests {
     use host::{SimClock, SimDisk, WallMs};
     use ids::{DirectoryId, Uuid};
     use local_log::{DirOwner, LogConfig};
+    use metadata::image::Image;
 
     use super::*;
     use crate::testing::host_on;
@@ -135,5 +133,29 @@ mod tests {
 
         assert!(created.unwrap_err().is_retriable());
         assert!(!dirs.host().disk.exists(deleted.dir()).unwrap());
+    }
+
+    #[test]
+    fn a_deleted_topic_that_is_opened_late_leaves_the_log_of_its_successor_alone() {
+        let successor = TopicId(Uuid(8));
+        let dirs = start(&SimDisk::new());
+        let mut image = Image::default();
+        image.topic_names.insert("orders".to_owned(), successor);
+        dirs.set_newest_image(Arc::new(image));
+        let (mut log, name) = open(&dirs, successor);
+        dirs.create_log_directory(&mut log, &name, successor, DirIndex(0))
+            .unwrap();
+
+        let late = dirs.open_log(
+            &name,
+            ORDERS,
+            DirectoryId::UNASSIGNED,
+            LogConfig::default(),
+            WallMs(1),
+        );
+        let deleted = dirs.delete(&name, ORDERS).unwrap();
+
+        assert!(late.is_err() && deleted.is_none());
+        assert!(dirs.host().disk.exists(log.dir()).unwrap());
     }
 }

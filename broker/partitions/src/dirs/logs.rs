@@ -34,7 +34,7 @@ impl LogDirs {
     /// partitions (L-56). A log found in another directory stays there and is reported.
     ///
     /// # Errors
-    /// Disk errors.
+    /// Disk errors, or a recreated topic has the name.
     pub fn open_log(
         &self,
         partition: &TopicPartition,
@@ -44,6 +44,7 @@ impl LogDirs {
         now: host::WallMs,
     ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
         let mut owners = self.owners.lock();
+        self.check_name_is_not_reused(partition, topic)?;
         if !owners.contains(partition) {
             self.forget_empty_log(partition);
             self.promote_future_log(partition, topic, assigned)?;
@@ -59,6 +60,7 @@ impl LogDirs {
             drop(owners);
             let (log, report) = self.open_existing_log(partition, dir, &config, now)?;
             owners = self.owners.lock();
+            self.check_name_is_not_reused(partition, topic)?;
             let found = log.topic_id();
             match log_ownership::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
                 ExistingLog::SameTopic => {

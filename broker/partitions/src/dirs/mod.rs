@@ -16,6 +16,7 @@ mod future_logs;
 mod identity;
 mod logs;
 mod removals;
+mod reused_names;
 mod stored_logs;
 mod strays;
 mod usage;
@@ -26,11 +27,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64};
 
+use arc_swap::ArcSwap;
 use broker_core::log_ownership::LogOwners;
 use broker_core::short_log::EarlierEnds;
 use host::Clock;
 use ids::{DirectoryId, Moment, PartitionId};
 use local_log::{DirOwner, Journal, LogDir, LogDirError, LogFault, LogHost, TopicPartition};
+use metadata::image::Image;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tracing::{debug, error, info, warn};
@@ -92,6 +95,8 @@ pub struct LogDirs {
     strays: Mutex<BTreeMap<PathBuf, (DirIndex, u64)>>,
     /// The topic that owns each name. Take this lock before all others.
     owners: Mutex<LogOwners<TopicPartition>>,
+    /// The newest image that was sent to any lane.
+    newest_image: ArcSwap<Image>,
     /// Take this lock after a directory's lock.
     truncations: Mutex<Truncations>,
     offline_dirs: Mutex<Vec<DirIndex>>,
@@ -181,6 +186,7 @@ impl LogDirs {
             future_logs: Mutex::new(future_logs),
             strays: Mutex::default(),
             owners: Mutex::default(),
+            newest_image: ArcSwap::default(),
             truncations: Mutex::default(),
             offline_dirs: Mutex::default(),
             next_failure: Notify::new(),

@@ -56,6 +56,10 @@ impl LocalPartition {
         };
         let assigned = assigned_directory(&assignment);
         let opened = open_log(shared, &name, &assignment, configs.get(shared, id));
+        if opened.is_err() && shared.dirs.is_name_reused(&name, id.topic) {
+            // The topic's deletion is already in this lane's queue.
+            return Err(OpenFailure::Permanent);
+        }
         let (log, dir, report) =
             opened.map_err(|fault| report_open_failure(shared, id, (&name, assigned), &fault))?;
         let now = shared.now();

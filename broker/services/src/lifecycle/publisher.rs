@@ -83,6 +83,7 @@ impl ImagePublisher {
             // After a crash and a rollback, a log that is newer than the stored lineage would pass for a deleted topic's.
             self.node.lineage_file().flush().await;
         }
+        self.node.dirs.set_newest_image(Arc::clone(after));
         for (index, actions) in actions_by_lane.into_iter().enumerate() {
             let on_applied = on_applied.clone();
             let done = Box::new(move || on_applied(index));
