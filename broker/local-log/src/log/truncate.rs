@@ -84,6 +84,10 @@ impl Log {
 
     pub(super) fn reset_to(&mut self, start: Offset) -> Result<(), LogFault> {
         self.create_directory()?;
+        // A log that starts above 0 counts as having records. Without its topic ID, a restart would set it aside.
+        if start > Offset::ZERO && !self.config.is_diskless() {
+            self.sync_identity()?;
+        }
         self.apply_pending_renames()?;
         self.leave_journal()?;
         self.cleaner_state.truncate_to(Offset::ZERO);

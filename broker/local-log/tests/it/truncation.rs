@@ -180,6 +180,26 @@ fn full_truncation_clears_segments_epochs_and_producers() {
     );
 }
 
+/// A new follower restarted at the leader's log start, joined the ISR without an append, and shut down cleanly. After a
+/// power loss its log had no topic ID, so it led from offset 0.
+#[test]
+fn a_log_that_starts_above_zero_keeps_its_topic_id_after_a_power_loss() {
+    for seed in 0..16 {
+        let (disk, mut log) = new_log(small_segments());
+        log.truncate_fully_and_start_at(Offset(19)).unwrap();
+        if let Some(job) = log.close().unwrap() {
+            job.run().unwrap();
+        }
+        disk.crash(seed);
+
+        let (reopened, _) = reopen(&disk, small_segments(), unclean_options(0));
+        assert_eq!(
+            (reopened.topic_id(), reopened.log_end()),
+            (log.topic_id(), Offset(19))
+        );
+    }
+}
+
 /// The old epoch seemed to reach up to the new start, so the empty log won an election against a longer one.
 #[test]
 fn full_truncation_on_a_full_disk_leaves_no_epoch_for_a_restart() {
