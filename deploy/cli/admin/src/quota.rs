@@ -6,7 +6,7 @@ use cli_client::options::{BootstrapArgs, parse_key_value};
 use cli_client::quotas::{self, Limits, components, entity_text};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
-use cli_io::quantity::{Unit, parse_integer, parse_number};
+use cli_io::quantity::{Unit, parse_integer, parse_number, parse_size};
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, print, print_json, print_lines};
 use metadata::security::{EntityName, QuotaEntity, QuotaKey, Rate, canonical_ip};
@@ -257,7 +257,7 @@ pub fn parse_key(text: &str) -> Result<QuotaKey, String> {
 /// Returns a message with the accepted forms.
 pub fn parse_rate(key: QuotaKey, text: &str) -> Result<Rate, String> {
     let number = match key {
-        QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate => parse_integer(text, Unit::Bytes)? as f64,
+        QuotaKey::ProducerByteRate | QuotaKey::ConsumerByteRate => parse_size(text)? as f64,
         QuotaKey::ConnectionCreationRate => parse_integer(text, Unit::None)? as f64,
         QuotaKey::RequestPercentage => parse_number(text.trim().trim_end_matches('%'), Unit::None)?,
         QuotaKey::ControllerMutationRate => parse_number(text, Unit::None)?,

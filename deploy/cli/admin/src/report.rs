@@ -47,6 +47,11 @@ impl ChangeReport {
         self.lines.clone()
     }
 
+    /// Returns the JSON entry of each item that succeeded.
+    pub fn entries(&self) -> &[Value] {
+        self.json.as_array().map_or(&[], Vec::as_slice)
+    }
+
     /// Turns a partial success into an error that also says what was done.
     pub(crate) fn into_result(self) -> Result<Self, CliError> {
         if self.failures.is_empty() {

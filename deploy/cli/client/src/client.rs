@@ -126,7 +126,7 @@ impl Client {
         let stream = conn_config.dial(address, CONNECT_TIMEOUT).await?;
         let timeout = REQUEST_TIMEOUT;
         let mut client = Self {
-            connection: Connection::new(StreamTransport { stream, timeout }, "millrace"),
+            connection: Connection::new(StreamTransport { stream, timeout }, conn_config.client_id),
             address: address.clone(),
             conn_config: conn_config.clone(),
             api_versions: BTreeMap::new(),

@@ -21,6 +21,7 @@ pub struct ConnectionConfig {
     pub tls: Option<Arc<Tls>>,
     /// `None` if the listeners do not require SASL.
     pub sasl: Option<Arc<SaslClient>>,
+    pub client_id: &'static str,
 }
 
 impl ConnectionConfig {
@@ -30,6 +31,7 @@ impl ConnectionConfig {
             brokers,
             tls: None,
             sasl: None,
+            client_id: "millrace",
         }
     }
 
@@ -39,6 +41,7 @@ impl ConnectionConfig {
             brokers,
             tls: self.tls.clone(),
             sasl: self.sasl.clone(),
+            client_id: self.client_id,
         }
     }
 

@@ -402,6 +402,9 @@ pub struct ConfigView {
     pub value: Option<String>,
     /// True if the value is set on the topic itself.
     pub overridden: bool,
+    /// True if neither the topic nor the brokers set the value.
+    #[serde(skip)]
+    pub is_default: bool,
 }
 
 /// Returns `min.insync.replicas` from the configuration of a topic.
@@ -435,6 +438,7 @@ pub async fn each_topic_config(
 ) -> Result<Vec<Result<(String, BTreeMap<String, ConfigView>), CliError>>, ClientError> {
     const TOPIC: i8 = 2;
     const DYNAMIC_TOPIC_CONFIG: i8 = 1;
+    const DEFAULT_CONFIG: i8 = 5;
     let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect::<Vec<String>>());
     let request = configs_request(TOPIC, names.iter().cloned(), keys.as_deref());
     let (_, response) = client.call(4, &request).await?;
@@ -444,6 +448,7 @@ pub async fn each_topic_config(
         let view = |value: &Option<String>, source| ConfigView {
             value: value.clone(),
             overridden: source == DYNAMIC_TOPIC_CONFIG,
+            is_default: source == DEFAULT_CONFIG,
         };
         let configs = result
             .configs

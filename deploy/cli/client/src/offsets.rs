@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use cli_io::error::CliError;
-use cli_io::parse::parse_timestamp;
-use cli_io::quantity::{Unit, parse_integer};
+use cli_io::time::{self, parse_time_at};
 use futures::future::join_all;
 use host::{Clock as _, OsClock};
 use wire::messages::ListOffsetsRequest;
@@ -58,31 +57,19 @@ impl OffsetSpec {
 
     fn parse(text: &str, now_ms: i64) -> Result<Self, String> {
         let text = text.trim();
-        let bad = || {
-            format!(
-                "invalid offset {text:?}: expected beginning, end, OFFSET, -COUNT, -DURATION (such as -1h), @MILLISECONDS or @TIME"
-            )
+        let spec = match (text.to_ascii_lowercase().as_str(), text.parse::<i64>()) {
+            ("beginning" | "earliest" | "start", _) => Some(Self::Earliest),
+            ("end" | "latest", _) => Some(Self::Latest),
+            (_, Ok(number)) if text.starts_with('-') => number.checked_neg().map(Self::BeforeLatest),
+            (_, Ok(offset)) => Some(Self::Offset(offset)),
+            _ => parse_time_at(text, now_ms).map(Self::Timestamp),
         };
-        let non_negative = |number: Option<i64>| number.filter(|number| *number >= 0).ok_or_else(bad);
-        let number = |text: &str| non_negative(text.parse().ok());
-        if let Some(duration) = text.strip_prefix('-').or(text.strip_prefix("@-"))
-            && duration.ends_with(char::is_alphabetic)
-        {
-            let millis = non_negative(parse_integer(duration, Unit::Millis).ok())?;
-            // ListOffsets gives negative timestamps other meanings.
-            return Ok(Self::Timestamp(now_ms.saturating_sub(millis).max(0)));
-        }
-        match text.to_ascii_lowercase().as_str() {
-            "beginning" | "earliest" | "start" => Ok(Self::Earliest),
-            "end" | "latest" => Ok(Self::Latest),
-            _ => match (text.strip_prefix('-'), text.strip_prefix('@')) {
-                (Some(count), _) => number(count).map(Self::BeforeLatest),
-                (_, Some(time)) => number(time)
-                    .or_else(|_| parse_timestamp(time))
-                    .map(Self::Timestamp),
-                _ => number(text).map(Self::Offset),
-            },
-        }
+        spec.ok_or_else(|| {
+            format!(
+                "invalid offset {text:?}: expected beginning, end, OFFSET, -COUNT, {}",
+                time::EXAMPLES
+            )
+        })
     }
 }
 
@@ -361,13 +348,15 @@ mod tests {
         let spec = |text: &str| text.parse::<OffsetSpec>();
         assert_eq!(spec("earliest"), Ok(OffsetSpec::Earliest));
         assert_eq!(spec(" END\r"), Ok(OffsetSpec::Latest));
+        assert_eq!(spec("1970-01-02"), Ok(OffsetSpec::Timestamp(86_400_000)));
+        assert_eq!(spec("@1700000000"), spec("@1700000000000"));
         assert_eq!(spec("17"), Ok(OffsetSpec::Offset(17)));
         assert_eq!(spec("-5"), Ok(OffsetSpec::BeforeLatest(5)));
         assert_eq!(
             spec("@1700000000000"),
             Ok(OffsetSpec::Timestamp(1_700_000_000_000))
         );
-        for bad in ["", "middle", "--5", "@", "1.5", "--1h", "-h", "-1M", "-1y", "@-5"] {
+        for bad in ["", "middle", "--5", "@", "1.5", "--1h", "-h", "-1M", "@-5"] {
             assert!(spec(bad).is_err(), "{bad:?}");
         }
     }

@@ -7,7 +7,7 @@ use cli_io::address::Address;
 use cli_io::config_files::local_sources;
 use cli_io::error::{CliError, ClientError};
 use cli_io::parse::{CommaList, flatten_lists};
-use cli_io::quantity::{Unit, parse_integer, parse_size};
+use cli_io::quantity::{Unit, parse_argument};
 use config::{ClientSettings, is_env_var_set};
 use ids::properties::render_property;
 use sasl::SaslClient;
@@ -204,6 +204,18 @@ pub fn load_client_config(
     path: Option<&Path>,
     environment: &[(String, String)],
 ) -> Result<ConnectionConfig, CliError> {
+    load_client_config_with(path, &[], environment)
+}
+
+/// Like [`load_client_config`], with properties from the command line, which override all others.
+///
+/// # Errors
+/// Same as [`config_from_file`].
+pub fn load_client_config_with(
+    path: Option<&Path>,
+    properties: &[(String, String)],
+    environment: &[(String, String)],
+) -> Result<ConnectionConfig, CliError> {
     let mut text = String::new();
     let mut sources = Vec::new();
     if let Some(path) = path {
@@ -219,6 +231,12 @@ pub fn load_client_config(
             text = format!("{text}\n\n{}", render_property(&key, value));
             sources.push(name.clone());
         }
+    }
+    for (key, value) in properties {
+        text = format!("{text}\n\n{}", render_property(key, value));
+    }
+    if !properties.is_empty() {
+        sources.push("the command line".to_owned());
     }
     parse_client_config(&text, &sources.join(", "))
 }
@@ -241,6 +259,7 @@ pub fn parse_client_config(text: &str, sources: &str) -> Result<ConnectionConfig
         brokers: brokers.map(|(host, port)| Address { host, port }).collect(),
         tls: tls.map_err(|error| invalid(vec![error.to_string()]))?,
         sasl: settings.sasl.map(|sasl| SaslClient::open(&sasl, &net::fetcher())),
+        ..ConnectionConfig::plaintext(Vec::new())
     })
 }
 
@@ -292,13 +311,17 @@ pub fn parse_key_value(text: &str) -> Result<(String, String), String> {
 /// validates the value.
 ///
 /// # Errors
-/// The text has no `=`.
+/// The text has no `=`, or a unit is unknown or ambiguous.
 pub fn parse_config_entry(text: &str) -> Result<(String, String), String> {
     let (key, value) = parse_key_value(text)?;
-    let number = match Unit::of_key(&key) {
-        Unit::Bytes => parse_size(&value).ok(),
-        Unit::Millis => parse_integer(&value, Unit::Millis).ok(),
-        Unit::None => None,
-    };
-    Ok((key, number.map_or(value, |number| number.to_string())))
+    let unit = Unit::of_key(&key);
+    if unit == Unit::None {
+        return Ok((key, value));
+    }
+    let has_unit = value.starts_with(|ch: char| ch.is_ascii_digit()) && value.contains(char::is_alphabetic);
+    match parse_argument(&value, unit) {
+        Ok(number) => Ok((key, number.to_string())),
+        Err(reason) if has_unit => Err(reason),
+        Err(_) => Ok((key, value)),
+    }
 }

@@ -8,6 +8,7 @@ use clap::Args;
 use cli_client::options::ControllerArgs;
 use cli_client::profiles::ProfileStore;
 use cli_io::address::Address;
+use cli_io::duration::seconds_in;
 use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
 use config::{ClientSettings, Secret, Store, StoreType, split_host_port};
@@ -53,7 +54,7 @@ pub struct ConsoleArgs {
     #[arg(long)]
     read_only: bool,
     /// The time between samples of the status, the traffic and the lag.
-    #[arg(long, value_name = "SECONDS", default_value_t = DEFAULT_INTERVAL.as_secs(), value_parser = clap::value_parser!(u64).range(1..=300))]
+    #[arg(long, value_name = "SECONDS", default_value_t = DEFAULT_INTERVAL.as_secs(), value_parser = seconds_in(1..=300))]
     interval: u64,
 }
 

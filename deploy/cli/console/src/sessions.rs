@@ -1,15 +1,17 @@
 //! The sessions of authenticated browsers. They are kept in memory, so a restart ends all sessions.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use cli_admin::group::reset::OffsetReset;
 use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_io::error::{CliError, ClientError};
 use cli_records::produce::single::EncodedRecord;
+use cli_records::replay::PartitionProgress;
 use config::{SaslClientSettings, SaslCredentials, SaslMechanism, Secret};
 use host::{Clock as _, OsClock};
 use ids::Moment;
@@ -108,10 +110,28 @@ pub struct Session {
 #[derive(Clone, Debug, Default)]
 pub struct Preview {
     pub line: CommandLine,
-    /// The name and the ID of the topic that the dry run was about.
-    pub topic: Option<(String, String)>,
-    /// The bytes that a schema has given the record of the dry run.
-    pub encoded: Option<EncodedRecord>,
+    /// The ID of each topic that the form names.
+    pub topics: BTreeMap<String, String>,
+    pub plan: Plan,
+}
+
+/// The amount of each thing that a change destroys or disrupts, by its description.
+pub type Losses = BTreeMap<String, u64>;
+
+/// What a dry run has resolved, and its confirmation keeps to.
+#[derive(Clone, Debug, Default)]
+pub enum Plan {
+    /// The command means the same at any time.
+    #[default]
+    Command,
+    /// The bytes that a schema has given the record.
+    Record(EncodedRecord),
+    /// The new log start offset of each partition.
+    LogStarts(BTreeMap<i32, i64>),
+    Resets(Vec<OffsetReset>),
+    DeadLetters(Vec<PartitionProgress>),
+    /// The command cannot be limited to these, so it is rejected if they have grown.
+    Losses(Losses),
 }
 
 /// The last few items of a session, by a random ID.

@@ -5,8 +5,11 @@
 pub mod address;
 pub mod command;
 pub mod config_files;
+pub mod duration;
 pub mod error;
+pub mod escapes;
 pub mod node;
 pub mod parse;
 pub mod quantity;
 pub mod terminal;
+pub mod time;

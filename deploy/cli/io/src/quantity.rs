@@ -3,6 +3,8 @@
 use std::fmt::Display;
 use std::ops::RangeInclusive;
 
+use crate::duration::{self, millis_with_units};
+
 /// The kind of unit that a number may have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
@@ -28,7 +30,7 @@ impl Unit {
 }
 
 const BYTE_UNITS: [(&[&str], u64); 9] = [
-    (&["b"], 1),
+    (&["", "b"], 1),
     (&["kb"], 1_000),
     (&["mb"], 1_000_000),
     (&["gb"], 1_000_000_000),
@@ -39,15 +41,6 @@ const BYTE_UNITS: [(&[&str], u64); 9] = [
     (&["tib", "ti"], 1 << 40),
 ];
 
-const TIME_UNITS: [(&[&str], u64); 6] = [
-    (&["ms"], 1),
-    (&["s", "sec", "second", "seconds"], 1_000),
-    (&["m", "min", "minute", "minutes"], 60_000),
-    (&["h", "hour", "hours"], 3_600_000),
-    (&["d", "day", "days"], 86_400_000),
-    (&["w", "week", "weeks"], 604_800_000),
-];
-
 /// Larger numbers lose digits as floating-point numbers.
 const EXACT_MAX: f64 = (1_u64 << 53) as f64;
 
@@ -56,44 +49,39 @@ const EXACT_MAX: f64 = (1_u64 << 53) as f64;
 /// # Errors
 /// Returns a message with the accepted forms.
 pub fn parse_number(text: &str, unit: Unit) -> Result<f64, String> {
-    let (units, examples): (&[(&[&str], u64)], _) = match unit {
-        Unit::None => (&[], "a number"),
-        Unit::Bytes => (
-            &BYTE_UNITS,
-            "bytes, or a size such as 10MB (10,000,000) or 10MiB (10,485,760)",
-        ),
-        Unit::Millis => (&TIME_UNITS, "milliseconds, or a duration such as 30s, 12h or 7d"),
-    };
     let plain = text.trim().replace('_', "");
-    let plain = match plain.strip_suffix("/s") {
-        Some(bytes) if unit == Unit::Bytes => bytes,
-        _ => &plain,
+    let (with_unit, examples) = match unit {
+        Unit::None => (None, "a number".to_owned()),
+        Unit::Bytes => (
+            bytes_with_unit(&plain),
+            "bytes, or a size such as 10MB (10,000,000) or 10MiB (10,485,760)".to_owned(),
+        ),
+        Unit::Millis => (
+            millis_with_units(&plain),
+            format!("milliseconds, or {}", duration::EXAMPLES),
+        ),
     };
-    let (digits, suffix) = plain.split_at(plain.trim_end_matches(char::is_alphabetic).len());
-    // `1M` could be a month, and `1Mb` could be megabits.
-    let is_ambiguous = suffix == "M" || matches!(suffix.as_bytes(), [b'K' | b'M' | b'G' | b'T', b'b']);
-    let named = units
-        .iter()
-        .find(|(names, _)| names.iter().any(|name| name.eq_ignore_ascii_case(suffix)));
-    let factor = named
-        .map(|(_, factor)| *factor as f64)
-        .or(suffix.is_empty().then_some(1.0));
-    let number = digits
-        .trim()
-        .parse::<f64>()
-        .ok()
-        .zip(factor)
-        .map(|(count, factor)| count * factor);
-    number
-        .filter(|number| number.is_finite() && !is_ambiguous)
-        .ok_or_else(|| {
-            let hint = if text.contains(',') {
-                "; a comma is ambiguous, so write 1000 or 1.5"
-            } else {
-                ""
-            };
-            format!("{text:?} is not valid; expected {examples}{hint}")
-        })
+    let number = plain.parse().ok().or(with_unit);
+    number.filter(|number| number.is_finite()).ok_or_else(|| {
+        let hint = if text.contains(',') {
+            "; a comma is ambiguous, so write 1000 or 1.5"
+        } else {
+            ""
+        };
+        format!("{text:?} is not valid; expected {examples}{hint}")
+    })
+}
+
+fn bytes_with_unit(text: &str) -> Option<f64> {
+    let size = text.strip_suffix("/s").unwrap_or(text);
+    let (digits, suffix) = size.split_at(size.trim_end_matches(char::is_alphabetic).len());
+    // `1Mb` could be megabits.
+    if matches!(suffix.as_bytes(), [b'K' | b'M' | b'G' | b'T', b'b']) {
+        return None;
+    }
+    let has_name = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(suffix));
+    let (_, factor) = BYTE_UNITS.iter().find(|(names, _)| has_name(names))?;
+    Some(digits.trim().parse::<f64>().ok()? * *factor as f64)
 }
 
 /// Like [`parse_number`], for a whole number.
@@ -131,6 +119,17 @@ pub fn parse_size(text: &str) -> Result<i64, String> {
         parse_integer(&format!("{size}B"), Unit::Bytes)
     } else {
         parse_integer(size, Unit::Bytes)
+    }
+}
+
+/// Parses a whole number on the command line, where a size has the forms of [`parse_size`].
+///
+/// # Errors
+/// Returns a message with the accepted forms.
+pub fn parse_argument(text: &str, unit: Unit) -> Result<i64, String> {
+    match unit {
+        Unit::Bytes => parse_size(text),
+        Unit::Millis | Unit::None => parse_integer(text, unit),
     }
 }
 

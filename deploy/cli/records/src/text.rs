@@ -21,21 +21,32 @@ pub fn write_cell(out: &mut Vec<u8>, text: &str) {
     if needs_apostrophe(text) {
         out.push(b'\'');
     }
-    for piece in text.split_inclusive('"') {
-        out.extend_from_slice(piece.as_bytes());
-        if piece.ends_with('"') {
+    let mut written = 0;
+    for (at, delimiter) in text.match_indices(['"', ';', '\t', '\n', '\r']) {
+        out.extend_from_slice(&text.as_bytes()[written..=at]);
+        written = at + 1;
+        if delimiter == "\"" {
             out.push(b'"');
+        } else if starts_formula(&text[written..]) {
+            // A spreadsheet that splits at semicolons or tabs ignores our quotes, and starts a cell here.
+            out.push(b'\'');
         }
     }
+    out.extend_from_slice(&text.as_bytes()[written..]);
     out.push(b'"');
 }
 
-/// Returns true if a spreadsheet would run the text as a formula, or change it into another number or a date. A leading
-/// apostrophe gets a second one, so that removing one always restores the text.
+/// An apostrophe counts too, so that removing one always restores the text.
+fn starts_formula(text: &str) -> bool {
+    let is_ignored = |ch: char| ch == '"' || (ch.is_whitespace() && !matches!(ch, '\t' | '\n' | '\r'));
+    text.trim_start_matches(is_ignored)
+        .starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '\''])
+}
+
+/// Returns true if a spreadsheet would run the text as a formula, or change it into another number or a date.
 fn needs_apostrophe(text: &str) -> bool {
     let trimmed = text.trim();
-    let is_formula = text.starts_with(['\t', '\r', '\n'])
-        || trimmed.starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠', '\'']);
+    let is_formula = text.starts_with(['\t', '\r', '\n']) || starts_formula(text);
     let is_numeric = trimmed
         .chars()
         .all(|ch| ch.is_ascii_digit() || ".,:/+-%$()eE ".contains(ch))
@@ -55,6 +66,16 @@ mod tests {
             let expected = character.is_control() && !"\n\r\t".contains(character);
             assert_eq!(is_binary(&format!("é{character}")), expected, "{character:?}");
         }
+    }
+
+    #[test]
+    fn no_formula_follows_a_character_at_which_a_spreadsheet_may_split() {
+        let mut out = Vec::new();
+        write_cell(&mut out, "a;=1\t +2\n\"@3\r'4;b");
+        assert_eq!(
+            String::from_utf8(out).unwrap(),
+            ",\"a;'=1\t' +2\n'\"\"@3\r''4;b\""
+        );
     }
 
     #[test]

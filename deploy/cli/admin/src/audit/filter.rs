@@ -3,8 +3,7 @@
 use std::net::IpAddr;
 
 use clap::Args;
-use cli_io::parse::{parse_duration, parse_timestamp};
-use host::{Clock as _, OsClock};
+use cli_io::time::parse_time;
 use serde_json::Value;
 
 /// The conditions that an event must all meet.
@@ -29,21 +28,11 @@ pub struct Filter {
     #[arg(long)]
     failed: bool,
     /// Only events from this time on, such as 2026-03-01T14:30 (UTC), or 2h for two hours ago.
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     pub since: Option<i64>,
     /// Only events before this time.
-    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     pub until: Option<i64>,
-}
-
-fn parse_time(text: &str) -> Result<i64, String> {
-    match parse_duration(text) {
-        // A bare number could be a year, a timestamp or a duration.
-        Ok(age) if text.trim().ends_with(char::is_alphabetic) => {
-            Ok(OsClock::new().wall().0 - i64::try_from(age.as_millis()).unwrap_or(i64::MAX))
-        }
-        _ => parse_timestamp(text).map_err(|reason| format!("{reason}, or an age such as 30m")),
-    }
 }
 
 /// Returns a text of an event, which is empty if the event lacks it. Some classes have it only as an unmapped attribute.

@@ -240,6 +240,24 @@ impl ConfigImpact {
         lines
     }
 
+    /// Returns the amount of each kind of harm. Compaction has none, because a topic's size changes all the time.
+    pub fn losses(&self) -> BTreeMap<String, u64> {
+        let mut losses = BTreeMap::new();
+        for (topic, bytes) in &self.deleted_bytes {
+            losses.insert(format!("the records of {topic} that retention deletes"), *bytes);
+        }
+        for topic in self.compacted_bytes.keys() {
+            losses.insert(format!("the compaction of {topic}"), 0);
+        }
+        for partition in &self.elected_uncleanly {
+            losses.insert(format!("an unclean election in {partition}"), 0);
+        }
+        for partition in &self.under_min_in_sync {
+            losses.insert(format!("the writes to {partition}"), 0);
+        }
+        losses
+    }
+
     /// Returns one line for each retention limit that would fall, whether or not records have reached it.
     pub fn lowered_limits(&self) -> &[String] {
         &self.lowered_limits

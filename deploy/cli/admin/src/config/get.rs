@@ -125,18 +125,11 @@ fn view(target: &ConfigTarget, item: &DescribeConfigsResourceResult) -> ConfigEn
         (8, "group"),
     ];
     let source = SOURCES.iter().find(|(number, _)| *number == item.config_source);
-    let own = match target {
-        ConfigTarget::Topic(_) => 1,
-        ConfigTarget::Broker(_) => 2,
-        ConfigTarget::AllBrokers => 3,
-        ConfigTarget::ClientMetrics(_) => 7,
-        ConfigTarget::Group(_) => 8,
-    };
     ConfigEntryView {
         key: item.name.clone(),
         value: item.value.clone(),
         source: source.map_or("unknown", |(_, name)| name),
-        own: item.config_source == own,
+        own: item.config_source == target.own_source(),
         read_only: item.read_only,
         sensitive: item.is_sensitive,
     }

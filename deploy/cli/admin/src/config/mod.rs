@@ -1,8 +1,8 @@
 //! `millrace config`: shows and changes the configuration of topics and brokers, and works on the files of nodes.
 
-pub(crate) mod change;
+pub mod change;
 mod check;
-pub(crate) mod dry_run;
+pub mod dry_run;
 mod env_file;
 pub mod get;
 mod import;

@@ -35,7 +35,7 @@ pub struct AlterResultView {
     validated_only: bool,
     without_effect: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    effect: Option<ConfigImpact>,
+    pub effect: Option<ConfigImpact>,
 }
 
 impl AlterResultView {

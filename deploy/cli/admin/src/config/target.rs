@@ -23,6 +23,17 @@ pub enum ConfigTarget {
 }
 
 impl ConfigTarget {
+    /// Returns the code of the source of a value that is set on this resource itself.
+    pub const fn own_source(&self) -> i8 {
+        match self {
+            Self::Topic(_) => 1,
+            Self::Broker(_) => 2,
+            Self::AllBrokers => 3,
+            Self::ClientMetrics(_) => 7,
+            Self::Group(_) => 8,
+        }
+    }
+
     /// Returns the resource as the metadata names it.
     pub fn resource(&self) -> ConfigResource {
         match self.clone() {

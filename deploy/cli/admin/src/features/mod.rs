@@ -23,9 +23,9 @@ use wire::messages::update_features::FeatureUpdateKey;
 use wire::messages::{ApiVersionsResponse, UpdateFeaturesRequest};
 
 /// Kafka's codes for the upgrade type.
-const UPGRADE: i8 = 1;
-const SAFE_DOWNGRADE: i8 = 2;
-const UNSAFE_DOWNGRADE: i8 = 3;
+pub const UPGRADE: i8 = 1;
+pub const SAFE_DOWNGRADE: i8 = 2;
+pub const UNSAFE_DOWNGRADE: i8 = 3;
 
 /// Feature subcommands.
 #[derive(Debug, Subcommand)]
@@ -74,7 +74,11 @@ pub struct DowngradeArgs {
     dry_run: bool,
 }
 
-fn parse_feature_arg(text: &str) -> Result<(String, i16), String> {
+/// Parses `NAME=LEVEL`.
+///
+/// # Errors
+/// This release has no such level.
+pub fn parse_feature_arg(text: &str) -> Result<(String, i16), String> {
     let (name, level) = parse_key_value(text)?;
     parse_level(&name, &level).map(|level| (name, level))
 }
@@ -119,7 +123,11 @@ async fn execute(command: &FeaturesCommand, style: Style) -> Result<(), CliError
     }
 }
 
-fn dedup_levels(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, CliError> {
+/// Returns the levels by name.
+///
+/// # Errors
+/// A feature has two levels.
+pub fn dedup_levels(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, CliError> {
     let mut by_name = BTreeMap::new();
     for (name, level) in levels {
         if by_name
@@ -134,13 +142,18 @@ fn dedup_levels(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, CliErro
     Ok(by_name)
 }
 
-async fn query_levels(client: &mut Client) -> Result<ApiVersionsResponse, CliError> {
+/// Returns the supported and the finalised levels.
+///
+/// # Errors
+/// The node does not respond.
+pub async fn query_levels(client: &mut Client) -> Result<ApiVersionsResponse, CliError> {
     let request = api_versions_request();
     let (_, response) = client.call(4, &request).await?;
     check_error(response.error_code, None, "cannot read the feature levels").map(|()| response)
 }
 
-fn finalized_level(response: &ApiVersionsResponse, name: &str) -> i16 {
+/// Returns 0 for a feature that is not finalised.
+pub fn finalized_level(response: &ApiVersionsResponse, name: &str) -> i16 {
     let found = response
         .finalized_features
         .iter()
@@ -205,31 +218,22 @@ fn describe_change(name: &str, (from, to): (i16, i16), verb: &str) -> String {
     }
 }
 
-async fn update(
-    at: &ControllerArgs,
+/// Changes the levels of `before`, or only validates that.
+///
+/// # Errors
+/// Groups need a level, or the controller rejects the change.
+pub async fn send_update(
+    client: &mut Client,
+    before: &ApiVersionsResponse,
     levels: &BTreeMap<&str, i16>,
     upgrade_type: i8,
     validate_only: bool,
-    style: Style,
 ) -> Result<(), CliError> {
-    let mut client = at.admin_client().await?;
-    let before = query_levels(&mut client).await?;
     for feature in &groups::FEATURES {
-        if levels.get(feature.name) == Some(&0) && finalized_level(&before, feature.name) > 0 {
-            check_groups(&client, feature, upgrade_type).await?;
+        if levels.get(feature.name) == Some(&0) && finalized_level(before, feature.name) > 0 {
+            check_groups(client, feature, upgrade_type).await?;
         }
     }
-    let requested = levels.get(ELIGIBLE_LEADER_REPLICAS);
-    let enables_elr = requested.is_some_and(|to| finalized_level(&before, ELIGIBLE_LEADER_REPLICAS) < *to);
-    // The caller may be authorized to alter the cluster but not to read its configuration.
-    let read_min_isr = async |client: &mut Client| {
-        if enables_elr && !validate_only {
-            min_isr::cluster_wide(client).await.ok().flatten()
-        } else {
-            None
-        }
-    };
-    let min_isr_before = read_min_isr(&mut client).await;
     let update = |(name, level): (&&str, &i16)| FeatureUpdateKey {
         feature: (*name).to_owned(),
         max_version_level: *level,
@@ -242,7 +246,30 @@ async fn update(
         ..Default::default()
     };
     let (_, response) = client.call(2, &request).await?;
-    check_write_error(response.error_code, response.error_message.as_deref(), "features")?;
+    check_write_error(response.error_code, response.error_message.as_deref(), "features")
+}
+
+async fn update(
+    at: &ControllerArgs,
+    levels: &BTreeMap<&str, i16>,
+    upgrade_type: i8,
+    validate_only: bool,
+    style: Style,
+) -> Result<(), CliError> {
+    let mut client = at.admin_client().await?;
+    let before = query_levels(&mut client).await?;
+    let requested = levels.get(ELIGIBLE_LEADER_REPLICAS);
+    let enables_elr = requested.is_some_and(|to| finalized_level(&before, ELIGIBLE_LEADER_REPLICAS) < *to);
+    // The caller may be authorized to alter the cluster but not to read its configuration.
+    let read_min_isr = async |client: &mut Client| {
+        if enables_elr && !validate_only {
+            min_isr::cluster_wide(client).await.ok().flatten()
+        } else {
+            None
+        }
+    };
+    let min_isr_before = read_min_isr(&mut client).await;
+    send_update(&mut client, &before, levels, upgrade_type, validate_only).await?;
     let min_isr_after = read_min_isr(&mut client).await;
     let changes = levels
         .iter()

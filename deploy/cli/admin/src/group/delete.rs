@@ -3,6 +3,7 @@
 use clap::Args;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::coordinator::CoordinatorKey;
+use cli_client::end_offsets::TopicPartition;
 use cli_client::errors::{check_error, check_write_error, collect_errors};
 use cli_client::group_offsets::CommittedOffset;
 use cli_client::groups::GroupDescription;
@@ -140,8 +141,11 @@ fn describe_offsets(offsets: &[CommittedOffset]) -> String {
     text
 }
 
-/// Returns `None` if the group does not exist.
-async fn delete_group(cluster: &mut Cluster, group: &str) -> Result<Option<(String, Value)>, CliError> {
+/// Asks the coordinator to delete a group, and returns its error code.
+///
+/// # Errors
+/// No coordinator responds.
+pub async fn request_deletion(cluster: &mut Cluster, group: &str) -> Result<ErrorCode, CliError> {
     let request = DeleteGroupsRequest {
         groups_names: vec![group.to_owned()],
     };
@@ -152,7 +156,12 @@ async fn delete_group(cluster: &mut Cluster, group: &str) -> Result<Option<(Stri
             .map_or(ErrorCode::UNKNOWN_SERVER_ERROR, |item| item.error_code)
     };
     let reply = coordinator::call(cluster, CoordinatorKey::Group(group), 2, &request, code).await?;
-    match code(reply.version, &reply.response) {
+    Ok(code(reply.version, &reply.response))
+}
+
+/// Returns `None` if the group does not exist.
+async fn delete_group(cluster: &mut Cluster, group: &str) -> Result<Option<(String, Value)>, CliError> {
+    match request_deletion(cluster, group).await? {
         ErrorCode::GROUP_ID_NOT_FOUND => return Ok(None),
         code => check_write_error(code, None, group)?,
     }
@@ -182,38 +191,53 @@ pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<()
     if is_share {
         return delete_share_offsets(&mut cluster, args, style).await;
     }
+    let mut deleted = Vec::new();
+    let mut results = Vec::new();
+    for (name, code) in request_offset_deletion(&mut cluster, group, &args.scopes).await? {
+        let result = check_write_error(
+            code,
+            None,
+            &format!("{group} in {}-{}", name.topic, name.partition),
+        );
+        results
+            .push(result.map(|()| deleted.push(json!({ "topic": name.topic, "partition": name.partition }))));
+    }
+    print_deleted(group, &deleted, style);
+    collect_errors(results)
+}
+
+/// Asks the coordinator to delete committed offsets, and returns the error code of each partition.
+///
+/// # Errors
+/// A partition does not exist, or the whole request fails.
+pub async fn request_offset_deletion(
+    cluster: &mut Cluster,
+    group: &str,
+    scopes: &[TopicSelector],
+) -> Result<Vec<(TopicPartition, ErrorCode)>, CliError> {
     let partition = |partition_index| OffsetDeleteRequestPartition { partition_index };
-    let selected = scope::resolve(&mut cluster, &args.scopes).await?.into_iter();
+    let selected = scope::resolve(cluster, scopes).await?.into_iter();
     let topics = selected.map(|(topic, selected)| OffsetDeleteRequestTopic {
         name: topic.name,
         partitions: selected.into_iter().map(partition).collect(),
     });
     let request = OffsetDeleteRequest {
-        group_id: group.clone(),
+        group_id: group.to_owned(),
         topics: topics.collect(),
     };
-    let response = coordinator::call(
-        &mut cluster,
-        CoordinatorKey::Group(group),
-        0,
-        &request,
-        |_, response| response.error_code,
-    )
-    .await?
-    .response;
-    check_write_error(response.error_code, None, group)?;
-    let mut deleted = Vec::new();
-    let mut results = Vec::new();
-    for topic in &response.topics {
-        for item in &topic.partitions {
-            let name = &topic.name;
-            let partition = item.partition_index;
-            let result = check_write_error(item.error_code, None, &format!("{group} in {name}-{partition}"));
-            results.push(result.map(|()| deleted.push(json!({ "topic": name, "partition": partition }))));
+    let key = CoordinatorKey::Group(group);
+    let reply = coordinator::call(cluster, key, 0, &request, |_, response| response.error_code).await?;
+    check_write_error(reply.response.error_code, None, group)?;
+    let mut codes = Vec::new();
+    for topic in &reply.response.topics {
+        for result in &topic.partitions {
+            codes.push((
+                TopicPartition::new(&topic.name, result.partition_index),
+                result.error_code,
+            ));
         }
     }
-    print_deleted(group, &deleted, style);
-    collect_errors(results)
+    Ok(codes)
 }
 
 async fn preview_offsets(

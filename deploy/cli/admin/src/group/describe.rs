@@ -196,7 +196,7 @@ fn owners(members: &[MemberView]) -> BTreeMap<(String, i32), String> {
 }
 
 /// Returns the log end offsets that are available. Omits deleted topics and leaderless partitions.
-async fn log_end_offsets(
+pub async fn log_end_offsets(
     cluster: &mut Cluster,
     requested: &[GroupPartitionView],
 ) -> BTreeMap<(String, i32), i64> {

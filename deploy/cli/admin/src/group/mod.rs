@@ -6,7 +6,7 @@ mod describe_share;
 mod list;
 pub mod members;
 pub mod reset;
-mod scope;
+pub mod scope;
 
 use clap::Subcommand;
 use cli_client::Cluster;

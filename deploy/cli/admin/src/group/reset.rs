@@ -11,10 +11,11 @@ use cli_client::group_offsets::{self, CommittedOffset};
 use cli_client::offsets::{self, OffsetSpec};
 use cli_client::options::BootstrapArgs;
 use cli_client::{Cluster, coordinator, groups, permissions, share_groups};
+use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
-use cli_io::parse::{parse_duration, parse_timestamp};
 use cli_io::terminal::table::{pluralize, table};
 use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
+use cli_io::time::parse_time;
 use host::{Clock as _, OsClock};
 use metadata::security::Operation;
 use serde::Serialize;
@@ -61,6 +62,9 @@ pub struct ResetArgs {
     /// Reset the offsets.
     #[arg(long)]
     execute: bool,
+    /// The result of a dry run, which takes the place of the topics and the target.
+    #[arg(skip)]
+    pub planned: Option<Vec<OffsetReset>>,
 }
 
 #[derive(Debug, Args)]
@@ -76,7 +80,7 @@ struct ResetTarget {
     #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
     to_offset: Option<i64>,
     /// Reset to the first record at or after this time, such as 2026-03-01T14:30; UTC unless a zone is given.
-    #[arg(long, value_name = "TIME", value_parser = parse_timestamp)]
+    #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     to_datetime: Option<i64>,
     /// Reset to the first record that is no older than this, such as 90m or 2d.
     #[arg(long, value_name = "SPAN", value_parser = parse_duration)]
@@ -105,12 +109,12 @@ impl ResetTarget {
 }
 
 /// The new offset of one partition.
-#[derive(Debug, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub struct OffsetReset {
-    topic: String,
-    partition: i32,
+    pub topic: String,
+    pub partition: i32,
     committed: Option<i64>,
-    new_offset: i64,
+    pub new_offset: i64,
     log_start: i64,
     log_end: i64,
 }
@@ -160,7 +164,10 @@ pub async fn reset(
     } else {
         group_offsets::fetch_offsets(cluster, group).await?
     };
-    let resets = plan(cluster, args, &committed_offsets, warn).await?;
+    let resets = match &args.planned {
+        Some(planned) => check_unchanged(group, planned, &committed_offsets).map(|()| planned.clone())?,
+        None => plan(cluster, args, &committed_offsets, warn).await?,
+    };
     match (args.execute, is_share) {
         (false, _) if args.dry_run => check_permissions(cluster, group, &resets).await?,
         (false, _) => {}
@@ -168,6 +175,31 @@ pub async fn reset(
         (true, true) => set_start_offsets(cluster, group, &resets).await?,
     }
     Ok(resets)
+}
+
+/// A group that has committed since would skip or repeat other records than the dry run showed.
+fn check_unchanged(
+    group: &str,
+    planned: &[OffsetReset],
+    committed_offsets: &[CommittedOffset],
+) -> Result<(), CliError> {
+    let current = by_partition(committed_offsets);
+    for reset in planned {
+        if current.get(&(&reset.topic, reset.partition)).copied() != reset.committed {
+            return Err(CliError::Failed(format!(
+                "the offset of {group} in {}-{} has changed since the dry run, so nothing was reset; repeat the dry run",
+                reset.topic, reset.partition
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn by_partition(offsets: &[CommittedOffset]) -> BTreeMap<(&String, i32), i64> {
+    offsets
+        .iter()
+        .map(|committed| ((&committed.topic, committed.partition), committed.offset))
+        .collect()
 }
 
 async fn check_permissions(
@@ -225,10 +257,7 @@ async fn plan(
     let group = &args.group;
     let spec = args.goal.offset_spec();
     let selected = scope::resolve(cluster, &scopes(args, committed_offsets, warn)?).await?;
-    let committed_offsets: BTreeMap<_, _> = committed_offsets
-        .iter()
-        .map(|item| ((&item.topic, item.partition), item.offset))
-        .collect();
+    let committed_offsets = by_partition(committed_offsets);
     let mut resets = Vec::new();
     for (topic, partitions) in &selected {
         for (partition, range) in offsets::resolve(cluster, topic, partitions, spec).await? {

@@ -57,7 +57,7 @@ pub enum MetadataCommand {
         #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
         /// Start at this offset or time; `now` skips past changes.
-        #[arg(long, value_name = "OFFSET|TIME")]
+        #[arg(long, value_name = "OFFSET|TIME", allow_hyphen_values = true)]
         from: Option<HistoryPoint>,
         /// Keep printing new changes until Ctrl-C.
         #[arg(long, short)]
@@ -73,7 +73,12 @@ pub enum MetadataCommand {
         #[arg(default_value = "/", value_parser = parse_path)]
         path: Path,
         /// An offset, or a time such as 2026-03-01T14:30 (UTC).
-        #[arg(long, value_name = "OFFSET|TIME", default_value = "now")]
+        #[arg(
+            long,
+            value_name = "OFFSET|TIME",
+            allow_hyphen_values = true,
+            default_value = "now"
+        )]
         at: HistoryPoint,
     },
     /// Show the differences between two points: offsets, times or `now`.

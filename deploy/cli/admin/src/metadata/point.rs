@@ -3,8 +3,8 @@
 use std::fmt;
 
 use cli_io::error::CliError;
-use cli_io::parse::parse_timestamp;
 use cli_io::terminal::times::format_time;
+use cli_io::time::parse_time;
 use metadata::image::Image;
 use metadata_history::history::Step;
 
@@ -25,7 +25,7 @@ impl std::str::FromStr for HistoryPoint {
         match text.trim().parse() {
             Ok(offset @ 0..) => Ok(Self::Offset(offset)),
             _ if text.trim().eq_ignore_ascii_case("now") => Ok(Self::Now),
-            _ => parse_timestamp(text)
+            _ => parse_time(text)
                 .map(Self::Time)
                 .map_err(|time| format!("not a metadata log offset or `now`; {time}")),
         }

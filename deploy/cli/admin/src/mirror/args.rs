@@ -7,8 +7,9 @@ use clap::{Args, Subcommand};
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::options::{BootstrapArgs, parse_config_entry};
 use cli_io::address::Address;
+use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
-use cli_io::parse::{CommaList, flatten_lists, parse_duration};
+use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::quantity::size_in;
 use metadata::mirror::MirrorSettings;
 

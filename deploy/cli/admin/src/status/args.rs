@@ -3,6 +3,7 @@
 use clap::Args;
 use cli_client::options::BootstrapArgs;
 use cli_io::address::Address;
+use cli_io::duration::seconds_in;
 use cli_io::parse::CommaList;
 
 /// Options of `status`.
@@ -34,6 +35,6 @@ pub struct StatusArgs {
     pub check: bool,
     /// Refresh the status at this interval in seconds (2 by default) until Ctrl-C.
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "2", conflicts_with = "check",
-        value_parser = clap::value_parser!(u64).range(1..=86_400))]
+        value_parser = seconds_in(1..=86_400))]
     pub watch: Option<u64>,
 }

@@ -14,6 +14,7 @@ use serde_json::{Value, json};
 use wire::ErrorCode;
 
 use super::extents::Extents;
+use super::unread;
 use crate::report::ChangeReport;
 
 /// Options of `topic delete`.
@@ -143,6 +144,7 @@ async fn dry_run(
             topic.name
         ));
     }
+    unread::warn_of_groups(client.conn_config(), &extents.ranges(), warn).await;
     let items = topics.iter().map(|topic| Ok(describe_loss(topic, &extents)));
     Ok(ChangeReport::from_items(items).with_failures(failures))
 }

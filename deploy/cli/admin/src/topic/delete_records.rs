@@ -8,13 +8,14 @@ use cli_client::TopicLeaders;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::CHANGE_TIMEOUT_MS;
+use cli_client::end_offsets::TopicPartition;
 use cli_client::errors::check_write_error;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::offsets::{self, OffsetSpec, PartitionOffsets};
 use cli_client::options::BootstrapArgs;
 use cli_client::unavailable::no_leader_message;
 use cli_io::error::{CliError, MAY_STILL_APPLY};
-use cli_io::parse::{CommaList, flatten_lists, parse_timestamp};
+use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
 use host::{Clock as _, OsClock};
@@ -23,6 +24,7 @@ use wire::ErrorCode;
 use wire::messages::DeleteRecordsRequest;
 use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsTopic};
 
+use super::unread;
 use crate::report::ChangeReport;
 
 /// Longer than a leader waits for its followers.
@@ -36,15 +38,18 @@ pub struct DeleteRecordsArgs {
     /// The topic name.
     pub name: String,
     /// The first record to keep: an offset, a time such as 2026-03-01T14:30 (UTC unless a zone is given),
-    /// @MILLISECONDS, an age such as -7d, or `end` to keep none.
+    /// @SECONDS or @MILLISECONDS, an age such as -7d, or `end` to keep none.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true, value_parser = parse_position)]
-    before: OffsetSpec,
+    pub(super) before: OffsetSpec,
     /// A partition; may be repeated. By default, all.
     #[arg(short, long = "partition", value_name = "N")]
     partitions: Vec<CommaList<i32>>,
     /// Show what would be deleted, without deleting it.
     #[arg(long)]
     pub dry_run: bool,
+    /// The log start offset that a dry run has shown for each partition. Nothing beyond it is deleted.
+    #[arg(skip)]
+    pub planned: Option<BTreeMap<i32, i64>>,
 }
 
 /// Deletes the records before a position, once that is known in every selected partition.
@@ -65,14 +70,10 @@ pub(super) async fn attempt(
     args: &DeleteRecordsArgs,
     warn: &mut dyn FnMut(&str),
 ) -> Result<ChangeReport, CliError> {
-    match args.before {
-        OffsetSpec::Latest if args.dry_run => {
-            warn("warning: `end` also deletes the records that arrive after this dry run")
-        }
-        OffsetSpec::Timestamp(time) if args.dry_run => {
-            warn(&format!("the position is {} (UTC)", format_time(time)))
-        }
-        _ => {}
+    if let OffsetSpec::Timestamp(time) = args.before
+        && args.dry_run
+    {
+        warn(&format!("the position is {} (UTC)", format_time(time)));
     }
     let name = &args.name;
     if let OffsetSpec::Timestamp(time) = args.before
@@ -96,7 +97,12 @@ pub(super) async fn attempt(
         .try_for_each(|partition| topic.check_partition(*partition))?;
     let rejected = |reason: String| CliError::Failed(format!("nothing was deleted: {reason}"));
     let plan = offsets::resolve(&mut brokers.cluster, &topic, &partitions, args.before).await;
-    let plan = plan.map_err(|error| rejected(error.to_string()))?;
+    let mut plan = plan.map_err(|error| rejected(error.to_string()))?;
+    if let Some(planned) = &args.planned {
+        for (partition, offsets) in &mut plan {
+            offsets.resolved = offsets.resolved.min(planned.get(partition).copied().unwrap_or(0));
+        }
+    }
     if let Some((partition, offsets)) = plan.iter().find(|(_, offsets)| offsets.end < offsets.resolved) {
         return Err(rejected(format!(
             "{name}-{partition} ends at offset {}; choose partitions with --partition, or write a time as @MILLISECONDS",
@@ -107,6 +113,15 @@ pub(super) async fn attempt(
     let current = brokers.cluster.topic(name).await?;
     if current.id != topic.id {
         return Err(rejected(format!("{name} was created again meanwhile")));
+    }
+    if args.dry_run {
+        let range = |(partition, offsets): (&i32, &PartitionOffsets)| {
+            (
+                TopicPartition::new(name, *partition),
+                offsets.start..offsets.resolved,
+            )
+        };
+        unread::warn_of_groups(conn_config, &plan.iter().map(range).collect(), warn).await;
     }
     Ok(send(&mut brokers, &current, &plan, args).await)
 }
@@ -202,8 +217,7 @@ fn describe(args: &DeleteRecordsArgs, partition: i32, offsets: &PartitionOffsets
 
 /// Rejects negative numbers: -1 means all records to Kafka's tool, and the last one to `consume`.
 fn parse_position(text: &str) -> Result<OffsetSpec, &'static str> {
-    let time = |_| parse_timestamp(&text.to_ascii_uppercase()).map(OffsetSpec::Timestamp);
-    match text.parse::<OffsetSpec>().or_else(time) {
+    match text.parse() {
         Ok(OffsetSpec::BeforeLatest(_)) | Err(_) => {
             Err("expected an offset, a time such as 2026-03-01T14:30, an age such as -7d, or `end`")
         }

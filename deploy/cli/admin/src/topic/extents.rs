@@ -1,6 +1,7 @@
 //! The offsets and sizes of partitions, as far as the brokers report them.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use cli_client::Cluster;
 use cli_client::connection_config::ConnectionConfig;
@@ -66,6 +67,14 @@ impl Extents {
             ));
         }
         found
+    }
+
+    /// Returns the offsets of each partition whose end is known.
+    pub fn ranges(&self) -> BTreeMap<TopicPartition, Range<i64>> {
+        let range = |(name, end): (&TopicPartition, &i64)| {
+            (name.clone(), self.starts.get(name).copied().unwrap_or(0)..*end)
+        };
+        self.ends.iter().map(range).collect()
     }
 
     /// Returns what is known of a partition.

@@ -7,9 +7,11 @@ pub mod delete_records;
 mod describe;
 mod extents;
 mod list;
+mod unread;
 
 use clap::Subcommand;
 use cli_client::client::Client;
+use cli_client::offsets::OffsetSpec;
 use cli_client::options::BootstrapArgs;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
@@ -72,6 +74,9 @@ async fn execute(command: &TopicCommand, style: Style) -> Result<(), CliError> {
             .await?
             .print(style),
         TopicCommand::DeleteRecords(args) => {
+            if args.dry_run && args.before == OffsetSpec::Latest {
+                eprint("warning: `end` also deletes the records that arrive after this dry run");
+            }
             delete_records::attempt(&args.at.conn_config()?, args, &mut eprint)
                 .await?
                 .print(style)

@@ -1,6 +1,6 @@
 //! Parses the limits of a policy, on the command line and in a cluster file.
 
-use cli_io::quantity::{Unit, parse_integer};
+use cli_io::quantity::{Unit, parse_argument};
 use config::{Scope, ValueType, catalogue};
 use metadata::topic_policy::{Bounds, ConfigLimit};
 
@@ -18,7 +18,7 @@ fn parse_bounds(text: &str, unit: Unit) -> Result<Bounds, String> {
     }
     let end = |end: &str| match end.trim() {
         "" => Ok(None),
-        number => parse_integer(number, unit)
+        number => parse_argument(number, unit)
             .map(Some)
             .map_err(|reason| format!("{} ({reason})", expected())),
     };

@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum as _};
 use cli_client::options::{Acks, BootstrapArgs};
+use cli_io::duration::seconds_in;
 use cli_io::parse::CommaList;
-use cli_io::quantity::size_in;
+use cli_io::quantity::{Unit, parse_number, size_in};
 
 use super::compare::cells::Scenario;
 
@@ -117,10 +118,10 @@ pub struct SinkArgs {
 #[derive(Debug, Clone, Args)]
 pub struct LoadShapeArgs {
     /// Duration of the measurement in seconds.
-    #[arg(long, value_name = "SECONDS", default_value_t = 12, value_parser = clap::value_parser!(u64).range(1..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 12, value_parser = seconds_in(1..=86_400))]
     pub seconds: u64,
     /// Duration of the warm-up in seconds, under the same load.
-    #[arg(long, value_name = "SECONDS", default_value_t = 8, value_parser = clap::value_parser!(u64).range(0..=3600))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 8, value_parser = seconds_in(0..=3600))]
     pub warm_up: u64,
     /// Size of a full batch in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 16_384, value_parser = size_in(200..=1_000_000_u32))]
@@ -131,8 +132,8 @@ pub struct LoadShapeArgs {
     /// Maximum number of unacknowledged requests per broker.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
     pub in_flight: u8,
-    /// Acknowledgements required before a record counts as written; 0 cannot be measured.
-    #[arg(long, value_enum, default_value_t = Acks::All)]
+    /// Acknowledgements required before a record counts as written: all or 1.
+    #[arg(long, default_value = "all", value_parser = parse_acks)]
     pub acks: Acks,
     /// Disable idempotence: produce without a producer id.
     #[arg(long)]
@@ -140,11 +141,18 @@ pub struct LoadShapeArgs {
 }
 
 fn parse_linger(text: &str) -> Result<f64, String> {
-    let millis = text
-        .parse()
-        .ok()
-        .filter(|millis| (0.0..=3_600_000.0).contains(millis));
-    millis.ok_or_else(|| "expected a number from 0 to 3600000".to_owned())
+    let millis = parse_number(text, Unit::Millis)?;
+    if !(0.0..=3_600_000.0).contains(&millis) {
+        return Err("the time must be from 0 to one hour".to_owned());
+    }
+    Ok(millis)
+}
+
+fn parse_acks(text: &str) -> Result<Acks, &'static str> {
+    match Acks::from_str(text, true) {
+        Ok(acks @ (Acks::All | Acks::Leader)) => Ok(acks),
+        _ => Err("expected all or 1; without acknowledgements there is no latency to measure"),
+    }
 }
 
 /// Options of `bench compare`.
@@ -160,7 +168,7 @@ pub struct CompareArgs {
     #[arg(long, value_name = "N", default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=30))]
     pub rounds: u8,
     /// Longest time for which Apache Kafka repeats a cell's load before it is measured; it stops once its figures are steady.
-    #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = clap::value_parser!(u64).range(0..=86_400))]
+    #[arg(long, value_name = "SECONDS", default_value_t = 300, value_parser = seconds_in(0..=86_400))]
     pub warm_up_limit: u64,
     /// Directory with the Apache Kafka jars; by default, a cache directory. If the jars are missing, the error shows
     /// the `mvn` command that downloads them.

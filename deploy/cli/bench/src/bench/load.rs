@@ -109,7 +109,6 @@ pub async fn run(
     load: &LoadSpec,
     monitors: &Monitors,
 ) -> Result<LoadResult, CliError> {
-    require_acks(load)?;
     let mut cluster = Cluster::connect(conn_config).await?;
     let topic = cluster.topic(topic).await?;
     let all: Vec<i32> = topic.leaders.keys().copied().collect();
@@ -131,18 +130,6 @@ pub async fn run(
             Some(task::run_blocking(move || read_back(&target, &job, &starts, &ends, &brokers)).await?);
     }
     Ok(result)
-}
-
-/// Checks that the load can be measured.
-///
-/// # Errors
-/// Fails with `acks=0`.
-pub fn require_acks(load: &LoadSpec) -> Result<(), CliError> {
-    let line = "--acks 0 cannot be benchmarked: without acknowledgements there is no latency to measure";
-    match load.shape.acks {
-        Acks::None => Err(CliError::Usage(vec![line.to_owned()])),
-        _ => Ok(()),
-    }
 }
 
 /// Runs the writers and, if the load has concurrent reads, readers from `starts`.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use cli_client::options::ControllerArgs;
-use cli_io::parse::parse_duration;
+use cli_io::duration::parse_duration;
 use cli_nodes::node_control::NodeControlArgs;
 
 use super::plan::{DrillKind, DrillRole};

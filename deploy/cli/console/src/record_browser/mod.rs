@@ -5,6 +5,7 @@
 
 pub mod cache;
 pub mod export;
+mod json_escapes;
 pub mod payload;
 pub mod query;
 pub mod record;

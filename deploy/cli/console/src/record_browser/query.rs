@@ -3,11 +3,13 @@
 use std::collections::BTreeMap;
 
 use cli_client::offsets::OffsetSpec;
-use cli_io::parse::parse_timestamp;
+use cli_io::time::{EPOCH_MILLIS, parse_date};
 use cli_records::field_filter::FieldFilter;
 use jiff::tz::TimeZone;
-use memchr::memmem;
+use memchr::{memchr, memmem};
 use wire::batch::Record;
+
+use super::json_escapes::unescape;
 
 /// A scan stops after this many records or bytes, and offers to continue.
 pub const SCANNED_RECORDS_MAX: u64 = 1_000_000;
@@ -16,8 +18,6 @@ pub const SCANNED_BYTES_MAX: u64 = 256 << 20;
 /// The number of records on a page, by default and at most.
 pub const DEFAULT_COUNT: usize = 50;
 pub const COUNT_MAX: usize = 500;
-/// A number in this range is a time in ms, from 2001 to 2286. Hardly any partition has such offsets.
-const EPOCH_MILLIS: std::ops::Range<i64> = 1_000_000_000_000..10_000_000_000_000;
 
 /// Where a scan starts, and which of the matching records it keeps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,10 +54,11 @@ format!("{text:?} is not a position. Enter `beginning`, an offset, `-100` for th
 
 /// Parses a time, which is in `zone` unless it names its own offset.
 fn parse_time(text: &str, zone: &TimeZone) -> Option<i64> {
+    // Hardly any partition has such offsets.
     if let Ok(number) = text.parse() {
         return EPOCH_MILLIS.contains(&number).then_some(number);
     }
-    let utc_ms = parse_timestamp(text).ok()?;
+    let utc_ms = parse_date(text)?;
     let has_offset = text
         .split_once(':')
         .is_some_and(|(_, rest)| rest.contains(['Z', 'z', '+', '-']));
@@ -85,7 +86,7 @@ impl RecordFilter {
         *self == Self::default()
     }
 
-    /// Returns true if the record matches. The comparison is by bytes, so case matters.
+    /// Returns true if the record matches. The comparison is by bytes, so case matters, but JSON escapes do not.
     pub fn matches(&self, record: &Record<'_>) -> bool {
         contains(record.key, &self.key)
             && contains(record.value, &self.value)
@@ -111,7 +112,9 @@ impl RecordFilter {
 }
 
 fn contains(bytes: Option<&[u8]>, text: &str) -> bool {
-    text.is_empty() || memmem::find(bytes.unwrap_or_default(), text.as_bytes()).is_some()
+    let bytes = bytes.unwrap_or_default();
+    let has_text = |bytes: &[u8]| memmem::find(bytes, text.as_bytes()).is_some();
+    text.is_empty() || has_text(bytes) || (memchr(b'\\', bytes).is_some() && has_text(&unescape(bytes)))
 }
 
 /// A request for records.
@@ -177,6 +180,15 @@ mod tests {
                 .unwrap_err()
                 .contains("beginning")
         );
+    }
+
+    #[test]
+    fn a_search_finds_text_behind_json_escapes() {
+        let value = br#"{"name": "Zo\u00EB \ud83d\ude00", "url": "a\/b"}"#;
+        for text in ["Zoë 😀", r"Zo\u00EB", "a/b"] {
+            assert!(contains(Some(value), text), "{text}");
+        }
+        assert!(!contains(Some(value), "Zoe"));
     }
 
     proptest! {

@@ -107,6 +107,8 @@ impl Field {
 #[template(path = "form.html")]
 struct Form<'a> {
     method: &'a str,
+    /// The style of the button.
+    class: &'a str,
     action: &'a str,
     fields: Vec<Field>,
     submit: &'a str,
@@ -116,6 +118,7 @@ struct Form<'a> {
 pub fn filter_form(action: &str, fields: Vec<Field>, submit: &str) -> Markup {
     Markup::of(&Form {
         method: "get",
+        class: "get",
         action,
         fields,
         submit,
@@ -123,10 +126,20 @@ pub fn filter_form(action: &str, fields: Vec<Field>, submit: &str) -> Markup {
 }
 
 /// Renders a form that is posted with the session's CSRF token.
-pub fn post_form(action: &str, csrf_token: &str, mut fields: Vec<Field>, submit: &str) -> Markup {
+pub fn post_form(action: &str, csrf_token: &str, fields: Vec<Field>, submit: &str) -> Markup {
+    posted("post", action, csrf_token, fields, submit)
+}
+
+/// Like [`post_form`], with a red button.
+pub fn deletion_form(action: &str, csrf_token: &str, fields: Vec<Field>, submit: &str) -> Markup {
+    posted("post deletion", action, csrf_token, fields, submit)
+}
+
+fn posted(class: &str, action: &str, csrf_token: &str, mut fields: Vec<Field>, submit: &str) -> Markup {
     fields.push(Field::hidden("csrf", csrf_token));
     Markup::of(&Form {
         method: "post",
+        class,
         action,
         fields,
         submit,

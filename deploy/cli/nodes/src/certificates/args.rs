@@ -5,7 +5,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
-use cli_io::parse::parse_validity;
+use cli_io::duration::parse_validity;
 
 use super::pattern::{self, NodeSpec};
 use super::subject::Subject;

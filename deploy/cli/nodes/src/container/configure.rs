@@ -26,6 +26,8 @@ const REPLACING_FILES: [&str; 2] = [
 /// The variables override this file.
 const BASE_FILE: &str = "/mnt/shared/config/server.properties";
 
+const ADVERTISED_VARIABLE: &str = "KAFKA_ADVERTISED_LISTENERS";
+
 /// Kafka reads these files only if a command names them.
 const UNREAD_FILES: [&str; 4] = [
     "/etc/kafka/server.properties",
@@ -35,7 +37,7 @@ const UNREAD_FILES: [&str; 4] = [
 ];
 
 /// Options of `container run`.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct RunArgs {
     /// A server.properties to use in place of the variables, as `kafka-server-start` does.
     file: Option<PathBuf>,
@@ -53,9 +55,12 @@ pub struct ContainerPlan {
 }
 
 /// Reads and validates the configuration, and prints what differs from Kafka. Changes nothing.
-pub fn plan(args: &RunArgs) -> Result<ContainerPlan, CliError> {
-    let (server_properties, env) = read_input(args)?;
-    let pending = PendingFormat::load()?;
+pub fn plan(args: &RunArgs, pending: &PendingFormat) -> Result<ContainerPlan, CliError> {
+    let (server_properties, mut env) = read_input(args)?;
+    if let Some(listeners) = &pending.advertised_listeners {
+        env.retain(|(name, _)| name != ADVERTISED_VARIABLE);
+        env.push((ADVERTISED_VARIABLE.to_owned(), listeners.clone()));
+    }
     let mounts = Mounts::read();
     let container = Container {
         data_dir: mounts.default_data_dir(),
@@ -68,11 +73,9 @@ pub fn plan(args: &RunArgs) -> Result<ContainerPlan, CliError> {
 
     let mut nodes = imported.files;
     // Like `kafka-storage format --ignore-formatted`, this never changes the ID of existing data.
-    if let Some(id) = pending.cluster_id
-        && !imported.kafka_dirs.iter().any(|dir| data_dirs::has_data(dir))
-    {
-        for (_, text) in &mut nodes {
-            text.insert_str(0, &(render_property("cluster.id", &id) + "\n"));
+    if !imported.kafka_dirs.iter().any(|dir| data_dirs::has_data(dir)) {
+        for (role, text) in &mut nodes {
+            text.insert_str(0, &format_properties(*role, pending));
         }
     }
     let mut broker = None;
@@ -97,6 +100,21 @@ pub fn plan(args: &RunArgs) -> Result<ContainerPlan, CliError> {
         broker,
         topics: imported.topics,
     })
+}
+
+fn format_properties(role: Role, pending: &PendingFormat) -> String {
+    let mut text = String::new();
+    if let Some(id) = &pending.cluster_id {
+        text += &(render_property("cluster.id", id) + "\n");
+    }
+    if role == Role::Controller && !pending.feature_levels.is_empty() {
+        let levels = pending
+            .feature_levels
+            .iter()
+            .map(|(name, level)| format!("{name}={level}"));
+        text += &(render_property("initial.feature.levels", &Vec::from_iter(levels).join(",")) + "\n");
+    }
+    text
 }
 
 /// Returns the text of the `server.properties`, which may be empty, and the variables that apply.

@@ -4,6 +4,7 @@
 //! runs the nodes. `tools` stands in for the command-line tools of Kafka, which pass settings to the next start through
 //! `pending_format`.
 
+mod advertised_listeners;
 mod configure;
 mod data_dirs;
 mod pending_format;
@@ -23,7 +24,7 @@ pub enum ContainerCommand {
     /// Run a broker, a controller or both, as the KAFKA_* variables of the images of Apache, Confluent or Bitnami configure
     /// them. Without variables, run a single node on port 9092.
     Run(RunArgs),
-    /// Stand in for one of Kafka's command-line tools in a health check or an init container.
+    /// Stand in for one of Kafka's command-line tools.
     Tool {
         /// The name of the tool, such as kafka-topics, followed by its arguments.
         #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
@@ -41,7 +42,7 @@ pub fn run(command: &ContainerCommand, style: Style) -> CommandFuture<'_> {
         return Box::pin(async { Err(CliError::Usage(vec![reason.to_owned()])) });
     }
     match command {
-        ContainerCommand::Run(args) => Box::pin(async { supervise::run(configure::plan(args)?).await }),
+        ContainerCommand::Run(args) => Box::pin(supervise::run(args)),
         ContainerCommand::Tool { command } => Box::pin(tools::run(command)),
     }
 }

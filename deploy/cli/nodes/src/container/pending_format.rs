@@ -1,6 +1,7 @@
-//! The settings that `kafka-storage format` leaves for the next start in this container. The nodes format their
+//! The settings that `kafka-storage format` and `kafka-configs` leave for the next start in this container. The nodes format their
 //! directories themselves.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::PathBuf;
 
@@ -9,10 +10,14 @@ use serde::{Deserialize, Serialize};
 
 /// The settings of a new cluster.
 #[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct PendingFormat {
     pub cluster_id: Option<String>,
     /// Entries of `initial.scram.credentials`.
     pub scram_credentials: Vec<String>,
+    pub feature_levels: BTreeMap<String, i16>,
+    /// Overrides the container's variable at every start.
+    pub advertised_listeners: Option<String>,
 }
 
 impl PendingFormat {
@@ -30,16 +35,14 @@ impl PendingFormat {
         }
     }
 
-    /// Adds to the stored settings. A restarted container adds the same ones again.
-    pub fn add(cluster_id: Option<String>, scram_credentials: Vec<String>) -> Result<(), CliError> {
+    /// Replaces the stored settings.
+    pub fn store(mut self) -> Result<(), CliError> {
         let path = path()
             .ok_or_else(|| CliError::Usage(vec![format!("set {VARIABLE} to a file that can be created")]))?;
-        let mut pending = Self::load()?;
-        pending.cluster_id = cluster_id.or(pending.cluster_id);
-        pending.scram_credentials.extend(scram_credentials);
-        pending.scram_credentials.sort();
-        pending.scram_credentials.dedup();
-        let text = serde_json::to_vec(&pending).expect("strings can be serialised");
+        // A restarted container adds the same ones again.
+        self.scram_credentials.sort();
+        self.scram_credentials.dedup();
+        let text = serde_json::to_vec(&self).expect("strings can be serialised");
         host::publish_private_file(&path, &text)
             .map_err(|error| CliError::io(&path.display().to_string(), &error))
     }

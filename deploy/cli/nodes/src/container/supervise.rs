@@ -1,6 +1,5 @@
 //! Runs the nodes of a container as child processes, until a signal arrives or one of them exits.
 
-use std::future::pending;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::os::unix::process::ExitStatusExt as _;
@@ -23,7 +22,9 @@ use rustix::fs::{MemfdFlags, memfd_create};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
-use super::configure::ContainerPlan;
+use super::advertised_listeners;
+use super::configure::{self, ContainerPlan, RunArgs};
+use super::pending_format::PendingFormat;
 use crate::up::nodes::describe_exit;
 use crate::up::orphans::exit_with_parent;
 
@@ -33,38 +34,71 @@ const CREATE_TOPIC_TIMEOUT: Duration = Duration::from_secs(60);
 struct Node {
     role: Role,
     process: Child,
+    /// True if a signal arrived while the node was stopping.
+    was_signalled: bool,
+}
+
+/// The reason why the nodes were stopped.
+#[derive(PartialEq)]
+enum End {
+    Signal,
+    NewListeners,
 }
 
 /// Starts the nodes, and stops them in order.
 ///
 /// # Errors
 /// A node has exited by itself, or a topic cannot be created. The other node has been stopped then.
-pub async fn run(plan: ContainerPlan) -> Result<(), CliError> {
-    let topics = topic_requests(&plan)?;
+pub async fn run(args: &RunArgs) -> Result<(), CliError> {
     let mut signals = Interrupt::for_supervisor()?;
+    loop {
+        let pending = PendingFormat::load()?;
+        let plan = configure::plan(args, &pending)?;
+        if run_nodes(&plan, pending.advertised_listeners.as_deref(), &mut signals).await? == End::Signal {
+            return Ok(());
+        }
+        eprint("restarting with the advertised.listeners of kafka-configs");
+    }
+}
+
+async fn run_nodes(
+    plan: &ContainerPlan,
+    advertised: Option<&str>,
+    signals: &mut Interrupt,
+) -> Result<End, CliError> {
+    let topics = topic_requests(plan)?;
     terminal::set_non_blocking();
     let mut nodes = Vec::new();
     for (role, config) in &plan.nodes {
         let process = start_node(*role, config)
             .map_err(|error| CliError::io(&format!("cannot start millrace-{}", role.name()), &error))?;
-        nodes.push(Node { role: *role, process });
+        nodes.push(Node {
+            role: *role,
+            process,
+            was_signalled: false,
+        });
     }
     let broker_pid = nodes.last().and_then(|node| node.process.id());
     let startup = async {
         if let Some((broker, pid)) = plan.broker.as_ref().zip(broker_pid) {
             announce_when_ready(broker, Process::from_pid(pid), &topics).await?;
+            announce_as_zookeeper(advertised);
         }
-        pending().await
+        advertised_listeners::changed(advertised).await;
+        Ok(End::NewListeners)
     };
     let mut outcome = tokio::select! {
-        failed = startup => failed,
+        ended = startup => ended,
         error = first_exit(&mut nodes) => Err(error),
-        () = signals.recv() => Ok(()),
+        () = signals.recv() => Ok(End::Signal),
     };
     // The broker needs its controller for a controlled shutdown.
     for node in nodes.iter_mut().rev() {
-        let stopped = node.stop(&mut signals).await;
-        outcome = outcome.and(stopped);
+        let stopped = node.stop(signals).await;
+        if node.was_signalled && outcome.is_ok() {
+            outcome = Ok(End::Signal);
+        }
+        outcome = outcome.and_then(|end| stopped.map(|()| end));
     }
     outcome
 }
@@ -130,7 +164,7 @@ impl Node {
                         return Err(exit_error(self.role, status));
                     }
                 }
-                () = signals.recv() => {}
+                () = signals.recv() => self.was_signalled = true,
             }
         }
         Ok(())
@@ -165,6 +199,18 @@ async fn announce_when_ready(
         broker.node_id
     ));
     Ok(())
+}
+
+/// The Confluent module of Testcontainers for Rust waits for one phrase, changes the listeners, and waits for another.
+fn announce_as_zookeeper(advertised: Option<&str>) {
+    if advertised_listeners::can_change() {
+        print("for Testcontainers, which waits for these words of ZooKeeper: Creating new log file");
+    }
+    if advertised.is_some() {
+        print(
+            "for Testcontainers, which waits for these words: Checking need to trigger auto leader balancing",
+        );
+    }
 }
 
 /// Retries, because the other brokers may still be starting.

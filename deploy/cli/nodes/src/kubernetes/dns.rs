@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use cli_client::retry::Retry;
+use cli_io::duration::seconds_in;
 use cli_io::terminal::eprint;
 
 /// Each DNS server has its own cache, so many lookups are needed to reach all of them.
@@ -29,11 +30,11 @@ pub struct DnsArgs {
     #[arg(long, value_name = "IP", value_delimiter = ',')]
     pod_addresses: Vec<IpAddr>,
     /// The time for which every lookup must return the pod's address.
-    #[arg(long, value_name = "SECONDS", default_value_t = 2)]
-    dns_steady: u16,
+    #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = seconds_in(0..=86_400))]
+    dns_steady: u64,
     /// The time after which the node starts even if its name does not resolve.
-    #[arg(long, value_name = "SECONDS", default_value_t = 120)]
-    dns_timeout: u16,
+    #[arg(long, value_name = "SECONDS", default_value_t = 120, value_parser = seconds_in(0..=86_400))]
+    dns_timeout: u64,
 }
 
 /// Returns when the pod's name resolves steadily, or after the timeout.
@@ -42,8 +43,8 @@ pub async fn wait(args: &DnsArgs) {
     let lookup = async || lookup_names(name, args.bootstrap_name.as_deref(), resolve).await;
     tokio::time::sleep(PUBLISH_DELAY).await;
     let retry = Retry::every(Duration::from_secs(1) / LOOKUPS_PER_SECOND)
-        .with_timeout(Duration::from_secs(args.dns_timeout.into()));
-    let needed = u32::from(args.dns_steady) * LOOKUPS_PER_SECOND;
+        .with_timeout(Duration::from_secs(args.dns_timeout));
+    let needed = args.dns_steady as u32 * LOOKUPS_PER_SECOND;
     match until_steady(&args.pod_addresses, needed, retry, lookup).await {
         Ok(()) => eprint(&format!("{name} resolves to this pod")),
         Err(reason) => eprint(&format!(

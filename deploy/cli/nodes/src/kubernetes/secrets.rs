@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::Args;
 use cli_io::address::Address;
-use cli_io::parse::parse_validity;
+use cli_io::duration::parse_validity;
 use cli_io::terminal::eprint;
 use config::{Role, Secret};
 use host::{Entropy as _, OsEntropy, WallMs};

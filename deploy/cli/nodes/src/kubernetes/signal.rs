@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use clap::Args;
+use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
-use cli_io::parse::parse_duration;
 use cli_io::terminal::interrupt::Interrupt;
 use host::{Clock as _, OsClock, Process};
 use rustix::process::{Signal, pidfd_send_signal};

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use cli_client::options::ControllerArgs;
+use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
-use cli_io::parse::{CommaList, flatten_lists, parse_duration};
+use cli_io::parse::{CommaList, flatten_lists};
 use metadata::restart::ClusterNode;
 
 use super::view::ClusterView;

@@ -46,7 +46,7 @@ pub struct UpArgs {
     #[arg(long, conflicts_with = "console_port")]
     pub no_console: bool,
     /// Port of the first broker's schema registry; the other brokers take the following ones, and 0 means any free ports. The
-    /// default is 8081 if --port is 9092 and these ports are free, and otherwise 0.
+    /// default is 8081 if --port is 9092 and these ports are free, and otherwise those of the last start.
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(..=65_000))]
     pub schema_registry_port: Option<u16>,
     /// Do not start the schema registry, for example because another one uses the topic _schemas.

@@ -26,7 +26,7 @@ use ids::properties::{parse_properties, render_property};
 use super::args::{UP_LOCK_FILE, UpArgs};
 use super::foreign_nodes::{self, ForeignNode};
 use super::plan::{ClusterPlan, FIRST_START_KEYS, Node, Role};
-use super::{tls_setup, user};
+use super::{schema_registry, tls_setup, user};
 
 /// Larger than any file that this command writes.
 const CLUSTER_FILE_BYTES_MAX: u64 = 64 << 10;
@@ -94,6 +94,9 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
         cluster.id,
     )
     .map_err(CliError::Usage)?;
+    if args.schema_registry_port.is_none() {
+        plan.last_registry_ports = schema_registry::last_ports(&plan.dir);
+    }
     let tls_notes = tls_setup::prepare(&plan, &OsClock::new())?;
     user::prepare(&mut plan, &OsEntropy)?;
     for node in &plan.nodes {

@@ -153,6 +153,9 @@ async fn announce(
     style: Style,
 ) {
     let registry_urls = schema_registry::urls(conn_config).await;
+    if let Some(urls) = &registry_urls {
+        schema_registry::store_urls(&plan.dir, urls);
+    }
     match style {
         Style::Json => {
             let mut summary = serving_json(plan, nodes, console_url);

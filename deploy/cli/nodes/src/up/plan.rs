@@ -148,6 +148,8 @@ pub struct ClusterPlan {
     pub is_diskless: bool,
     /// The port of the first broker's schema registry, or 0 for any. `None` turns it off.
     schema_registry_port: Option<u16>,
+    /// The ports that the brokers take in place of any port, by their position.
+    pub last_registry_ports: Vec<u16>,
     overrides: Vec<(String, String)>,
 }
 
@@ -203,6 +205,7 @@ impl ClusterPlan {
             is_diskless: args.diskless,
             object_store: (args.tiered || args.diskless).then(|| dir.join(tiered::STORE_DIR)),
             schema_registry_port: (!args.no_schema_registry).then(|| args.schema_registry_port.unwrap_or(0)),
+            last_registry_ports: Vec::new(),
             overrides: args.sets.clone(),
         })
     }
@@ -341,7 +344,10 @@ impl ClusterPlan {
 
     fn schema_registry_property(&self, broker: &Node) -> Option<(&'static str, String)> {
         let port = match self.schema_registry_port? {
-            0 => 0,
+            0 => self
+                .last_registry_ports
+                .get(broker.id as usize - 1)
+                .map_or(0, |port| i32::from(*port)),
             first => i32::from(first) + broker.id - 1,
         };
         let listener = if broker.sasl_address.is_some() {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use clap::{ArgAction, Args, ValueEnum};
 use cli_client::offsets::{IsolationLevel, OffsetSpec};
 use cli_client::options::BootstrapArgs;
-use cli_io::parse::{CommaList, parse_duration};
+use cli_io::duration::parse_duration;
+use cli_io::parse::CommaList;
 
 use super::format::RecordFormat;
 
@@ -50,8 +51,8 @@ pub struct ConsumeArgs {
     /// The partitions to read in each topic, separated by commas; may be repeated. By default, all partitions are read.
     #[arg(short, long = "partition", value_name = "N")]
     pub partitions: Vec<CommaList<i32>>,
-    /// Start position: beginning, end, OFFSET, -COUNT records before the end, a duration ago such as -1h, @MILLISECONDS
-    /// since 1970, or @2026-03-01T14:30 (UTC). With --group, it applies only to partitions without a committed offset.
+    /// Start position: beginning, end, OFFSET, -COUNT records before the end, an age such as -1h, @SECONDS or
+    /// @MILLISECONDS since 1970, or 2026-03-01T14:30 (UTC). With --group, it applies only to partitions without a committed offset.
     /// With --until, the default is the beginning.
     #[arg(short, long, value_name = "POSITION", allow_hyphen_values = true, value_parser = parse_start)]
     #[arg(
@@ -77,8 +78,8 @@ pub struct ConsumeArgs {
     /// Exit with code 1 if no record arrives for this long.
     #[arg(long, value_name = "SECONDS", value_parser = parse_duration)]
     pub timeout: Option<Duration>,
-    /// Output template: %t topic, %p partition, %o offset, %T timestamp, %k key, %v value, %h headers, and backslash
-    /// escapes for newline (n) and tab (t). By default, the value and a newline; with --json, one object per line.
+    /// Output template: %t topic, %p partition, %o offset, %T timestamp, %k key, %v value, %h headers, and the
+    /// escapes \n, \t, \0 and \xNN. By default, the value and a newline; with --json, one object per line.
     #[arg(short, long, value_name = "TEMPLATE")]
     pub format: Option<RecordFormat>,
     /// Print the keys and values that have the ID of a registered schema as JSON. Others are printed unchanged.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::{Cluster, TopicLeaders};
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
@@ -11,12 +12,12 @@ use super::timeout::ReadTimeout;
 
 /// Connects, and waits until the topics exist.
 pub async fn to_topics(
+    conn_config: &ConnectionConfig,
     args: &ConsumeArgs,
     read_timeout: &ReadTimeout,
 ) -> Result<(Cluster, Vec<TopicLeaders>), CliError> {
-    let conn_config = args.at.conn_config()?;
     read_timeout.set_wait_reason(Some("no broker has responded yet".to_owned()));
-    let mut cluster = Cluster::connect(&conn_config).await?;
+    let mut cluster = Cluster::connect(conn_config).await?;
     let mut topics = Vec::new();
     for name in BTreeSet::from_iter(flatten_lists(&args.topics)) {
         let on_unknown = || read_timeout.set_wait_reason(Some(format!("the topic {name} does not exist")));
@@ -26,8 +27,8 @@ pub async fn to_topics(
 }
 
 /// Opens another connection, so that the requests for a group or a further topic do not wait for fetches.
-pub async fn again(args: &ConsumeArgs) -> Result<Cluster, CliError> {
-    let mut cluster = Cluster::connect(&args.at.conn_config()?).await?;
+pub async fn again(conn_config: &ConnectionConfig) -> Result<Cluster, CliError> {
+    let mut cluster = Cluster::connect(conn_config).await?;
     // Learn the other brokers, in case this one goes down.
     cluster.metadata(&[]).await?;
     Ok(cluster)

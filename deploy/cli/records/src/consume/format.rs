@@ -5,6 +5,7 @@ use std::str::FromStr;
 
 use base64::display::Base64Display;
 use base64::engine::general_purpose::STANDARD;
+use cli_io::escapes::split_escape;
 use schema_formats::framing::{RecordPart, SchemaId};
 use wire::batch::{Header, Record};
 
@@ -31,7 +32,7 @@ enum Token {
 impl FromStr for RecordFormat {
     type Err = String;
 
-    /// `%t` topic, `%p` partition, `%o` offset, `%T` time, `%k` key, `%v` or `%s` value, `%h` headers, `%%`; `\n`, `\t`, `\\`, `\0`.
+    /// `%t` topic, `%p` partition, `%o` offset, `%T` time, `%k` key, `%v` or `%s` value, `%h` headers, `%%`, and escapes.
     fn from_str(text: &str) -> Result<Self, String> {
         let unknown = |what: &str, next: Option<char>| format!("unknown {what}{}", String::from_iter(next));
         let mut tokens: Vec<Token> = Vec::new();
@@ -49,13 +50,13 @@ impl FromStr for RecordFormat {
                     Some('%') => Token::Text(vec![b'%']),
                     other => return Err(unknown("format specifier %", other)),
                 },
-                '\\' => match chars.next() {
-                    Some('n') => Token::Text(vec![b'\n']),
-                    Some('t') => Token::Text(vec![b'\t']),
-                    Some('0') => Token::Text(vec![0]),
-                    Some('\\') => Token::Text(vec![b'\\']),
-                    other => return Err(unknown("escape sequence \\", other)),
-                },
+                '\\' => {
+                    let escape = &text[text.len() - chars.as_str().len() - 1..];
+                    let (byte, rest) =
+                        split_escape(escape).ok_or_else(|| unknown("escape sequence \\", chars.next()))?;
+                    chars = rest.chars();
+                    Token::Text(vec![byte])
+                }
                 _ => Token::Text(ch.to_string().into_bytes()),
             };
             match (tokens.last_mut(), token) {
@@ -233,6 +234,7 @@ mod tests {
             offset: 17,
             codec: wire::codec::Codec::None,
             timestamp: 1000,
+            timestamp_type: wire::batch::TimestampType::CreateTime,
             key: Some(Bytes::from_static(b"k")),
             value: None,
             headers: vec![

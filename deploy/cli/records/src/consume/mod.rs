@@ -21,6 +21,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::errors::collect_errors;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
@@ -35,10 +36,11 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use args::ConsumeArgs;
 use decoder::Decoder;
+use format::RecordFormat;
 use member::{GroupMember, HeartbeatOutcome, TopicOffsets};
-use printer::Printer;
+pub use printer::{Formatter, Printer};
 use reader::Fetcher;
-use timeout::ReadTimeout;
+pub use timeout::ReadTimeout;
 
 /// The interval at which a member commits the records it has printed.
 const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
@@ -61,20 +63,50 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
     if let Some(until) = args.until {
         args.start().check_range(until)?;
     }
-    let mut interrupt = Interrupt::new()?;
+    let from_template =
+        |template: RecordFormat| -> Formatter { Box::new(move |record, out| template.write(record, out)) };
     let read_timeout = Rc::new(ReadTimeout::new(args.timeout));
-    let mut printer = Printer::new(args, style, Rc::clone(&read_timeout));
+    let printer = Printer::new(
+        args,
+        style,
+        args.format.clone().map(from_template),
+        Rc::clone(&read_timeout),
+    );
+    read(&args.at.conn_config()?, args, printer, &read_timeout).await?;
+    eprint(&format!("{} read", pluralize(read_timeout.printed(), "record")));
+    Ok(())
+}
+
+/// Passes records to the printer until it is done, the end is reached, or a signal arrives.
+///
+/// # Errors
+/// As for [`run`].
+pub async fn read(
+    conn_config: &ConnectionConfig,
+    args: &ConsumeArgs,
+    mut printer: Printer,
+    read_timeout: &Rc<ReadTimeout>,
+) -> Result<(), CliError> {
+    let mut interrupt = Interrupt::new()?;
     if args.decode {
-        let connecting = Decoder::connect(args.at.conn_config()?, args.schema_context.as_deref());
+        let connecting = Decoder::connect(conn_config.clone(), args.schema_context.as_deref());
         let Some(decoder) = read_timeout.run(&mut interrupt, connecting).await? else {
             return Ok(());
         };
         printer.decoder = Some(decoder);
     }
     if let Some(group) = &args.share_group {
-        share::consume(args, group, &mut printer, &read_timeout, &mut interrupt).await?;
+        share::consume(
+            conn_config,
+            args,
+            group,
+            &mut printer,
+            read_timeout,
+            &mut interrupt,
+        )
+        .await?;
     } else if let Some((mut fetchers, member)) = read_timeout
-        .run(&mut interrupt, connect(args, &read_timeout))
+        .run(&mut interrupt, connect(conn_config, args, read_timeout))
         .await?
     {
         match member {
@@ -85,12 +117,11 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
                     .await?;
             }
             Some(member) => {
-                consume_in_group(member, &mut fetchers, &mut printer, &read_timeout, &mut interrupt).await?
+                consume_in_group(member, &mut fetchers, &mut printer, read_timeout, &mut interrupt).await?
             }
         }
         collect_errors(fetchers.iter().map(Fetcher::check_no_corruption))?;
     }
-    eprint(&format!("{} read", pluralize(read_timeout.printed(), "record")));
     match terminal::check_stdout() {
         // The reader of standard output has had enough, which is not an error.
         Err(CliError::StdoutClosed) => Ok(()),
@@ -102,10 +133,11 @@ async fn execute(args: &ConsumeArgs, style: Style) -> Result<(), CliError> {
 type ConsumedOffsets = RefCell<TopicOffsets>;
 
 async fn connect(
+    conn_config: &ConnectionConfig,
     args: &ConsumeArgs,
     read_timeout: &Rc<ReadTimeout>,
 ) -> Result<(Vec<Fetcher>, Option<GroupMember>), CliError> {
-    let (cluster, topics) = connect::to_topics(args, read_timeout).await?;
+    let (cluster, topics) = connect::to_topics(conn_config, args, read_timeout).await?;
     let mut unused = Some(cluster);
     let mut fetchers = Vec::new();
     for topic in &topics {
@@ -118,7 +150,7 @@ async fn connect(
         }
         let cluster = match unused.take() {
             Some(cluster) => cluster,
-            None => connect::again(args).await?,
+            None => connect::again(conn_config).await?,
         };
         let mut fetcher = Fetcher::new(cluster, topic.clone(), args, Rc::clone(read_timeout));
         fetcher.assign(&requested, &BTreeMap::new());
@@ -127,7 +159,7 @@ async fn connect(
     let Some(group) = &args.group else {
         return Ok((fetchers, None));
     };
-    let group_cluster = connect::again(args).await?;
+    let group_cluster = connect::again(conn_config).await?;
     let member = GroupMember::new(group_cluster, group, &topics, args, Rc::clone(read_timeout)).await?;
     Ok((fetchers, Some(member)))
 }
@@ -285,6 +317,12 @@ async fn print_topic(
         let printed = printer.print(&records);
         let mut consumed = consumed.borrow_mut();
         let consumed = consumed.entry(fetcher.topic().to_owned()).or_default();
+        if printer.records_left() == 0 {
+            // As with Kafka's consumer, a partition that was not read before the exit gets its start position.
+            for (partition, position) in fetcher.positions() {
+                consumed.entry(partition).or_insert(position);
+            }
+        }
         match (records.get(printed), records.last()) {
             // The remaining records are left for the next consumer.
             (Some(next), _) => {

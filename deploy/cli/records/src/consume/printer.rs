@@ -10,27 +10,36 @@ use schema_formats::framing::RecordPart;
 
 use super::args::ConsumeArgs;
 use super::decoder::{Decoded, Decoder};
-use super::format::{self, RecordFormat};
+use super::format;
 use super::record::ConsumerRecord;
 use super::timeout::ReadTimeout;
 
+/// Appends the text of a record.
+pub type Formatter = Box<dyn FnMut(&ConsumerRecord, &mut Vec<u8>)>;
+
 /// Prints records and tracks when to stop.
 pub struct Printer {
-    template: Option<RecordFormat>,
+    /// `None` prints the value and a line feed.
+    formatter: Option<Formatter>,
     style: Style,
     max_messages: Option<u64>,
     read_timeout: Rc<ReadTimeout>,
     stdout_closed: bool,
     /// Kept between calls, because new memory costs a page fault for every few records.
     buffer: Vec<u8>,
-    pub decoder: Option<Decoder>,
+    pub(super) decoder: Option<Decoder>,
 }
 
 impl Printer {
-    /// Creates a printer for the command's format and record limit.
-    pub fn new(args: &ConsumeArgs, style: Style, read_timeout: Rc<ReadTimeout>) -> Self {
+    /// Creates a printer for the command's record limit.
+    pub fn new(
+        args: &ConsumeArgs,
+        style: Style,
+        formatter: Option<Formatter>,
+        read_timeout: Rc<ReadTimeout>,
+    ) -> Self {
         Self {
-            template: args.format.clone(),
+            formatter,
             style,
             max_messages: args.max_messages,
             read_timeout,
@@ -108,8 +117,8 @@ impl Printer {
             };
             *payload = Some(json.into());
         }
-        match &self.template {
-            Some(template) => template.write(&record, text),
+        match &mut self.formatter {
+            Some(formatter) => formatter(&record, text),
             None => {
                 text.extend_from_slice(record.value.as_deref().unwrap_or_default());
                 text.push(b'\n');

@@ -18,6 +18,7 @@ pub struct ConsumerRecord {
     pub codec: Codec,
     /// In ms since 1970.
     pub timestamp: i64,
+    pub timestamp_type: wire::batch::TimestampType,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Vec<(Bytes, Option<Bytes>)>,
@@ -91,6 +92,7 @@ pub fn decode_records(
             offset,
             codec: batch.header.attributes.codec().unwrap_or(Codec::None),
             timestamp: record_timestamp(&batch.header, record.timestamp_delta),
+            timestamp_type: batch.header.attributes.timestamp_type(),
             key: record.key.map(keep),
             value: record.value.map(keep),
             headers,

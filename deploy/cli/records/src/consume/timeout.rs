@@ -87,10 +87,15 @@ impl ReadTimeout {
         }
     }
 
-    fn check_expired(&self) -> Result<(), CliError> {
+    /// Returns true if no record has arrived within the limit.
+    pub fn has_expired(&self) -> bool {
         let idle = self.clock.now().since(self.last_record_at.get());
+        self.limit.is_some_and(|limit| idle > limit)
+    }
+
+    fn check_expired(&self) -> Result<(), CliError> {
         match self.limit {
-            Some(limit) if idle > limit => {
+            Some(limit) if self.has_expired() => {
                 let wait_reason = self.wait_reason.borrow();
                 let reason = wait_reason
                     .as_ref()

@@ -1,10 +1,12 @@
 //! The command line of `produce`.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{ArgGroup, Args};
 use cli_client::options::{Acks, BootstrapArgs, parse_key_value};
-use cli_io::parse::parse_duration;
+use cli_io::duration::parse_duration;
+use cli_io::escapes::Separator;
 use encoding_rs::Encoding;
 use wire::codec::Codec;
 
@@ -35,9 +37,10 @@ pub struct ProduceArgs {
     /// Has no effect, so that `-t TOPIC` works as in kcat.
     #[arg(short = 't', hide = true)]
     pub topic_follows: bool,
-    /// Separator between the key and the value in each line; by default, records have no key.
-    #[arg(short = 'K', long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
-    pub key_separator: Option<String>,
+    /// Separator between the key and the value in each line, in which \t, \0, \xNN and \\ are escapes; by default,
+    /// records have no key.
+    #[arg(short = 'K', long, value_name = "TEXT", allow_hyphen_values = true)]
+    pub key_separator: Option<Separator>,
     /// Write all records to this partition. By default, records are partitioned by key, and records without a key go to
     /// one partition per batch.
     #[arg(short, long, value_name = "N")]
@@ -79,6 +82,9 @@ pub struct ProduceArgs {
     /// Write one record with this value, which may have several lines, instead of reading standard input.
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true, conflicts_with_all = INPUT_OPTIONS)]
     pub value: Option<String>,
+    /// Write one record whose value is every byte of this file, or of standard input for `-`.
+    #[arg(long, value_name = "FILE", conflicts_with_all = INPUT_OPTIONS, conflicts_with_all = ["value", "tombstone", "copy_of"])]
+    pub value_file: Option<PathBuf>,
     /// Write a null value, which deletes its key from a compacted topic: once for --key, or with --key-separator for each
     /// line whose value is empty.
     #[arg(long, requires = "keys", conflicts_with = "value")]
@@ -122,7 +128,10 @@ pub struct ProduceArgs {
 impl ProduceArgs {
     /// Returns true if the options describe one record, so that standard input is not read.
     pub(super) const fn has_single_record(&self) -> bool {
-        self.value.is_some() || self.copy_of.is_some() || self.tombstone && self.key.is_some()
+        self.value.is_some()
+            || self.value_file.is_some()
+            || self.copy_of.is_some()
+            || self.tombstone && self.key.is_some()
     }
 
     /// Applies the options that are the same for every record.

@@ -41,6 +41,7 @@ async fn connect_and_init(
         acks: args.acks,
         delivery_timeout: args.timeout,
         request_timeout: args.request_timeout(),
+        min_isr_retries_max: None,
     };
     let producer = if args.dry_run {
         Producer::dry_run(&mut cluster, topic, config).await?

@@ -3,8 +3,10 @@
 //! This module must not change the contents of a line, or wait for input beyond the next line.
 
 use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::path::Path;
 
 use bytes::{Bytes, BytesMut};
+use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 
@@ -59,6 +61,25 @@ pub fn for_each_line<'a>(
         }
     }
     Ok(())
+}
+
+/// Reads a file, or standard input for `-`, as one value. It has the limit of a line.
+///
+/// # Errors
+/// A usage error that names the file.
+pub fn read_whole(path: &Path) -> Result<Bytes, CliError> {
+    let mut value = Vec::new();
+    let read = if path == Path::new("-") {
+        io::stdin().take(LINE_BYTES_MAX).read_to_end(&mut value)
+    } else {
+        host::open_sequential(path).and_then(|file| file.take(LINE_BYTES_MAX).read_to_end(&mut value))
+    };
+    let reason = match read {
+        Ok(size) if (size as u64) < LINE_BYTES_MAX => return Ok(value.into()),
+        Ok(_) => "a record must be smaller than 1 GiB".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(CliError::Usage(vec![format!("{}: {reason}", path.display())]))
 }
 
 /// Reads whole lines, as many at once as are available.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use cli_client::TopicLeaders;
+use cli_io::escapes::Separator;
 
 use super::args::ProduceArgs;
 use super::encoder::{Encoders, Messages};
@@ -41,8 +42,8 @@ impl LineParser<'_> {
         let mut messages = Messages::default();
         if args.from_json {
             messages = json::read(&line, args, &mut record).map_err(invalid)?;
-        } else if let Some(separator) = &args.key_separator {
-            let at = match memchr::memmem::find(&line, separator.as_bytes()) {
+        } else if let Some(Separator(separator)) = &args.key_separator {
+            let at = match memchr::memmem::find(&line, separator) {
                 Some(at) => at,
                 None if is_blank => return Ok(None),
                 None => return Err(format!("{origin} has no key separator")),

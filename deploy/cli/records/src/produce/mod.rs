@@ -4,7 +4,7 @@ pub mod args;
 mod connect;
 mod constraints;
 mod encoder;
-mod input;
+pub mod input;
 mod json;
 mod lines;
 pub mod single;
@@ -28,10 +28,10 @@ use args::ProduceArgs;
 use encoder::Encoders;
 pub use encoder::UsedSchema;
 use input::InputFormat;
-use lines::LineParser;
+use lines::{LineParser, LineWarning};
 
 /// The number of lines buffered between the reader and the sender.
-const LINE_BUFFER: usize = 8192;
+pub const LINE_BUFFER: usize = 8192;
 
 /// The sleep interval while the rate limit is reached.
 const THROTTLE_INTERVAL: Duration = Duration::from_millis(20);
@@ -76,7 +76,12 @@ async fn send_stdin(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
         encoders: Encoders::fetch(cluster.any(), args, &mut print_warning).await?,
         line_count: 0,
     };
-    let (mut lines, reading) = start_stdin_reader(args)?;
+    let format = if args.raw {
+        InputFormat::Raw
+    } else {
+        InputFormat::Text(args.encoding)
+    };
+    let (mut lines, reading) = start_stdin_reader(format, lines::warnings(args))?;
     let mut pending = Vec::new();
     loop {
         let due = args
@@ -155,14 +160,14 @@ fn records_due(rate: u64, elapsed: Duration) -> u64 {
 type ReaderThread = JoinHandle<Result<(), CliError>>;
 
 /// Reads standard input on a separate thread, because reading blocks. Returns the lines and the thread's result.
-fn start_stdin_reader(args: &ProduceArgs) -> Result<(mpsc::Receiver<Bytes>, ReaderThread), CliError> {
+///
+/// # Errors
+/// The thread cannot be started.
+pub fn start_stdin_reader(
+    format: InputFormat,
+    mut warnings: Vec<LineWarning>,
+) -> Result<(mpsc::Receiver<Bytes>, ReaderThread), CliError> {
     let (sender, lines) = mpsc::channel(LINE_BUFFER);
-    let format = if args.raw {
-        InputFormat::Raw
-    } else {
-        InputFormat::Text(args.encoding)
-    };
-    let mut warnings = lines::warnings(args);
     let reading = task::spawn_thread("stdin", move || {
         let mut number = 1_u64;
         let ended = input::for_each_line(std::io::stdin().lock(), format, |line| {

@@ -1,5 +1,5 @@
-//! `millrace produce` with `--value`, `--tombstone --key` or `--copy-of`: writes one record, or checks that it could be
-//! written.
+//! `millrace produce` with `--value`, `--value-file`, `--tombstone --key` or `--copy-of`: writes one record, or checks
+//! that it could be written.
 
 use bytes::Bytes;
 use cli_client::Cluster;
@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::args::ProduceArgs;
 use super::connect::connect;
 use super::encoder::{Encoders, Messages, UsedSchema};
+use super::input;
 use crate::producer::{Origin, ProducerRecord};
 use crate::range::lookup::RecordLookup;
 
@@ -113,8 +114,12 @@ pub async fn produce(
 async fn initial_record(cluster: &mut Cluster, args: &ProduceArgs) -> Result<ProducerRecord, CliError> {
     let timestamp = OsClock::new().wall().0;
     let Some(address) = &args.copy_of else {
+        let value = match &args.value_file {
+            Some(path) => Some(input::read_whole(path)?),
+            None => args.value.clone().map(Bytes::from),
+        };
         return Ok(ProducerRecord {
-            value: args.value.clone().map(Bytes::from),
+            value,
             ..ProducerRecord::new(Origin::CommandLine, timestamp)
         });
     };

@@ -41,6 +41,8 @@ pub struct ProducerConfig {
     pub delivery_timeout: Duration,
     /// The time after which an attempt in flight is abandoned too.
     pub request_timeout: Duration,
+    /// How often a write is retried after NOT_ENOUGH_REPLICAS. With `None`, only the timeout limits that.
+    pub min_isr_retries_max: Option<u32>,
 }
 
 /// The defaults of Kafka's producer for `acks` and `delivery.timeout.ms`.
@@ -50,6 +52,7 @@ impl Default for ProducerConfig {
             acks: Acks::All,
             delivery_timeout: Duration::from_mins(2),
             request_timeout: Duration::from_mins(2),
+            min_isr_retries_max: None,
         }
     }
 }
@@ -64,6 +67,8 @@ pub struct Sender<'a> {
     pending: BTreeMap<i32, VecDeque<ProducerBatch>>,
     /// The most recent reason for a retry.
     last_error: Option<String>,
+    /// The responses so far that had NOT_ENOUGH_REPLICAS.
+    min_isr_rejections: u32,
     /// The size of the smallest batch that was rejected as too large.
     pub min_rejected_bytes: usize,
     written: &'a mut Written,
@@ -91,6 +96,7 @@ impl<'a> Sender<'a> {
             config,
             pending: BTreeMap::new(),
             last_error: None,
+            min_isr_rejections: 0,
             min_rejected_bytes: usize::MAX,
             written,
         }
@@ -127,6 +133,13 @@ impl<'a> Sender<'a> {
                 continue;
             };
             self.last_error = Some(reason);
+            if self
+                .config
+                .min_isr_retries_max
+                .is_some_and(|max| max < self.min_isr_rejections)
+            {
+                return Err(CliError::Failed(self.diagnose().await));
+            }
             if retry.is_exhausted() {
                 break;
             }
@@ -246,6 +259,13 @@ impl<'a> Sender<'a> {
                 .for_each(|partition| self.complete_batch(*partition, None));
             return Ok(None);
         };
+        let mut results = response
+            .responses
+            .iter()
+            .flat_map(|topic| &topic.partition_responses);
+        if results.any(|result| result.error_code == ErrorCode::NOT_ENOUGH_REPLICAS) {
+            self.min_isr_rejections += 1;
+        }
         let mut reason = None;
         let mut too_large = Vec::new();
         for &partition in partitions {

@@ -5,6 +5,8 @@ use clap::builder::NonEmptyStringValueParser;
 use cli_client::offsets::OffsetSpec;
 use cli_client::options::BootstrapArgs;
 
+use super::report::PartitionProgress;
+
 /// Options of `replay`.
 #[derive(Debug, Args)]
 pub struct ReplayArgs {
@@ -20,8 +22,8 @@ pub struct ReplayArgs {
     /// Read only this partition of the dead-letter topic.
     #[arg(short, long, value_name = "N")]
     pub partition: Option<i32>,
-    /// Start position in the dead-letter topic: beginning, OFFSET, -COUNT records before the end, a duration ago such as
-    /// -1h, @MILLISECONDS since 1970, or @2026-03-01T14:30 (UTC).
+    /// Start position in the dead-letter topic: beginning, OFFSET, -COUNT records before the end, an age such as -1h,
+    /// @SECONDS or @MILLISECONDS since 1970, or 2026-03-01T14:30 (UTC).
     #[arg(
         short,
         long,
@@ -39,4 +41,7 @@ pub struct ReplayArgs {
     /// Check the records and show where they would go, without writing them.
     #[arg(long)]
     pub dry_run: bool,
+    /// The offsets that a dry run has selected. They take the place of the positions.
+    #[arg(skip)]
+    pub planned: Option<Vec<PartitionProgress>>,
 }

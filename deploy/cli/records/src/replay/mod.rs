@@ -11,7 +11,7 @@ use std::cell::Cell;
 
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::offsets::{self, IsolationLevel, OffsetSpec};
-use cli_client::{Cluster, TopicLeaders};
+use cli_client::{Cluster, TopicLeaders, groups};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
@@ -20,8 +20,7 @@ use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use crate::range::records::RecordReader;
 pub use args::ReplayArgs;
 use letters::{Restored, Restorer};
-use report::PartitionProgress;
-pub use report::Replayed;
+pub use report::{PartitionProgress, Replayed};
 use writer::Writer;
 
 /// Further dead letters with the same kind of problem are only counted.
@@ -89,7 +88,8 @@ async fn replay_until_stopped(
     }
     let mut cluster = Cluster::connect(conn_config).await?;
     let mut topic = cluster.wait_for_topic(&args.topic, || {}).await?;
-    let mut partitions = select_ranges(&mut cluster, &topic, args, warn).await?;
+    let selected = select_ranges(&mut cluster, &topic, args, warn).await?;
+    let mut partitions = selected.clone();
     let mut replayer = Replayer {
         args,
         warn,
@@ -124,13 +124,32 @@ async fn replay_until_stopped(
         written: !args.dry_run,
         destinations: replayer.writer.counts(),
         partitions,
+        selected,
         ..replayer.report
     };
+    if let Some(group) = &args.group
+        && failure.is_empty()
+        && report.skipped == 0
+        && report.destinations.is_empty()
+    {
+        check_group_exists(&mut cluster, group).await?;
+    }
     if !failure.is_empty() || report.skipped > 0 && report.destinations.is_empty() {
         failure.extend(report.lines());
         return Err(CliError::Failed(failure.join("\n")));
     }
     Ok(report)
+}
+
+/// Tells a mistyped group from one that has no dead letters.
+async fn check_group_exists(cluster: &mut Cluster, group: &str) -> Result<(), CliError> {
+    let (description, _) = groups::describe(cluster, group).await?;
+    if description.kind() == groups::SHARE {
+        return Ok(());
+    }
+    Err(CliError::Failed(format!(
+        "no selected dead letter is from {group}, and there is no such share group; `millrace group list` lists the groups"
+    )))
 }
 
 /// Fixes all end offsets before anything is written, because a replayed record may become a dead letter again.
@@ -140,6 +159,9 @@ async fn select_ranges(
     args: &ReplayArgs,
     warn: &mut dyn FnMut(&str),
 ) -> Result<Vec<PartitionProgress>, CliError> {
+    if let Some(planned) = &args.planned {
+        return Ok(planned.clone());
+    }
     let name = &topic.name;
     let mut indexes = Vec::from_iter(topic.leaders.keys().copied());
     if let Some(only) = args.partition {

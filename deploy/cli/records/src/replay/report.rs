@@ -18,6 +18,9 @@ pub struct Replayed {
     /// The selected dead letters that cannot be replayed.
     pub skipped: u64,
     pub partitions: Vec<PartitionProgress>,
+    /// The offsets that remained at the start.
+    #[serde(skip)]
+    pub selected: Vec<PartitionProgress>,
 }
 
 /// The offsets of a partition of the dead-letter topic that remain to be replayed.

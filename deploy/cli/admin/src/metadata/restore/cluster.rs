@@ -6,8 +6,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
+use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
-use cli_io::parse::parse_duration;
 use cli_io::terminal::{Style, print};
 
 use super::{RestoreOptions, restore, store_copy};

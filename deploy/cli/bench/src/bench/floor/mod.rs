@@ -35,7 +35,6 @@ pub async fn run(
     (partitions, replicas): (i32, i16),
     load: &LoadSpec,
 ) -> Result<LoadResult, CliError> {
-    load::require_acks(load)?;
     let dir = dir.join(format!("floor-{}", std::process::id()));
     let dir_error = |error| CliError::io(&dir.display().to_string(), &error);
     OsDisk.create_dir_all(&dir).map_err(dir_error)?;

@@ -6,9 +6,11 @@ mod encoding;
 mod execute;
 mod form;
 mod groups;
+mod limits;
 mod records;
 mod topics;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use axum::http::StatusCode;
@@ -17,12 +19,12 @@ use cli_admin::group::GroupCommand;
 use crate::audit_events;
 use crate::command_line::{CommandLine, FormCommand};
 use crate::request::{PageRequest, Params, within};
-use crate::sessions::Preview;
-use crate::ui::form::{Field, post_form};
+use crate::sessions::{Plan, Preview};
+use crate::ui::form::{Field, deletion_form, post_form};
 use crate::ui::markup::{Markup, Tone, link, muted};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, banner, buttons, notice, paragraph};
-use execute::{execute, secret_key};
+use execute::{execute, is_deletion, secret_key};
 use form::ChangeForm;
 
 const FORMS: [ChangeForm; 12] = [
@@ -91,24 +93,30 @@ async fn dry_run(request: &PageRequest, form: &ChangeForm) -> Result<Page, PageE
         (line, warnings) = encoding::add_options(request, line).await?;
     }
     let command = line.clone().flag("dry-run").parse()?;
-    let line = if let FormCommand::Group(GroupCommand::ResetOffsets(_)) = command {
-        line.flag("execute")
-    } else {
-        line
-    };
-    let topic = subject_topic(request);
-    let outcome = within(DRY_RUN_TIMEOUT, execute(&request.conn_config(), command, None)).await?;
-    let encoded = outcome.encoded;
-    let line = encoded.iter().fold(line, encoding::pin_versions);
+    if let FormCommand::Group(GroupCommand::ResetOffsets(_)) = command {
+        line = line.flag("execute");
+    }
+    let topics = named_topics(request);
+    let outcome = within(
+        DRY_RUN_TIMEOUT,
+        execute(&request.conn_config(), command, Plan::Command),
+    )
+    .await?;
+    let plan = outcome.plan;
+    if let Plan::Record(encoded) = &plan {
+        line = encoding::pin_versions(line, encoded);
+    }
     let shown = terminal_equivalent(request, &line);
-    let id = request.session.previews.add(Preview { line, topic, encoded });
+    let deletes = is_deletion(&line.parse()?, &plan);
+    let id = request.session.previews.add(Preview { line, topics, plan });
     let csrf_token = &request.session.csrf_token;
-    let confirm = post_form(
-        "/confirm",
-        csrf_token,
-        vec![Field::hidden("preview", &id)],
-        "Confirm",
-    );
+    let preview = vec![Field::hidden("preview", &id)];
+    let confirm = if deletes {
+        warnings.insert(0, notice(Tone::Bad, "This is a deletion, and cannot be undone."));
+        deletion_form("/confirm", csrf_token, preview, "Confirm the deletion")
+    } else {
+        post_form("/confirm", csrf_token, preview, "Confirm")
+    };
     let mut fields: Vec<_> = (form.fields)(&request.params)
         .into_iter()
         .map(Field::hide)
@@ -152,7 +160,7 @@ pub fn result(request: &PageRequest) -> Result<Page, PageError> {
 /// Makes a change whose dry run the user has seen.
 pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
     check_writable(request)?;
-    let Preview { line, topic, encoded } = request
+    let preview = request
         .session
         .previews
         .take(request.params.get("preview"))
@@ -162,14 +170,8 @@ pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
                 "This dry run was already confirmed, or is too old. Nothing was changed now.",
             )
         })?;
-    if let Some((name, id)) = topic
-        && topic_id(request, &name) != Some(id)
-    {
-        return Err(PageError::new(
-            StatusCode::CONFLICT,
-            format!("The topic {name} of this dry run has been deleted since. Nothing was changed."),
-        ));
-    }
+    check_within_dry_run(request, &preview).await?;
+    let Preview { line, plan, .. } = preview;
     let page = Page::new("", "Change");
     let command = line.parse()?;
     let timeout = if let FormCommand::Replay(_) = command {
@@ -178,7 +180,7 @@ pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
         CHANGE_TIMEOUT
     };
     let audited = audit_events::change(request, &line);
-    match within(timeout, execute(&request.conn_config(), command, encoded)).await {
+    match within(timeout, execute(&request.conn_config(), command, plan)).await {
         Ok(outcome) => {
             audited.finish_with(None);
             let subject = paragraph(link(outcome.subject.label, outcome.subject.href));
@@ -202,14 +204,47 @@ pub async fn confirm(request: &PageRequest) -> Result<Page, PageError> {
     }
 }
 
-fn subject_topic(request: &PageRequest) -> Option<(String, String)> {
+async fn check_within_dry_run(request: &PageRequest, preview: &Preview) -> Result<(), PageError> {
+    for (name, id) in &preview.topics {
+        if topic_id(request, name).as_ref() != Some(id) {
+            return Err(PageError::new(
+                StatusCode::CONFLICT,
+                format!("The topic {name} of this dry run has been deleted since. Nothing was changed."),
+            ));
+        }
+    }
+    let Plan::Losses(shown) = &preview.plan else {
+        return Ok(());
+    };
+    let command = preview.line.clone().flag("dry-run").parse()?;
+    let repeated = within(
+        DRY_RUN_TIMEOUT,
+        execute(&request.conn_config(), command, Plan::Command),
+    )
+    .await?;
+    if let Plan::Losses(now) = &repeated.plan
+        && let Some(what) = limits::first_increase(shown, now)
+    {
+        return Err(PageError::new(
+            StatusCode::CONFLICT,
+            format!(
+                "This change would now affect more than its dry run showed: {what}. Nothing was changed. Stop the \
+                 clients that cause this and repeat the dry run, or run the command in a terminal."
+            ),
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the ID of each existing topic that a field of the form names.
+fn named_topics(request: &PageRequest) -> BTreeMap<String, String> {
     let params = &request.params;
-    let name = params
-        .get("target")
-        .trim()
-        .strip_prefix("topic:")
-        .unwrap_or(params.get("topic").trim());
-    Some((name.to_owned(), topic_id(request, name)?))
+    let mut names = vec![params.get("topic").trim(), params.get("to").trim()];
+    names.extend(params.get("target").trim().strip_prefix("topic:"));
+    let selectors = params.get("topics").split_whitespace();
+    names.extend(selectors.filter_map(|selector| selector.split([':', ',']).next()));
+    let with_id = |name: &str| Some((name.to_owned(), topic_id(request, name)?));
+    names.into_iter().filter_map(with_id).collect()
 }
 
 fn topic_id(request: &PageRequest, name: &str) -> Option<String> {

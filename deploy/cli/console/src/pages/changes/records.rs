@@ -2,6 +2,7 @@
 
 use super::encoding;
 use super::form::{ChangeForm, lines};
+use super::limits::fixed_position;
 use crate::command_line::CommandLine;
 use crate::request::Params;
 use crate::ui::form::{Control, Field};
@@ -114,7 +115,7 @@ fn replay_command(params: &Params) -> Result<CommandLine, PageError> {
     Ok(CommandLine::new("replay", [params.get("topic").trim()])
         .option("group", params.get("group"))
         .option("partition", params.get("partition").trim())
-        .option("offset", params.get("offset").trim())
-        .option("until", params.get("until").trim())
+        .option("offset", &fixed_position(params.get("offset")))
+        .option("until", &fixed_position(params.get("until")))
         .option("to", params.get("to").trim()))
 }

@@ -3,6 +3,7 @@
 use metadata::tiering::INTERNAL_TOPICS;
 
 use super::form::{ChangeForm, lines};
+use super::limits::fixed_position;
 use crate::command_line::CommandLine;
 use crate::request::Params;
 use crate::ui::form::{Control, Field};
@@ -81,7 +82,7 @@ fn delete_records_fields(params: &Params) -> Vec<Field> {
         params
             .field("before", "Delete the records before")
             .required()
-            .hint("An offset, a UTC time such as 2026-03-01T14:30, or end for all."),
+            .hint("An offset, a UTC time such as 2026-03-01T14:30, an age such as 7d, or end for all."),
     ]
 }
 
@@ -89,7 +90,7 @@ fn delete_records_command(params: &Params) -> Result<CommandLine, PageError> {
     Ok(
         CommandLine::new("topic delete-records", [params.get("topic").trim()])
             .option("partition", params.get("partition").trim())
-            .option("before", params.get("before").trim()),
+            .option("before", &fixed_position(params.get("before"))),
     )
 }
 

@@ -8,12 +8,13 @@ use cli_client::client::Client;
 use cli_client::describe::{describe_cluster, describe_controllers};
 use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_io::address::Address;
+use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
 use cli_io::parse::CommaList;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{print, print_lines, print_verbatim};
 
-use super::connection::Connection;
+use super::connection::{AnyConnection, Connection};
 
 /// Prints every unfenced broker with the versions of the one that responds. Unlike Kafka's tool, it contacts no other.
 pub async fn api_versions(connection: Connection) -> Result<(), CliError> {
@@ -50,36 +51,14 @@ enum ClusterAction {
 #[derive(Args)]
 pub struct ClusterArgs {
     action: ClusterAction,
-    #[arg(
-        long,
-        short,
-        value_name = "HOST:PORT",
-        required_unless_present = "bootstrap_controller"
-    )]
-    bootstrap_server: Option<CommaList<Address>>,
-    #[arg(
-        long,
-        short = 'C',
-        value_name = "HOST:PORT",
-        conflicts_with = "bootstrap_server"
-    )]
-    bootstrap_controller: Option<CommaList<Address>>,
-    #[arg(long, short, value_name = "FILE", alias = "config")]
-    command_config: Option<PathBuf>,
+    #[command(flatten)]
+    connection: AnyConnection,
 }
 
 /// Prints the cluster ID or the endpoints.
 pub async fn describe(args: ClusterArgs) -> Result<(), CliError> {
-    let is_controller = args.bootstrap_controller.is_some();
-    let connection = Connection {
-        bootstrap_server: args
-            .bootstrap_server
-            .or(args.bootstrap_controller)
-            .expect("one is required"),
-        command_config: args.command_config,
-    };
-    let mut client = connection.connect().await?;
-    let cluster = if is_controller {
+    let mut client = args.connection.connect().await?;
+    let cluster = if args.connection.bootstrap_controller.is_some() {
         describe_controllers(&mut client).await?
     } else {
         describe_cluster(&mut client).await?
@@ -102,7 +81,8 @@ pub struct ReadyArgs {
     #[arg(value_parser = ["kafka-ready"])]
     check: String,
     brokers: usize,
-    timeout_seconds: u32,
+    #[arg(value_parser = parse_duration)]
+    timeout: Duration,
     #[arg(long, short, value_name = "HOST:PORT", alias = "bootstrap-servers")]
     bootstrap_broker_list: CommaList<Address>,
     #[arg(long, short, value_name = "FILE")]
@@ -128,7 +108,7 @@ pub async fn wait_for_brokers(args: ReadyArgs) -> Result<(), CliError> {
         Ok(())
     };
     Retry::every(RETRY_BACKOFF)
-        .with_timeout(Duration::from_secs(args.timeout_seconds.into()))
+        .with_timeout(args.timeout)
         .with_progress()
         .poll_while(check, Result::is_err)
         .await

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::{Cluster, TopicLeaders};
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
@@ -37,6 +38,7 @@ type Fetched = (i32, Result<(Session, ShareFetchResponse), CliError>);
 
 /// Prints records until the limit is reached or a signal arrives.
 pub async fn consume(
+    conn_config: &ConnectionConfig,
     args: &ConsumeArgs,
     group: &str,
     printer: &mut Printer,
@@ -45,8 +47,8 @@ pub async fn consume(
 ) -> Result<(), CliError> {
     let connect = async {
         Ok((
-            connect::to_topics(args, read_timeout).await?,
-            connect::again(args).await?,
+            connect::to_topics(conn_config, args, read_timeout).await?,
+            connect::again(conn_config).await?,
         ))
     };
     let Some(((cluster, topics), coordinator)) = read_timeout.run(interrupt, connect).await? else {

@@ -1,100 +1,173 @@
-//! `kafka-console-producer` and `kafka-console-consumer`, which run `millrace produce` and `millrace consume`.
+//! `kafka-console-consumer`, which reads as `millrace consume` does.
 
-use std::process::ExitStatus;
+use std::path::PathBuf;
+use std::rc::Rc;
 use std::time::Duration;
 
-use clap::Args;
-use cli_client::describe::request_automatic_creation;
+use clap::{ArgGroup, Args};
+use cli_client::client::Client;
+use cli_client::describe::{describe_all_topics, request_automatic_creation};
+use cli_client::options::parse_key_value;
 use cli_io::error::CliError;
-use host::{Clock as _, OsClock};
-use tokio::process::Command;
+use cli_io::terminal::{Style, eprint};
+use cli_records::consume::args::ConsumeArgs;
+use cli_records::consume::{self, Formatter, Printer, ReadTimeout};
 
-use super::connection::Connection;
-use crate::up::nodes::describe_exit;
-use crate::up::orphans::exit_with_parent;
-
-/// Options of `kafka-console-producer`.
-#[derive(Args)]
-pub struct ProducerArgs {
-    #[command(flatten)]
-    connection: Connection,
-    #[arg(long)]
-    topic: String,
-}
+use super::formatter::MessageFormatter;
+use super::properties::Properties;
+use crate::container::tools::connection::{Connection, wait_for_broker};
+use crate::container::tools::pattern::TopicPattern;
+use crate::container::tools::usage::Tool;
 
 /// Options of `kafka-console-consumer`.
 #[derive(Args)]
+#[command(group = ArgGroup::new("topics").required(true))]
 pub struct ConsumerArgs {
     #[command(flatten)]
     connection: Connection,
-    #[arg(long)]
-    topic: String,
+    #[arg(long, group = "topics")]
+    topic: Option<String>,
+    /// A regular expression for the topics that exist at the start.
+    #[arg(long, group = "topics", alias = "whitelist")]
+    include: Option<TopicPattern>,
     #[arg(long)]
     group: Option<String>,
+    #[arg(long, conflicts_with_all = ["group", "include"])]
+    partition: Option<i32>,
+    /// A number, earliest or latest.
+    #[arg(long, requires = "partition", conflicts_with = "from_beginning")]
+    offset: Option<String>,
     #[arg(long)]
     from_beginning: bool,
+    #[arg(long, allow_negative_numbers = true)]
+    max_messages: Option<i64>,
+    #[arg(long, allow_negative_numbers = true)]
+    timeout_ms: Option<i64>,
     #[arg(long)]
-    max_messages: Option<u64>,
+    isolation_level: Option<String>,
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_key_value, alias = "consumer-property")]
+    command_property: Vec<(String, String)>,
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_key_value, alias = "property")]
+    formatter_property: Vec<(String, String)>,
+    #[arg(long, value_name = "FILE")]
+    formatter_config: Option<PathBuf>,
+    #[arg(long, value_parser = ["kafka.tools.DefaultMessageFormatter", "org.apache.kafka.tools.consumer.DefaultMessageFormatter"])]
+    formatter: Option<String>,
     #[arg(long)]
-    timeout_ms: Option<u64>,
+    key_deserializer: Option<String>,
+    #[arg(long)]
+    value_deserializer: Option<String>,
 }
 
-/// Writes each line of standard input as a record.
-pub async fn produce(args: ProducerArgs) -> Result<(), CliError> {
-    check_status(run_millrace(&args.connection, &args.topic, vec!["produce".to_owned()]).await?)
-}
-
-/// Prints the value of each record.
-pub async fn consume(args: ConsumerArgs) -> Result<(), CliError> {
-    let start = if args.from_beginning { "beginning" } else { "end" };
-    let mut words = vec![
-        "consume".to_owned(),
-        "--isolation=read_uncommitted".to_owned(),
-        format!("--offset={start}"),
-    ];
-    let timeout = args.timeout_ms.map(Duration::from_millis);
-    words.extend(args.group.map(|group| format!("--group={group}")));
-    words.extend(args.max_messages.map(|count| format!("--max-messages={count}")));
-    words.extend(timeout.map(|timeout| format!("--timeout={}", timeout.as_secs_f64())));
-    let clock = OsClock::new();
-    let started_at = clock.now();
-    let status = run_millrace(&args.connection, &args.topic, words).await?;
-    // Kafka's tool succeeds when its timeout expires.
-    if status.code() == Some(1) && timeout.is_some_and(|timeout| clock.now().since(started_at) >= timeout) {
-        return Ok(());
+impl ConsumerArgs {
+    fn formatter(&self) -> Result<Formatter, CliError> {
+        let mut overrides = self.formatter_property.clone();
+        for (key, class) in [
+            ("key.deserializer", &self.key_deserializer),
+            ("value.deserializer", &self.value_deserializer),
+        ] {
+            overrides.extend(class.clone().map(|class| (key.to_owned(), class)));
+        }
+        let mut properties = Properties::load(self.formatter_config.as_deref(), &overrides)?;
+        let formatter = MessageFormatter::new(&mut properties)?;
+        properties.warn_of_unused();
+        Ok(Box::new(move |record, out| formatter.write(record, out)))
     }
-    check_status(status)
+
+    /// Returns the options of `millrace consume`.
+    fn options(&self, properties: &mut Properties, tool: &Tool<'_>) -> Result<Vec<String>, CliError> {
+        let configured_group = properties.take("group.id").map(|group| group.trim().to_owned());
+        if self.group.is_some() && configured_group.is_some() && self.group != configured_group {
+            return Err(tool.unsupported("--group differs from the property group.id"));
+        }
+        let group = self.group.clone().or(configured_group);
+        if group.is_some() && properties.parse("enable.auto.commit")? == Some(false) {
+            return Err(
+                tool.unsupported("a group always commits; to read without committing, leave out the group")
+            );
+        }
+        let reset = properties.parse::<String>("auto.offset.reset")?;
+        let start = match (&self.offset, reset.as_deref()) {
+            (Some(offset), _) => offset,
+            _ if self.from_beginning => "earliest",
+            (None, Some(reset)) => reset.trim_start_matches("by_duration:"),
+            (None, None) => "latest",
+        };
+        let isolation = self
+            .isolation_level
+            .clone()
+            .or(properties.parse("isolation.level")?);
+        let mut options = vec![
+            format!("--offset={start}"),
+            format!(
+                "--isolation={}",
+                isolation.as_deref().unwrap_or("read_uncommitted")
+            ),
+        ];
+        if let Some(group) = group {
+            let protocol = properties.parse::<String>("group.protocol")?;
+            options.push(format!("--group={group}"));
+            options.push(format!(
+                "--group-protocol={}",
+                protocol.as_deref().unwrap_or("classic")
+            ));
+        }
+        options.extend(self.partition.map(|partition| format!("--partition={partition}")));
+        options.extend(
+            self.max_messages
+                .filter(|count| *count >= 0)
+                .map(|count| format!("--max-messages={count}")),
+        );
+        Ok(options)
+    }
+
+    async fn topics(&self, client: &mut Client) -> Result<Vec<String>, CliError> {
+        let Some(pattern) = &self.include else {
+            return Ok(Vec::from_iter(self.topic.clone()));
+        };
+        let mut topics = describe_all_topics(client).await?;
+        topics.retain(|topic| pattern.matches(&topic.name) && (pattern.is_name() || !topic.internal));
+        if topics.is_empty() {
+            return Err(CliError::Failed(format!(
+                "no topic matches {}; create the topics first",
+                pattern.text
+            )));
+        }
+        Ok(topics.into_iter().map(|topic| topic.name).collect())
+    }
 }
 
-async fn run_millrace(
-    connection: &Connection,
-    topic: &str,
-    words: Vec<String>,
-) -> Result<ExitStatus, CliError> {
-    request_automatic_creation(&mut connection.connect().await?, topic).await?;
-
-    let failed = |error| CliError::io("cannot run millrace", &error);
-    let mut command = Command::new(std::env::current_exe().map_err(failed)?);
-    command.args(words);
-    command.args(
-        connection
-            .bootstrap_server
-            .0
-            .iter()
-            .map(|address| format!("--bootstrap={address}")),
-    );
-    if let Some(path) = &connection.command_config {
-        command.arg("--command-config").arg(path);
+/// Prints records until a limit is reached or a signal arrives.
+pub async fn run(args: ConsumerArgs, tool: &Tool<'_>) -> Result<(), CliError> {
+    let formatter = args.formatter()?;
+    let (config, mut properties) =
+        Properties::for_client(&args.connection, &args.command_property, "console-consumer")?;
+    let mut words = args.options(&mut properties, tool)?;
+    let creates_topic = properties.parse("allow.auto.create.topics")?.unwrap_or(true);
+    properties.warn_of_unused();
+    let mut client = wait_for_broker(&config).await?;
+    if let Some(topic) = &args.topic
+        && creates_topic
+    {
+        request_automatic_creation(&mut client, topic).await?;
     }
-    exit_with_parent(command.args(["--", topic]))
-        .status()
-        .await
-        .map_err(failed)
-}
+    words.push("--".to_owned());
+    words.extend(args.topics(&mut client).await?);
+    let request: ConsumeArgs = tool.parse_words(&words)?;
 
-fn check_status(status: ExitStatus) -> Result<(), CliError> {
-    if status.success() {
-        return Ok(());
-    }
-    Err(CliError::Failed(describe_exit(status)))
+    let limit = args.timeout_ms.and_then(|millis| u64::try_from(millis).ok());
+    let timeout = Rc::new(ReadTimeout::new(limit.map(Duration::from_millis)));
+    let printer = Printer::new(&request, Style::Text, Some(formatter), Rc::clone(&timeout));
+    let outcome = match consume::read(&config, &request, printer, &timeout).await {
+        // Scripts end Kafka's tool with this timeout, and it succeeds then.
+        Err(error) if timeout.has_expired() => {
+            eprint(&format!(
+                "org.apache.kafka.common.errors.TimeoutException: {error}"
+            ));
+            Ok(())
+        }
+        outcome => outcome,
+    };
+    eprint(&format!("Processed a total of {} messages", timeout.printed()));
+    outcome
 }
