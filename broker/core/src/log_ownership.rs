@@ -1,6 +1,6 @@
 //! Tracks which topic ID owns each `<topic>-<partition>` directory when a topic is deleted and recreated. The two
-//! topics may be in different lanes, so the new one may appear before the old one's lane has seen the deletion. The new
-//! topic takes the name immediately, and the old topic's remaining operations on that log are ignored.
+//! topics may be in different lanes, and the publisher waits for the old one's lane before it creates the new topic. Work
+//! outside the lanes, such as compaction, checks that its topic still owns the name.
 //!
 //! This module must not touch a directory. The shell renames and removes directories, in the order in which it calls
 //! this module.
@@ -46,6 +46,12 @@ impl<N: Ord> LogOwners<N> {
     #[must_use]
     pub fn is_owned_by_other(&self, name: &N, by: TopicId) -> bool {
         self.0.get(name).is_some_and(|owner| *owner != by)
+    }
+
+    /// Returns the topic whose log was opened under the name.
+    #[must_use]
+    pub fn owner(&self, name: &N) -> Option<TopicId> {
+        self.0.get(name).copied()
     }
 
     /// Returns true if any topic's log was opened under the name.

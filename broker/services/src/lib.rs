@@ -32,3 +32,5 @@ pub mod stalls;
 pub mod services;
 
 pub mod gauges;
+#[cfg(test)]
+mod testing;

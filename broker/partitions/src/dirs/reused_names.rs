@@ -18,6 +18,11 @@ impl LogDirs {
         self.newest_image.store(image);
     }
 
+    /// Returns the topic whose log is open under this name.
+    pub fn owner_of(&self, partition: &TopicPartition) -> Option<TopicId> {
+        self.owners.lock().owner(partition)
+    }
+
     /// Returns true if the newest image has another topic under this name.
     pub fn is_name_reused(&self, partition: &TopicPartition, topic: TopicId) -> bool {
         let image = self.newest_image.load();

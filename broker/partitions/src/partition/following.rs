@@ -125,7 +125,10 @@ impl LocalPartition {
     fn restart(&mut self, shared: &LaneContext, start: LogStart) -> Result<(), LogFault> {
         self.checkpoint_truncation(shared, start.0)?;
         let truncated = self.log.truncate_fully_and_start_at(start.0);
-        self.replica.on_truncated_fully(start);
+        // A failure may come before or after the log is emptied.
+        if self.log.log_end() == start.0 {
+            self.replica.on_truncated_fully(start);
+        }
         self.observe(shared, Change::Truncated);
         self.sync_as_needed(truncated?, shared)?;
         info!(partition = %self.handle.name, log_start = start.0.0, "truncated the whole log and restarted it at the leader's log start offset");

@@ -6,6 +6,7 @@ pub mod directories;
 pub mod events;
 pub mod lifecycle_manager;
 pub mod metadata_loader;
+mod predecessors;
 pub mod publisher;
 pub mod reports;
 pub mod rollback;

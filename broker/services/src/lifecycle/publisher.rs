@@ -12,6 +12,8 @@ use broker_partitions::shared::configured_min_isr;
 use config::OverriddenKeys;
 use metadata::image::Image;
 
+use super::predecessors;
+
 /// The receiver of the images that the metadata loader builds.
 #[doc(alias = "BrokerMetadataPublisher")]
 pub struct ImagePublisher {
@@ -83,7 +85,7 @@ impl ImagePublisher {
             // After a crash and a rollback, a log that is newer than the stored lineage would pass for a deleted topic's.
             self.node.lineage_file().flush().await;
         }
-        self.node.dirs.set_newest_image(Arc::clone(after));
+        predecessors::remove_first(&self.node.dirs, &self.lanes, &mut actions_by_lane, after).await;
         for (index, actions) in actions_by_lane.into_iter().enumerate() {
             let on_applied = on_applied.clone();
             let done = Box::new(move || on_applied(index));

@@ -183,27 +183,14 @@ mod tests {
     use std::path::{Path, PathBuf};
 
     use broker_partitions::dirs::DirIndex;
-    use host::{Disk, OpenMode, SimClock, SimDisk, WallMs};
-    use local_log::{DirOwner, LogFault, LogHost};
+    use host::{Disk, OpenMode, SimDisk};
+    use local_log::LogFault;
     use tokio::sync::mpsc::unbounded_channel;
 
     use super::*;
+    use crate::testing::dirs_on;
 
     const AN_HOUR: Duration = Duration::from_secs(3_600);
-
-    fn dirs_on(disk: &SimDisk) -> Arc<LogDirs> {
-        let host = LogHost {
-            disk: Arc::new(disk.clone()),
-            entropy: Arc::new(host::SeededEntropy::new(1)),
-        };
-        let owner = DirOwner {
-            cluster_id: "a cluster".to_owned(),
-            node_id: 1,
-        };
-        let clock = Arc::new(SimClock::new(WallMs(1_000_000)));
-        let locked = broker_partitions::dirs::lock(host, &[PathBuf::from("/logs")]).unwrap();
-        Arc::new(LogDirs::open(locked, clock, &owner).unwrap())
-    }
 
     fn report_disk_full(dirs: &LogDirs) {
         let path = PathBuf::from("/logs/orders-0");
