@@ -1,12 +1,14 @@
 //! `millrace container`: a node from Kafka's variables, and the stand-ins for Kafka's tools.
 
+use std::path::Path;
 use std::process::{Command, Output};
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use tests::binaries::binary;
 use tests::cluster::ports;
+use tests::fixtures::exercises::{self, Keys, System};
 use tests::process::Process;
 use tests::wait;
 
@@ -85,7 +87,7 @@ impl Container {
 #[test]
 fn a_node_serves_kafkas_tools_stops_on_sigterm_and_keeps_its_data() {
     let container = Container::new();
-    container.tool("kafka-storage format --ignore-formatted -t first -c unused");
+    container.tool("kafka-storage format --ignore-formatted -t first -c unused --release-version 4.2");
     let mut node = container.start(&[("KAFKA_CREATE_TOPICS", "initial:2:1:compact")]);
 
     let create =
@@ -94,7 +96,9 @@ fn a_node_serves_kafkas_tools_stops_on_sigterm_and_keeps_its_data() {
     assert_eq!(container.tool(create), "");
     let described = container.tool("kafka-topics --bootstrap-server BROKER --describe --topic initial");
     assert!(
-        described.contains("PartitionCount: 2\tReplicationFactor: 1\tConfigs: cleanup.policy=compact"),
+        described.contains(
+            "PartitionCount: 2\tReplicationFactor: 1\tConfigs: min.insync.replicas=1,cleanup.policy=compact"
+        ),
         "{described}"
     );
     assert!(
@@ -107,7 +111,14 @@ fn a_node_serves_kafkas_tools_stops_on_sigterm_and_keeps_its_data() {
             .tool("kafka-cluster list-endpoints --bootstrap-controller CONTROLLER")
             .contains("9007")
     );
-    container.tool("cub kafka-ready -b BROKER 1 30");
+    let features = container.tool("kafka-features --bootstrap-controller CONTROLLER describe");
+    assert!(features.contains("FinalizedVersionLevel: 4.2-IV1"), "{features}");
+    let upgraded = container.tool("kafka-features --bootstrap-server BROKER upgrade --release-version 4.4");
+    assert!(
+        upgraded.contains("metadata.version was upgraded to 33.\nshare.version was upgraded to 2."),
+        "{upgraded}"
+    );
+    container.tool("cub kafka-ready -b BROKER 1 30s");
     assert_eq!(
         container
             .output("tool cub kafka-ready -b BROKER 2 0")
@@ -133,6 +144,117 @@ fn a_node_serves_kafkas_tools_stops_on_sigterm_and_keeps_its_data() {
         "Cluster ID: first\n"
     );
     node.terminate(TIMEOUT).unwrap();
+}
+
+struct WithoutImage;
+
+impl System for WithoutImage {
+    fn node(&self, keys: Keys, dir: &Path) -> Result<Command> {
+        let mut command = Command::new(binary("millrace")?);
+        command
+            .args(["container", "run"])
+            .envs(exercises::variables(&keys))
+            .env("KAFKA_LOG_DIRS", dir.join("data"));
+        Ok(command)
+    }
+
+    fn shell(&self, script: &str) -> Result<Command> {
+        let millrace = binary("millrace")?;
+        Ok(exercises::shell_with_tools(script, |name, _| {
+            format!("'{}' container tool -- {name}", millrace.display())
+        }))
+    }
+}
+
+#[test]
+fn the_exercises_of_a_course_print_what_they_print_with_apache_kafka() {
+    exercises::check(&WithoutImage).unwrap();
+}
+
+#[test]
+fn the_console_tools_take_the_old_spellings_and_client_properties() {
+    let container = Container::new();
+    let with_trailing_comma = format!("PLAINTEXT://127.0.0.1:{},", container.port);
+    let mut node = container.start(&[
+        ("KAFKA_NUM_PARTITIONS", "2"),
+        ("KAFKA_ADVERTISED_LISTENERS", &with_trailing_comma),
+    ]);
+    let producer = "tool kafka-console-producer.sh --broker-list BROKER --topic t --property parse.key=true \
+                    --property key.separator=: --producer-property \
+                    partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner";
+    tests::clients::run(container.command(producer), b"a:\0\0\0\x07\na:\0\0\0\x08\n").unwrap();
+
+    let consumer = "kafka-console-consumer.sh --bootstrap-server BROKER --topic t --partition 1 --max-messages 1 \
+                    --consumer-property auto.offset.reset=earliest --property print.key=true --property key.separator=- \
+                    --value-deserializer org.apache.kafka.common.serialization.IntegerDeserializer";
+    assert_eq!(container.tool(consumer), "a-8\n");
+    let offsets = "kafka-run-class.sh kafka.tools.GetOffsetShell --broker-list BROKER --topic t --time -1";
+    assert_eq!(container.tool(offsets), "t:0:1\nt:1:1\n");
+    let single_dash = format!("kafka-topics -bootstrap-server :{} -list", container.port);
+    assert_eq!(container.tool(&single_dash), "t\n");
+    let file = container.dir.path().join("offsets.csv");
+    std::fs::write(&file, "t,0,0\n").unwrap();
+    for options in [
+        format!(
+            "--reset-offsets --all-groups --execute --from-file {}",
+            file.display()
+        ),
+        "--delete-offsets --group g --all-topics".to_owned(),
+    ] {
+        let output = container.output(&format!("tool kafka-consumer-groups -b BROKER {options}"));
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+    }
+    let secured = container.output(&format!(
+        "tool {consumer} --consumer-property security.protocol=SASL_PLAINTEXT"
+    ));
+    assert_eq!(
+        secured.status.code(),
+        Some(2),
+        "a security setting must not be ignored"
+    );
+    node.terminate(TIMEOUT).unwrap();
+}
+
+#[test]
+fn a_broker_with_zookeeper_s_variables_restarts_to_change_its_advertised_listeners() {
+    let container = Container::new();
+    let with_zookeeper = |line: &str| {
+        let mut command = container.command(line);
+        for name in [
+            "KAFKA_NODE_ID",
+            "KAFKA_PROCESS_ROLES",
+            "KAFKA_CONTROLLER_QUORUM_VOTERS",
+        ] {
+            command.env_remove(name);
+        }
+        command
+            .env("KAFKA_ZOOKEEPER_CONNECT", "localhost:2181")
+            .env("KAFKA_BROKER_ID", "1");
+        command.env(
+            "KAFKA_LISTENERS",
+            format!("PLAINTEXT://127.0.0.1:{}", container.port),
+        );
+        command
+    };
+    let mut node = Process::start(with_zookeeper("run"), &container.dir.path().join("log")).unwrap();
+    let alter = |listeners: &str| {
+        let line = format!(
+            "tool kafka-configs --bootstrap-server BROKER --alter --broker 1 --add-config advertised.listeners=[{listeners}]"
+        );
+        with_zookeeper(&line).output().unwrap()
+    };
+
+    assert_eq!(alter("nonsense").status.code(), Some(2));
+    let endpoint = format!("localhost:{}", container.port);
+    let changed = alter(&format!("PLAINTEXT://{endpoint}"));
+
+    assert!(changed.status.success(), "{changed:?}");
+    assert!(
+        container
+            .tool("kafka-cluster list-endpoints -b BROKER")
+            .contains(&endpoint)
+    );
+    assert_eq!(node.terminate(TIMEOUT).unwrap().code(), Some(0));
 }
 
 #[test]
@@ -180,14 +302,19 @@ fn a_directory_of_kafka_is_left_as_it_is() {
 fn an_unsupported_option_names_the_command_to_use() {
     for (line, advice) in [
         (
-            "kafka-topics --bootstrap-server BROKER --alter --topic t",
+            "kafka-topics --bootstrap-server BROKER --alter --topic t --replica-assignment 1",
             "`millrace topic --help`",
         ),
         (
             "kafka-topics --zookeeper zk:2181 --list",
             "pass a broker to --bootstrap-server",
         ),
-        ("kafka-consumer-groups.sh --list", "`millrace group --help`"),
+        ("kafka-dump-log.sh --files a.log", "`millrace log dump --help`"),
+        ("kafka-run-class.sh kafka.tools.JmxTool", "`millrace --help`"),
+        (
+            "kafka-configs --bootstrap-server BROKER --describe --client app",
+            "`millrace config --help`",
+        ),
     ] {
         let output = Container::new().output(&format!("tool {line}"));
         assert_eq!(output.status.code(), Some(2));

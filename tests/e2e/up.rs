@@ -142,3 +142,19 @@ fn the_same_data_is_started_with_more_and_with_fewer_nodes() {
         assert!(cluster.terminate(TIMEOUT).unwrap().success());
     }
 }
+
+#[test]
+fn the_schema_registry_keeps_its_port_from_one_start_to_the_next() {
+    let dir = tempfile::tempdir().unwrap();
+    let port = ports::consecutive(4).unwrap();
+    let [first, second] = ["first", "second"].map(|name| {
+        let mut up = up_with(dir.path(), port, name, "--controllers 1 --brokers 1");
+        wait_until_serving(dir.path(), name);
+        up.terminate(TIMEOUT).unwrap();
+        let log = std::fs::read_to_string(dir.path().join(name)).unwrap();
+        let summary = log.lines().find(|line| line.starts_with('{')).unwrap();
+        serde_json::from_str::<serde_json::Value>(summary).unwrap()["schema_registry"].take()
+    });
+    assert!(first.is_string());
+    assert_eq!(first, second);
+}

@@ -1,7 +1,7 @@
 //! Changes: each shows its dry run and its command first, and happens once.
 
-use tests::console::{Console, hidden_field};
-use tests::fixtures::console::{millrace, small_cluster};
+use tests::console::{Console, HttpSession, hidden_field};
+use tests::fixtures::console::{commit, millrace, millrace_with_input, small_cluster};
 
 #[test]
 fn a_dry_run_names_what_would_fail_and_a_read_only_console_offers_no_change() {
@@ -96,7 +96,7 @@ fn a_deletion_hits_only_what_its_dry_run_has_named() {
         (
             "/change/delete-records",
             "topic=orders&before=end",
-            "arrive after this dry run",
+            "Confirm the deletion",
         ),
         (
             "/change/delete-records",
@@ -121,4 +121,74 @@ fn a_deletion_hits_only_what_its_dry_run_has_named() {
     let confirm = format!("preview={}", hidden_field(dry_run.body(), "preview").unwrap());
     assert_eq!(session.post("/confirm", &confirm).unwrap().status(), 409);
     millrace(&at, "topic describe orders");
+}
+
+fn confirm(session: &HttpSession, dry_run: &str) -> String {
+    let form = format!("preview={}", hidden_field(dry_run, "preview").unwrap());
+    session.post("/confirm", &form).unwrap().into_body()
+}
+
+#[test]
+fn a_confirmation_does_no_more_than_its_dry_run_showed() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    let produce = |lines: &[u8]| millrace_with_input(&at, &["produce", "orders", "--partition", "0"], lines);
+    produce(b"a\nb\nc\n");
+    commit(&cluster, "billing", 1);
+    commit(&cluster, "shipping", 3);
+    let console = Console::start(&at, &[]).unwrap();
+    let session = console.session().unwrap();
+    session.wait_for("/topics", "orders").unwrap();
+    let dry_run = |path, form| session.post(path, form).unwrap().into_body();
+    let records = dry_run("/change/delete-records", "topic=orders&before=end");
+    let topic = dry_run("/change/delete-topic", "topic=orders");
+    let skip = dry_run("/change/offsets", "group=billing&target=to-latest");
+    let rewind = dry_run("/change/offsets", "group=shipping&target=to-earliest");
+    let group = dry_run("/change/delete-group", "group=shipping");
+    for page in [&records, &topic] {
+        assert!(
+            page.contains("would lose unread records: billing (2 records)<"),
+            "{page}"
+        );
+        assert!(page.contains("class=\"post deletion\""), "{page}");
+    }
+    assert!(!skip.contains("deletion"), "{skip}");
+
+    produce(b"d\n");
+    commit(&cluster, "shipping", 4);
+
+    assert!(confirm(&session, &topic).contains("more than its dry run showed: the records of orders"));
+    assert!(confirm(&session, &group).contains("more than its dry run showed: the offset in orders-0"));
+    assert!(confirm(&session, &rewind).contains("has changed since the dry run"));
+    assert!(confirm(&session, &skip).contains("skips 2"));
+    assert!(confirm(&session, &records).contains("deleted 3 records"));
+    assert_eq!(
+        millrace(&at, "consume orders --from-beginning --exit-at-end"),
+        "d\n"
+    );
+}
+
+#[test]
+fn a_file_is_one_record_whose_bytes_the_console_marks_as_hex() {
+    let cluster = small_cluster();
+    let at = cluster.bootstrap();
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, b"\x01\r\n\n").unwrap();
+
+    millrace_with_input(
+        &at,
+        &["produce", "orders", "--value-file", file.path().to_str().unwrap()],
+        b"",
+    );
+
+    assert_eq!(
+        millrace(&at, "consume orders -e -o beginning -f %v"),
+        "\x01\r\n\n"
+    );
+    let console = Console::start(&at, &[]).unwrap();
+    console
+        .session()
+        .unwrap()
+        .wait_for("/records?topic=orders", "hex</span> <code>01 0d 0a 0a")
+        .unwrap();
 }

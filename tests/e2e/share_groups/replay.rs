@@ -31,7 +31,8 @@ fn rejected_records_are_read_from_their_source_and_delivered_again() {
     wait_for(&cluster, "group describe g", "lag 0");
 
     assert!(run(&cluster, "replay dlq.jobs --dry-run").starts_with("would write 3 records"));
-    assert!(run(&cluster, "replay dlq.jobs --group other").starts_with("wrote no record"));
+    assert!(run(&cluster, "replay dlq.jobs --group g --offset end").starts_with("wrote no record"));
+    session::run(&cluster, "replay dlq.jobs --group other").expect_exit(1, "no such share group");
     let first = run(&cluster, "replay dlq.jobs --until 1 --to retries");
     assert!(first.ends_with("--partition 0 --offset 1\n"), "{first}");
     let rest = run(&cluster, "replay dlq.jobs --group g --partition 0 --offset 1");

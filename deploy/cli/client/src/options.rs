@@ -318,10 +318,29 @@ pub fn parse_config_entry(text: &str) -> Result<(String, String), String> {
     if unit == Unit::None {
         return Ok((key, value));
     }
-    let has_unit = value.starts_with(|ch: char| ch.is_ascii_digit()) && value.contains(char::is_alphabetic);
+    let is_plain_number = value.trim().parse::<f64>().is_ok();
+    let has_unit = value.starts_with(|ch: char| ch.is_ascii_digit())
+        && value.contains(char::is_alphabetic)
+        && !is_plain_number;
     match parse_argument(&value, unit) {
         Ok(number) => Ok((key, number.to_string())),
         Err(reason) if has_unit => Err(reason),
         Err(_) => Ok((key, value)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_config_value_is_converted_passed_on_or_rejected() {
+        let value = |text: &str| parse_config_entry(text).map(|(_, value)| value);
+        assert_eq!(value("retention.ms=1y").unwrap(), "31536000000");
+        assert_eq!(
+            value("log.cleaner.io.max.bytes.per.second=1.7976931348623157E308").unwrap(),
+            "1.7976931348623157E308"
+        );
+        assert!(value("retention.ms=1M").unwrap_err().contains("1h30m"));
     }
 }

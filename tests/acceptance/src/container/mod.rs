@@ -1,6 +1,8 @@
 //! `cargo acceptance container`: the development image under podman.
 
+mod exercises;
 mod podman;
+mod start_sequences;
 mod startup;
 mod testcontainers;
 
@@ -13,6 +15,15 @@ pub fn run_suite(report: &mut Report) {
         return;
     };
     report.check("startup", || startup::compare(&image));
+    report.check("exercises: the image", || exercises::check(&image));
+    report.check("exercises: Apache Kafka", || {
+        exercises::check(&exercises::ApacheKafka)
+    });
+    for sequence in &start_sequences::SEQUENCES {
+        report.check(&format!("start sequence: {}", sequence.name), || {
+            start_sequences::replay(&image, sequence)
+        });
+    }
     report.check("Testcontainers: Java", || testcontainers::java(&image));
     report.check("Testcontainers: Python", || testcontainers::python(&image));
     report.check("Testcontainers: Node", || testcontainers::node(&image));

@@ -4,9 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use tests::cluster::ports;
+use tests::fixtures::exercises::{self, System as _};
 use tests::process::Process;
 use tests::{apache_kafka, clients, wait};
 
+use super::exercises::ApacheKafka;
 use super::podman::{Image, podman};
 use crate::report::at_most;
 
@@ -71,10 +73,11 @@ fn configuration() -> Result<(String, Vec<(&'static str, String)>)> {
 
 fn start_container(image: &Image) -> Result<Startup> {
     let (address, keys) = configuration()?;
-    let variable = |(key, value): &(&str, String)| {
-        format!("--env=KAFKA_{}={value}", key.replace('.', "_").to_uppercase())
-    };
-    let variables: Vec<String> = keys.iter().map(variable).collect();
+    let variables = Vec::from_iter(
+        exercises::variables(&keys)
+            .iter()
+            .map(|(name, value)| format!("--env={name}={value}")),
+    );
     let mut create = vec!["create", "--network=host"];
     create.extend(variables.iter().map(String::as_str));
     create.push(&image.name);
@@ -104,21 +107,12 @@ fn start_container(image: &Image) -> Result<Startup> {
 
 /// Formats the directory first, as Kafka's image does.
 fn start_kafka() -> Result<Startup> {
-    let (address, mut keys) = configuration()?;
+    let (address, keys) = configuration()?;
     let dir = tempfile::tempdir()?;
-    let data = dir.path().join("data");
-    keys.push(("log.dirs", data.display().to_string()));
-    let properties = dir.path().join("server.properties");
-    let lines: Vec<String> = keys.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    std::fs::write(&properties, lines.join("\n"))?;
-    let jars = apache_kafka::jars()?;
+    apache_kafka::jars()?;
 
     let started = Instant::now();
-    apache_kafka::format(&jars, &properties, &data)?;
-    let node = Process::start(
-        apache_kafka::node_command(&jars, &properties),
-        &dir.path().join("log"),
-    )?;
+    let node = Process::start(ApacheKafka.node(keys, dir.path())?, &dir.path().join("log"))?;
     Ok(Startup {
         seconds: first_record(&address, started)?,
         used_mib: node.stats()?.anonymous_bytes as f64 / MIB,

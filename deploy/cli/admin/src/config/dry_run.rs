@@ -246,6 +246,12 @@ impl ConfigImpact {
         for (topic, bytes) in &self.deleted_bytes {
             losses.insert(format!("the records of {topic} that retention deletes"), *bytes);
         }
+        for broker in &self.uncounted_brokers {
+            losses.insert(
+                format!("the records on broker {broker}, which does not report them"),
+                0,
+            );
+        }
         for topic in self.compacted_bytes.keys() {
             losses.insert(format!("the compaction of {topic}"), 0);
         }

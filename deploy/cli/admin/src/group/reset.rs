@@ -116,7 +116,7 @@ pub struct OffsetReset {
     committed: Option<i64>,
     pub new_offset: i64,
     log_start: i64,
-    log_end: i64,
+    pub log_end: i64,
 }
 
 /// Prints the new offsets and, with `--execute`, commits them.

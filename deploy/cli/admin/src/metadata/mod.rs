@@ -87,8 +87,10 @@ pub enum MetadataCommand {
         #[command(flatten)]
         at: ControllerArgs,
         /// The starting point.
+        #[arg(allow_hyphen_values = true)]
         a: HistoryPoint,
         /// The end point.
+        #[arg(allow_hyphen_values = true)]
         b: HistoryPoint,
         /// Show only differences under this path.
         #[arg(default_value = "/", value_parser = parse_path)]

@@ -46,7 +46,6 @@ pub async fn change(
 ) -> Result<(), CliError> {
     let mut pending = PendingFormat::load()?;
     pending.advertised_listeners = Some(listeners.to_owned());
-    // An invalid value would keep the container from ever starting again.
     let plan = configure::plan(&RunArgs::default(), &pending)?;
     if plan
         .broker

@@ -61,6 +61,10 @@ pub fn plan(args: &RunArgs, pending: &PendingFormat) -> Result<ContainerPlan, Cl
         env.retain(|(name, _)| name != ADVERTISED_VARIABLE);
         env.push((ADVERTISED_VARIABLE.to_owned(), listeners.clone()));
     }
+    // Testcontainers for .NET ends its list with a comma.
+    for (_, listeners) in env.iter_mut().filter(|(name, _)| name.ends_with("_LISTENERS")) {
+        listeners.truncate(listeners.trim_end_matches([',', ' ']).len());
+    }
     let mounts = Mounts::read();
     let container = Container {
         data_dir: mounts.default_data_dir(),

@@ -52,8 +52,18 @@ enum End {
 pub async fn run(args: &RunArgs) -> Result<(), CliError> {
     let mut signals = Interrupt::for_supervisor()?;
     loop {
-        let pending = PendingFormat::load()?;
-        let plan = configure::plan(args, &pending)?;
+        let mut pending = PendingFormat::load()?;
+        let plan = match configure::plan(args, &pending) {
+            Err(error) if pending.advertised_listeners.is_some() => {
+                eprint(&format!(
+                    "warning: dropping the advertised.listeners of kafka-configs: {error}"
+                ));
+                pending.advertised_listeners = None;
+                pending.store()?;
+                continue;
+            }
+            plan => plan?,
+        };
         if run_nodes(&plan, pending.advertised_listeners.as_deref(), &mut signals).await? == End::Signal {
             return Ok(());
         }

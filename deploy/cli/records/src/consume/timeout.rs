@@ -19,6 +19,8 @@ pub struct ReadTimeout {
     clock: OsClock,
     /// `None` means no timeout.
     limit: Option<Duration>,
+    /// If set, an expiry is passed to this function, and then ends the work as Ctrl-C does.
+    pub on_expiry: Option<fn(&CliError)>,
     last_record_at: Cell<Moment>,
     printed: Cell<u64>,
     wait_reason: RefCell<Option<String>>,
@@ -32,6 +34,7 @@ impl ReadTimeout {
         let clock = OsClock::new();
         Self {
             limit,
+            on_expiry: None,
             last_record_at: Cell::new(clock.now()),
             printed: Cell::new(0),
             wait_reason: RefCell::default(),
@@ -81,21 +84,24 @@ impl ReadTimeout {
         loop {
             tokio::select! {
                 done = &mut work => return done.map(Some),
-                _ = ticker.tick() => self.check_expired()?,
+                _ = ticker.tick() => {
+                    if let Err(expired) = self.check_expired() {
+                        let Some(report) = self.on_expiry else {
+                            return Err(expired);
+                        };
+                        report(&expired);
+                        return Ok(None);
+                    }
+                }
                 () = interrupt.recv() => return Ok(None),
             }
         }
     }
 
-    /// Returns true if no record has arrived within the limit.
-    pub fn has_expired(&self) -> bool {
-        let idle = self.clock.now().since(self.last_record_at.get());
-        self.limit.is_some_and(|limit| idle > limit)
-    }
-
     fn check_expired(&self) -> Result<(), CliError> {
+        let idle = self.clock.now().since(self.last_record_at.get());
         match self.limit {
-            Some(limit) if self.has_expired() => {
+            Some(limit) if idle > limit => {
                 let wait_reason = self.wait_reason.borrow();
                 let reason = wait_reason
                     .as_ref()

@@ -16,7 +16,7 @@ use cli_io::terminal::{eprint, print};
 use ids::properties::parse_properties;
 use wire::messages::describe_configs::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
 
-use super::connection::Connection;
+use super::connection::{Connection, parse_addresses};
 use super::usage::Tool;
 use super::users;
 use crate::container::advertised_listeners;
@@ -38,7 +38,7 @@ const SOURCES: [&str; 9] = [
 #[derive(Args)]
 #[command(group = ArgGroup::new("action").required(true), group = ArgGroup::new("entity").required(true))]
 pub struct ConfigsArgs {
-    #[arg(long, value_name = "HOST:PORT", required_unless_present = "zookeeper")]
+    #[arg(long, value_name = "HOST:PORT", value_parser = parse_addresses, required_unless_present = "zookeeper")]
     bootstrap_server: Option<CommaList<Address>>,
     #[arg(long, value_name = "FILE")]
     command_config: Option<PathBuf>,

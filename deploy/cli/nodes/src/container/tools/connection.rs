@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 /// The brokers, and the client settings for them.
 #[derive(Args)]
 pub struct Connection {
-    #[arg(long, short, value_name = "HOST:PORT", alias = "broker-list")]
+    #[arg(long, short, value_name = "HOST:PORT", value_parser = parse_addresses, alias = "broker-list")]
     pub bootstrap_server: CommaList<Address>,
     #[arg(long, value_name = "FILE", aliases = ["producer.config", "consumer.config", "admin.config"])]
     pub command_config: Option<PathBuf>,
@@ -51,14 +51,14 @@ pub struct AnyConnection {
     #[arg(
         long,
         short,
-        value_name = "HOST:PORT",
+        value_name = "HOST:PORT", value_parser = parse_addresses,
         required_unless_present = "bootstrap_controller"
     )]
     bootstrap_server: Option<CommaList<Address>>,
     #[arg(
         long,
         short = 'C',
-        value_name = "HOST:PORT",
+        value_name = "HOST:PORT", value_parser = parse_addresses,
         conflicts_with = "bootstrap_server"
     )]
     pub bootstrap_controller: Option<CommaList<Address>>,
@@ -100,4 +100,13 @@ pub async fn wait_for_broker(config: &ConnectionConfig) -> Result<Client, CliErr
             |result| matches!(result, Err(ClientError::Unreachable(_))),
         );
     Ok(connected.await?)
+}
+
+/// Java takes an empty host for this machine.
+pub fn parse_addresses(text: &str) -> Result<CommaList<Address>, String> {
+    let with_host = |address: &str| match address.strip_prefix(':') {
+        Some(port) => format!("localhost:{port}"),
+        None => address.to_owned(),
+    };
+    Vec::from_iter(text.split(',').map(with_host)).join(",").parse()
 }

@@ -20,6 +20,7 @@ mod usage;
 mod users;
 
 use cli_io::error::CliError;
+use cli_io::terminal::print;
 
 use usage::Tool;
 
@@ -36,6 +37,10 @@ const CLASSES: [(&str, &str); 6] = [
 /// Runs the tool that the first word names.
 pub async fn run(words: &[String]) -> Result<(), CliError> {
     let tool = find(words)?;
+    if words[1..] == ["--version"] {
+        print(concat!("4.4.0 (Millrace ", env!("CARGO_PKG_VERSION"), ")"));
+        return Ok(());
+    }
     match tool.name {
         "kafka-topics" => topics::run(tool.parse()?, &tool).await,
         "kafka-broker-api-versions" => cluster::api_versions(tool.parse()?).await,

@@ -8,21 +8,22 @@ use regex::Regex;
 #[derive(Clone)]
 pub struct TopicPattern {
     pub text: String,
-    /// `None` for a valid name. Unlike in Kafka, deleting `a.b` thus never deletes `a-b`.
+    /// `None` for a list of valid names. Unlike in Kafka, deleting `a.b` thus never deletes `a-b`.
     regex: Option<Regex>,
 }
 
 impl TopicPattern {
-    /// Returns true if the pattern is one name.
+    /// Returns true if the pattern only lists names.
     pub const fn is_name(&self) -> bool {
         self.regex.is_none()
     }
 
     /// Returns true if the pattern matches the whole name.
     pub fn matches(&self, name: &str) -> bool {
-        self.regex
-            .as_ref()
-            .map_or(self.text == name, |regex| regex.is_match(name))
+        match &self.regex {
+            Some(regex) => regex.is_match(name),
+            None => self.text.split(',').any(|listed| listed == name),
+        }
     }
 }
 
@@ -34,7 +35,7 @@ impl FromStr for TopicPattern {
         let text = text.replace(' ', "").trim_matches(['"', '\'']).to_owned();
         if text
             .chars()
-            .all(|ch| ch.is_ascii_alphanumeric() || "._-".contains(ch))
+            .all(|ch| ch.is_ascii_alphanumeric() || "._-,".contains(ch))
         {
             return Ok(Self { text, regex: None });
         }
@@ -66,7 +67,7 @@ mod tests {
         };
         assert_eq!(matching("a.b"), ["a.b"]);
         assert_eq!(matching("'a.+'"), ["a.b", "a-b"]);
-        assert_eq!(matching("a, b"), ["a", "b"]);
+        assert_eq!(matching("a.b, b"), ["a.b", "b"]);
         assert!("*".parse::<TopicPattern>().is_err());
         assert!("a)|(b".parse::<TopicPattern>().is_err());
     }

@@ -1,6 +1,6 @@
 //! Parses a tool's options, and names the `millrace` command for those that it lacks.
 
-use clap::{Args, Command};
+use clap::{Arg, Args, Command};
 use cli_io::error::CliError;
 
 /// Each line has a tool and the `millrace` command that replaces it. `deploy/image/dev/install` reads it too.
@@ -30,12 +30,13 @@ impl<'a> Tool<'a> {
 
     /// Parses the tool's own options.
     pub fn parse<T: Args>(&self) -> Result<T, CliError> {
-        self.parse_words(self.arguments)
+        let command = T::augment_args(Command::new(self.name));
+        let words = self.arguments.iter().map(|word| normalise(word, &command));
+        self.parse_words(&Vec::from_iter(words))
     }
 
     /// Parses the options of the tool, or those that it passes to a `millrace` command.
     pub fn parse_words<T: Args>(&self, words: &[String]) -> Result<T, CliError> {
-        // Kafka's tools accept a unique prefix of an option.
         let command = T::augment_args(Command::new(self.name))
             .no_binary_name(true)
             .bin_name(self.name)
@@ -79,4 +80,21 @@ impl<'a> Tool<'a> {
             ),
         ])
     }
+}
+
+/// Kafka's parser also takes a long option with one dash.
+fn normalise(word: &str, command: &Command) -> String {
+    let name = word.strip_prefix('-').and_then(|option| option.split('=').next());
+    let is_named = |option: &Arg| {
+        let aliases = option.get_all_aliases().unwrap_or_default();
+        option
+            .get_long()
+            .into_iter()
+            .chain(aliases)
+            .any(|long| Some(long) == name)
+    };
+    if command.get_arguments().any(is_named) {
+        return format!("-{word}");
+    }
+    word.to_owned()
 }

@@ -9,6 +9,7 @@ use cli_client::client::Client;
 use cli_client::describe::{describe_all_topics, request_automatic_creation};
 use cli_client::options::parse_key_value;
 use cli_io::error::CliError;
+use cli_io::quantity::{Unit, parse_integer};
 use cli_io::terminal::{Style, eprint};
 use cli_records::consume::args::ConsumeArgs;
 use cli_records::consume::{self, Formatter, Printer, ReadTimeout};
@@ -35,13 +36,13 @@ pub struct ConsumerArgs {
     #[arg(long, conflicts_with_all = ["group", "include"])]
     partition: Option<i32>,
     /// A number, earliest or latest.
-    #[arg(long, requires = "partition", conflicts_with = "from_beginning")]
+    #[arg(long, requires = "partition", conflicts_with_all = ["from_beginning", "group", "include"])]
     offset: Option<String>,
     #[arg(long)]
     from_beginning: bool,
     #[arg(long, allow_negative_numbers = true)]
     max_messages: Option<i64>,
-    #[arg(long, allow_negative_numbers = true)]
+    #[arg(long, allow_negative_numbers = true, value_parser = |text: &str| parse_integer(text, Unit::Millis))]
     timeout_ms: Option<i64>,
     #[arg(long)]
     isolation_level: Option<String>,
@@ -156,18 +157,16 @@ pub async fn run(args: ConsumerArgs, tool: &Tool<'_>) -> Result<(), CliError> {
     let request: ConsumeArgs = tool.parse_words(&words)?;
 
     let limit = args.timeout_ms.and_then(|millis| u64::try_from(millis).ok());
-    let timeout = Rc::new(ReadTimeout::new(limit.map(Duration::from_millis)));
+    let mut timeout = ReadTimeout::new(limit.map(Duration::from_millis));
+    // Scripts end Kafka's tool with this timeout, and it succeeds then.
+    timeout.on_expiry = Some(|error| {
+        eprint(&format!(
+            "org.apache.kafka.common.errors.TimeoutException: {error}"
+        ))
+    });
+    let timeout = Rc::new(timeout);
     let printer = Printer::new(&request, Style::Text, Some(formatter), Rc::clone(&timeout));
-    let outcome = match consume::read(&config, &request, printer, &timeout).await {
-        // Scripts end Kafka's tool with this timeout, and it succeeds then.
-        Err(error) if timeout.has_expired() => {
-            eprint(&format!(
-                "org.apache.kafka.common.errors.TimeoutException: {error}"
-            ));
-            Ok(())
-        }
-        outcome => outcome,
-    };
+    let outcome = consume::read(&config, &request, printer, &timeout).await;
     eprint(&format!("Processed a total of {} messages", timeout.printed()));
     outcome
 }

@@ -9,6 +9,7 @@ use cli_client::describe::request_automatic_creation;
 use cli_client::options::{Acks, parse_key_value};
 use cli_client::{Cluster, producer_id};
 use cli_io::error::CliError;
+use cli_io::quantity::{Unit, parse_integer};
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{TrackedStdout, eprint};
 use cli_records::produce::args::parse_codec;
@@ -70,12 +71,15 @@ impl Settings {
             .clone()
             .or(properties.parse("compression.type")?);
         let codec = parse_codec(codec.as_deref().unwrap_or("none"));
-        let timeout = Duration::from_millis(
-            properties
-                .parse("delivery.timeout.ms")?
-                .unwrap_or(120_000_u32)
-                .into(),
-        );
+        let timeout = properties
+            .take("delivery.timeout.ms")
+            .unwrap_or_else(|| "2m".to_owned());
+        let timeout = parse_integer(&timeout, Unit::Millis)
+            .ok()
+            .and_then(|millis| u32::try_from(millis).ok());
+        let timeout = timeout
+            .ok_or_else(|| tool.unsupported("delivery.timeout.ms must be a duration of up to 49 days"))?;
+        let timeout = Duration::from_millis(timeout.into());
         let retries = args.message_send_max_retries.or(properties.parse("retries")?);
         let partitioner = properties.take("partitioner.class");
         let is_round_robin = partitioner
@@ -115,7 +119,8 @@ impl Settings {
     }
 }
 
-/// Writes each line of standard input as a record. As Kafka's tool does, it reports a failed write and goes on.
+/// Writes each line of standard input as a record. As Kafka's tool does, it reports a failed line and goes on. It stops if
+/// several lines were sent together, because the failure of one may have kept others from being sent.
 pub async fn run(args: ProducerArgs, tool: &Tool<'_>) -> Result<(), CliError> {
     let mut properties = Properties::load(args.reader_config.as_deref(), &args.reader_property)?;
     let reader = LineReader::new(&mut properties)?;
@@ -136,6 +141,7 @@ pub async fn run(args: ProducerArgs, tool: &Tool<'_>) -> Result<(), CliError> {
     prompt();
     while input.recv_many(&mut lines, lines_max).await > 0 {
         let now_ms = OsClock::new().wall().0;
+        let first_line = line_count + 1;
         let mut records = Vec::new();
         let mut invalid = None;
         for line in lines.drain(..) {
@@ -159,9 +165,9 @@ pub async fn run(args: ProducerArgs, tool: &Tool<'_>) -> Result<(), CliError> {
         if let Some(reason) = invalid {
             return Err(CliError::Failed(reason));
         }
-        if lost > 0 && args.sync {
+        if lost > 0 && (args.sync || first_line < line_count) {
             return Err(CliError::Failed(format!(
-                "line {line_count} failed, and no later line was sent"
+                "{lost} of the lines {first_line} to {line_count} got no acknowledgement, and no later line was sent"
             )));
         }
         if lost > 0 {

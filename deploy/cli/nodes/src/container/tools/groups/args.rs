@@ -23,7 +23,7 @@ pub struct GroupsArgs {
     pub reset_offsets: bool,
     #[arg(long, group = "action", conflicts_with_all = ["topic", "all_topics"])]
     pub delete: bool,
-    #[arg(long, group = "action", requires = "topic", conflicts_with = "all_groups")]
+    #[arg(long, group = "action", requires = "topic", conflicts_with_all = ["all_groups", "all_topics"])]
     pub delete_offsets: bool,
     #[arg(long, required_unless_present_any = ["list", "all_groups"])]
     pub group: Vec<String>,
@@ -68,7 +68,7 @@ pub struct GroupsArgs {
     pub from_file: Option<PathBuf>,
     /// Has no effect.
     #[arg(long)]
-    timeout: Option<u64>,
+    timeout: Option<String>,
 }
 
 impl GroupsArgs {
@@ -86,6 +86,11 @@ impl GroupsArgs {
     /// Returns true if neither option says whether the offsets are reset.
     pub const fn is_implicit_dry_run(&self) -> bool {
         !self.execute && !self.dry_run
+    }
+
+    /// Returns true if the offsets are reset to those of a time.
+    pub const fn is_by_time(&self) -> bool {
+        self.to_datetime.is_some() || self.by_duration.is_some()
     }
 
     /// Returns the option of `millrace group reset-offsets` for any target but a file.

@@ -33,6 +33,9 @@ pub async fn run(
     tool: &Tool<'_>,
 ) -> Result<(), CliError> {
     let file = args.from_file.as_deref().map(read_file).transpose()?;
+    if args.group.len() != 1 && file.iter().flatten().any(|line| line.group.is_none()) {
+        return Err(tool.unsupported("the file has lines without a group, so it needs exactly one --group"));
+    }
     if args.is_implicit_dry_run() {
         eprint("WARN: No action will be performed as the --execute option is missing.");
     }
@@ -51,6 +54,13 @@ pub async fn run(
         };
         let resets = reset_group(cluster, group, &steps, args, tool).await;
         for reset in resets.iter().flatten() {
+            if args.is_by_time() && reset.new_offset == reset.log_end && !args.export {
+                print("");
+                print(&format!(
+                    "Warn: Partition {} from topic {} is empty. Falling back to latest known offset.",
+                    reset.partition, reset.topic
+                ));
+            }
             rows.push(vec![
                 group.clone(),
                 reset.topic.clone(),
