@@ -74,7 +74,7 @@ shorten_retention() {
 
 compact() {
   local keyed=(--topic salaries --reader-property parse.key=true --reader-property key.separator=: --reader-property null.marker=NULL)
-  local from_start=(--topic salaries --partition 0 --offset earliest --formatter-property=print.{offset,key}=true)
+  local from_start=(--topic salaries --partition 0 --offset earliest '--formatter-property=print.'{offset,key}'=true')
   show kafka-topics --create --topic salaries --config cleanup.policy=compact --config segment.ms=100 \
     --config min.cleanable.dirty.ratio=0.001
   show kafka-topics --describe --topic salaries
@@ -114,6 +114,5 @@ case $1 in
   second-broker-stopped)
     wait_for $'Isr: 1\t' kafka-topics --describe --topic payments --under-min-isr-partitions
     echo second | show kafka-console-producer --topic payments --command-property acks=all
-    show kafka-get-offsets --topic payments
     ;;
 esac

@@ -334,6 +334,21 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         ],
     ),
     (
+        "deploy/cli/container",
+        "cli-container",
+        &[
+            "metadata",
+            "host",
+            "wire",
+            "cli-io",
+            "cli-client",
+            "cli-records",
+            "cli-admin",
+            "cli-nodes",
+            "config",
+        ],
+    ),
+    (
         "deploy/cli/bench",
         "cli-bench",
         &[
@@ -366,6 +381,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "cli-admin",
             "cli-console",
             "cli-nodes",
+            "cli-container",
             "cli-bench",
             "config",
         ],

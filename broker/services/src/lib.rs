@@ -3,6 +3,9 @@
 //! Each folder imports only from those listed before it, and `cargo tidy` checks that.
 #![deny(clippy::unwrap_used)]
 
+#[cfg(test)]
+mod testing;
+
 pub mod internal_topics;
 
 pub mod auto_create;
@@ -32,5 +35,3 @@ pub mod stalls;
 pub mod services;
 
 pub mod gauges;
-#[cfg(test)]
-mod testing;

@@ -113,13 +113,20 @@ fn a_deletion_hits_only_what_its_dry_run_has_named() {
         assert!(html.contains(expected), "{form}: {html}");
     }
 
-    let dry_run = session.post("/change/delete-topic", "topic=orders").unwrap();
+    commit(&cluster, "billing", 0);
+    let dry_runs = [
+        session.post("/change/delete-topic", "topic=orders").unwrap(),
+        session
+            .post("/change/offsets", "group=billing&target=to-latest")
+            .unwrap(),
+    ];
     for line in ["topic delete orders", "topic create orders", "topic create later"] {
         millrace(&at, line);
     }
     session.wait_for("/topics", "later").unwrap();
-    let confirm = format!("preview={}", hidden_field(dry_run.body(), "preview").unwrap());
-    assert_eq!(session.post("/confirm", &confirm).unwrap().status(), 409);
+    for dry_run in dry_runs {
+        assert!(confirm(&session, dry_run.body()).contains("orders of this dry run has been deleted since"));
+    }
     millrace(&at, "topic describe orders");
 }
 
@@ -154,14 +161,24 @@ fn a_confirmation_does_no_more_than_its_dry_run_showed() {
     }
     assert!(!skip.contains("deletion"), "{skip}");
 
+    let repeated = session
+        .post("/change/delete-records", "topic=orders&before=end")
+        .unwrap();
+    commit(&cluster, "late", 2);
+    assert!(confirm(&session, repeated.body()).contains("showed: the unread records of late"));
+    millrace(&at, "group delete late");
     produce(b"d\n");
+    millrace(&at, "topic delete-records orders --partition 0 --before 1");
     commit(&cluster, "shipping", 4);
 
     assert!(confirm(&session, &topic).contains("more than its dry run showed: the records of orders"));
-    assert!(confirm(&session, &group).contains("more than its dry run showed: the offset in orders-0"));
+    assert!(
+        confirm(&session, &group)
+            .contains("more than its dry run showed: the offset of shipping in orders-0")
+    );
     assert!(confirm(&session, &rewind).contains("has changed since the dry run"));
     assert!(confirm(&session, &skip).contains("skips 2"));
-    assert!(confirm(&session, &records).contains("deleted 3 records"));
+    assert!(confirm(&session, &records).contains("deleted 2 records"));
     assert_eq!(
         millrace(&at, "consume orders --from-beginning --exit-at-end"),
         "d\n"

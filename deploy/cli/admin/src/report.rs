@@ -1,9 +1,14 @@
 //! The result of a change or of its dry run, for the terminal and the console.
 
+use std::collections::BTreeMap;
+
 use cli_client::errors::check_failures;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print_json, print_lines};
 use serde_json::Value;
+
+/// The things that a change destroys or disrupts, by their description. Each has a number that grows with the harm.
+pub type Losses = BTreeMap<String, u64>;
 
 /// The parts of a change that succeeded, and the errors of the others.
 #[derive(Debug)]
@@ -11,6 +16,8 @@ pub struct ChangeReport {
     lines: Vec<String>,
     json: Value,
     failures: Vec<String>,
+    /// Empty except after the dry run of a deletion.
+    pub losses: Losses,
 }
 
 impl ChangeReport {
@@ -20,6 +27,7 @@ impl ChangeReport {
             lines,
             json,
             failures: Vec::new(),
+            losses: Losses::new(),
         }
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cli_admin::group::reset::OffsetReset;
+use cli_admin::report::Losses;
 use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
@@ -110,13 +111,12 @@ pub struct Session {
 #[derive(Clone, Debug, Default)]
 pub struct Preview {
     pub line: CommandLine,
-    /// The ID of each topic that the form names.
+    /// The ID of each topic that the form or its dry run names.
     pub topics: BTreeMap<String, String>,
     pub plan: Plan,
+    /// If present, the confirmation repeats the dry run, and fails if these have grown.
+    pub losses: Option<Losses>,
 }
-
-/// The amount of each thing that a change destroys or disrupts, by its description.
-pub type Losses = BTreeMap<String, u64>;
 
 /// What a dry run has resolved, and its confirmation keeps to.
 #[derive(Clone, Debug, Default)]
@@ -130,8 +130,6 @@ pub enum Plan {
     LogStarts(BTreeMap<i32, i64>),
     Resets(Vec<OffsetReset>),
     DeadLetters(Vec<PartitionProgress>),
-    /// The command cannot be limited to these, so it is rejected if they have grown.
-    Losses(Losses),
 }
 
 /// The last few items of a session, by a random ID.

@@ -12,7 +12,7 @@ use cli_admin::{
 use cli_bench::{bench, drill};
 use cli_io::error::CliError;
 use cli_io::terminal::{self, Style, TrackedStdout, eprint};
-use cli_nodes::{broker, certificates, container, kubernetes, roll, up};
+use cli_nodes::{broker, certificates, kubernetes, roll, up};
 use cli_records::{consume, produce, replay};
 
 use crate::args::{Cli, Command};
@@ -64,7 +64,7 @@ async fn run_to_completion(command: &Command, style: Style) -> Result<(), CliErr
 async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
     match command {
         Command::Up(args) => up::run(args, style).await,
-        Command::Container(command) => container::run(command, style).await,
+        Command::Container(command) => cli_container::run(command, style).await,
         Command::Console(args) => cli_console::run(args, style).await,
         Command::Profile(command) => profile::run(command, style),
         Command::Topic { command } => topic::run(command, style).await,

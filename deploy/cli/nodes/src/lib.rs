@@ -3,7 +3,6 @@
 
 pub mod broker;
 pub mod certificates;
-pub mod container;
 pub mod kubernetes;
 pub mod node_control;
 pub mod roll;

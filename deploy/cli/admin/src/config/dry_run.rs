@@ -13,6 +13,7 @@ use serde::Serialize;
 use super::change::ConfigChangeArgs;
 use super::suggest::scope;
 use super::target::{ConfigTarget, checked_result, describe_request};
+use crate::report::Losses;
 
 /// The maximum number of names per output line.
 const LISTED_MAX: usize = 5;
@@ -240,9 +241,9 @@ impl ConfigImpact {
         lines
     }
 
-    /// Returns the amount of each kind of harm. Compaction has none, because a topic's size changes all the time.
-    pub fn losses(&self) -> BTreeMap<String, u64> {
-        let mut losses = BTreeMap::new();
+    /// Returns the harm that the change would do.
+    pub fn losses(&self) -> Losses {
+        let mut losses = Losses::new();
         for (topic, bytes) in &self.deleted_bytes {
             losses.insert(format!("the records of {topic} that retention deletes"), *bytes);
         }
@@ -252,8 +253,8 @@ impl ConfigImpact {
                 0,
             );
         }
-        for topic in self.compacted_bytes.keys() {
-            losses.insert(format!("the compaction of {topic}"), 0);
+        for (topic, bytes) in &self.compacted_bytes {
+            losses.insert(format!("the records of {topic} that would be compacted"), *bytes);
         }
         for partition in &self.elected_uncleanly {
             losses.insert(format!("an unclean election in {partition}"), 0);

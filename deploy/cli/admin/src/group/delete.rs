@@ -20,7 +20,7 @@ use wire::messages::{DeleteGroupsRequest, DeleteGroupsResponse, OffsetDeleteRequ
 
 use super::scope::{self, TopicSelector};
 use super::{members, reset};
-use crate::report::ChangeReport;
+use crate::report::{ChangeReport, Losses};
 
 /// Options of `group delete`.
 #[derive(Debug, Args)]
@@ -72,9 +72,10 @@ pub(super) async fn attempt(
 ) -> Result<ChangeReport, CliError> {
     let mut cluster = Cluster::connect(conn_config).await?;
     let mut items = Vec::new();
+    let mut losses = Losses::new();
     for group in &args.groups {
         let found = if args.dry_run {
-            preview_group(&mut cluster, group).await
+            preview_group(&mut cluster, group, &mut losses).await
         } else {
             delete_group(&mut cluster, group).await
         };
@@ -90,11 +91,17 @@ pub(super) async fn attempt(
             }))
         }));
     }
-    Ok(ChangeReport::from_items(items))
+    let mut report = ChangeReport::from_items(items);
+    report.losses = losses;
+    Ok(report)
 }
 
 /// Returns `None` if the group does not exist.
-async fn preview_group(cluster: &mut Cluster, group: &str) -> Result<Option<(String, Value)>, CliError> {
+async fn preview_group(
+    cluster: &mut Cluster,
+    group: &str,
+    losses: &mut Losses,
+) -> Result<Option<(String, Value)>, CliError> {
     permissions::check_group(cluster, group, Operation::Delete).await?;
     let (description, _) = groups::describe(cluster, group).await?;
     if description.state() == groups::DEAD {
@@ -104,6 +111,12 @@ async fn preview_group(cluster: &mut Cluster, group: &str) -> Result<Option<(Str
         check_error(ErrorCode::NON_EMPTY_GROUP, None, group)?;
     }
     let offsets = stored_offsets(cluster, &description).await?;
+    for stored in &offsets {
+        losses.insert(
+            format!("the offset of {group} in {}-{}", stored.topic, stored.partition),
+            stored.offset.unsigned_abs(),
+        );
+    }
     let entry = |stored: &CommittedOffset| json!({ "topic": stored.topic, "partition": stored.partition, "offset": stored.offset });
     let entries: Value = offsets.iter().map(entry).collect();
     let line = format!("would delete {group} with {}", describe_offsets(&offsets));

@@ -83,7 +83,7 @@ struct ResetTarget {
     #[arg(long, value_name = "TIME", allow_hyphen_values = true, value_parser = parse_time)]
     to_datetime: Option<i64>,
     /// Reset to the first record that is no older than this, such as 90m or 2d.
-    #[arg(long, value_name = "SPAN", value_parser = parse_duration)]
+    #[arg(long, value_name = "SPAN", allow_hyphen_values = true, value_parser = parse_age)]
     by_duration: Option<Duration>,
     /// Move the committed offset forward by this many records, or back if negative.
     #[arg(long, value_name = "N")]
@@ -106,6 +106,14 @@ impl ResetTarget {
         };
         self.to_offset.map(OffsetSpec::Offset).or(time).unwrap_or(edge)
     }
+}
+
+/// A timeout of -1 has no limit, but here that would turn a forgotten unit into a reset to the beginning.
+fn parse_age(text: &str) -> Result<Duration, String> {
+    if text.trim().parse().is_ok_and(|number: f64| number < 0.0) {
+        return Err("add a unit, as in -1h".to_owned());
+    }
+    parse_duration(text.trim().trim_start_matches('-'))
 }
 
 /// The new offset of one partition.

@@ -144,9 +144,23 @@ async fn dry_run(
             topic.name
         ));
     }
-    unread::warn_of_groups(client.conn_config(), &extents.ranges(), warn).await;
     let items = topics.iter().map(|topic| Ok(describe_loss(topic, &extents)));
-    Ok(ChangeReport::from_items(items).with_failures(failures))
+    let mut report = ChangeReport::from_items(items).with_failures(failures);
+    report.losses = unread::warn_of_groups(client.conn_config(), &extents.ranges(), warn).await;
+    for topic in &topics {
+        for partition in &topic.partitions {
+            // An unknown end is shown as such, so any end is within it.
+            let end = extents
+                .get(&topic.name, partition.partition)
+                .log_end
+                .map_or(u64::MAX, i64::unsigned_abs);
+            report.losses.insert(
+                format!("the records of {}-{}", topic.name, partition.partition),
+                end,
+            );
+        }
+    }
+    Ok(report)
 }
 
 async fn check_deletable(client: &mut Client, name: String) -> Result<Vec<TopicView>, CliError> {

@@ -114,6 +114,7 @@ pub(super) async fn attempt(
     if current.id != topic.id {
         return Err(rejected(format!("{name} was created again meanwhile")));
     }
+    let mut report = send(&mut brokers, &current, &plan, args).await;
     if args.dry_run {
         let range = |(partition, offsets): (&i32, &PartitionOffsets)| {
             (
@@ -121,9 +122,9 @@ pub(super) async fn attempt(
                 offsets.start..offsets.resolved,
             )
         };
-        unread::warn_of_groups(conn_config, &plan.iter().map(range).collect(), warn).await;
+        report.losses = unread::warn_of_groups(conn_config, &plan.iter().map(range).collect(), warn).await;
     }
-    Ok(send(&mut brokers, &current, &plan, args).await)
+    Ok(report)
 }
 
 async fn send(

@@ -9,19 +9,23 @@ use cli_client::end_offsets::TopicPartition;
 use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
 use cli_io::terminal::table::pluralize;
 
+use crate::report::Losses;
+
 const LISTED_MAX: usize = 20;
 
 /// The offsets that each partition loses.
 pub type DeletedRanges = BTreeMap<TopicPartition, Range<i64>>;
 
-/// Warns of the groups that the principal may describe, and that have an offset before the end of a range.
+/// Warns of the groups that the principal may describe, and that have an offset before the end of a range. Returns what
+/// they lose.
 pub async fn warn_of_groups(
     conn_config: &ConnectionConfig,
     deleted: &DeletedRanges,
     warn: &mut dyn FnMut(&str),
-) {
+) -> Losses {
+    let mut losses = Losses::new();
     if deleted.values().all(Range::is_empty) {
-        return;
+        return losses;
     }
     let (groups, failures) = match BrokerFanOut::connect(conn_config, DETAILS_TIMEOUT).await {
         Ok(mut brokers) => all_groups::describe(&mut brokers).await,
@@ -31,6 +35,10 @@ pub async fn warn_of_groups(
     for group in &groups {
         let unread = unread_records(group, deleted);
         if unread > 0 {
+            losses.insert(
+                format!("the unread records of {}", group.description.name()),
+                unread.unsigned_abs(),
+            );
             affected.push(format!(
                 "{} ({})",
                 group.description.name(),
@@ -54,6 +62,7 @@ pub async fn warn_of_groups(
             "warning: it is unknown whether other groups would lose unread records: {reason}"
         ));
     }
+    losses
 }
 
 /// A group that reads a topic has read nothing of a partition in which it has no offset.

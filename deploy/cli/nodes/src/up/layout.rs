@@ -94,9 +94,7 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
         cluster.id,
     )
     .map_err(CliError::Usage)?;
-    if args.schema_registry_port.is_none() {
-        plan.last_registry_ports = schema_registry::last_ports(&plan.dir);
-    }
+    plan.last_registry_ports = schema_registry::last_ports(args, &plan.dir);
     let tls_notes = tls_setup::prepare(&plan, &OsClock::new())?;
     user::prepare(&mut plan, &OsEntropy)?;
     for node in &plan.nodes {

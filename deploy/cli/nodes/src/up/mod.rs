@@ -6,7 +6,7 @@ pub mod args;
 mod console;
 pub(crate) mod foreign_nodes;
 mod layout;
-pub(crate) mod nodes;
+pub mod nodes;
 pub mod orphans;
 pub(crate) mod password;
 pub mod plan;

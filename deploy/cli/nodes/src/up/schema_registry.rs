@@ -28,7 +28,10 @@ pub fn with_default_port(args: &UpArgs) -> UpArgs {
 }
 
 /// Returns the ports of the last start, with 0 for one that is in use, so that applications keep their URL.
-pub fn last_ports(dir: &Path) -> Vec<u16> {
+pub fn last_ports(args: &UpArgs, dir: &Path) -> Vec<u16> {
+    if args.schema_registry_port.is_some() {
+        return Vec::new();
+    }
     let urls = host::read_config_file(&dir.join(URLS_FILE)).unwrap_or_default();
     let free_port = |url: &str| url.rsplit(':').next()?.parse().ok().filter(|port| is_free(*port));
     urls.trim()

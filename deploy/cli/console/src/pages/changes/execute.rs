@@ -6,6 +6,7 @@ use cli_admin::config::dry_run::ConfigImpact;
 use cli_admin::config::set::{self, ApplyMode};
 use cli_admin::config::target::ConfigTarget;
 use cli_admin::group::{self, GroupCommand, reset};
+use cli_admin::report::{ChangeReport, Losses};
 use cli_admin::topic::{TopicCommand, alter, create, delete, delete_records};
 use cli_client::Cluster;
 use cli_client::client::Client;
@@ -32,14 +33,28 @@ pub struct Outcome {
     /// The page that shows what was changed.
     pub subject: Link,
     pub plan: Plan,
+    /// `None` for a command that destroys nothing, or whose plan already limits that.
+    pub losses: Option<Losses>,
+    /// The topics that the command has found by itself.
+    pub topics: Vec<String>,
 }
 
 impl Outcome {
-    fn new(result: Markup, subject: Link, plan: Plan) -> Self {
+    fn new(result: Markup, subject: Link) -> Self {
         Self {
             blocks: vec![result],
             subject,
-            plan,
+            plan: Plan::Command,
+            losses: None,
+            topics: Vec::new(),
+        }
+    }
+
+    fn of_deletion(report: ChangeReport, subject: Link) -> Self {
+        let outcome = Self::new(paragraphs(report.lines()), subject);
+        Self {
+            losses: Some(report.losses),
+            ..outcome
         }
     }
 }
@@ -71,11 +86,10 @@ pub async fn execute(
             }
             let replayed = replay(conn_config, &args, &mut warn).await?;
             let subject = Link::new("Open the groups", Href::new("/groups"));
-            Outcome::new(
-                paragraphs(replayed.lines()),
-                subject,
-                Plan::DeadLetters(replayed.selected),
-            )
+            let mut outcome = Outcome::new(paragraphs(replayed.lines()), subject);
+            outcome.plan = Plan::DeadLetters(replayed.selected);
+            outcome.topics = replayed.destinations.into_keys().collect();
+            outcome
         }
     };
     outcome.blocks.splice(..0, warnings);
@@ -95,13 +109,12 @@ async fn produce(
     let record = single::produce(conn_config, args, encoded, warn).await?;
     let at = |offset| Href::records_at(&record.topic, record.partition, offset).with("count", 1);
     let href = record.offset.map_or_else(|| Href::records(&record.topic), at);
-    let mut blocks = vec![paragraphs([record.line()])];
-    blocks.extend(record.encoded.iter().flat_map(encoding::describe));
-    Ok(Outcome {
-        blocks,
-        subject: Link::new("Open the record", href),
-        plan: record.encoded.map_or(Plan::Command, Plan::Record),
-    })
+    let mut outcome = Outcome::new(paragraphs([record.line()]), Link::new("Open the record", href));
+    if let Some(encoded) = record.encoded {
+        outcome.blocks.extend(encoding::describe(&encoded));
+        outcome.plan = Plan::Record(encoded);
+    }
+    Ok(outcome)
 }
 
 async fn change_config(
@@ -131,17 +144,11 @@ async fn change_config(
         warn,
     )
     .await?;
-    let losses = altered
-        .effect
-        .as_ref()
-        .map(ConfigImpact::losses)
-        .unwrap_or_default();
     let subject = Link::new("Open the configuration", Href::config(&target));
-    Ok(Outcome::new(
-        paragraphs(altered.lines()),
-        subject,
-        Plan::Losses(losses),
-    ))
+    Ok(Outcome {
+        losses: altered.effect.as_ref().map(ConfigImpact::losses),
+        ..Outcome::new(paragraphs(altered.lines()), subject)
+    })
 }
 
 async fn change_topic(
@@ -151,42 +158,31 @@ async fn change_topic(
     warn: &mut dyn FnMut(&str),
 ) -> Result<Outcome, CliError> {
     let open = |name: &str| Link::new("Open the topic", Href::topic(name));
-    let (lines, subject, plan) = match command {
+    Ok(match command {
         TopicCommand::Create(args) => {
             let created = create::create(&mut Client::connect(conn_config).await?, &args, warn).await?;
-            (
-                vec![create::created_line(&created)],
-                open(&args.name),
-                Plan::Command,
-            )
+            Outcome::new(paragraphs([create::created_line(&created)]), open(&args.name))
         }
         TopicCommand::Alter(args) => {
             let report = alter::alter(conn_config, &args, warn).await?;
-            (report.lines(), open(&args.name), Plan::Command)
+            Outcome::new(paragraphs(report.lines()), open(&args.name))
         }
         TopicCommand::DeleteRecords(mut args) => {
             if let Plan::LogStarts(starts) = plan {
                 args.planned = Some(starts);
             }
             let report = delete_records::delete_records(conn_config, &args, warn).await?;
-            (
-                report.lines(),
-                open(&args.name),
-                Plan::LogStarts(limits::log_starts(&report)),
-            )
+            Outcome {
+                plan: Plan::LogStarts(limits::log_starts(&report)),
+                ..Outcome::of_deletion(report, open(&args.name))
+            }
         }
         TopicCommand::Delete(args) => {
             let report = delete::delete(conn_config, &args, warn).await?;
-            let subject = Link::new("Open the topics", Href::new("/topics"));
-            (
-                report.lines(),
-                subject,
-                Plan::Losses(limits::topic_losses(&report)),
-            )
+            Outcome::of_deletion(report, Link::new("Open the topics", Href::new("/topics")))
         }
         _ => unreachable!("no form builds another command"),
-    };
-    Ok(Outcome::new(paragraphs(lines), subject, plan))
+    })
 }
 
 async fn change_group(
@@ -207,20 +203,18 @@ async fn change_group(
             let table = Table::new(&reset::HEADING, Markup::default())
                 .numeric(1..5)
                 .rows(rows);
-            Outcome::new(
-                table,
-                Link::new("Open the group", Href::group(&args.group)),
-                Plan::Resets(resets),
-            )
+            Outcome {
+                topics: resets
+                    .iter()
+                    .map(|offset_reset| offset_reset.topic.clone())
+                    .collect(),
+                plan: Plan::Resets(resets),
+                ..Outcome::new(table, Link::new("Open the group", Href::group(&args.group)))
+            }
         }
         GroupCommand::Delete(args) => {
             let report = group::delete::delete(conn_config, &args, warn).await?;
-            let subject = Link::new("Open the groups", Href::new("/groups"));
-            Outcome::new(
-                paragraphs(report.lines()),
-                subject,
-                Plan::Losses(limits::group_losses(&report)),
-            )
+            Outcome::of_deletion(report, Link::new("Open the groups", Href::new("/groups")))
         }
         _ => unreachable!("no form builds another command"),
     })
@@ -237,18 +231,18 @@ async fn change_acls(
         _ => unreachable!("no form builds another command"),
     };
     let subject = Link::new("Open the ACLs", Href::new("/security"));
-    Ok(Outcome::new(paragraphs(lines), subject, Plan::Command))
+    Ok(Outcome::new(paragraphs(lines), subject))
 }
 
-/// Returns true if the command deletes something. `plan` is that of its dry run.
-pub fn is_deletion(command: &FormCommand, plan: &Plan) -> bool {
+/// Returns true if the command deletes something. `losses` are those of its dry run.
+pub fn is_deletion(command: &FormCommand, losses: Option<&Losses>) -> bool {
     match command {
         FormCommand::Topic(TopicCommand::Delete(_) | TopicCommand::DeleteRecords(_))
         | FormCommand::Group(GroupCommand::Delete(_))
         | FormCommand::Acl(AclCommand::Remove(_)) => true,
         FormCommand::Produce(args) => args.tombstone,
         FormCommand::Config(ConfigCommand::Set { change, .. }) => {
-            change.may_delete_records() && matches!(plan, Plan::Losses(losses) if !losses.is_empty())
+            change.may_delete_records() && losses.is_some_and(|losses| !losses.is_empty())
         }
         _ => false,
     }

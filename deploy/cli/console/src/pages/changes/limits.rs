@@ -2,12 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use cli_admin::report::ChangeReport;
+use cli_admin::report::{ChangeReport, Losses};
 use cli_client::offsets::OffsetSpec;
 use cli_io::time::parse_date;
 use serde_json::Value;
-
-use crate::sessions::Losses;
 
 /// Replaces an age with the time that it means now, so that the shown command has the same effect later.
 pub fn fixed_position(text: &str) -> String {
@@ -26,36 +24,6 @@ pub fn log_starts(report: &ChangeReport) -> BTreeMap<i32, i64> {
         ))
     };
     report.entries().iter().filter_map(start).collect()
-}
-
-/// Returns the records that the dry run of `topic delete` has counted.
-pub fn topic_losses(report: &ChangeReport) -> Losses {
-    let loss = |topic: &Value| {
-        // An unknown number was shown as such, so any number is within it.
-        let records = topic["records"].as_u64().unwrap_or(u64::MAX);
-        (
-            format!("the records of {}", topic["topic"].as_str().unwrap_or_default()),
-            records,
-        )
-    };
-    report.entries().iter().map(loss).collect()
-}
-
-/// Returns the offsets that the dry run of `group delete` has listed. A higher one is progress that it did not show.
-pub fn group_losses(report: &ChangeReport) -> Losses {
-    let offsets = report
-        .entries()
-        .iter()
-        .filter_map(|group| group["offsets"].as_array())
-        .flatten();
-    let loss = |stored: &Value| {
-        let topic = stored["topic"].as_str().unwrap_or_default();
-        (
-            format!("the offset in {topic}-{}", stored["partition"]),
-            stored["offset"].as_u64().unwrap_or(0),
-        )
-    };
-    offsets.map(loss).collect()
 }
 
 /// Returns something of which more would be lost now.

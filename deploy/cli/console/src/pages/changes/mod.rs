@@ -96,19 +96,28 @@ async fn dry_run(request: &PageRequest, form: &ChangeForm) -> Result<Page, PageE
     if let FormCommand::Group(GroupCommand::ResetOffsets(_)) = command {
         line = line.flag("execute");
     }
-    let topics = named_topics(request);
+    let mut topics = named_topics(request);
     let outcome = within(
         DRY_RUN_TIMEOUT,
         execute(&request.conn_config(), command, Plan::Command),
     )
     .await?;
+    for name in outcome.topics {
+        topics.extend(topic_id(request, &name).map(|id| (name, id)));
+    }
     let plan = outcome.plan;
+    let losses = outcome.losses;
     if let Plan::Record(encoded) = &plan {
         line = encoding::pin_versions(line, encoded);
     }
     let shown = terminal_equivalent(request, &line);
-    let deletes = is_deletion(&line.parse()?, &plan);
-    let id = request.session.previews.add(Preview { line, topics, plan });
+    let deletes = is_deletion(&line.parse()?, losses.as_ref());
+    let id = request.session.previews.add(Preview {
+        line,
+        topics,
+        plan,
+        losses,
+    });
     let csrf_token = &request.session.csrf_token;
     let preview = vec![Field::hidden("preview", &id)];
     let confirm = if deletes {
@@ -213,16 +222,16 @@ async fn check_within_dry_run(request: &PageRequest, preview: &Preview) -> Resul
             ));
         }
     }
-    let Plan::Losses(shown) = &preview.plan else {
+    let Some(shown) = &preview.losses else {
         return Ok(());
     };
     let command = preview.line.clone().flag("dry-run").parse()?;
     let repeated = within(
         DRY_RUN_TIMEOUT,
-        execute(&request.conn_config(), command, Plan::Command),
+        execute(&request.conn_config(), command, preview.plan.clone()),
     )
     .await?;
-    if let Plan::Losses(now) = &repeated.plan
+    if let Some(now) = &repeated.losses
         && let Some(what) = limits::first_increase(shown, now)
     {
         return Err(PageError::new(

@@ -22,8 +22,8 @@ use wire::codec::Codec;
 
 use super::properties::Properties;
 use super::reader::LineReader;
-use crate::container::tools::connection::{Connection, wait_for_broker};
-use crate::container::tools::usage::Tool;
+use crate::tools::connection::{Connection, wait_for_broker};
+use crate::tools::usage::Tool;
 
 /// Kafka's `max.block.ms`.
 const TOPIC_TIMEOUT: Duration = Duration::from_secs(60);

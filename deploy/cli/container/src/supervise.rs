@@ -25,8 +25,8 @@ use tokio::process::{Child, Command};
 use super::advertised_listeners;
 use super::configure::{self, ContainerPlan, RunArgs};
 use super::pending_format::PendingFormat;
-use crate::up::nodes::describe_exit;
-use crate::up::orphans::exit_with_parent;
+use cli_nodes::up::nodes::describe_exit;
+use cli_nodes::up::orphans::exit_with_parent;
 
 /// The time for which a topic of `KAFKA_CREATE_TOPICS` waits for enough brokers.
 const CREATE_TOPIC_TIMEOUT: Duration = Duration::from_secs(60);
@@ -202,6 +202,14 @@ async fn announce_when_ready(
         create_topic(topic)
             .await
             .map_err(|error| CliError::Failed(format!("KAFKA_CREATE_TOPICS: {error}")))?;
+    }
+    // The image's start script runs its init scripts until a start has succeeded.
+    if let Some(path) = host::env_var("MILLRACE_STARTED_FILE")
+        && let Err(error) = host::publish_private_file(path.as_ref(), b"")
+    {
+        eprint(&format!(
+            "warning: the init scripts will run again at the next start: {path}: {error}"
+        ));
     }
     // The modules of Testcontainers wait for one of these three phrases of Kafka's log.
     print(&format!(

@@ -11,7 +11,7 @@ use host::Process;
 use metadata::security::{ITERATIONS_MIN, ScramMechanism};
 
 use super::connection::Connection;
-use crate::container::pending_format::PendingFormat;
+use crate::pending_format::PendingFormat;
 
 /// Sets the passwords in a running cluster, or keeps them for the first start.
 pub async fn set_passwords(

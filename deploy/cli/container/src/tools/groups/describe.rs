@@ -9,7 +9,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::{eprint, print};
 
 use super::args::GroupsArgs;
-use crate::container::tools::columns::{join_numbers, or_dash, print_table};
+use crate::tools::columns::{join_numbers, or_dash, print_table};
 
 /// Prints the offsets, the members or the state of a group.
 pub async fn run(cluster: &mut Cluster, group: &str, args: &GroupsArgs) -> Result<(), CliError> {

@@ -19,7 +19,7 @@ use wire::messages::describe_configs::{DescribeConfigsResourceResult, DescribeCo
 use super::connection::{Connection, parse_addresses};
 use super::usage::Tool;
 use super::users;
-use crate::container::advertised_listeners;
+use crate::advertised_listeners;
 
 /// Kafka's names for the sources of a value, by their code.
 const SOURCES: [&str; 9] = [
@@ -51,7 +51,7 @@ pub struct ConfigsArgs {
     describe: bool,
     #[arg(long, conflicts_with = "alter")]
     all: bool,
-    #[arg(long, group = "entity", value_parser = ["topics", "brokers", "groups", "users"])]
+    #[arg(long, group = "entity", value_parser = ["topics", "brokers", "groups", "users", "clients", "ips"])]
     entity_type: Option<String>,
     #[arg(long, conflicts_with_all = ["topic", "broker", "broker_defaults", "group", "user"])]
     entity_name: Option<String>,
@@ -98,6 +98,7 @@ impl ConfigsArgs {
     fn target(&self) -> Result<Option<ConfigTarget>, String> {
         let is_default = self.entity_default || self.broker_defaults;
         Ok(match self.entity() {
+            ("clients" | "ips", _) => return Err("for quotas, use `millrace quota`".to_owned()),
             ("brokers", None) if is_default => Some(ConfigTarget::AllBrokers),
             ("topics" | "brokers", None) if self.describe && !is_default => None,
             (_, None) => return Err("name the entity with --entity-name".to_owned()),

@@ -16,9 +16,9 @@ use cli_records::consume::{self, Formatter, Printer, ReadTimeout};
 
 use super::formatter::MessageFormatter;
 use super::properties::Properties;
-use crate::container::tools::connection::{Connection, wait_for_broker};
-use crate::container::tools::pattern::TopicPattern;
-use crate::container::tools::usage::Tool;
+use crate::tools::connection::{Connection, wait_for_broker};
+use crate::tools::pattern::TopicPattern;
+use crate::tools::usage::Tool;
 
 /// Options of `kafka-console-consumer`.
 #[derive(Args)]

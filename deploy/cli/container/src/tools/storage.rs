@@ -11,7 +11,7 @@ use ids::Uuid;
 use metadata::feature::METADATA_VERSION;
 
 use super::features::parse_release;
-use crate::container::pending_format::PendingFormat;
+use crate::pending_format::PendingFormat;
 
 /// Options of `kafka-storage`.
 #[derive(Args)]

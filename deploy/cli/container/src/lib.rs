@@ -3,6 +3,7 @@
 //! `configure` converts the container's variables and files, `data_dirs` chooses and checks the volumes, and `supervise`
 //! runs the nodes. `tools` stands in for the command-line tools of Kafka, which pass settings to the next start through
 //! `pending_format`.
+#![deny(clippy::unwrap_used)]
 
 mod advertised_listeners;
 mod configure;

@@ -12,7 +12,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use ids::properties::parse_properties;
 
-use crate::container::tools::connection::Connection;
+use crate::tools::connection::Connection;
 
 /// The keys that [`ConnectionConfig`] reads or rejects.
 const CONNECTION_PREFIXES: [&str; 5] = ["bootstrap.", "config.providers", "sasl.", "security.", "ssl."];

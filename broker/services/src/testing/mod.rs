@@ -7,6 +7,7 @@ use broker_partitions::dirs::LogDirs;
 use host::{SimClock, SimDisk, WallMs};
 use local_log::{DirOwner, LogHost};
 
+/// Opens one log directory on the disk.
 pub fn dirs_on(disk: &SimDisk) -> Arc<LogDirs> {
     let host = LogHost {
         disk: Arc::new(disk.clone()),

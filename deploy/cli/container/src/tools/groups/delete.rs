@@ -8,7 +8,7 @@ use cli_io::terminal::print;
 use wire::ErrorCode;
 
 use super::args::GroupsArgs;
-use crate::container::tools::columns::print_table;
+use crate::tools::columns::print_table;
 
 /// Deletes the groups that have no members.
 pub async fn delete_groups(cluster: &mut Cluster, groups: &[String]) -> Result<(), CliError> {

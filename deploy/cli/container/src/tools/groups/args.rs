@@ -6,7 +6,7 @@ use clap::{ArgGroup, Args};
 use cli_admin::group::scope::TopicSelector;
 use cli_io::time::parse_time;
 
-use crate::container::tools::connection::Connection;
+use crate::tools::connection::Connection;
 
 /// Options of `kafka-consumer-groups`.
 #[derive(Args)]

@@ -13,8 +13,8 @@ use cli_io::terminal::{eprint, print};
 
 use super::args::GroupsArgs;
 use super::describe::check_type;
-use crate::container::tools::columns::{join_numbers, print_table};
-use crate::container::tools::usage::Tool;
+use crate::tools::columns::{join_numbers, print_table};
+use crate::tools::usage::Tool;
 
 /// A line of `--export`. It has no group if the command was given only one.
 #[derive(Debug, PartialEq)]
