@@ -11,8 +11,10 @@ pub fn split_escape(text: &str) -> Option<(u8, &str)> {
         "\\" => Some((b'\\', rest)),
         "x" => {
             let (digits, rest) = rest.split_at_checked(2)?;
-            let is_hex = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-            is_hex.then_some((u8::from_str_radix(digits, 16).ok()?, rest))
+            if !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+                return None;
+            }
+            Some((u8::from_str_radix(digits, 16).ok()?, rest))
         }
         _ => None,
     }

@@ -37,7 +37,10 @@ pub fn parse_time_at(text: &str, now_ms: i64) -> Option<i64> {
         }
         // Without the @, a short number could be a year or a duration.
         let is_millis = EPOCH_MILLIS.contains(&number) || text.starts_with('@');
-        return (is_millis && number >= 0 && !FINER_THAN_MILLIS.contains(&number)).then_some(number);
+        if !is_millis || number < 0 || FINER_THAN_MILLIS.contains(&number) {
+            return None;
+        }
+        return Some(number);
     }
     if unmarked.eq_ignore_ascii_case("now") {
         return Some(now_ms);

@@ -149,8 +149,8 @@ pub async fn run(args: ProducerArgs, tool: &Tool<'_>) -> Result<(), CliError> {
             let mut record = ProducerRecord::new(Origin::Line(line_count), now_ms);
             record.codec = settings.codec;
             if settings.is_round_robin {
-                record.partition =
-                    Some(((line_count - 1) % producer.topic.leaders.len().max(1) as u64) as i32);
+                let partitions = producer.topic.leaders.len().max(1) as u64;
+                record.partition = Some(((line_count - 1) % partitions) as i32);
             }
             if let Err(separator) = reader.read(&line, &mut record) {
                 invalid = Some(format!(

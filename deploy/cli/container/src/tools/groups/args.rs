@@ -95,16 +95,18 @@ impl GroupsArgs {
 
     /// Returns the option of `millrace group reset-offsets` for any target but a file.
     pub fn target_option(&self) -> String {
-        let options = [
-            self.to_earliest.then(|| "--to-earliest".to_owned()),
-            self.to_latest.then(|| "--to-latest".to_owned()),
-            self.to_offset.map(|offset| format!("--to-offset={offset}")),
-            self.to_datetime.map(|millis| format!("--to-datetime=@{millis}")),
-            self.by_duration
-                .as_ref()
-                .map(|span| format!("--by-duration={span}")),
-        ];
-        let shift = || format!("--shift-by={}", self.shift_by.unwrap_or(0));
-        options.into_iter().flatten().next().unwrap_or_else(shift)
+        if self.to_earliest {
+            "--to-earliest".to_owned()
+        } else if self.to_latest {
+            "--to-latest".to_owned()
+        } else if let Some(offset) = self.to_offset {
+            format!("--to-offset={offset}")
+        } else if let Some(millis) = self.to_datetime {
+            format!("--to-datetime=@{millis}")
+        } else if let Some(span) = &self.by_duration {
+            format!("--by-duration={span}")
+        } else {
+            format!("--shift-by={}", self.shift_by.unwrap_or(0))
+        }
     }
 }

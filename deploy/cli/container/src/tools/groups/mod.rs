@@ -88,18 +88,28 @@ fn print_list(listed: Vec<GroupListing>, args: &GroupsArgs, tool: &Tool<'_>) -> 
     let types =
         wanted(args.kind.as_deref(), &["Classic", "Consumer"]).map_err(|reason| tool.unsupported(&reason))?;
     let mut columns = vec![("GROUP", 25)];
-    columns.extend(args.kind.as_ref().and(Some(("TYPE", 20))));
-    columns.extend(args.state.as_ref().and(Some(("STATE", 20))));
+    if args.kind.is_some() {
+        columns.push(("TYPE", 20));
+    }
+    if args.state.is_some() {
+        columns.push(("STATE", 20));
+    }
     let mut rows = Vec::new();
     for listing in listed {
-        let kind = find_name(&types, listing.kind.as_deref().unwrap_or(CLASSIC));
-        let state = find_name(&states, listing.state.as_deref().unwrap_or_default());
         let mut row = vec![listing.group];
-        row.extend(args.kind.as_ref().and(kind).map(str::to_owned));
-        row.extend(args.state.as_ref().and(state).map(str::to_owned));
-        if row.len() == columns.len() {
-            rows.push(row);
+        if args.kind.is_some() {
+            let Some(kind) = find_name(&types, listing.kind.as_deref().unwrap_or(CLASSIC)) else {
+                continue;
+            };
+            row.push(kind.to_owned());
         }
+        if args.state.is_some() {
+            let Some(state) = find_name(&states, listing.state.as_deref().unwrap_or_default()) else {
+                continue;
+            };
+            row.push(state.to_owned());
+        }
+        rows.push(row);
     }
     if columns.len() == 1 {
         rows.iter().for_each(|row| print(&row[0]));
