@@ -188,7 +188,7 @@ fn a_log_that_starts_above_zero_keeps_its_topic_id_after_a_power_loss() {
         let (disk, mut log) = new_log(small_segments());
         log.truncate_fully_and_start_at(Offset(19)).unwrap();
         if let Some(job) = log.close().unwrap() {
-            job.run().unwrap();
+            log.finish_sync(job.run().unwrap());
         }
         disk.crash(seed);
 

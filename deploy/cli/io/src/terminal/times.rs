@@ -36,10 +36,7 @@ mod tests {
     #[test]
     fn formatted_time_parses_back() {
         assert_eq!(format_time(86_400_999), "1970-01-02T00:00:00Z");
-        assert_eq!(
-            crate::parse::parse_timestamp(&format_time(86_400_000)),
-            Ok(86_400_000)
-        );
+        assert_eq!(crate::time::parse_time(&format_time(86_400_000)), Ok(86_400_000));
         assert_eq!(format_time(i64::MAX), "9223372036854775807 ms after 1970");
     }
 }
