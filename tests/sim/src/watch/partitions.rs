@@ -15,7 +15,7 @@ use super::watcher::{WatchedReplica, Watcher};
 use crate::coverage::Mark;
 use crate::message::{DEAD_LETTERS, MIRRORED};
 use crate::observation::{Observation, StoredBatch};
-use crate::plan::TopicKind;
+use crate::plan::{FaultKind, TopicKind};
 use crate::setup;
 use crate::store::TieringEvent;
 
@@ -184,7 +184,19 @@ impl Watcher {
         // Searching the disks is slow, so the log's own claim is verified only for a sample of the batches.
         let is_trusted =
             last < log.recovery_point() || (last < log.synced_end() && !header.crc.is_multiple_of(16));
-        let is_on_disk = || disks.iter().any(|disk| disk.has_durable(&batch[HEADER_SIZE..]));
+        let is_durable = |bytes: &[u8]| disks.iter().any(|disk| disk.has_durable(bytes));
+        let records = &batch[HEADER_SIZE..];
+        // Followers get the newest batch from the leader's memory, so it is acknowledged even if the leader's disk has
+        // flipped one of its bits. One half of a synced batch is still intact then.
+        let is_synced_with_damage = || {
+            let has_bit_rot = self
+                .plan
+                .faults
+                .iter()
+                .any(|fault| fault.kind == FaultKind::BitRot);
+            let (first, second) = records.split_at(records.len() / 2);
+            has_bit_rot && last < log.synced_end() && (is_durable(first) || is_durable(second))
+        };
         self.ports.observe(Observation::BatchAcknowledged {
             partition: local.replica().partition(),
             batch: StoredBatch {
@@ -193,7 +205,7 @@ impl Watcher {
                 leader_epoch,
                 crc: header.crc,
             },
-            lacks_sync: must_be_synced && !is_trusted && !is_on_disk(),
+            lacks_sync: must_be_synced && !is_trusted && !is_durable(records) && !is_synced_with_damage(),
         });
     }
 
