@@ -68,7 +68,10 @@ fn invalid_arguments_create_nothing() {
         (&["broker-1"][..], "host names or addresses must follow"),
         (&["broker-1=a", "broker-1=b"], "a pattern in quotes"),
         (&["--client", "broker-1"], "broker-1 is a node"),
-        (&["broker-1=a", "--valid", "1y"], "expected a value such as 365d"),
+        (
+            &["broker-1=a", "--valid", "30"],
+            "expected a value such as 1y, 365d",
+        ),
         (&[], "NODE=NAME"),
     ] {
         pki.assert_fails("create", args, 2, expected);
