@@ -280,7 +280,8 @@ fn bench_reports_throughput_latency_and_cpu() {
     let inside: f64 = stages.iter().map(mean).sum();
     assert!(inside <= summary(&half, "ack max ms, from due"), "{half}");
 
-    let unread = run(&["--rate", "1000", "--write-only"]);
+    let unread = run(&["--rate", "1000", "--write-only", "--acks", "0"]);
+    assert!(summary(&unread, "records/s acknowledged") > 0.0, "{unread}");
     assert!(unread["figures"]["end to end p99 ms"].is_null(), "{unread}");
     let topics = expect_success(millrace(&bootstrap, &["topic", "list"], b""));
     assert_eq!(topics, "no topics\n", "what a bench makes it takes away");

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Subcommand, ValueEnum as _};
+use clap::{Args, Subcommand};
 use cli_client::options::{Acks, BootstrapArgs};
 use cli_io::duration::seconds_in;
 use cli_io::parse::CommaList;
@@ -132,8 +132,9 @@ pub struct LoadShapeArgs {
     /// Maximum number of unacknowledged requests per broker.
     #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u8).range(1..=5))]
     pub in_flight: u8,
-    /// Acknowledgements required before a record counts as written: all or 1.
-    #[arg(long, default_value = "all", value_parser = parse_acks)]
+    /// Acknowledgements required before a record counts as written. With 0, the latency is that of an ApiVersions request
+    /// that follows each write. The floor always acknowledges, so there 0 means 1.
+    #[arg(long, value_enum, default_value_t = Acks::All)]
     pub acks: Acks,
     /// Disable idempotence: produce without a producer id.
     #[arg(long)]
@@ -146,13 +147,6 @@ fn parse_linger(text: &str) -> Result<f64, String> {
         return Err("the time must be from 0 to one hour".to_owned());
     }
     Ok(millis)
-}
-
-fn parse_acks(text: &str) -> Result<Acks, &'static str> {
-    match Acks::from_str(text, true) {
-        Ok(acks @ (Acks::All | Acks::Leader)) => Ok(acks),
-        _ => Err("expected all or 1; without acknowledgements there is no latency to measure"),
-    }
 }
 
 /// Options of `bench compare`.

@@ -5,12 +5,13 @@
 use std::collections::VecDeque;
 use std::{io, thread};
 
+use cli_client::options::Acks;
 use cli_io::error::CliError;
 use parking_lot::{Condvar, Mutex};
-use wire::Records;
 use wire::batch::ProducerState;
-use wire::messages::ProduceRequest;
 use wire::messages::produce::{PartitionProduceData, TopicProduceData};
+use wire::messages::{ApiVersionsRequest, ProduceRequest};
+use wire::{ApiVersion, Records};
 
 use super::args::LoadShapeArgs;
 use super::batch::{BatchTemplate, DueTimes};
@@ -19,6 +20,9 @@ use super::latency::LatencyHistogram;
 use super::run_state::RunState;
 use super::schedule::Schedule;
 use super::target::{LeaderPartitions, LoadTarget};
+
+/// A write with `acks=0` gets no response, so this version of ApiVersions follows it to pace and time the load.
+const RECEIPT_VERSION: ApiVersion = ApiVersion(0);
 
 /// The maximum request size: the default `max.request.size` of Kafka's producer.
 const REQUEST_BYTES_MAX: usize = 1 << 20;
@@ -189,6 +193,10 @@ impl LoadWriter<'_> {
             in_flight.push(sent);
             correlation_id += 1;
             requests[connection].send(self.target.produce_version, correlation_id, &request)?;
+            if self.shape.acks == Acks::None {
+                correlation_id += 1;
+                requests[connection].send(RECEIPT_VERSION, correlation_id, &ApiVersionsRequest::default())?;
+            }
             connection = (connection + 1) % requests.len();
         }
         Ok(())
@@ -224,38 +232,45 @@ impl LoadWriter<'_> {
         let mut stats = WriteStats::default();
         for connection in (0..connections.len()).cycle() {
             let responses = &mut connections[connection];
-            let (response, frame) =
-                match responses.read_response::<ProduceRequest>(self.target.produce_version) {
-                    Ok(response) => response,
-                    Err(error) => {
-                        if !in_flight.state.lock().1 {
-                            self.run_state
-                                .fail(format!("{} did not respond: {error}", self.leader.address));
-                            in_flight.close();
-                        }
-                        break;
-                    }
-                };
-            let now = self.run_state.clock.now();
-            for result in response
-                .responses
-                .iter()
-                .flat_map(|topic| &topic.partition_responses)
-            {
-                if result.error_code.is_error() {
-                    self.run_state.fail(format!(
-                        "{}-{}: {}",
-                        self.target.topic, result.index, result.error_code
-                    ));
+            if let Err(error) = self.read_response(responses) {
+                if !in_flight.state.lock().1 {
+                    self.run_state
+                        .fail(format!("{} did not respond: {error}", self.leader.address));
+                    in_flight.close();
                 }
+                break;
             }
+            let now = self.run_state.clock.now();
             for (count, stamp) in in_flight.pop().unwrap_or_default() {
                 self.record_acks(&mut stats, now, count as u64, stamp);
             }
-            drop(response);
-            responses.recycle(frame);
         }
         stats
+    }
+
+    /// Fails the run if a partition has rejected its batch. With `acks=0`, the broker closes the connection instead.
+    fn read_response(&self, responses: &mut ResponseReader) -> io::Result<()> {
+        if self.shape.acks == Acks::None {
+            return responses
+                .read_response::<ApiVersionsRequest>(RECEIPT_VERSION)
+                .map(drop);
+        }
+        let (response, frame) = responses.read_response::<ProduceRequest>(self.target.produce_version)?;
+        for result in response
+            .responses
+            .iter()
+            .flat_map(|topic| &topic.partition_responses)
+        {
+            if result.error_code.is_error() {
+                self.run_state.fail(format!(
+                    "{}-{}: {}",
+                    self.target.topic, result.index, result.error_code
+                ));
+            }
+        }
+        drop(response);
+        responses.recycle(frame);
+        Ok(())
     }
 
     fn record_acks(&self, stats: &mut WriteStats, now: u64, count: u64, stamp: DueTimes) {

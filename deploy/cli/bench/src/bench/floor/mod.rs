@@ -11,6 +11,7 @@ use std::path::Path;
 use std::process::Stdio;
 
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::options::Acks;
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_nodes::up::orphans::exit_with_parent;
@@ -38,7 +39,12 @@ pub async fn run(
     let dir = dir.join(format!("floor-{}", std::process::id()));
     let dir_error = |error| CliError::io(&dir.display().to_string(), &error);
     OsDisk.create_dir_all(&dir).map_err(dir_error)?;
-    let result = measure(&dir, (partitions, replicas), load).await;
+    let mut load = load.clone();
+    // The process does not parse requests, so it responds to each.
+    if load.shape.acks == Acks::None {
+        load.shape.acks = Acks::Leader;
+    }
+    let result = measure(&dir, (partitions, replicas), &load).await;
     OsDisk.remove_dir_all(&dir).map_err(dir_error)?;
     result
 }
