@@ -183,4 +183,6 @@ monitoring:
   dashboardLabels: {grafana_dashboard: "1"}
   disabledAlerts: []
   consumerLag: 100000
+  consumerLagSeconds: 900
+  shareGroupLag: 10000
   certificateDays: 0

@@ -320,6 +320,10 @@ monitoring:
   disabledAlerts: []
   # MillraceConsumerLag fires when a group stays more than this many records behind in one topic.
   consumerLag: 100000
+  # A group is reported when its oldest unread record is older than this many seconds.
+  consumerLagSeconds: 900
+  # A share group is reported when it has more than this many unfinished records in one topic.
+  shareGroupLag: 10000
   # MillraceCertificateEnds fires this many days before expiry. 0 selects 14 with tls.source=existing, and otherwise a sixth of
   # tls.validDays.
   certificateDays: 0
