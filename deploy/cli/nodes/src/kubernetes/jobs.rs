@@ -9,11 +9,20 @@ use cli_admin::reassignment::proposal;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
 use cli_client::retry::Retry;
+use cli_client::schemas::Registry;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print, print_json};
 use config::{ConfigErrorKind, NodeConfig};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The service that a Job needs from every broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AwaitedService {
+    Kafka,
+    /// Kafka's protocol and the schema registry, which a rollout turns on one broker at a time.
+    SchemaRegistry,
+}
 
 /// Rejects unknown keys and invalid values. Placeholders, missing keys and conflicts are left to the node, because they
 /// depend on the files and variables of its pod.
@@ -33,27 +42,42 @@ pub fn check_keys(keys: &[(String, String)]) -> Result<(), CliError> {
 }
 
 /// Waits until the brokers with IDs below `count` respond, so that new replicas are spread over all of them.
-pub async fn wait_for_brokers(at: &BootstrapArgs, count: i32) -> Result<(), CliError> {
+pub async fn wait_for_brokers(
+    at: &BootstrapArgs,
+    count: i32,
+    service: AwaitedService,
+) -> Result<(), CliError> {
     let mut retry = Retry::every(POLL_INTERVAL);
     loop {
-        let reason = match fetch_state(at).await {
-            Ok(state) => {
-                let is_down = |id: &i32| {
-                    state
-                        .brokers
-                        .get(id)
-                        .is_none_or(|broker| broker.conn_config.is_none())
-                };
-                let Some(id) = (0..count).find(is_down) else {
-                    return Ok(());
-                };
-                format!("broker {id} is not serving")
-            }
+        let reason = match check_brokers(at, count, service).await {
+            Ok(()) => return Ok(()),
             Err(error @ CliError::Usage(_)) => return Err(error),
             Err(error) => error.to_string(),
         };
         retry.backoff_with_reason(async || reason).await;
     }
+}
+
+async fn check_brokers(at: &BootstrapArgs, count: i32, service: AwaitedService) -> Result<(), CliError> {
+    let state = fetch_state(at).await?;
+    for id in 0..count {
+        let conn_config = state
+            .brokers
+            .get(&id)
+            .and_then(|broker| broker.conn_config.as_ref());
+        let conn_config =
+            conn_config.ok_or_else(|| CliError::Failed(format!("broker {id} is not serving")))?;
+        if service == AwaitedService::SchemaRegistry
+            && !Registry(&mut Client::connect(conn_config).await?)
+                .is_enabled()
+                .await?
+        {
+            return Err(CliError::Failed(format!(
+                "broker {id} does not serve the schema registry yet"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// Balances the partitions if a broker is nearly empty. The Job also runs after other changes, such as a new image,

@@ -11,7 +11,7 @@ use clap::Args;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::progress::WaitReporter;
-use config::format_host_port;
+use config::{ReplicaSelector, format_host_port};
 use host::replace_private_file;
 use ids::properties::render_property;
 
@@ -38,7 +38,8 @@ pub struct LocateArgs {
     /// cluster.
     #[arg(long, value_name = "ID@HOST:PORT")]
     voter: Option<String>,
-    /// Label of the pod's Kubernetes node to use as broker.rack.
+    /// Label of the pod's Kubernetes node to use as broker.rack. A broker with a rack also gets the rack-aware
+    /// replica.selector.class.
     #[arg(long, value_name = "LABEL")]
     rack_label: Option<String>,
     /// The Service that exposes the broker's EXTERNAL listener.
@@ -129,7 +130,11 @@ pub async fn property_lines(api: &impl KubeApi, args: &LocateArgs) -> Result<Vec
         let node = node_of(api, &args.pod).await?;
         let node = node.ok_or_else(|| format!("cannot find the Kubernetes node of the pod {}", args.pod))?;
         match node["metadata"]["labels"][label].as_str() {
-            Some(rack) => lines.push(render_property("broker.rack", rack)),
+            // Variables and arguments override this file, so a selector that the user sets still applies.
+            Some(rack) => lines.extend([
+                render_property("broker.rack", rack),
+                render_property("replica.selector.class", ReplicaSelector::RACK_AWARE),
+            ]),
             None => eprint(&format!(
                 "this Kubernetes node has no label {label}, so the broker has no rack"
             )),
@@ -150,10 +155,10 @@ async fn external_address(api: &impl KubeApi, name: &str, args: &LocateArgs) -> 
     if let Some(name) = &args.certified_by {
         let secret = api.get("secrets", name).await?.unwrap_or_default();
         let certificate = CertificateInfo::parse_pem(&secret_entry(&secret, "tls.crt").unwrap_or_default());
-        if !certificate.is_ok_and(|(certificate, _)| certificate.sans.contains(&host)) {
+        if !certificate.is_ok_and(|(certificate, _)| covers(&certificate.sans, &host)) {
             return Err(format!(
-                "the certificate in the Secret {name} does not include {host} yet; see the log of the \
-                 pod that manages the Secrets"
+                "the certificate in the Secret {name} does not include {host} yet; add that name to a \
+                 certificate of your own, or else see the log of the pod that issues it"
             ));
         }
     }
@@ -161,4 +166,15 @@ async fn external_address(api: &impl KubeApi, name: &str, args: &LocateArgs) -> 
         &host.to_string(),
         port_of(&service).ok_or_else(missing)?,
     ))
+}
+
+/// Returns true if a client accepts a certificate with these names for `host`. A wildcard stands for one label.
+fn covers(names: &[SubjectAltName], host: &SubjectAltName) -> bool {
+    if let SubjectAltName::Dns(name) = host
+        && let Some((_, domain)) = name.split_once('.')
+        && names.contains(&SubjectAltName::Dns(format!("*.{domain}")))
+    {
+        return true;
+    }
+    names.contains(host)
 }

@@ -33,6 +33,7 @@ use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::{Style, eprint, print_json};
 
 use self::api::InClusterClient;
+use self::jobs::AwaitedService;
 
 /// Subcommands that run inside a pod.
 #[derive(Debug, Subcommand)]
@@ -60,6 +61,9 @@ pub enum KubernetesCommand {
         /// The number of brokers.
         #[arg(long, value_name = "N")]
         brokers: i32,
+        /// Also wait until each of them serves the schema registry.
+        #[arg(long)]
+        schema_registry: bool,
     },
     /// Run `partition balance` if a broker has less than half the average number of replicas.
     Rebalance(BalanceArgs),
@@ -110,8 +114,17 @@ async fn execute(command: &KubernetesCommand, style: Style) -> Result<(), CliErr
             finish(locate::run(&InClusterClient::from_env()?, args), interrupt).await
         }
         KubernetesCommand::Check { set } => jobs::check_keys(set),
-        KubernetesCommand::Wait { at, brokers } => {
-            finish(jobs::wait_for_brokers(at, *brokers), interrupt).await
+        KubernetesCommand::Wait {
+            at,
+            brokers,
+            schema_registry,
+        } => {
+            let service = if *schema_registry {
+                AwaitedService::SchemaRegistry
+            } else {
+                AwaitedService::Kafka
+            };
+            finish(jobs::wait_for_brokers(at, *brokers, service), interrupt).await
         }
         KubernetesCommand::Rebalance(args) => finish(jobs::rebalance(args, style), interrupt).await,
         KubernetesCommand::Test(args) => finish(smoke::run(args, style), interrupt).await,

@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 use super::addresses::host_of;
 use super::api::{KubeApi, secret_entry, set_secret_entry};
 use super::passwords::Passwords;
-use super::user_secrets::{self, ClientListener, UserSecret};
+use super::user_secrets::{self, ClientListener, PasswordSource, UserSecret};
 use crate::certificates::ca::CertificateAuthority;
 use crate::certificates::certificate::{CertificateInfo, format_date};
 use crate::certificates::list::expires_within;
@@ -69,6 +69,9 @@ pub struct SecretsArgs {
     /// Fill this existing Secret with a password and the connection settings of a user; may be repeated.
     #[arg(long, value_name = "USER=NAMESPACE/SECRET", requires_all = ["brokers", "client_bootstrap"])]
     user: Vec<UserSecret>,
+    /// Take the password of a --user from this Secret, which is never changed; may be repeated.
+    #[arg(long, value_name = "USER=NAMESPACE/SECRET/KEY", requires = "user")]
+    password_from: Vec<PasswordSource>,
     /// The users' bootstrap.servers.
     #[arg(long, value_name = "HOST:PORT")]
     client_bootstrap: Option<String>,
@@ -164,6 +167,10 @@ impl<A: KubeApi> Secrets<'_, A> {
         let before = before
             .ok_or_else(|| format!("the Secret {} is missing; `helm upgrade` creates it", user.path))?;
         let mut secret = before.clone();
+        let mut sources = self.args.password_from.iter();
+        if let Some(source) = sources.find(|source| source.user == user.user) {
+            set_secret_entry(&mut secret, "password", &source.read(self.api).await?);
+        }
         if self.args.client_certificates {
             let ca = self.ensure_ca().await?;
             let existing = CertificateInfo::parse_pem(&secret_entry(&secret, "tls.crt").unwrap_or_default());

@@ -9,7 +9,7 @@ use host::OsEntropy;
 use ids::properties::render_property;
 use serde_json::Value;
 
-use super::api::{secret_entry, set_secret_entry};
+use super::api::{KubeApi, secret_entry, set_secret_entry};
 use super::credentials::{MECHANISM, jaas_config};
 use crate::up::password;
 
@@ -30,6 +30,48 @@ impl FromStr for UserSecret {
             user: user.to_owned(),
             path: path.to_owned(),
         })
+    }
+}
+
+/// The place of a user's password in a Secret that belongs to someone else, and is therefore only read.
+#[derive(Clone, Debug)]
+pub struct PasswordSource {
+    pub user: String,
+    /// `NAMESPACE/NAME`.
+    path: String,
+    key: String,
+}
+
+impl FromStr for PasswordSource {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        const EXPECTED: &str = "expected USER=NAMESPACE/SECRET/KEY";
+        let (user, place) = text.rsplit_once('=').ok_or(EXPECTED)?;
+        let (path, key) = place.rsplit_once('/').ok_or(EXPECTED)?;
+        Ok(Self {
+            user: user.to_owned(),
+            path: path.to_owned(),
+            key: key.to_owned(),
+        })
+    }
+}
+
+impl PasswordSource {
+    /// Returns the password exactly as it is stored, because an application may read the same entry.
+    pub async fn read(&self, api: &impl KubeApi) -> Result<String, String> {
+        let Self { path, key, .. } = self;
+        let problem = match api.get("secrets", path).await? {
+            None => format!("the Secret {path} does not exist"),
+            Some(secret) if secret["data"][key].is_null() => format!("the Secret {path} has no key {key}"),
+            Some(secret) => match secret_entry(&secret, key) {
+                Some(password) if !password.is_empty() => return Ok(password),
+                _ => format!("the key {key} of the Secret {path} is empty or not UTF-8"),
+            },
+        };
+        Err(format!(
+            "{problem}, so the password is left as it is; provide it there, or correct the user's passwordSecret"
+        ))
     }
 }
 

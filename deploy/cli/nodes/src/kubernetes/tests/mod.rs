@@ -151,13 +151,13 @@ async fn missing_ca_is_not_replaced_while_the_trust_secret_exists() {
 }
 
 #[tokio::test]
-async fn rack_comes_from_the_node_label_if_present() {
+async fn rack_and_replica_selector_come_from_the_node_label_if_present() {
     let api = FakeApi::default();
     assert!(api.locate("--rack-label=zone").await.is_err());
     api.schedule_pod("192.0.2.1");
     assert_eq!(
         api.locate("--rack-label=zone").await.unwrap(),
-        "broker.rack=north"
+        "broker.rack=north replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector"
     );
     assert_eq!(api.locate("--rack-label=row").await.unwrap(), "");
 }
@@ -182,6 +182,21 @@ async fn rescheduled_broker_waits_until_its_address_is_certified() {
     }
     api.schedule_pod("192.0.2.1");
     assert!(api.locate(line).await.is_ok());
+}
+
+#[tokio::test]
+async fn a_wildcard_certifies_the_hosts_of_its_own_domain_only() {
+    let api = FakeApi::default();
+    api.reconcile_on_day(SECRETS_ARGS, 0).await.unwrap();
+    api.put_service("ClusterIP", &Value::Null);
+    let line = "--service=s --certified-by=r-broker-tls";
+
+    assert!(api.locate(&format!("{line} --host=kafka-0.b")).await.is_ok());
+    let error = api.locate(&format!("{line} --host=0.kafka.b")).await.unwrap_err();
+    assert!(
+        error.contains("r-broker-tls does not include 0.kafka.b"),
+        "{error}"
+    );
 }
 
 #[tokio::test]

@@ -10,7 +10,15 @@ use crate::kubernetes::api::{secret_entry, set_secret_entry};
 use crate::kubernetes::passwords::Passwords;
 use crate::kubernetes::secrets::reconcile_users;
 
+const GIVEN_PASSWORD: &str = "--password-from=shop=vault/login/word";
+
 impl FakeApi {
+    fn put_given_secret(&self, key: &str, password: &str) {
+        let mut secret = json!({ "metadata": { "name": "login", "namespace": "vault" } });
+        set_secret_entry(&mut secret, key, password);
+        self.put("secrets/vault/login", secret);
+    }
+
     /// Returns a release with an empty Secret `s` for the user `shop`.
     async fn with_user() -> FakeApi {
         let api = FakeApi::default();
@@ -73,6 +81,45 @@ async fn editing_a_secret_changes_the_password_but_not_the_user() {
     assert_ne!(passwords["root"], passwords["shop"]);
     let settings = ClientSettings::parse(&api.entry("client.properties")).unwrap();
     assert!(settings.sasl.is_some() && settings.tls.is_some());
+}
+
+#[tokio::test]
+async fn a_given_password_is_followed_and_its_secret_is_never_written() {
+    let api = FakeApi::with_user().await;
+    api.put_given_secret("word", "first");
+    assert_eq!(
+        api.users_on_day(GIVEN_PASSWORD, 0).await.0["shop"].reveal(),
+        "first"
+    );
+
+    api.put_given_secret("word", "second");
+    assert_eq!(
+        api.users_on_day(GIVEN_PASSWORD, 0).await.0["shop"].reveal(),
+        "second"
+    );
+    assert!(api.entry("sasl.jaas.config").contains("second"));
+    assert_eq!(api.1.take(), ["s", "s"]);
+}
+
+#[tokio::test]
+async fn a_missing_given_password_is_named_and_none_is_generated() {
+    let api = FakeApi::with_user().await;
+    let error = async || {
+        let (passwords, mut errors) = api.users_on_day(GIVEN_PASSWORD, 0).await;
+        assert!(!passwords.contains_key("shop"));
+        errors.remove(0)
+    };
+
+    assert!(
+        error()
+            .await
+            .starts_with("user shop: the Secret vault/login does not exist")
+    );
+    api.put_given_secret("other", "first");
+    assert!(error().await.contains("vault/login has no key word"));
+    api.put_given_secret("word", "");
+    assert!(error().await.contains("word of the Secret vault/login is empty"));
+    assert!(api.1.take().is_empty());
 }
 
 #[tokio::test]
