@@ -9,7 +9,7 @@ import sys
 import yaml
 
 # Kinds defined by other projects, which the Kubernetes schemas do not include.
-FOREIGN = ("cert-manager.io/", "monitoring.coreos.com/")
+FOREIGN = ("cert-manager.io/", "gateway.networking.k8s.io/", "monitoring.coreos.com/")
 
 
 def check(documents):

@@ -18,6 +18,9 @@ config:
 logFormat: text
 checkConfig: true
 provisioning:
+  policies: []
+  subjects: []
+  schemaFiles: {}
   topics: []
   users: []
   acls: []
@@ -101,6 +104,7 @@ scaleDown:
 backup:
   enabled: false
   schedule: "0 * * * *"
+  timeZone: ""
   keep: 48
   existingClaim: ""
   volume:
@@ -171,6 +175,12 @@ external:
   loadBalancerClass: ""
   externalTrafficPolicy: ""
   tlsSecret: ""
+  tlsRoute:
+    parentRefs: []
+    port: 443
+    bootstrapHost: ""
+    version: v1
+    annotations: {}
 networkPolicy:
   enabled: true
   clientsFrom: []

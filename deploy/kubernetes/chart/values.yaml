@@ -35,19 +35,31 @@ logFormat: text
 # Validates the keys in a Helm hook before anything is changed. The hook runs only if you add keys to the four above.
 checkConfig: true
 
-# Topics, ACLs and quotas have the format of a cluster file for `millrace apply`. A Job applies them whenever they change.
+# Policies, subjects, topics, ACLs and quotas have the format of a cluster file for `millrace apply`. A Job applies them whenever
+# they change.
 provisioning:
+  # - {name: durable, replication-factor: 3.., configs: {min.insync.replicas: 2..}}
+  policies: []
+  # These need schemaRegistry.enabled=true.
+  # - {name: orders-value, compatibility: FULL, schema-file: order.avsc}
+  subjects: []
+  # The text of each `schema-file`, by name. To read it from a file: --set-file 'provisioning.schemaFiles.order\.avsc=order.avsc'
+  schemaFiles: {}
   # - {name: orders, partitions: 12, configs: {retention.ms: 7d}}
   topics: []
   # Each user gets a Secret with its password, the CA certificate and the bootstrap address. `secret` defaults to
   # RELEASE-user-NAME. `namespace` must exist, and defaults to that of the release.
   # - {name: shop, namespace: shop, secret: kafka}
+  # The password is generated, unless `passwordSecret` names a Secret of yours, which the chart only reads. Its `key` defaults to
+  # password, and its `namespace` to that of the user.
+  # - {name: billing, passwordSecret: {name: billing-login, key: password}}
   users: []
   # - {allow: "User:shop", operations: [read, write], topic: orders}
   acls: []
   # - {user: shop, producer_byte_rate: 10MiB}
   quotas: []
-  # Deletes all ACLs and quotas that are not listed here. Topics and users are never deleted.
+  # Deletes all ACLs and quotas that are not listed here, and the other policies if at least one is listed. Topics, subjects and
+  # users are never deleted.
   prune: false
 
 controller:
@@ -170,6 +182,8 @@ scaleDown:
 backup:
   enabled: false
   schedule: "0 * * * *"
+  # The time zone of the schedule, such as Europe/Berlin. Empty selects that of the Kubernetes control plane.
+  timeZone: ""
   # The number of backups to keep.
   keep: 48
   # The name of a PersistentVolumeClaim. If empty, the claim RELEASE-backup is created, and is kept when the release is uninstalled.
@@ -221,7 +235,8 @@ placement:
   zoneLabel: topology.kubernetes.io/zone
   # DoNotSchedule leaves a pod Pending instead of placing it in a zone that already has more pods than another.
   whenZonesAreUneven: ScheduleAnyway
-  # Sets broker.rack to the zone of the broker's worker node. This adds a ClusterRole that can read Nodes.
+  # Sets broker.rack to the zone of the broker's worker node, so that consumers with that client.rack fetch from their own zone.
+  # This adds a ClusterRole that can read Nodes.
   rackFromZone: true
 
 # Adds PodDisruptionBudgets that allow one broker and one controller to be evicted at a time, until the evicted pod is Ready again.
@@ -285,7 +300,8 @@ tls:
 
 # Access from outside Kubernetes: one Service per broker, and a bootstrap Service.
 external:
-  # NodePort, LoadBalancer, or ClusterIP for `kubectl port-forward`. Empty disables external access.
+  # NodePort, LoadBalancer, TLSRoute for one address and port of a Gateway, or ClusterIP for `kubectl port-forward`. Empty disables
+  # external access.
   type: ""
   protocol: SASL_SSL
   # The advertised host name; {id} is replaced by the broker ID. If empty, a broker advertises its load balancer or worker node.
@@ -300,6 +316,19 @@ external:
   externalTrafficPolicy: ""
   # A Secret with tls.key and tls.crt for this listener alone, such as from a public CA. Empty uses the broker certificate.
   tlsSecret: ""
+  # For TLSRoute, which also needs `host`. The Gateway tells the brokers apart by the host name in the TLS handshake (SNI).
+  tlsRoute:
+    # The Gateway's listener, which must have the protocol TLS and the mode Passthrough.
+    # - {name: edge, namespace: gateways, sectionName: kafka}
+    parentRefs: []
+    # The port at which clients reach that listener.
+    port: 443
+    # The host name for bootstrap.servers. Empty selects `host` with `bootstrap` for {id}.
+    bootstrapHost: ""
+    # v1 needs Gateway API 1.5. Earlier releases have v1alpha2 in their experimental channel.
+    version: v1
+    # Route annotations. {id} in a value is replaced by the broker ID, or by `bootstrap`.
+    annotations: {}
 
 networkPolicy:
   # Restricts the controller and replication ports to the pods of this release.

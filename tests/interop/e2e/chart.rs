@@ -36,6 +36,15 @@ fn variants() -> Vec<Value> {
         values("laptop.yaml").unwrap(),
         diskless(),
         json!({
+            "external": { "type": "TLSRoute", "host": "kafka-{id}.example.com", "tlsRoute": { "parentRefs": [{ "name": "edge" }] } },
+            "schemaRegistry": { "enabled": true },
+            "provisioning": {
+                "policies": [{ "name": "small", "partitions": "..4" }],
+                "subjects": [{ "name": "key", "schema": "\"string\"" }],
+                "users": [{ "name": "shop", "passwordSecret": { "name": "login" } }],
+            },
+        }),
+        json!({
             "commonAnnotations": { "revision": 1 },
             "provisioning": { "topics": [{ "name": "orders" }], "users": [{ "name": "shop", "namespace": "shop" }] },
             "scaleUp": { "rebalance": true },
@@ -94,6 +103,7 @@ fn the_plain_manifests_are_what_the_chart_renders() {
             &["plain", "monitoring"],
             json!({ "monitoring": { "enabled": true } }),
         ),
+        (&["plain", "backup"], json!({ "backup": { "enabled": true } })),
         (&["plain", "drills"], json!({ "drills": true })),
     ] {
         let plain: Vec<_> = dirs.iter().map(|dir| kustomize(&path(dir)).unwrap()).collect();
@@ -362,7 +372,15 @@ fn different_value(keys: &[String], value: &Value) -> Value {
         ("external.type" | "console.serviceType", _) => json!("NodePort"),
         ("image.digest", _) => json!(format!("sha256:{:064}", 0)),
         ("external.externalTrafficPolicy", _) => json!("Local"),
-        ("provisioning.users", _) => json!([{ "name": "other" }]),
+        (
+            "provisioning.users"
+            | "provisioning.policies"
+            | "provisioning.subjects"
+            | "external.tlsRoute.parentRefs",
+            _,
+        ) => json!([{ "name": "other" }]),
+        ("external.tlsRoute.bootstrapHost", _) => json!("other.example.com"),
+        ("external.tlsRoute.version", _) => json!("v1alpha2"),
         ("monitoring.disabledAlerts", _) => json!(["MillraceConsumerLag"]),
         ("tieredStorage.url", _) => json!("s3://other"),
         ("tieredStorage.endpoint", _) => json!("https://other.invalid"),

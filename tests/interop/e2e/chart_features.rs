@@ -130,3 +130,26 @@ fn the_console_has_a_service_only_with_tls_and_sign_in() {
         (json!(public), true)
     );
 }
+
+/// With `OnFailure`, Kubernetes deleted the pod of a failed backup, and the reason with it.
+#[test]
+fn the_pod_of_a_failed_backup_is_kept() {
+    let job = first("CronJob", &json!({ "backup": { "enabled": true } }));
+    assert_eq!(
+        job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["restartPolicy"],
+        "Never"
+    );
+}
+
+/// `helm upgrade --reuse-values` passes the defaults of the previous chart, which lack these keys.
+#[test]
+fn values_reused_from_a_chart_with_provisioning_get_the_newer_defaults() {
+    let older = json!({
+        "external": { "tlsRoute": null },
+        "monitoring": { "enabled": true, "consumerLagSeconds": null, "shareGroupLag": null },
+        "provisioning": { "policies": null, "subjects": null, "schemaFiles": null, "prune": true },
+        "backup": { "enabled": true, "timeZone": null },
+    });
+    let newer = json!({ "monitoring": { "enabled": true }, "provisioning": { "prune": true }, "backup": { "enabled": true } });
+    assert_eq!(rendered(&older), rendered(&newer));
+}

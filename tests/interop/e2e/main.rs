@@ -5,6 +5,7 @@ mod admin;
 mod bootstrap_controller;
 mod certificates;
 mod chart;
+mod chart_access;
 mod chart_features;
 mod cli;
 mod cli_usage;

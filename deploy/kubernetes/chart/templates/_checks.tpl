@@ -55,6 +55,71 @@
     {{- $taken = append $taken . }}
   {{- end }}
 {{- end }}
+{{- range list "admin" "authority" "trust" "controller-tls" "broker-tls" }}
+  {{- $taken = append $taken (printf "%s/%s-%s" $.Release.Namespace (include "millrace.name" $) .) }}
+{{- end }}
+{{- range $user := include "millrace.users" . | fromYamlArray }}
+  {{- with .passwordSecret }}
+    {{- if has (print .namespace "/" .name) $taken }}
+      {{- fail (printf "provisioning.users: the passwordSecret of %s is %s/%s, which the chart writes itself; give one of the two Secrets another name" $user.name .namespace .name) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.checkSubjects" -}}
+{{- $files := .Values.provisioning.schemaFiles }}
+{{- $overrides := toJson (list .Values.config .Values.broker.config .Values.broker.env) | lower }}
+{{- if and .Values.provisioning.subjects (not .Values.schemaRegistry.enabled) (not (regexMatch "schema\\W+registry|schema_registry" $overrides)) }}
+  {{- fail "provisioning.subjects needs schemaRegistry.enabled=true" }}
+{{- end }}
+{{- range $name, $_ := $files }}
+  {{- if or (not (regexMatch "^\\w[\\w.-]*$" $name)) (has $name (list "policies.yaml" "topics.yaml" "access.yaml")) }}
+    {{- fail (printf "provisioning.schemaFiles: %q cannot be the name of a file; use letters, digits, '.', '_' and '-', and none of policies.yaml, topics.yaml and access.yaml" $name) }}
+  {{- end }}
+{{- end }}
+{{- range $subject := .Values.provisioning.subjects }}
+  {{- range prepend (get $subject "earlier-versions" | default list) $subject }}
+    {{- $name := get . "schema-file" | toString }}
+    {{- if and $name (not (hasKey $files $name)) }}
+      {{- fail (printf "provisioning.subjects: the schema-file %s of %v is not in provisioning.schemaFiles; add its text there, or use `schema`" $name $subject.name) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "millrace.checkRoutes" -}}
+{{- $external := .Values.external }}
+{{- $route := $external.tlsRoute }}
+{{- if ne (toString $external.type) "TLSRoute" }}
+  {{- if or $route.parentRefs $route.bootstrapHost }}
+    {{- fail "external.tlsRoute needs external.type=TLSRoute" }}
+  {{- end }}
+{{- else }}
+  {{- if not $route.parentRefs }}
+    {{- fail "external.tlsRoute.parentRefs is required with external.type=TLSRoute: name the Gateway, as in [{name: edge, namespace: gateways}]" }}
+  {{- end }}
+  {{- if not (hasSuffix "SSL" $external.protocol) }}
+    {{- fail "external.type=TLSRoute needs SSL or SASL_SSL as external.protocol, because the Gateway routes by the host name in the TLS handshake" }}
+  {{- end }}
+  {{- if not (contains "{id}" ($external.host | default "")) }}
+    {{- fail "external.host must contain {id} with external.type=TLSRoute, because each broker needs its own host name; for example kafka-{id}.example.com" }}
+  {{- end }}
+  {{- range list "firstNodePort" "loadBalancerSourceRanges" "loadBalancerClass" "externalTrafficPolicy" }}
+    {{- if get $external . }}
+      {{- fail (printf "external.%s has no effect with external.type=TLSRoute; remove it, and configure the Gateway instead" .) }}
+    {{- end }}
+  {{- end }}
+  {{- $bootstrap := include "millrace.externalHost" (list . "bootstrap") }}
+  {{- range list (include "millrace.externalHost" (list . 0)) $bootstrap }}
+    {{- if or (not (regexMatch "^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)+$" .)) (regexMatch "\\.[0-9]+$" .) }}
+      {{- fail (printf "external.host or external.tlsRoute.bootstrapHost gives %q, but a TLSRoute needs a lowercase host name with a domain and without a port" .) }}
+    {{- end }}
+  {{- end }}
+  {{- if regexMatch (printf "^%s$" (replace "." "\\." $external.host | replace "{id}" "[0-9]+")) $bootstrap }}
+    {{- fail (printf "external.tlsRoute.bootstrapHost is %s, which external.host gives to a broker; choose another name" $bootstrap) }}
+  {{- end }}
+{{- end }}
 {{- end }}
 
 {{/* Compares a role's values with its running StatefulSet, so that an upgrade does not fail halfway: (list $ ROLE). */}}

@@ -124,6 +124,14 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 {{- if lt $replicas 3 }}
   {{- $given = merge $given (dict "transaction.state.log.replication.factor" (toString $replicas) "transaction.state.log.min.isr" "1") }}
 {{- end }}
+{{- /* `locate` sets the selector with a zone's rack, in a file that every setting of the user overrides. An argument would override
+       a variable, so the user's own rack gets the selector only if no variable can set it. */}}
+{{- $variables := toJson $root.Values.broker.env }}
+{{- $hasOwnRack := or (get $given "broker.rack") (contains "MILLRACE_CONF_BROKER_RACK" $variables) }}
+{{- $mayBeSet := or (hasKey $given "replica.selector.class") $root.Values.broker.envFrom (contains "MILLRACE_CONF_REPLICA_SELECTOR_CLASS" $variables) }}
+{{- if and (eq (last .) "broker") $hasOwnRack (not $mayBeSet) }}
+  {{- $_ := set $given "replica.selector.class" "org.apache.kafka.common.replica.RackAwareReplicaSelector" }}
+{{- end }}
 {{- /* Only brokers use these keys, and a controller would warn about them. */}}
 {{- if eq (last .) "controller" }}
   {{- $given = omit $given "offsets.topic.replication.factor" "transaction.state.log.replication.factor" "transaction.state.log.min.isr" }}

@@ -46,10 +46,12 @@ annotations:
 {{- toYaml $texts }}
 {{- end }}
 
-{{/* The list of users, each with the name and the namespace of its Secret. */}}
+{{/* The list of users, with the defaults for their Secret and their passwordSecret. */}}
 {{- define "millrace.users" -}}
 {{- range .Values.provisioning.users }}
-- {{ merge dict . (dict "namespace" $.Release.Namespace "secret" (print (include "millrace.name" $) "-user-" (lower .name | replace "_" "-"))) | toJson }}
+{{- $user := merge (deepCopy .) (dict "namespace" $.Release.Namespace "secret" (print (include "millrace.name" $) "-user-" (lower .name | replace "_" "-"))) }}
+{{- with $user.passwordSecret }}{{ $_ := merge . (dict "namespace" $user.namespace "key" "password") }}{{ end }}
+- {{ toJson $user }}
 {{- end }}
 {{- end }}
 
@@ -91,6 +93,27 @@ annotations:
 {{- max .Values.broker.replicas (dig "status" "replicas" 0 $running) }}
 {{- end }}
 
+{{/* The host name that external clients use: (list $ ID), where ID is a broker's or "bootstrap". */}}
+{{- define "millrace.externalHost" -}}
+{{- $external := (first .).Values.external }}
+{{- $id := toString (last .) }}
+{{- and (eq $id "bootstrap") $external.tlsRoute.bootstrapHost | default (replace "{id}" $id $external.host) }}
+{{- end }}
+
+{{/* The name suffix of an external Service and of its route: ID, which is a broker's or "bootstrap". */}}
+{{- define "millrace.externalSuffix" -}}
+{{ eq (toString .) "bootstrap" | ternary "external" (printf "broker-%v-external" .) }}
+{{- end }}
+
+{{/* Annotations with {id} replaced in their values: (list ANNOTATIONS ID). */}}
+{{- define "millrace.annotationsFor" -}}
+{{- $annotations := dict }}
+{{- range $key, $value := first . }}
+  {{- $_ := set $annotations $key (include "millrace.text" $value | replace "{id}" (toString (last $))) }}
+{{- end }}
+{{- toYaml $annotations }}
+{{- end }}
+
 {{/* The names in the certificate of a role, separated by commas. */}}
 {{- define "millrace.certifiedNames" -}}
 {{- $root := first . }}
@@ -101,7 +124,7 @@ annotations:
   {{- end }}
   {{- if and $root.Values.external.type $root.Values.external.host (not $root.Values.external.tlsSecret) }}
     {{- range append (until (include "millrace.reachedBrokers" $root | int)) "bootstrap" }}
-      {{- $names = append $names (replace "{id}" (toString .) $root.Values.external.host) }}
+      {{- $names = append $names (include "millrace.externalHost" (list $root .)) }}
     {{- end }}
   {{- end }}
   {{- $names = concat $names $root.Values.tls.extraNames }}
@@ -121,6 +144,14 @@ annotations:
 {{/* Non-empty if external addresses are discovered at run time and added to the generated certificates. */}}
 {{- define "millrace.certifiesAddresses" -}}
 {{- if and .Values.external.type (not .Values.external.host) (not .Values.external.tlsSecret) (eq .Values.tls.source "generated") }}true{{ end }}
+{{- end }}
+
+{{/* The Secret whose certificate must include a broker's external address before that broker starts, if any. After a scale-up,
+     a new broker can be faster than the issuer of its name. */}}
+{{- define "millrace.awaitedCertificate" -}}
+{{- if or (include "millrace.certifiesAddresses" .) (eq (toString .Values.external.type) "TLSRoute") }}
+{{- .Values.external.tlsSecret | default (include "millrace.tlsSecret" (list . "broker")) }}
+{{- end }}
 {{- end }}
 
 {{/* Non-empty if the secrets pod sets passwords in the cluster. */}}

@@ -10,7 +10,8 @@ template:
     {{- include "millrace.podMetadata" (list . "backup") | nindent 4 }}
   spec:
     {{- include "millrace.pod" (list . "controller") | nindent 4 }}
-    restartPolicy: OnFailure
+    # With OnFailure, Kubernetes would delete the pod of a failed Job, and its log with it.
+    restartPolicy: Never
     automountServiceAccountToken: false
     {{- if .Values.ownVolumes }}
     initContainers:
@@ -53,6 +54,9 @@ metadata:
   {{- include "millrace.metadata" $part | nindent 2 }}
 spec:
   schedule: {{ quote .Values.backup.schedule }}
+  {{- with .Values.backup.timeZone }}
+  timeZone: {{ quote . }}
+  {{- end }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:

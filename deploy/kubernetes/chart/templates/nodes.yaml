@@ -34,7 +34,9 @@ spec:
         {{- merge $annotations $own.podAnnotations $.Values.commonAnnotations | include "millrace.texts" | nindent 8 }}
         {{- if and $isBroker $.Values.external.type }}
         # A broker discovers its external address at startup, so a change to the Service must restart it.
-        millrace/external: {{ pick $.Values.external "type" "firstNodePort" "annotations" | toJson | sha256sum | trunc 16 | quote }}
+        {{- $service := pick $.Values.external "type" "firstNodePort" "annotations" }}
+        {{- if eq $service.type "TLSRoute" }}{{ $_ := set $service "port" $.Values.external.tlsRoute.port }}{{ end }}
+        millrace/external: {{ toJson $service | sha256sum | trunc 16 | quote }}
         {{- end }}
     spec:
       {{- include "millrace.pod" $part | nindent 6 }}
@@ -104,8 +106,8 @@ spec:
             - {{ print "--host=" (replace "{id}" "$(ORDINAL)" .) | quote }}
             {{- end }}
             {{- end }}
-            {{- if include "millrace.certifiesAddresses" $ }}
-            - --certified-by={{ include "millrace.tlsSecret" $part }}
+            {{- with include "millrace.awaitedCertificate" $ }}
+            - --certified-by={{ . }}
             {{- end }}
             {{- end }}
           env:

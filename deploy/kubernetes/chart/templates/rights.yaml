@@ -41,8 +41,8 @@ rules:
   {{- end }}
   {{- else if and (eq $who "broker") $.Values.external.type }}
   - {apiGroups: [""], resources: [services], verbs: [get]}
-  {{- if $certifies }}
-  - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ $name }}-tls]}
+  {{- with include "millrace.awaitedCertificate" $ }}
+  - {apiGroups: [""], resources: [secrets], verbs: [get], resourceNames: [{{ quote . }}]}
   {{- end }}
   {{- end }}
 ---

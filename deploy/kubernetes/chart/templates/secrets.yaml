@@ -47,8 +47,11 @@ spec:
             {{- if and (eq .Values.tls.source "generated") (has "SSL" (list .Values.clients.protocol .Values.external.protocol)) }}
             - --client-certificates
             {{- end }}
-            {{- range include "millrace.users" . | fromYamlArray }}
+            {{- range $user := include "millrace.users" . | fromYamlArray }}
             - {{ printf "--user=%s=%s/%s" .name .namespace .secret | quote }}
+            {{- with .passwordSecret }}
+            - {{ printf "--password-from=%s=%s/%s/%s" $user.name .namespace .name .key | quote }}
+            {{- end }}
             {{- end }}
             {{- end }}
           env:

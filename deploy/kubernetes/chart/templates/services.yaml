@@ -36,18 +36,16 @@ spec:
     {{- end }}
 {{- $external := .Values.external }}
 {{- if $external.type }}
+{{- $isRouted := eq $external.type "TLSRoute" }}
 {{- range $place, $id := prepend (until (include "millrace.reachedBrokers" . | int)) "bootstrap" }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  {{- $annotations := dict }}
-  {{- range $key, $value := $external.annotations }}
-    {{- $_ := set $annotations $key (include "millrace.text" $value | replace "{id}" (toString $id)) }}
-  {{- end }}
-  {{- include "millrace.annotated" (list $annotations $ (eq $place 0 | ternary "external" (printf "broker-%v-external" $id)) "external") | nindent 2 }}
+  {{- $annotations := include "millrace.annotationsFor" (list $external.annotations $id) | fromYaml }}
+  {{- include "millrace.annotated" (list $annotations $ (include "millrace.externalSuffix" $id) "external") | nindent 2 }}
 spec:
-  type: {{ $external.type }}
+  type: {{ $isRouted | ternary "ClusterIP" $external.type }}
   publishNotReadyAddresses: true
   {{- if and (ne $external.type "ClusterIP") $external.externalTrafficPolicy }}
   externalTrafficPolicy: {{ $external.externalTrafficPolicy }}
@@ -65,7 +63,13 @@ spec:
     {{- end }}
   ports:
     - name: tcp-external
+      {{- if $isRouted }}
+      # A broker advertises the port of its Service, so that must be the Gateway's.
+      port: {{ int $external.tlsRoute.port }}
+      targetPort: 9094
+      {{- else }}
       port: 9094
+      {{- end }}
       {{- if and (eq $external.type "NodePort") $external.firstNodePort }}
       nodePort: {{ add $external.firstNodePort $place }}
       {{- end }}
