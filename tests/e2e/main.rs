@@ -37,6 +37,7 @@ mod log_lines;
 mod losses;
 mod membership;
 mod metrics;
+mod metrics_page;
 mod mirrors;
 mod offsets;
 mod outages;

@@ -10,6 +10,7 @@ mod layers;
 mod lengths;
 mod links;
 mod manifests;
+mod metrics;
 mod modules;
 mod names;
 mod purity;
@@ -605,4 +606,33 @@ fn page_missing_from_the_readme_tables_is_caught() {
         links::pages_without_a_link(&Tree::from_files(&[page, in_passing])).len(),
         1
     );
+}
+
+#[test]
+fn manual_lists_every_metric() {
+    assert_no_violations(metrics::missing_from_the_manual(Tree::workspace()));
+}
+
+#[test]
+fn metric_missing_from_the_manual_is_caught() {
+    let page = "# Metrics\n| `millrace_alert` |\n## All metrics\n| `millrace_lag_seconds` | The lag. |\n";
+    let violations = |code: &str| {
+        let files = [("deploy/docs/metrics.md", page), ("broker/src/a.rs", code)];
+        metrics::missing_from_the_manual(&Tree::from_files(&files)).len()
+    };
+    for planted in [
+        r#"metrics.gauge("millrace_lag", "The lag.");"#,
+        r#"metrics.gauge("millrace_alert", "The lag.");"#,
+        r#"metrics.gauge(&format!("millrace_lag_{unit}"), "Another lag.");"#,
+        r#"const ROWS: [&str; 1] = ["Topics."]; fn collect(collected: &mut Collected) {}"#,
+    ] {
+        assert_eq!(violations(planted), 1, "{planted}");
+    }
+    for allowed in [
+        "metrics.gauge(\"millrace_lag_seconds\", \"The \\\n    lag.\"); // \"millrace_old\"",
+        r#"const PREFIX: &str = "millrace_lag"; metrics.gauge(name, help);"#,
+        r#"metrics.gauge(name, help); #[cfg(test)] mod tests { const NAME: &str = "millrace_test"; }"#,
+    ] {
+        assert_eq!(violations(allowed), 0, "{allowed}");
+    }
 }

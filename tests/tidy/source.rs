@@ -49,6 +49,29 @@ impl File {
             .map(|(all, kept)| if all == kept && all != '\n' { ' ' } else { all })
             .collect()
     }
+
+    /// Returns the string literals outside of tests, each with its 1-based line. Continued lines are joined.
+    pub fn shipped_strings(&self) -> Vec<(usize, String)> {
+        if is_test_file(&self.path) {
+            return Vec::new();
+        }
+        let opening_quotes =
+            without_test_modules(&masked(&self.text, |token| match token.strip_prefix('"') {
+                Some(rest) => format!("\"{}", blanked(rest)),
+                None => blanked(token),
+            }));
+        let mut strings = Vec::new();
+        for ((at, _), mask) in self.text.char_indices().zip(opening_quotes.chars()) {
+            if mask == '"' {
+                let (before, rest) = self.text.split_at(at);
+                let mut lines = rest[1..closing_quote(rest) - 1].split("\\\n");
+                let mut literal = lines.next().unwrap_or_default().to_owned();
+                literal.extend(lines.map(str::trim_start));
+                strings.push((before.matches('\n').count() + 1, literal));
+            }
+        }
+        strings
+    }
 }
 
 /// Generated code. Its source is checked instead.
@@ -180,6 +203,11 @@ fn blanked(text: &str) -> String {
 
 /// Blanks comments and string and character literals, preserving line numbers.
 pub fn without_comments_and_strings(text: &str) -> String {
+    masked(text, blanked)
+}
+
+/// Replaces each comment, string literal and character literal with its `mask`.
+fn masked(text: &str, mask: fn(&str) -> String) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
@@ -199,7 +227,7 @@ pub fn without_comments_and_strings(text: &str) -> String {
             out.push(first);
             rest = &rest[first.len_utf8()..];
         } else {
-            out.push_str(&blanked(&rest[..length]));
+            out.push_str(&mask(&rest[..length]));
             rest = &rest[length..];
         }
     }

@@ -166,7 +166,7 @@ impl RequestMetrics {
                 ),
                 queue: times(
                     "requestqueuetimems",
-                    "Time that a request waits behind earlier requests on its connection",
+                    "Time that a request, once read, waits behind earlier requests on its connection",
                 ),
                 local: times(
                     "localtimems",

@@ -34,7 +34,10 @@ impl ShareMetrics {
         };
         ShareMetrics {
             fetch_requests: requests("totalsharefetch", "ShareFetch requests."),
-            acknowledge_requests: requests("totalshareacknowledgement", "Requests with acknowledgements."),
+            acknowledge_requests: requests(
+                "totalshareacknowledgement",
+                "ShareFetch and ShareAcknowledge requests with acknowledgements.",
+            ),
             failed_fetches: requests(
                 "failedsharefetch",
                 "Partitions of ShareFetch requests that had an error.",

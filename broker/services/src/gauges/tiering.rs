@@ -108,7 +108,7 @@ fn collect_store(node: &Node, remote: &RemoteStorage, collected: &mut Collected)
     for (label, bytes) in [("records", records), ("indexes", indexes)] {
         collected.gauge_with_labels(
             "millrace_broker_object_store_cache_bytes",
-            "Memory for what is downloaded from the object store.",
+            "Memory of the caches for records and indexes from the object store, in bytes.",
             &[("cache", label)],
             bytes as f64,
         );

@@ -110,7 +110,7 @@ impl SchemaRegistry {
             writing: Arc::default(),
             durations: metrics.histogram(
                 "millrace_schema_registry_request_seconds",
-                "The time to serve a request to the schema registry.",
+                "Time to serve a request to the schema registry, in milliseconds despite the name.",
             ),
             responses: ["2xx", "4xx", "5xx"].map(responses),
             rejected_records: metrics.counter(
