@@ -12,6 +12,8 @@ use anyhow::{Context, Result, ensure};
 use config::format_host_port;
 use interop::librdkafka;
 use interop::load::{Load, LoadConfig, under_load};
+use rdkafka::consumer::{BaseConsumer, Consumer};
+use rdkafka::{Offset, TopicPartitionList};
 use rustix::process::{Pid, Signal, kill_process};
 use tests::client_config::{ConnectionConfig, SaslCredentials};
 use tests::tiered::{StoreFault, StoreProxy};
@@ -46,6 +48,7 @@ pub fn run(args: &[String]) -> ExitCode {
         ["latency", bootstrap, topic] => latency(bootstrap, topic),
         ["slow-store"] => slow_store(),
         ["ballast", bootstrap, topic] => ballast(bootstrap, topic),
+        ["read-in-rack", bootstrap, topic, rack, count] => read_in_rack(bootstrap, topic, rack, count),
         ["kill", namespace, ref others @ ..] => kill(namespace, others),
         _ => Err(anyhow::anyhow!("{args:?} is nothing that runs in a pod")),
     };
@@ -79,6 +82,19 @@ fn latency(bootstrap: &str, topic: &str) -> Result<String> {
         topic,
         wait_for_drill,
     )?)
+}
+
+/// Reads `count` records of partition 0 as a consumer with this `client.rack`.
+fn read_in_rack(bootstrap: &str, topic: &str, rack: &str, count: &str) -> Result<String> {
+    let mut config = librdkafka::config(&admin_config(bootstrap)?);
+    let consumer: BaseConsumer = config.set("group.id", rack).set("client.rack", rack).create()?;
+    let mut partitions = TopicPartitionList::new();
+    partitions.add_partition_offset(topic, 0, Offset::Beginning)?;
+    consumer.assign(&partitions)?;
+    for _ in 0..count.parse::<usize>()? {
+        consumer.poll(TIMEOUT).context("no record arrives")??;
+    }
+    Ok(format!("{count} records"))
 }
 
 /// Adds delays like S3's to the MinIO server in the same pod.

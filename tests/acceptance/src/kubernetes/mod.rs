@@ -4,15 +4,19 @@
 //! `kube_cluster` is that cluster, `release` one Millrace installation in it, `pod_client` the load and its verdict,
 //! and `in_pod` the part that runs in a pod. The other modules hold the checks.
 
+mod backups;
 mod diskless;
 mod drills;
 mod helm;
 pub mod in_pod;
 mod kube_cluster;
 mod pod_client;
+mod provisioning;
 mod release;
 mod rollouts;
+mod routes;
 mod scaling;
+mod upgrade;
 mod variants;
 mod volume_loss;
 
@@ -53,6 +57,10 @@ const VARIANTS: &[Check<KubeCluster>] = &[
     ("helm: application", variants::application),
     ("helm: NodePort", variants::node_port),
     ("helm: given Secrets", variants::existing_secrets),
+    ("helm: TLSRoutes", routes::one_port),
+    ("helm: password Secret", provisioning::password_secret),
+    ("helm: policies and subjects", provisioning::policies_and_subjects),
+    ("helm: backups", backups::scheduled),
     ("helm: diskless, run 1", diskless::scaled),
     ("helm: diskless, run 2", diskless::scaled),
     ("helm: diskless, run 3", diskless::scaled),
@@ -75,6 +83,7 @@ pub fn run_suite(report: &mut Report) {
             report.check(what, || drill(&release));
         }
     }
+    upgrade::checks(report, &kube);
     for (what, variant) in VARIANTS {
         report.check(what, || variant(&kube));
     }

@@ -125,7 +125,7 @@ impl Release {
     }
 
     /// Returns each broker's rack, which must be the zone of its node.
-    fn racks(&self) -> Result<Vec<String>> {
+    pub fn racks(&self) -> Result<Vec<String>> {
         let status: Value = self.millrace("status --json")?.parse()?;
         let rack = |(id, pod): (usize, &Pod)| {
             let node = self.namespace.get(&format!("node {}", pod.node))?;

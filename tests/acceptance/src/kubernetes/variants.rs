@@ -15,14 +15,14 @@ use super::kube_cluster::{KubeCluster, Namespace, until};
 use super::release::{NODES, pods};
 
 /// A release in a namespace of its own.
-struct HelmRelease {
-    namespace: Namespace,
+pub struct HelmRelease {
+    pub namespace: Namespace,
     files: tempfile::TempDir,
 }
 
 impl HelmRelease {
     /// Creates the namespace without installing anything.
-    fn in_namespace(suffix: &str) -> Result<HelmRelease> {
+    pub fn in_namespace(suffix: &str) -> Result<HelmRelease> {
         Ok(HelmRelease {
             namespace: Namespace::create(&format!("millrace-test-{suffix}"))?,
             files: tempfile::tempdir()?,
@@ -30,18 +30,19 @@ impl HelmRelease {
     }
 
     /// Installs the chart and produces the first record.
-    fn install(&self, kube: &KubeCluster, values: Value) -> Result<String> {
+    pub fn install(&self, kube: &KubeCluster, values: Value) -> Result<String> {
         helm::install(&self.namespace, kube, values)
     }
 
-    fn secret(&self, name: &str, key: &str) -> Result<String> {
+    /// Returns a decoded entry of a Secret.
+    pub fn secret(&self, name: &str, key: &str) -> Result<String> {
         let mut command = self.namespace.command(&format!("get secret {name}"))?;
         command.arg(format!("--template={{{{index .data {key:?} | base64decode}}}}"));
         Ok(String::from_utf8(clients::run(command, &[])?)?)
     }
 
     /// Returns a client configuration with the user of the Secret `admin` and the CA of the Secret `trust`.
-    fn client_config(&self, bootstrap: &str, admin: &str, trust: &str) -> Result<ConnectionConfig> {
+    pub fn client_config(&self, bootstrap: &str, admin: &str, trust: &str) -> Result<ConnectionConfig> {
         let trusted = self.files.path().join("ca.crt");
         fs::write(&trusted, self.secret(trust, "ca.crt")?)?;
         Ok(
@@ -54,8 +55,9 @@ impl HelmRelease {
     }
 
     /// Produces and consumes with kcat through `kubectl port-forward`.
-    fn check_port_forward(&self, client_config: &ConnectionConfig) -> Result<()> {
-        let log = self.files.path().join("forward.log");
+    pub fn check_port_forward(&self, client_config: &ConnectionConfig) -> Result<()> {
+        let dir = tempfile::tempdir()?;
+        let log = dir.path().join("forward.log");
         let _forward = Process::start(
             self.namespace.command("port-forward millrace-broker-0 9094")?,
             &log,
