@@ -12,9 +12,7 @@ use host::Clock;
 use ids::Moment;
 use parking_lot::Mutex;
 use prometheus::core::{Collector, Desc};
-use prometheus::proto::{Metric, MetricFamily, MetricType, Quantile, Summary};
-
-use crate::scrape_time::metric_with_labels;
+use prometheus::proto::{LabelPair, Metric, MetricFamily, MetricType, Quantile, Summary};
 
 /// Buckets for each power of two.
 const SUB_BUCKETS: u64 = 8;
@@ -217,6 +215,18 @@ impl Collector for LatencyHistogramVec {
         family.set_metric(metrics);
         vec![family]
     }
+}
+
+fn metric_with_labels(labels: &[(&str, &str)]) -> Metric {
+    let mut metric = Metric::default();
+    let pairs = labels.iter().map(|(name, value)| {
+        let mut pair = LabelPair::default();
+        pair.set_name((*name).to_owned());
+        pair.set_value((*value).to_owned());
+        pair
+    });
+    metric.set_label(pairs.collect());
+    metric
 }
 
 #[cfg(test)]

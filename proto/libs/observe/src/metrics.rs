@@ -136,17 +136,20 @@ impl Metrics {
         for collect in &*self.collectors.lock() {
             collect(&mut collected);
         }
-        families.extend(collected.into_families());
         for (name, alias) in &*self.aliases.lock() {
+            let help = format!("Alias of {name}.");
+            collected.add_alias(name, alias, &help);
             if let Some(mut family) = families.iter().find(|family| family.name() == name).cloned() {
                 family.set_name(alias.clone());
-                family.set_help(format!("Alias of {name}."));
+                family.set_help(help);
                 families.push(family);
             }
         }
-        TextEncoder::new()
+        let mut text = TextEncoder::new()
             .encode_to_string(&families)
-            .map_err(|error| error.to_string())
+            .map_err(|error| error.to_string())?;
+        collected.encode(&mut text);
+        Ok(text)
     }
 }
 
