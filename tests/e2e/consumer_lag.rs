@@ -2,14 +2,22 @@
 
 use std::time::Duration;
 
+use anyhow::ensure;
 use tests::clients::millrace;
+use tests::cluster::version_proxy::VersionProxy;
 use tests::cluster::{Cluster, ClusterBuilder, broker};
+use tests::fixtures::tiered;
+use tests::load::transactional::{TxnProducer, TxnVersion};
 use tests::raw::Connection;
-use tests::raw::batch::Batch;
+use tests::raw::batch::{Batch, now_ms};
 use tests::raw::requests::{NewTopic, code};
+use tests::raw::transactions::TxnResult;
+use tests::scenarios::transactions;
 use tests::{http_probe, queries, wait};
+use wire::ApiKey;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+const HOUR_MS: i64 = 3_600_000;
 const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const BILLING: &str = r#"{group="billing",topic="orders"}"#;
 
@@ -37,7 +45,16 @@ fn start(builder: ClusterBuilder) -> Cluster {
 }
 
 fn produce_ten(cluster: &Cluster, partition: i32) {
-    let batch = Batch::new(&[b"x".as_slice(); 10]).bytes();
+    produce_ten_at(cluster, partition, now_ms());
+}
+
+fn produce_ten_at(cluster: &Cluster, partition: i32, timestamp: i64) {
+    let batch = Batch {
+        base_timestamp: timestamp,
+        max_timestamp: timestamp,
+        ..Batch::new(&[b"x".as_slice(); 10])
+    };
+    let batch = batch.bytes();
     wait::until_equal("a write", TIMEOUT, code::NONE, || {
         let mut leader = queries::leader(&cluster.bootstrap(), "orders", partition)?;
         Ok(leader.produce("orders", partition, 1, &batch)?.error)
@@ -112,4 +129,134 @@ fn only_the_largest_lags_are_exported() {
     expect(&cluster, 1, "_series_omitted", Some(3.0));
     expect(&cluster, 1, BILLING, Some(10.0));
     expect(&cluster, 1, r#"{group="a",topic="orders"}"#, None);
+}
+
+/// Waits until the lag of `billing` in seconds is the age of a timestamp.
+#[track_caller]
+fn expect_age_of(cluster: &Cluster, timestamp: i64) {
+    let series = format!("millrace_consumer_group_lag_seconds{BILLING}");
+    wait::until(&series, TIMEOUT, || {
+        let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?;
+        let seconds = http_probe::value(&scrape.body, &series)?;
+        let expected = (now_ms() - timestamp) as f64 / 1_000.0;
+        ensure!(
+            (seconds - expected).abs() < 5.0,
+            "{seconds} s instead of {expected} s"
+        );
+        Ok(())
+    })
+    .unwrap();
+}
+
+#[test]
+fn lag_in_seconds_is_the_age_of_the_oldest_unread_record_on_any_leader() {
+    let cluster = start(Cluster::builder().set("allow.everyone.if.no.acl.found", true));
+    let [oldest, older, old] = [3, 2, 1].map(|hours| now_ms() - hours * HOUR_MS);
+    produce_ten_at(&cluster, 1, oldest);
+    produce_ten_at(&cluster, 0, older);
+    produce_ten_at(&cluster, 1, old);
+
+    commit(&cluster, "billing", &[(0, 10), (1, 15)]);
+    expect_age_of(&cluster, oldest);
+    commit(&cluster, "billing", &[(1, 20)]);
+    expect_age_of(&cluster, older);
+    commit(&cluster, "billing", &[(0, 20), (1, 30)]);
+    expect(&cluster, 1, &format!("_seconds{BILLING}"), Some(0.0));
+}
+
+#[test]
+fn lag_in_seconds_counts_from_the_last_commit_if_the_unread_records_are_deleted() {
+    let cluster = start(Cluster::builder().set("super.users", "User:ANONYMOUS"));
+    // Without the commit time, this record would give no lag at all.
+    produce_ten_at(&cluster, 1, now_ms() + HOUR_MS / 2);
+    commit(&cluster, "billing", &[(1, 5)]);
+    millrace(
+        &cluster.bootstrap(),
+        "topic delete-records orders --partition 1 --before 10",
+    )
+    .unwrap();
+
+    wait::until("a lag", TIMEOUT, || {
+        let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?;
+        let seconds = http_probe::value(
+            &scrape.body,
+            &format!("millrace_consumer_group_lag_seconds{BILLING}"),
+        )?;
+        ensure!(seconds >= 1.0, "{seconds}");
+        Ok(())
+    })
+    .unwrap();
+}
+
+#[test]
+fn markers_and_aborted_records_are_no_lag_in_seconds() {
+    let (cluster, bootstrap) = transactions::start_with_topic(transactions::brokers(1)).unwrap();
+    let mut producer = TxnProducer::start(&bootstrap, "t", TxnVersion::First).unwrap();
+    producer.add_partition(transactions::ORDERS).unwrap();
+    producer.send(transactions::ORDERS, &["one"]).unwrap();
+    producer.complete(TxnResult::Commit).unwrap();
+    producer.add_partition(transactions::ORDERS).unwrap();
+    producer.send(transactions::ORDERS, &["aborted"]).unwrap();
+    producer.complete(TxnResult::Abort).unwrap();
+    wait::until("a coordinator", TIMEOUT, || {
+        queries::coordinator(&cluster.bootstrap(), "billing")
+    })
+    .unwrap();
+    commit(&cluster, "first", &[(0, 0)]);
+    commit(&cluster, "billing", &[(0, 1)]);
+
+    // By then the others are as old.
+    wait::until("the record has aged", TIMEOUT, || {
+        let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?;
+        let series = r#"millrace_consumer_group_lag_seconds{group="first",topic="orders"}"#;
+        ensure!(http_probe::value(&scrape.body, series)? >= 2.0);
+        Ok(())
+    })
+    .unwrap();
+
+    expect(&cluster, 1, BILLING, Some(3.0));
+    expect(&cluster, 1, &format!("_seconds{BILLING}"), Some(0.0));
+}
+
+#[test]
+fn lag_in_seconds_reads_the_time_of_a_record_that_only_the_object_store_has() {
+    let builder = Cluster::builder()
+        .set("offsets.topic.num.partitions", 1)
+        .set("offsets.topic.replication.factor", 1);
+    let store = tiered::on_directory(builder);
+    tiered::create(&store, "orders", 1, &[1]);
+    let written_at = now_ms() - HOUR_MS;
+    produce_ten_at(&store.cluster, 0, written_at);
+    tiered::write_remote(&store, tiered::ORDERS, 10..60);
+    wait::until("a coordinator", TIMEOUT, || {
+        queries::coordinator(&store.bootstrap, "billing")
+    })
+    .unwrap();
+
+    commit(&store.cluster, "billing", &[(0, 3)]);
+
+    expect_age_of(&store.cluster, written_at);
+}
+
+#[test]
+fn leader_of_an_earlier_release_gives_a_lag_in_records_only() {
+    let mut cluster = start(Cluster::builder().set("super.users", "User:ANONYMOUS"));
+    let proxy = VersionProxy::start(
+        cluster.address(broker(2)).unwrap(),
+        ApiKey::ListRecordTimes.code(),
+    )
+    .unwrap();
+    proxy.set_max_version(-1);
+    let advertised = format!("PLAINTEXT://{}", proxy.address);
+    cluster
+        .configure(broker(2), &[("advertised.listeners", &advertised)])
+        .unwrap();
+    cluster.restart(broker(2)).unwrap();
+
+    commit(&cluster, "billing", &[(0, 10), (1, 2)]);
+
+    expect(&cluster, 1, BILLING, Some(8.0));
+    expect(&cluster, 1, "_seconds_series_unknown", Some(1.0));
+    expect(&cluster, 1, &format!("_seconds{BILLING}"), None);
+    assert!(proxy.take_seen_versions().is_empty());
 }

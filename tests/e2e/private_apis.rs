@@ -56,6 +56,7 @@ fn private_apis_are_hidden_from_stock_clients_and_are_counted_audited_and_author
 
     let mut workload = Workload::start(&cluster.bootstrap()).unwrap();
     workload.run(&registry).unwrap();
+    record_times_need_cluster_action(cluster);
 
     assert_eq!(counted(cluster), Vec::from_iter(private_apis()));
     for api in [
@@ -117,6 +118,16 @@ fn reports_need_describe(cluster: &Cluster) {
     let policies = messages::DescribePoliciesRequest::default();
     assert_eq!(eve.call(0, &policies).unwrap().error_code, DENIED);
     assert_eq!(call_tagged(&mut eve, &policies), None);
+}
+
+fn record_times_need_cluster_action(cluster: &Cluster) {
+    let request = messages::ListRecordTimesRequest::default();
+    let response = users::connect(cluster, "bob").call(0, &request).unwrap();
+    assert_eq!(response.error_code, DENIED);
+    expect_event(
+        cluster,
+        "--kind denial --principal bob --operation ListRecordTimes",
+    );
 }
 
 fn changes_need_alter(cluster: &Cluster) {

@@ -34,4 +34,6 @@ pub mod stalls;
 
 pub mod services;
 
+pub mod record_times;
+
 pub mod gauges;

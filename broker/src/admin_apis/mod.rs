@@ -86,6 +86,7 @@ static ADMIN_HANDLERS: HandlerTable = &[
     (ApiKey::CallSchemaRegistry, |raw| raw.run_async(schemas::call)),
     (ApiKey::ForwardSchemaWrite, |raw| raw.run_async(schemas::write)),
     (ApiKey::FetchSchemas, |raw| raw.run_async(schemas::fetch)),
+    (ApiKey::ListRecordTimes, |raw| raw.run_async(private::list_record_times::handle)),
 ];
 
 /// Returns the dispatcher for all APIs.

@@ -37,12 +37,15 @@ data:
         {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":20},"id":14,"targets":[{"expr":"millrace_replicas_out_of_sync{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Replicas out of sync","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":16,"y":20},"id":15,"targets":[{"expr":"kafka_server_replicafetchermanager_maxlag{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Maximum follower lag, records","type":"timeseries"},
         {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":0,"y":28},"id":16,"targets":[{"expr":"topk(20, max by (group, topic) (millrace_consumer_group_lag{namespace=\"millrace\",millrace_cluster=\"millrace\"}))","legendFormat":"{{group}}: {{topic}}","refId":"A"}],"title":"Consumer lag, records","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":28},"id":17,"targets":[{"expr":"kafka_server_raftmetrics_current_epoch{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Quorum epoch","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"ms"}},"gridPos":{"h":8,"w":8,"x":16,"y":28},"id":18,"targets":[{"expr":"kafka_server_raftmetrics_commit_latency_avg{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Metadata commit latency","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"s"}},"gridPos":{"h":8,"w":8,"x":0,"y":36},"id":19,"targets":[{"expr":"min by (pod) (millrace_certificate_expiry_timestamp_seconds{namespace=\"millrace\",millrace_cluster=\"millrace\"}) - time()","legendFormat":"{{pod}}","refId":"A"}],"title":"Time until certificate expiry","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":36},"id":20,"targets":[{"expr":"rate(process_cpu_seconds_total{namespace=\"millrace\",millrace_cluster=\"millrace\"}[$__rate_interval])","legendFormat":"{{pod}}","refId":"A"}],"title":"CPU usage, cores","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"bytes"}},"gridPos":{"h":8,"w":8,"x":16,"y":36},"id":21,"targets":[{"expr":"process_resident_memory_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Memory","type":"timeseries"},
-        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"percentunit"}},"gridPos":{"h":8,"w":8,"x":0,"y":44},"id":22,"targets":[{"expr":"1 - millrace_log_directory_usable_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"} / millrace_log_directory_total_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Disk used","type":"timeseries"}
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"s"}},"gridPos":{"h":8,"w":8,"x":8,"y":28},"id":17,"targets":[{"expr":"topk(20, max by (group, topic) (millrace_consumer_group_lag_seconds{namespace=\"millrace\",millrace_cluster=\"millrace\"}))","legendFormat":"{{group}}: {{topic}}","refId":"A"}],"title":"Consumer lag, time","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":16,"y":28},"id":18,"targets":[{"expr":"topk(20, max by (group, topic) (millrace_share_group_lag{namespace=\"millrace\",millrace_cluster=\"millrace\"}))","legendFormat":"{{group}}: {{topic}}","refId":"A"}],"title":"Share group lag, records","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":0,"y":36},"id":19,"targets":[{"expr":"kafka_server_replicamanager_atminisrpartitioncount{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Partitions at min ISR","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":36},"id":20,"targets":[{"expr":"kafka_server_raftmetrics_current_epoch{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Quorum epoch","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"ms"}},"gridPos":{"h":8,"w":8,"x":16,"y":36},"id":21,"targets":[{"expr":"kafka_server_raftmetrics_commit_latency_avg{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Metadata commit latency","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"s"}},"gridPos":{"h":8,"w":8,"x":0,"y":44},"id":22,"targets":[{"expr":"min by (pod) (millrace_certificate_expiry_timestamp_seconds{namespace=\"millrace\",millrace_cluster=\"millrace\"}) - time()","legendFormat":"{{pod}}","refId":"A"}],"title":"Time until certificate expiry","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"short"}},"gridPos":{"h":8,"w":8,"x":8,"y":44},"id":23,"targets":[{"expr":"rate(process_cpu_seconds_total{namespace=\"millrace\",millrace_cluster=\"millrace\"}[$__rate_interval])","legendFormat":"{{pod}}","refId":"A"}],"title":"CPU usage, cores","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"bytes"}},"gridPos":{"h":8,"w":8,"x":16,"y":44},"id":24,"targets":[{"expr":"process_resident_memory_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Memory","type":"timeseries"},
+        {"datasource":{"type":"prometheus","uid":"${source}"},"fieldConfig":{"defaults":{"thresholds":{"mode":"absolute","steps":[{"color":"green","value":null}]},"unit":"percentunit"}},"gridPos":{"h":8,"w":8,"x":0,"y":52},"id":25,"targets":[{"expr":"1 - millrace_log_directory_usable_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"} / millrace_log_directory_total_bytes{namespace=\"millrace\",millrace_cluster=\"millrace\"}","legendFormat":"{{pod}}","refId":"A"}],"title":"Disk used","type":"timeseries"}
       ]
     }
 ---
@@ -80,6 +83,13 @@ spec:
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
             summary: "{{ $value }} partitions are below min.insync.replicas and reject writes with acks=all."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
+        - alert: MillraceAtMinIsr
+          expr: 'count(kafka_cluster_partition_atminisr{namespace="millrace",millrace_cluster="millrace",topic!=""} == 1 and kafka_cluster_partition_underreplicated{namespace="millrace",millrace_cluster="millrace"} == 1) > 0'
+          for: 5m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "Partitions are at min.insync.replicas, so the next failure of a replica stops their writes with acks=all."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
         - alert: MillraceUnderReplicated
           expr: 'sum(kafka_server_replicamanager_underreplicatedpartitions{namespace="millrace",millrace_cluster="millrace"}) > 0'
@@ -151,6 +161,34 @@ spec:
           annotations:
             summary: "The group {{ $labels.group }} is {{ $value }} records behind in the topic {{ $labels.topic }}."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+        - alert: MillraceConsumerLagSeconds
+          expr: 'max by (group, topic) (millrace_consumer_group_lag_seconds{namespace="millrace",millrace_cluster="millrace"}) > 900'
+          for: 5m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "The group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in the topic {{ $labels.topic }}."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+        - alert: MillraceShareGroupLag
+          expr: 'max by (group, topic) (millrace_share_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 10000'
+          for: 15m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "The share group {{ $labels.group }} has {{ $value }} unfinished records in the topic {{ $labels.topic }}."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+        - alert: MillraceShareGroupWithoutMembers
+          expr: 'max by (group, topic) (millrace_share_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 0 and on (group) max by (group) (millrace_share_group_members{namespace="millrace",millrace_cluster="millrace"}) == 0'
+          for: 15m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "The share group {{ $labels.group }} has no members, and {{ $value }} unfinished records in the topic {{ $labels.topic }}."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+        - alert: MillraceLagUnknown
+          expr: 'millrace_consumer_group_lag_series_unknown{namespace="millrace",millrace_cluster="millrace"} + millrace_consumer_group_lag_seconds_series_unknown{namespace="millrace",millrace_cluster="millrace"} + millrace_share_group_lag_series_unknown{namespace="millrace",millrace_cluster="millrace"} > 0'
+          for: 30m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "{{ $labels.pod }} cannot measure the lag of some groups, so their lag alerts cannot fire."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
         - alert: MillraceLogDirectoryOffline
           expr: 'kafka_log_logmanager_offlinelogdirectorycount{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 0m

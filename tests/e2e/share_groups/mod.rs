@@ -4,4 +4,5 @@ mod commands;
 mod dead_letters;
 mod delivery;
 mod faults;
+mod lag;
 mod replay;

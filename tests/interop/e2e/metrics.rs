@@ -34,22 +34,30 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
     let cluster = Cluster::builder()
         .controllers(3)
         .set("offsets.topic.replication.factor", 1)
+        .set("share.coordinator.state.topic.num.partitions", 1)
         .tls()
         .start()
         .unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 100, 1)).unwrap();
     kcat::produce(&cluster.bootstrap(), "orders", "none", b"one\n").unwrap();
-    clients::millrace(
-        &cluster.bootstrap(),
-        "group reset-offsets billing --topic orders --to-earliest --execute",
-    )
-    .unwrap();
+    for group in ["billing", "workers --share"] {
+        let line = format!("group reset-offsets {group} --topic orders --to-earliest --execute");
+        clients::millrace(&cluster.bootstrap(), &line).unwrap();
+    }
     let scrape = wait::until("all have figures", TIMEOUT, || {
         let scrape = scrape_all(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
         for name in ABOVE_ZERO {
             ensure!(sum(&scrape, &format!("kafka_server_{name}")) > 0.0, "{name}");
         }
         ensure!(sum(&scrape, "millrace_consumer_group_lag") > 0.0, "no lag yet");
+        ensure!(
+            sum(&scrape, "millrace_consumer_group_lag_seconds") > 0.0,
+            "no lag in seconds yet"
+        );
+        ensure!(
+            sum(&scrape, "millrace_share_group_lag") > 0.0,
+            "no share group lag yet"
+        );
         Ok(scrape)
     })
     .unwrap();

@@ -1,106 +1,127 @@
-//! Measures the groups that this broker coordinates: their number, and consumer lag by group and topic.
-//!
-//! A scrape reports the latest measurement and starts the next one in the background. This module must not make a
-//! scrape wait, or do any work without a scrape.
+//! The lag of the consumer groups that this broker coordinates, in records and in seconds.
 
-use std::cmp::Reverse;
-use std::sync::Arc;
-use std::time::Duration;
+use std::collections::BTreeMap;
 
-use broker_node::metrics::groups::GroupCounts;
 use broker_node::node::Node;
-use coordinators::coordinator::{CoordinatorType, ListGroups, local_coordinator_partition};
+use coordinators::coordinator::{CoordinatorType, local_coordinator_partition};
 use coordinators::group::{FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
-use ids::{Moment, Offset, PartitionId, PartitionIndex};
+use host::WallMs;
+use ids::{Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
-use observe::{Collected, Metrics};
-use parking_lot::Mutex;
-use tokio::runtime::Handle;
+use observe::Collected;
 
+use super::lag_series::{Lag, LagSeries};
+use super::sampled::{Sample, list_groups};
+use super::time_lag::{self, Backlog, TimeLag};
+use crate::record_times;
 use crate::replication::leader_offsets::{self, Offsets};
+use crate::services::Services;
 
-/// The maximum number of series per broker.
-const SERIES_MAX: usize = 1_000;
-/// Limits the load that frequent scrapes put on the other brokers.
-const INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// An older measurement is not reported. This is twice the longest scrape interval that Prometheus' defaults support.
-const AGE_MAX: Duration = Duration::from_mins(10);
+const LAG: &str = "millrace_consumer_group_lag";
 
-/// The committed offsets of one group in one topic.
+/// The committed offsets of one group in one topic, each with its commit time.
 struct TopicOffsets {
     group: String,
     topic: String,
-    committed: Vec<(PartitionId, Offset)>,
+    committed: Vec<(PartitionId, Offset, WallMs)>,
 }
 
-struct LagSeries {
-    group: String,
-    topic: String,
-    lag: u64,
-}
-
+/// The partitions in which a group is behind, and its resulting lag in time if that is known.
 #[derive(Default)]
-struct Measurement {
-    /// The largest lags.
-    series: Vec<LagSeries>,
-    /// The number of series beyond [`SERIES_MAX`].
-    omitted: usize,
-    /// The number of series that lack a high watermark. A partial sum would understate their lag.
-    unknown: usize,
+struct Behind {
+    backlogs: Vec<Backlog>,
+    time_lag: Option<TimeLag>,
 }
 
+/// A sample of the consumer lag.
 #[derive(Default)]
-struct LagCache {
-    latest: Measurement,
-    groups: GroupCounts,
-    measured_at: Option<Moment>,
-    is_measuring: bool,
+pub(super) struct ConsumerLag(LagSeries<Behind>);
+
+impl Sample for ConsumerLag {
+    async fn next(&self, services: &Services, image: &Image) -> Self {
+        let node = &services.node;
+        let offsets = committed_offsets(node, image).await;
+        let committed = offsets.iter().flat_map(|topic| &topic.committed);
+        let partitions = committed.map(|(id, ..)| *id).collect();
+        let high_watermarks = leader_offsets::high_watermarks(node, image, partitions).await;
+        let now = node.clock.wall();
+        let lags = offsets
+            .into_iter()
+            .map(|topic| topic.into_lag(&high_watermarks, now));
+        let mut next = Self(LagSeries::new(lags.collect()));
+        next.inherit_lookups(self);
+        next.add_time_lags(services, image).await;
+        next
+    }
+
+    fn collect(&self, node: &Node, collected: &mut Collected) {
+        let now = node.clock.wall();
+        let mut without_time = 0;
+        for lag in self.0.coordinated_by(node) {
+            collected.gauge_with_labels(
+                LAG,
+                "High watermark minus committed offset, summed over the partitions of a topic.",
+                &lag.labels(),
+                lag.records as f64,
+            );
+            match lag.details.time_lag {
+                Some(time_lag) => collected.gauge_with_labels(
+                    "millrace_consumer_group_lag_seconds",
+                    "Age of the oldest record of a topic that a group has not consumed.",
+                    &lag.labels(),
+                    time_lag.at(now).as_secs() as f64,
+                ),
+                None => without_time += 1,
+            }
+        }
+        self.0.collect_missing(LAG, collected);
+        collected.gauge(
+            "millrace_consumer_group_lag_seconds_series_unknown",
+            "Series that have a lag in records but none in seconds, because a leader has not reported a record's time.",
+            f64::from(without_time),
+        );
+    }
 }
 
-/// Registers the lag gauges for the lifetime of the node. Must be called inside the runtime.
-pub(super) fn register(metrics: &Metrics, node: &Arc<Node>) {
-    let node = Arc::downgrade(node);
-    let runtime = Handle::current();
-    let shared = Arc::new(Mutex::new(LagCache::default()));
-    metrics.register_collector(move |collected| {
-        let Some(node) = node.upgrade() else { return };
-        let mut cache = shared.lock();
-        let age = cache.measured_at.map_or(Duration::MAX, |at| node.now().since(at));
-        if age > AGE_MAX {
-            cache.latest = Measurement::default();
+impl ConsumerLag {
+    fn inherit_lookups(&mut self, previous: &Self) {
+        let mut earlier: BTreeMap<(&str, PartitionId), &Backlog> = BTreeMap::new();
+        for lag in &previous.0.largest {
+            for backlog in &lag.details.backlogs {
+                earlier.insert((&lag.group, backlog.partition), backlog);
+            }
         }
-        cache.latest.collect(&node, collected);
-        cache.groups.collect(collected);
-        if age >= INTERVAL_MIN && !cache.is_measuring {
-            cache.is_measuring = true;
-            task::spawn_on(&runtime, measure(node, Arc::clone(&shared)));
+        for lag in &mut self.0.largest {
+            for backlog in &mut lag.details.backlogs {
+                if let Some(earlier) = earlier.get(&(lag.group.as_str(), backlog.partition)) {
+                    backlog.inherit(earlier);
+                }
+            }
         }
-    });
-}
+    }
 
-async fn measure(node: Arc<Node>, cache: Arc<Mutex<LagCache>>) {
-    let image = Arc::clone(&node.published.load().image);
-    let listing = node.coordinators.list(&image, node.id, ListGroups).await;
-    let groups: Vec<_> = listing.into_items().collect();
-    cache.lock().groups = GroupCounts::new(&groups);
-    let offsets = committed_offsets(&node, &image, groups).await;
-    let partitions = offsets
-        .iter()
-        .flat_map(|topic| &topic.committed)
-        .map(|(id, _)| *id)
-        .collect();
-    let high_watermarks = leader_offsets::high_watermarks(&node, &image, partitions).await;
-    let latest = Measurement::new(offsets, &high_watermarks);
-    let mut cache = cache.lock();
-    cache.latest = latest;
-    cache.measured_at = Some(node.now());
-    cache.is_measuring = false;
+    async fn add_time_lags(&mut self, services: &Services, image: &Image) {
+        let now = services.node.clock.wall();
+        let backlogs = self.0.largest.iter().flat_map(|lag| &lag.details.backlogs);
+        let positions = time_lag::positions_to_look_up(backlogs, record_times::POSITIONS_MAX);
+        let records = record_times::query(services, image, &positions).await;
+        for lag in &mut self.0.largest {
+            for backlog in &mut lag.details.backlogs {
+                if let Some(position) = backlog.position()
+                    && let Some(record) = records.get(&position)
+                {
+                    backlog.on_lookup(position.1, record, now);
+                }
+            }
+            lag.details.time_lag = TimeLag::new(&lag.details.backlogs, now);
+        }
+    }
 }
 
 /// Fetches one group at a time, so that heartbeats and commits never queue behind a large request.
-async fn committed_offsets(node: &Node, image: &Image, groups: Vec<GroupListing>) -> Vec<TopicOffsets> {
+async fn committed_offsets(node: &Node, image: &Image) -> Vec<TopicOffsets> {
     let mut offsets = Vec::new();
-    for GroupListing { group, .. } in groups {
+    for GroupListing { group, .. } in list_groups(node, image).await {
         let partition = local_coordinator_partition(image, node.id, CoordinatorType::Groups, group.as_str());
         let request = OffsetFetch {
             group: group.clone(),
@@ -126,76 +147,41 @@ impl TopicOffsets {
         let committed = fetched.partitions.into_iter().filter_map(|(index, value)| {
             let value =
                 value.filter(|value| value.offset >= 0 && value.topic.is_none_or(|id| id == topic))?;
+            let index = PartitionIndex(index);
             Some((
-                PartitionId {
-                    topic,
-                    index: PartitionIndex(index),
-                },
+                PartitionId { topic, index },
                 Offset(value.offset),
+                WallMs(value.commit_timestamp_ms),
             ))
         });
         let committed: Vec<_> = committed.collect();
-        (!committed.is_empty()).then(|| Self {
+        if committed.is_empty() {
+            return None;
+        }
+        Some(Self {
             group: group.as_str().to_owned(),
             topic: fetched.name.as_str().to_owned(),
             committed,
         })
     }
 
-    fn into_series(self, high_watermarks: &Offsets) -> Option<LagSeries> {
-        let lag = self.committed.iter().try_fold(0_u64, |sum, (id, committed)| {
-            let behind = high_watermarks.get(id)?.0.saturating_sub(committed.0);
-            Some(sum.saturating_add(u64::try_from(behind).unwrap_or(0)))
-        })?;
-        Some(LagSeries {
-            group: self.group,
-            topic: self.topic,
-            lag,
-        })
-    }
-}
-
-impl Measurement {
-    fn new(offsets: Vec<TopicOffsets>, high_watermarks: &Offsets) -> Self {
-        let total = offsets.len();
-        let mut series: Vec<_> = offsets
-            .into_iter()
-            .filter_map(|topic| topic.into_series(high_watermarks))
-            .collect();
-        let known = series.len();
-        series.sort_by_key(|series| Reverse(series.lag));
-        series.truncate(SERIES_MAX);
-        Self {
-            omitted: known - series.len(),
-            unknown: total - known,
-            series,
-        }
-    }
-
-    fn collect(&self, node: &Node, collected: &mut Collected) {
-        let published = node.published.load();
-        for LagSeries { group, topic, lag } in &self.series {
-            // The coordinator may have moved since the measurement.
-            if local_coordinator_partition(&published.image, node.id, CoordinatorType::Groups, group)
-                .is_some()
-            {
-                collected.gauge_with_labels(
-                    "millrace_consumer_group_lag",
-                    "High watermark minus committed offset, summed over the partitions of a topic.",
-                    &[("group", group), ("topic", topic)],
-                    *lag as f64,
-                );
+    fn into_lag(self, high_watermarks: &Offsets, now: WallMs) -> Option<Lag<Behind>> {
+        let mut records = 0_u64;
+        let mut details = Behind::default();
+        for (partition, committed, committed_at) in self.committed {
+            let end = *high_watermarks.get(&partition)?;
+            if committed < end {
+                records = records.saturating_add(end.0.abs_diff(committed.0));
+                details
+                    .backlogs
+                    .push(Backlog::new(partition, committed..end, committed_at, now));
             }
         }
-        collected.gauge(
-            "millrace_consumer_group_lag_series_omitted",
-            "Consumer lag series that are not exported because they exceed the limit per broker.",
-            self.omitted as f64,
-        );
-        collected.gauge(
-            "millrace_consumer_group_lag_series_unknown",
-            "Consumer lag series that are not exported because a partition has no leader that responds.",
-            self.unknown as f64,
-        );
+        Some(Lag {
+            group: self.group,
+            topic: self.topic,
+            records,
+            details,
+        })
     }
 }

@@ -2,18 +2,23 @@
 
 mod clients;
 mod consumer_lag;
+mod lag_series;
 mod mirrors;
 mod outages;
 mod partitions;
+mod sampled;
 mod schemas;
 mod share;
+mod share_lag;
 mod tiering;
+mod time_lag;
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use broker_core::replica::ServingState;
+use broker_node::metrics::groups::GroupCounts;
 use broker_node::metrics::idle::IdleRatio;
 use broker_node::node::Node;
 use broker_partitions::partition_handle::PartitionHandle;
@@ -22,7 +27,9 @@ use observe::{Collected, Metrics};
 use parking_lot::Mutex;
 use tokio::runtime::{Handle, RuntimeMetrics};
 
+use self::consumer_lag::ConsumerLag;
 use self::partitions::IsrStatus;
+use self::share_lag::ShareLag;
 use crate::services::Services;
 
 const LAST_APPLIED: &str = "kafka_server_brokermetadatametrics_last_applied_record_offset";
@@ -132,7 +139,9 @@ impl ReplicaCounts {
 pub fn register_gauges(metrics: &Metrics, services: &Arc<Services>) {
     let node = &services.node;
     register_idle_gauges(metrics, node);
-    consumer_lag::register(metrics, node);
+    sampled::register::<GroupCounts>(metrics, services);
+    sampled::register::<ConsumerLag>(metrics, services);
+    sampled::register::<ShareLag>(metrics, services);
     let services = Arc::downgrade(services);
     metrics.register_collector(move |collected| {
         if let Some(services) = services.upgrade() {

@@ -15,7 +15,7 @@ use wire::ErrorCode;
 use super::remote_storage::RemoteStorage;
 
 /// A lookup that waits for memory in the cache is woken by nothing, so it is repeated at this interval.
-pub(super) const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
+pub(crate) const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The error of an outage in which remote records do not arrive.
 pub const AWAITS_STORE: &str =

@@ -20,7 +20,7 @@ use wire::messages::offset_for_leader_epoch::{
 };
 
 /// The time for a leader to accept a connection and respond. It is shorter than common scrape intervals.
-const TIMEOUT: Duration = Duration::from_secs(4);
+pub const TIMEOUT: Duration = Duration::from_secs(4);
 /// Flexible versions, whose header has the broker secret. Every release supports them.
 const LIST_OFFSETS_VERSION: ApiVersion = ApiVersion(6);
 const EPOCH_END_VERSION: ApiVersion = ApiVersion(4);

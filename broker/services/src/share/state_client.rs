@@ -71,7 +71,8 @@ pub async fn call_until_decided(
     }
 }
 
-async fn call(share: &Arc<ShareRegistry>, request: Request) -> Reply {
+/// Sends a request once.
+pub async fn call(share: &Arc<ShareRegistry>, request: Request) -> Reply {
     let image = Arc::clone(&share.node.published.load().image);
     let key = request.key.coordinator_key();
     let Some((id, partition)) = coordinator::coordinator_partition(&image, CoordinatorType::Share, &key)

@@ -50,5 +50,6 @@ error_responses!(
     DescribePoliciesRequest,
     CallSchemaRegistryRequest,
     ForwardSchemaWriteRequest,
-    FetchSchemasRequest
+    FetchSchemasRequest,
+    ListRecordTimesRequest
 );

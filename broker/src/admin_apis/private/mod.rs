@@ -6,6 +6,7 @@ mod client_report;
 pub mod describe_broker;
 pub mod describe_policies;
 mod errors;
+pub mod list_record_times;
 mod node_report;
 pub mod schemas;
 pub mod sync_mirror;

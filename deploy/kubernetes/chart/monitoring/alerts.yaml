@@ -1,5 +1,6 @@
 # Alert rules. OURS is the label selector of this cluster. `command` is appended to `kubectl -n NAMESPACE` to diagnose the alert.
 # RENEWAL_OVERDUE is monitoring.certificateDays in seconds, and LAG_MAX is monitoring.consumerLag.
+# LAG_SECONDS_MAX is monitoring.consumerLagSeconds, and BACKLOG_MAX is monitoring.shareGroupLag.
 # HALF_LEASE_WAIT is half of restartLeaseWaitSeconds.
 alerts:
   - name: NoActiveController
@@ -19,6 +20,13 @@ alerts:
     for: 1m
     severity: critical
     summary: "{{ $value }} partitions are below min.insync.replicas and reject writes with acks=all."
+    command: exec statefulset/RELEASE-controller -- millrace explain
+  - name: AtMinIsr
+    # A partition with all its replicas in the ISR is as its owner has configured it. `millrace cluster check` reports those.
+    when: count(kafka_cluster_partition_atminisr{OURS,topic!=""} == 1 and kafka_cluster_partition_underreplicated{OURS} == 1) > 0
+    for: 5m
+    severity: warning
+    summary: Partitions are at min.insync.replicas, so the next failure of a replica stops their writes with acks=all.
     command: exec statefulset/RELEASE-controller -- millrace explain
   - name: UnderReplicated
     when: sum(kafka_server_replicamanager_underreplicatedpartitions{OURS}) > 0
@@ -80,6 +88,30 @@ alerts:
     severity: warning
     summary: The group {{ $labels.group }} is {{ $value }} records behind in the topic {{ $labels.topic }}.
     command: exec statefulset/RELEASE-broker -- millrace group describe GROUP
+  - name: ConsumerLagSeconds
+    when: max by (group, topic) (millrace_consumer_group_lag_seconds{OURS}) > LAG_SECONDS_MAX
+    for: 5m
+    severity: warning
+    summary: The group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in the topic {{ $labels.topic }}.
+    command: exec statefulset/RELEASE-broker -- millrace group describe GROUP
+  - name: ShareGroupLag
+    when: max by (group, topic) (millrace_share_group_lag{OURS}) > BACKLOG_MAX
+    for: 15m
+    severity: warning
+    summary: The share group {{ $labels.group }} has {{ $value }} unfinished records in the topic {{ $labels.topic }}.
+    command: exec statefulset/RELEASE-broker -- millrace group describe GROUP
+  - name: ShareGroupWithoutMembers
+    when: max by (group, topic) (millrace_share_group_lag{OURS}) > 0 and on (group) max by (group) (millrace_share_group_members{OURS}) == 0
+    for: 15m
+    severity: warning
+    summary: The share group {{ $labels.group }} has no members, and {{ $value }} unfinished records in the topic {{ $labels.topic }}.
+    command: exec statefulset/RELEASE-broker -- millrace group describe GROUP
+  - name: LagUnknown
+    when: millrace_consumer_group_lag_series_unknown{OURS} + millrace_consumer_group_lag_seconds_series_unknown{OURS} + millrace_share_group_lag_series_unknown{OURS} > 0
+    for: 30m
+    severity: warning
+    summary: POD cannot measure the lag of some groups, so their lag alerts cannot fire.
+    command: exec POD -- millrace status --check
   - name: LogDirectoryOffline
     when: kafka_log_logmanager_offlinelogdirectorycount{OURS} > 0
     for: 0m

@@ -44,6 +44,15 @@ timeseries:
   - title: Consumer lag, records
     shows: topk(20, max by (group, topic) (millrace_consumer_group_lag{OURS}))
     legend: "{{group}}: {{topic}}"
+  - title: Consumer lag, time
+    shows: topk(20, max by (group, topic) (millrace_consumer_group_lag_seconds{OURS}))
+    legend: "{{group}}: {{topic}}"
+    unit: s
+  - title: Share group lag, records
+    shows: topk(20, max by (group, topic) (millrace_share_group_lag{OURS}))
+    legend: "{{group}}: {{topic}}"
+  - title: Partitions at min ISR
+    shows: kafka_server_replicamanager_atminisrpartitioncount{OURS}
   - title: Quorum epoch
     shows: kafka_server_raftmetrics_current_epoch{OURS}
   - title: Metadata commit latency

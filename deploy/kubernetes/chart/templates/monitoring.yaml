@@ -37,7 +37,7 @@ spec:
         {{- range (.Files.Get "monitoring/alerts.yaml" | fromYaml).alerts }}
         {{- if not (has (print "Millrace" .name) $.Values.monitoring.disabledAlerts) }}
         - alert: Millrace{{ .name }}
-          expr: {{ replace "OURS" $ours .when | replace "RENEWAL_OVERDUE" (toString $overdue) | replace "LAG_MAX" (int64 $.Values.monitoring.consumerLag | toString) | squote }}
+          expr: {{ replace "OURS" $ours .when | replace "RENEWAL_OVERDUE" (toString $overdue) | replace "LAG_MAX" (int64 $.Values.monitoring.consumerLag | toString) | replace "LAG_SECONDS_MAX" (int64 $.Values.monitoring.consumerLagSeconds | toString) | replace "BACKLOG_MAX" (int64 $.Values.monitoring.shareGroupLag | toString) | squote }}
           for: {{ replace "HALF_LEASE_WAIT" (print (div $.Values.restartLeaseWaitSeconds 2) "s") .for }}
           labels: {severity: {{ .severity }}, namespace: {{ quote $.Release.Namespace }}, millrace_cluster: {{ quote (include "millrace.name" $) }}}
           {{- $command := print "kubectl -n " $.Release.Namespace " " .command | replace "RELEASE" (include "millrace.name" $) | replace "POD" "{{ $labels.pod }}" }}
