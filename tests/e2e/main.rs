@@ -12,6 +12,7 @@ mod cli_usage;
 mod client_failures;
 mod cluster_check;
 mod cluster_file;
+mod cluster_init;
 mod compaction;
 mod config;
 mod console;

@@ -35,6 +35,7 @@ use cli_io::address::Address;
 use cli_io::terminal::{eprint_json, escape_control};
 use cli_nodes::broker::BrokerCommand;
 use cli_nodes::certificates::args::CertificatesCommand;
+use cli_nodes::init::args::InitArgs;
 use cli_nodes::kubernetes::KubernetesCommand;
 use cli_nodes::roll::RollCommand;
 use cli_nodes::up::args::UpArgs;
@@ -93,6 +94,19 @@ fn exit_with(error: &clap::Error) -> ! {
         std::process::exit(error.exit_code());
     }
     error.exit()
+}
+
+/// The subcommands of `cluster`.
+#[derive(Debug, Subcommand)]
+pub enum ClusterCommands {
+    /// Write the configuration and the certificates of each machine of a production cluster, and a profile for its operator.
+    ///
+    /// The cluster has three replicas, min.insync.replicas=2, TLS, the authorizer, metrics and hourly metadata backups. Run
+    /// the command again to add machines, or after renewing certificates. It never changes a configuration file that exists.
+    Init(InitArgs),
+    /// The subcommands for a cluster that exists.
+    #[command(flatten)]
+    Admin(ClusterCommand),
 }
 
 /// The top-level commands.
@@ -215,9 +229,9 @@ pub enum Command {
         #[command(subcommand)]
         command: MetadataCommand,
     },
-    /// Show what the next failure would cost, or restore a cluster from its object store.
+    /// Write the files for a cluster on servers, show what its next failure would cost, or restore it from its object store.
     #[command(subcommand)]
-    Cluster(ClusterCommand),
+    Cluster(ClusterCommands),
     /// List and acknowledge the events that lost or may have lost records.
     #[command(subcommand)]
     Loss(LossCommand),

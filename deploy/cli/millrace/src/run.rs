@@ -12,10 +12,10 @@ use cli_admin::{
 use cli_bench::{bench, drill};
 use cli_io::error::CliError;
 use cli_io::terminal::{self, Style, TrackedStdout, eprint};
-use cli_nodes::{broker, certificates, kubernetes, roll, up};
+use cli_nodes::{broker, certificates, init, kubernetes, roll, up};
 use cli_records::{consume, produce, replay};
 
-use crate::args::{Cli, Command};
+use crate::args::{Cli, ClusterCommands, Command};
 
 /// Runs the command and prints any error.
 pub fn run(cli: &Cli) -> ExitCode {
@@ -90,7 +90,8 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Controller { command } => controller::run(command, style).await,
         Command::Features { command } => features::run(command, style).await,
         Command::Metadata { command } => metadata::run(command, style).await,
-        Command::Cluster(command) => cluster::run(command, style).await,
+        Command::Cluster(ClusterCommands::Init(args)) => init::run(args, style),
+        Command::Cluster(ClusterCommands::Admin(command)) => cluster::run(command, style).await,
         Command::Loss(command) => loss::run(command, style).await,
         Command::Explain(args) => explain::run(args, style).await,
         Command::Kubernetes { command } => kubernetes::run(command, style).await,

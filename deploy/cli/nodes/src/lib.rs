@@ -3,6 +3,8 @@
 
 pub mod broker;
 pub mod certificates;
+mod cluster_id;
+pub mod init;
 pub mod kubernetes;
 pub mod node_control;
 pub mod roll;

@@ -46,7 +46,8 @@ pub fn node_properties(
     pairs
 }
 
-fn store_properties(install_dir: &Path) -> Vec<(&'static str, String)> {
+/// Returns the keys that name the stores in `install_dir`.
+pub fn store_properties(install_dir: &Path) -> Vec<(&'static str, String)> {
     let at = |name: &str| install_dir.join(name).display().to_string();
     vec![
         ("ssl.keystore.type", "PEM".to_owned()),

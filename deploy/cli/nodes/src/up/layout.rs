@@ -20,7 +20,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::table::{format_ids, pluralize};
 use config::ConfigWarning;
-use host::{Disk, Entropy, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
+use host::{Disk, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
 use ids::properties::{parse_properties, render_property};
 
 use super::args::{UP_LOCK_FILE, UpArgs};
@@ -356,7 +356,7 @@ fn cluster_for(existing: Option<ClusterFile>, dir: &Path, args: &UpArgs) -> Resu
             ..existing
         },
         None => ClusterFile {
-            id: new_cluster_id(&OsEntropy),
+            id: crate::cluster_id::generate(&OsEntropy),
             controllers,
             is_resizing: false,
             is_tiered,
@@ -405,19 +405,6 @@ impl Layout {
     }
 }
 
-/// Returns a random id in Kafka's format that does not start with `-`, so that it is never parsed as an option.
-fn new_cluster_id(entropy: &dyn Entropy) -> String {
-    loop {
-        let mut bytes = [0; 16];
-        entropy.fill(&mut bytes);
-        // Version 4, variant 1 of RFC 9562: a random id.
-        let id = ids::Uuid::from_random_bits(u128::from_be_bytes(bytes)).to_string();
-        if !id.starts_with('-') {
-            return id;
-        }
-    }
-}
-
 impl Binaries {
     /// Returns the binary for a role.
     pub fn for_role(&self, role: Role) -> &Path {
@@ -430,7 +417,6 @@ impl Binaries {
 
 #[cfg(test)]
 mod tests {
-    use host::SeededEntropy;
 
     use super::*;
 
@@ -488,15 +474,6 @@ mod tests {
                 .contains("cluster.properties: the file must set"),
             "{error}"
         );
-    }
-
-    #[test]
-    fn cluster_ids_are_kafka_ids_and_never_look_like_an_option() {
-        for seed in 0..500 {
-            let id = new_cluster_id(&SeededEntropy::new(seed));
-            assert!(id.len() == 22 && !id.starts_with('-'), "{id}");
-            assert_eq!(id.parse::<ids::Uuid>().unwrap().to_bytes()[6] >> 4, 4);
-        }
     }
 
     #[test]
