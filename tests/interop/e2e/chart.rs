@@ -202,7 +202,8 @@ fn nodes_accept_the_config_of_every_variant() {
             (config.node_id().0, voters as u64)
         };
         let known: Vec<_> = configurations(&values).into_iter().map(known).collect();
-        assert_eq!(known, [(0, 3), (9000, voters)]);
+        // A broker that listed three addresses for a single controller never rejoined after a restore.
+        assert_eq!(known, [(0, voters.min(3)), (9000, voters)]);
     }
 }
 

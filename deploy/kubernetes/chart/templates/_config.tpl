@@ -67,7 +67,7 @@ diskless.balance.delay.ms: "10000"
 {{- else }}
 {{- $protocols := print "CONTROLLER:SSL,BROKERS:SSL,CLIENTS:" $values.clients.protocol }}
 node.id: $(ORDINAL)
-controller.quorum.bootstrap.servers: {{ include "millrace.controllers" (list $root 3) }}
+controller.quorum.bootstrap.servers: {{ include "millrace.controllers" $root }}
 inter.broker.listener.name: BROKERS
 ssl.client.auth: required
 {{- $overrides := toJson (list $values.config $values.broker) }}
@@ -150,7 +150,7 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 {{/* Connection settings for the `millrace` CLI inside a pod. */}}
 {{- define "millrace.client" -}}
 {{ include "millrace.clientOf" (list . 9091 "SSL") }}
-- {name: MILLRACE_CONTROLLERS, value: {{ include "millrace.controllers" (list . 1) | quote }}}
+- {name: MILLRACE_CONTROLLERS, value: {{ include "millrace.controllers" . | quote }}}
 - {name: MILLRACE_SCALE_PORT, value: "9406"}
 {{- end }}
 

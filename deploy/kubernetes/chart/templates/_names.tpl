@@ -77,12 +77,13 @@ annotations:
 {{ include "millrace.name" (first .) }}-controller-{{ last . }}.{{ include "millrace.domain" (list (first .) "controller") }}:9093
 {{- end }}
 
-{{/* Comma-separated bootstrap controllers: (list $ MINIMUM). Every majority includes one of them. The list is the same for 3 and
-     5 replicas, so scaling between those sizes restarts no pod. */}}
+{{/* Comma-separated bootstrap controllers. Every majority includes one of them. The list is the same for 3 and 5 replicas, so
+     scaling between those sizes restarts no pod. All of them must exist: a broker follows a restored quorum only if that responds
+     at a majority of these addresses. */}}
 {{- define "millrace.controllers" -}}
-{{- $root := first . }}
+{{- $root := . }}
 {{- $replicas := int $root.Values.controller.replicas }}
-{{- range $ordinal := until (max (last .) (min 3 $replicas) (div $replicas 2 | add1) | int) -}}
+{{- range $ordinal := until (max (min 3 $replicas) (div $replicas 2 | add1) | int) -}}
 {{ if $ordinal }},{{ end }}{{ include "millrace.controller" (list $root $ordinal) }}
 {{- end }}
 {{- end }}
