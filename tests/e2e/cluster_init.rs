@@ -215,3 +215,38 @@ fn corrected_host_does_not_inherit_the_certificate_of_the_mistyped_one() {
     fs::remove_dir_all(station.path("prod/certificates/broker-4")).unwrap();
     assert!(station.run(&corrected, 0).contains("d.example"));
 }
+
+#[test]
+fn later_run_creates_a_profile_only_on_request() {
+    let station = Workstation::new();
+    station.run(&format!("{INIT} --name live"), 0);
+
+    station.run("cluster init prod", 0);
+    station.run("cluster init prod --name second", 0);
+
+    let profiles = fs::read_dir(station.path("config/millrace/profiles")).unwrap();
+    let mut names: Vec<_> = profiles.map(|entry| entry.unwrap().file_name()).collect();
+    names.sort();
+    assert_eq!(names, ["live.properties", "second.properties"]);
+}
+
+#[test]
+fn files_that_disagree_with_the_topology_get_a_warning_and_no_advice_to_copy_them() {
+    let station = Workstation::new();
+    station.run(INIT, 0);
+    fs::write(station.path("prod/hosts/a.example/broker.properties"), "").unwrap();
+    let topology = "prod/topology.properties";
+    fs::write(station.path(topology), station.read(topology).replace("=z", "=w")).unwrap();
+
+    let output = station.run("cluster init prod", 0);
+
+    assert!(
+        output.contains("node.id in hosts/a.example/broker.properties"),
+        "{output}"
+    );
+    assert!(
+        output.contains("broker.rack in hosts/c.example/broker.properties"),
+        "{output}"
+    );
+    assert!(!output.contains("Next"), "{output}");
+}

@@ -167,22 +167,35 @@ fn lag_in_seconds_is_the_age_of_the_oldest_unread_record_on_any_leader() {
 #[test]
 fn lag_in_seconds_counts_from_the_last_commit_if_the_unread_records_are_deleted() {
     let cluster = start(Cluster::builder().set("super.users", "User:ANONYMOUS"));
-    // Without the commit time, this record would give no lag at all.
-    produce_ten_at(&cluster, 1, now_ms() + HOUR_MS / 2);
     commit(&cluster, "billing", &[(1, 5)]);
+    let committed_at = now_ms();
+    // Nothing is scraped until the next record is well apart from the commit.
+    wait::until("time has passed", TIMEOUT, || {
+        ensure!(now_ms() > committed_at + 6_000);
+        Ok(())
+    })
+    .unwrap();
+    produce_ten(&cluster, 1);
     millrace(
         &cluster.bootstrap(),
         "topic delete-records orders --partition 1 --before 10",
     )
     .unwrap();
 
+    expect_age_of(&cluster, committed_at);
+}
+
+#[test]
+fn record_from_the_future_does_not_hide_a_stopped_group() {
+    let cluster = start(Cluster::builder().set("super.users", "User:ANONYMOUS"));
+    produce_ten_at(&cluster, 1, now_ms() + HOUR_MS / 2);
+
+    commit(&cluster, "billing", &[(1, 10)]);
+
     wait::until("a lag", TIMEOUT, || {
         let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?;
-        let seconds = http_probe::value(
-            &scrape.body,
-            &format!("millrace_consumer_group_lag_seconds{BILLING}"),
-        )?;
-        ensure!(seconds >= 1.0, "{seconds}");
+        let series = format!("millrace_consumer_group_lag_seconds{BILLING}");
+        ensure!(http_probe::value(&scrape.body, &series)? >= 1.0);
         Ok(())
     })
     .unwrap();

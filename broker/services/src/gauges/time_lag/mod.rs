@@ -91,13 +91,15 @@ impl Backlog {
         if record.error_code.is_error() {
             return;
         }
+        // A record with a timestamp in the future would hide a stopped group until then.
+        let written_at = WallMs(record.timestamp).min(now);
         let oldest = if record.timestamp < 0 {
             self.committed_at
         } else if record.is_after_gap {
             // The times of the removed records are lost. The group has missed everything since its last commit.
-            self.committed_at.min(WallMs(record.timestamp))
+            self.committed_at.min(written_at)
         } else {
-            WallMs(record.timestamp)
+            written_at
         };
         let (oldest, continues_at) = if !record.has_record {
             (None, Some(self.offsets.end))
@@ -178,7 +180,7 @@ impl TimeLag {
     }
 }
 
-/// Returns zero if `from` is in the future, as a producer's timestamp may be.
+/// Returns zero if `from` is in the future, as it is after the clock was set back.
 fn elapsed(from: WallMs, to: WallMs) -> Duration {
     Duration::from_millis(u64::try_from(to.0.saturating_sub(from.0)).unwrap_or(0))
 }

@@ -126,11 +126,16 @@ fn record_of_an_open_transaction_is_lag_until_it_is_aborted() {
 }
 
 #[test]
-fn timestamp_in_the_future_is_no_lag_and_a_missing_one_is_the_commit_time() {
-    assert_eq!(
-        seconds(&[backlog(0, 5..9, 100, 160).finds(&record(900), 160)], 160, 160),
-        Some(0)
-    );
+fn timestamp_in_the_future_counts_from_its_lookup() {
+    let stopped = backlog(0, 5..9, 100, 160)
+        .finds(&record(900), 160)
+        .then(5..9, 100, 190);
+
+    assert_eq!(seconds(&[stopped], 190, 200), Some(40));
+}
+
+#[test]
+fn record_without_a_timestamp_counts_from_the_last_commit() {
     assert_eq!(
         seconds(&[backlog(0, 5..9, 100, 160).finds(&record(-1), 160)], 160, 160),
         Some(60)

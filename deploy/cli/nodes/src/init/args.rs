@@ -22,7 +22,7 @@ pub struct InitArgs {
     /// machines, in different racks.
     #[arg(long = "controller-host", value_name = "HOST[=RACK]")]
     pub controllers: Vec<CommaList<Machine>>,
-    /// The name of the CLI's profile for this cluster; by default, that of DIR.
+    /// The name of the CLI's profile for this cluster; by default, that of DIR. A later run creates a profile only with this option.
     #[arg(long, value_parser = profiles::parse_name)]
     pub name: Option<String>,
     /// Show what would change, without writing any file.

@@ -4,13 +4,13 @@
 
 pub mod args;
 mod dir;
+mod hosts;
 pub mod machine;
 mod output;
 mod profile;
 mod settings;
 mod topology;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -18,22 +18,24 @@ use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
 use cli_io::terminal::{Style, shell_path};
 use host::{Clock as _, OsClock, OsEntropy};
-use ids::properties::parse_properties;
 
 use self::args::InitArgs;
 use self::dir::{ClusterDir, Mode};
-use self::output::{HostView, InitOutput};
+use self::hosts::HostFolders;
+use self::output::InitOutput;
 use self::profile::OperatorProfile;
 use self::settings::{CONFIG_DIR, tls_folder};
-use self::topology::{Node, Topology};
+use self::topology::Topology;
 use crate::certificates::pki_dir::PkiDir;
-use crate::certificates::properties::{KEYSTORE, TRUSTSTORE};
 use crate::certificates::subject::{CA_DIR, Subject};
 use crate::cluster_id;
 
 /// The defaults of `millrace certificates`.
 const VALIDITY: Duration = Duration::from_hours(365 * 24);
 const CA_VALIDITY: Duration = Duration::from_hours(3_650 * 24);
+
+const START_STEP: &str = "On each new machine, run `systemctl enable --now` for millrace-broker if it has a broker, and for \
+                          millrace-controller and millrace-backup.timer if it has a controller.";
 
 /// Runs the command.
 ///
@@ -48,11 +50,16 @@ pub fn run(args: &InitArgs, style: Style) -> Result<(), CliError> {
     };
     let operator: Subject = "operator".parse().expect("this is the name of a client");
     let known = dir.load_topology()?;
+    let known_brokers = known.as_ref().map_or(0, |topology| topology.brokers.len());
     let is_first_run = known.is_none();
     let topology = resolve_topology(args, known)?;
-    let profile = OperatorProfile::choose(args, &dir, &topology, &operator)?;
-    if is_first_run {
-        profile.check_is_new()?;
+    let mut profile = None;
+    if is_first_run || args.name.is_some() {
+        let chosen = OperatorProfile::choose(args, &dir, &topology, &operator)?;
+        if is_first_run {
+            chosen.check_is_new()?;
+        }
+        profile = Some(chosen);
     }
     // A new CA would replace every truststore, and cut the running nodes off from each other.
     if !is_first_run && !PkiDir::has_ca(&dir.certificates())? {
@@ -66,30 +73,34 @@ pub fn run(args: &InitArgs, style: Style) -> Result<(), CliError> {
     host::create_files_as_private();
     let _locked = issue_certificates(&dir, &topology, &operator)?;
     dir.save_topology(&topology)?;
-    let mut output = InitOutput {
-        cluster_id: topology.cluster_id.clone(),
-        profile: profile.name.clone(),
-        warnings: topology.warnings(),
-        dry_run: args.dry_run,
-        ..InitOutput::default()
-    };
-    let outdated = write_machines(&mut dir, &topology, &operator, &mut output.hosts)?;
-    if !args.dry_run {
-        profile.save()?;
-        output.next = next_steps(&args.dir, &output, &outdated);
-        if is_first_run {
-            output.next.extend(first_steps(&args.dir, &profile.name));
-        }
+    let folders = HostFolders::write(&mut dir, &topology, &operator)?;
+    let mut next = next_steps(&args.dir, &folders);
+    if topology.brokers.len() > known_brokers {
+        next.push(START_STEP.to_owned());
     }
+    if args.dry_run {
+        next.clear();
+    } else if let Some(profile) = &profile {
+        profile.save()?;
+        next.push(format!(
+            "Run `millrace profile use {}`, and then `millrace status --check`.",
+            profile.name
+        ));
+        next.push(format!(
+            "Keep {} and protect it: it has the keys of the CA and of the operator. Certificates last a year.",
+            shell_path(&args.dir)
+        ));
+    }
+    let output = InitOutput {
+        cluster_id: topology.cluster_id.clone(),
+        profile: profile.map(|profile| profile.name),
+        hosts: folders.views,
+        warnings: [topology.warnings(), folders.warnings].concat(),
+        next,
+        dry_run: args.dry_run,
+    };
     output.print(style);
     Ok(())
-}
-
-/// The configuration files that lack principals in `super.users`.
-#[derive(Default)]
-struct OutdatedFiles {
-    names: Vec<String>,
-    principals: BTreeSet<String>,
 }
 
 fn resolve_topology(args: &InitArgs, known: Option<Topology>) -> Result<Topology, CliError> {
@@ -146,90 +157,19 @@ fn issue_certificates(dir: &ClusterDir, topology: &Topology, operator: &Subject)
     Ok(pki)
 }
 
-fn write_machines(
-    dir: &mut ClusterDir,
-    topology: &Topology,
-    operator: &Subject,
-    views: &mut Vec<HostView>,
-) -> Result<OutdatedFiles, CliError> {
-    let super_users = settings::super_users(topology, operator);
-    let mut outdated = OutdatedFiles::default();
-    for node in topology.nodes() {
-        let host = node.machine.host.to_string();
-        let folder = dir.hosts().join(&host);
-        let file = format!("{}.properties", node.role.name());
-        let text = dir.create(&folder.join(&file), settings::node_file(topology, node, operator))?;
-        let missing = missing_super_users(&text, &super_users);
-        if !missing.is_empty() {
-            outdated.names.push(format!("{host}/{file}"));
-            outdated.principals.extend(missing);
-        }
-        copy_stores(dir, node, &folder)?;
-        let index = match views.iter().position(|view| view.host == host) {
-            Some(index) => index,
-            None => {
-                let comment =
-                    "For millrace-backup.service, which connects with the key of this machine's node.";
-                let tls_dir = Path::new(CONFIG_DIR).join(tls_folder(node.role));
-                dir.create(
-                    &folder.join("backup.properties"),
-                    settings::client_file(topology, comment, &tls_dir),
-                )?;
-                views.push(HostView {
-                    host,
-                    rack: node.machine.rack.clone(),
-                    nodes: Vec::new(),
-                    folder: folder.display().to_string(),
-                    changed: false,
-                });
-                views.len() - 1
-            }
-        };
-        views[index].nodes.push(node.subject().to_string());
-        views[index].changed = dir.changed.iter().any(|path| path.starts_with(&folder));
-    }
-    Ok(outdated)
-}
-
-fn copy_stores(dir: &mut ClusterDir, node: Node<'_>, folder: &Path) -> Result<(), CliError> {
-    let original = dir.certificates().join(node.subject().name());
-    for name in [KEYSTORE, TRUSTSTORE] {
-        dir.copy(
-            &original.join(name),
-            &folder.join(tls_folder(node.role)).join(name),
-        )?;
-    }
-    Ok(())
-}
-
-fn missing_super_users(file: &str, wanted: &[String]) -> Vec<String> {
-    let pairs = parse_properties(file).unwrap_or_default();
-    let listed = pairs.iter().rfind(|(key, _)| key == "super.users");
-    let listed: Vec<&str> = listed
-        .iter()
-        .flat_map(|(_, value)| value.split(';'))
-        .map(str::trim)
-        .collect();
-    wanted
-        .iter()
-        .filter(|principal| !listed.contains(&principal.as_str()))
-        .cloned()
-        .collect()
-}
-
-fn next_steps(dir: &Path, output: &InitOutput, outdated: &OutdatedFiles) -> Vec<String> {
+fn next_steps(dir: &Path, folders: &HostFolders) -> Vec<String> {
     let hosts = shell_path(&dir.join("hosts"));
     let mut steps = Vec::new();
-    if !outdated.names.is_empty() {
+    if !folders.outdated_files.is_empty() {
         steps.push(format!(
             "Before you start a new node, add {} to super.users in these files in {hosts}, copy them to their machines, and \
              restart those nodes one at a time: {}.",
-            Vec::from_iter(outdated.principals.iter().cloned()).join(";"),
-            outdated.names.join(", ")
+            Vec::from_iter(folders.missing_principals.iter().cloned()).join(";"),
+            folders.outdated_files.join(", ")
         ));
     }
-    let changed: Vec<&str> = output
-        .hosts
+    let changed: Vec<&str> = folders
+        .views
         .iter()
         .filter(|view| view.changed)
         .map(|view| &*view.host)
@@ -241,17 +181,4 @@ fn next_steps(dir: &Path, output: &InitOutput, outdated: &OutdatedFiles) -> Vec<
         ));
     }
     steps
-}
-
-fn first_steps(dir: &Path, profile: &str) -> [String; 3] {
-    [
-        "On each machine, enable the units of its nodes, and the backup: `systemctl enable --now millrace-controller \
-         millrace-broker millrace-backup.timer`."
-            .to_owned(),
-        format!("Run `millrace profile use {profile}`, and then `millrace status --check`."),
-        format!(
-            "Keep {} and protect it: it has the keys of the CA and of the operator. Certificates expire in a year.",
-            shell_path(dir)
-        ),
-    ]
 }

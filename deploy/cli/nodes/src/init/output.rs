@@ -5,10 +5,10 @@ use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use serde::Serialize;
 
 /// The result of a run.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Serialize)]
 pub struct InitOutput {
     pub cluster_id: String,
-    pub profile: String,
+    pub profile: Option<String>,
     pub hosts: Vec<HostView>,
     pub warnings: Vec<String>,
     pub next: Vec<String>,

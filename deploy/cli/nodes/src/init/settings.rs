@@ -30,7 +30,7 @@ pub fn tls_folder(role: Role) -> PathBuf {
 }
 
 /// Returns the principals that every node must have in `super.users`.
-pub fn super_users(topology: &Topology, operator: &Subject) -> Vec<String> {
+fn super_users(topology: &Topology, operator: &Subject) -> Vec<String> {
     let subjects = topology.nodes().into_iter().map(|node| node.subject());
     subjects
         .chain([operator.clone()])

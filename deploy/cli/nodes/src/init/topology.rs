@@ -76,6 +76,17 @@ impl Topology {
         if brokers.is_empty() {
             return Ok(self);
         }
+        let has_other_rack = |known: &&Machine| {
+            brokers
+                .iter()
+                .any(|given| given.host == known.host && given != *known)
+        };
+        if let Some(known) = self.brokers.iter().find(has_other_rack) {
+            return Err(format!(
+                "it was written for {known}, whose rack differs in the list; to change a rack, edit topology.properties and \
+                 the machine's broker.properties"
+            ));
+        }
         if let Some(missing) = self.brokers.iter().find(|known| !brokers.contains(known)) {
             return Err(format!(
                 "it was written for {missing}, which is not in the list; to add machines, list them after {}. \
@@ -277,7 +288,10 @@ mod tests {
             (topology("a b c", "d e"), "3 or 5 machines"),
             (topology("a=x b=y c=z", "a=y b c"), "give it one rack"),
             (known().extend(&machines("a=x b=y d=z"), &[]), "written for c=z"),
-            (known().extend(&machines("a=x b=y c=x"), &[]), "written for c=z"),
+            (
+                known().extend(&machines("a=x b=y c=x"), &[]),
+                "c=z, whose rack differs",
+            ),
             (known().extend(&[], &machines("a b d")), "`millrace controller`"),
         ] {
             let error = result.unwrap_err();
