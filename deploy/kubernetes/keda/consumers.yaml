@@ -30,11 +30,14 @@ spec:
         lagThreshold: "1000"
         # This must match the consumers' auto.offset.reset.
         offsetResetPolicy: earliest
-    # Also adds pods while the oldest unread record is more than a minute old. Without Prometheus, remove this trigger.
+    # Also adds pods while the oldest unread record is more than five minutes old. Without Prometheus, remove this trigger.
     - type: prometheus
       # An age is not divided among the pods.
       metricType: Value
       metadata:
         serverAddress: http://prometheus-operated.monitoring.svc:9090
         query: max by (group, topic) (millrace_consumer_group_lag_seconds{namespace="millrace", group="shop", topic="orders"})
-        threshold: "60"
+        # This must exceed the group's commit interval plus the scrape interval.
+        threshold: "300"
+        # A missing series is an unknown lag, not an empty one.
+        ignoreNullValues: "false"

@@ -16,3 +16,5 @@ spec:
         query: max by (group, topic) (millrace_share_group_lag{namespace="millrace", group="workers", topic="jobs"})
         # One pod for every 100 unfinished records.
         threshold: "100"
+        # A missing series is an unknown backlog, not an empty one.
+        ignoreNullValues: "false"

@@ -9,6 +9,7 @@
 //! cargo acceptance access                    every SASL mechanism, and tool output compared with Apache Kafka
 //! cargo acceptance hosts                     three replicas under load while disks, descriptors and brokers fail; needs root
 //! cargo acceptance network                   six hosts over TLS, certificate rotation, clients accepted and rejected; needs root
+//! cargo acceptance production                the manual's three machines and sizing formulas, and the lag in seconds; needs root
 //! cargo acceptance kubernetes                StatefulSets under load while pods, volumes and nodes fail; needs a spare cluster
 //! cargo acceptance membership                adds and removes nodes under load; the last checks also need a spare cluster
 //! cargo acceptance compaction                compacted topics, with Apache Kafka's tools and compared with Apache Kafka
@@ -58,6 +59,7 @@ mod mutants;
 mod namespace;
 mod partitions;
 mod pipelines;
+mod production;
 mod report;
 mod roll;
 mod schemas;
@@ -103,9 +105,7 @@ fn main() -> ExitCode {
         }
     }
     let mut report = Report::new(only).without(skipped);
-    let mounts = matches!(name.as_str(), "balancer" | "hosts" | "network")
-        || name == "drills" && report.is_selected(drills::ON_PROCESSES);
-    if mounts && !namespace::is_inside() {
+    if has_mounts(&name, &report) && !namespace::is_inside() {
         return run_in_namespace(&name);
     }
     match (name.as_str(), mutant) {
@@ -129,6 +129,7 @@ fn main() -> ExitCode {
         ("streams-groups", None) => streams_groups::run_suite(&mut report),
         ("network", None) => tls_cluster::run_suite(&mut report),
         ("partitions", None) => partitions::run_suite(&mut report),
+        ("production", None) => production::run_suite(&mut report),
         ("roll", None) => roll::run_suite(&mut report),
         ("schemas", None) => schemas::run_suite(&mut report),
         ("tiered", None) => tiered::run_suite(&mut report, size_percent),
@@ -143,6 +144,11 @@ fn main() -> ExitCode {
     } else {
         ExitCode::FAILURE
     }
+}
+
+fn has_mounts(suite: &str, report: &Report) -> bool {
+    matches!(suite, "balancer" | "hosts" | "network" | "production")
+        || suite == "drills" && report.is_selected(drills::ON_PROCESSES)
 }
 
 /// Reruns this command in a namespace, so that its mounts disappear when it exits.
@@ -160,7 +166,7 @@ fn run_in_namespace(name: &str) -> ExitCode {
 fn usage() -> ExitCode {
     eprintln!("cargo acceptance path|whole [--only PREFIX]… [--mutant NAME]");
     eprintln!(
-        "cargo acceptance access|balancer|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|roll|schemas|share-groups|streams-groups|versions [--only PREFIX]…"
+        "cargo acceptance access|balancer|compaction|console|consumer-groups|container|diskless|exactly-once|hosts|kubernetes|membership|mirrors|network|partitions|pipelines|production|roll|schemas|share-groups|streams-groups|versions [--only PREFIX]…"
     );
     eprintln!("cargo acceptance mutants [--only PREFIX]…");
     eprintln!("cargo acceptance drills|sim [--only PREFIX]… [--minutes N]");

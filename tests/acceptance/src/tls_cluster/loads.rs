@@ -48,16 +48,16 @@ impl Loads {
 
     /// Waits until every partition has acknowledged a new write from both clients.
     pub fn wait_for_progress(&self) -> Result<()> {
+        self.wait_for_progress_within(PROGRESS_TIMEOUT)
+    }
+
+    /// Like [`Self::wait_for_progress`], with another timeout.
+    pub fn wait_for_progress_within(&self, timeout: Duration) -> Result<()> {
         let (since, all) = (Instant::now(), PARTITIONS.unsigned_abs() as usize);
-        wait::until_equal(
-            "every partition acknowledges",
-            PROGRESS_TIMEOUT,
-            [all, all],
-            || {
-                let (load, java) = (self.load.acknowledgements(), self.java.report().acknowledgements);
-                Ok([load.partitions_since(since), java.partitions_since(since)])
-            },
-        )
+        wait::until_equal("every partition acknowledges", timeout, [all, all], || {
+            let (load, java) = (self.load.acknowledgements(), self.java.report().acknowledgements);
+            Ok([load.partitions_since(since), java.partitions_since(since)])
+        })
     }
 
     /// Waits until enough was written to prove something.
