@@ -1,4 +1,4 @@
-//! Generates the tables under "All metrics" in `deploy/docs/metrics.md` from the scrapes of a cluster, and compares them
+//! Generates the tables under "All metrics" in `deploy/docs/reference/metrics.md` from the scrapes of a cluster, and compares them
 //! with the page. With `MILLRACE_TRANSCRIPTS=write` the page is written instead. The text around the tables is kept.
 //!
 //! `tests/tidy/metrics.rs` finds the metrics in the source that this cluster does not export.
@@ -20,7 +20,7 @@ use tests::tiered::{Bucket, tiered_topic};
 use tests::{queries, telemetry, wait};
 use wire::codec::Codec;
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/docs/metrics.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/docs/reference/metrics.md");
 const TABLE_HEADER: &str = "| Metric | Type | Labels | Role | Meaning |\n|---|---|---|---|---|\n";
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -158,7 +158,7 @@ fn page_lists_the_metrics_that_nodes_export() {
     } else {
         assert!(
             page == generated,
-            "deploy/docs/metrics.md is out of date; run this test with MILLRACE_TRANSCRIPTS=write\n\
+            "deploy/docs/reference/metrics.md is out of date; run this test with MILLRACE_TRANSCRIPTS=write\n\
              only on the page:\n{}\nonly in the scrapes:\n{}",
             lines_missing_from(&generated, &page),
             lines_missing_from(&page, &generated)

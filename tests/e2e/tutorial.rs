@@ -1,4 +1,4 @@
-//! Runs the commands of `deploy/docs/tutorial.md` and compares their output with the page.
+//! Runs the commands of `deploy/docs/start/tutorial.md` and compares their output with the page.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use tests::cluster::ports;
 use tests::process::Process;
 use tests::wait;
 
-const PAGE: &str = include_str!("../../deploy/docs/tutorial.md");
+const PAGE: &str = include_str!("../../deploy/docs/start/tutorial.md");
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 

@@ -1,4 +1,4 @@
-//! Checks Markdown links: every target exists, and the README's tables link to every page of the manual. External URLs
+//! Checks Markdown links: every target exists, and the manual's index links to every page. External URLs
 //! are never fetched.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -7,6 +7,7 @@ use crate::source::{File, Tree};
 
 /// The directory of the manual.
 const MANUAL: &str = "deploy/docs/";
+const INDEX: &str = "deploy/docs/README.md";
 
 /// Returns violations for broken links.
 pub fn broken(tree: &Tree) -> Vec<String> {
@@ -34,18 +35,21 @@ pub fn broken(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Returns violations for manual pages that no README table links to.
+/// Returns violations for manual pages that no table of the index links to.
 pub fn pages_without_a_link(tree: &Tree) -> Vec<String> {
-    let readme = tree.files.iter().find(|file| file.path == "README.md");
-    let rows = readme.map_or(String::new(), |readme| {
-        let rows = readme.text.lines().filter(|line| line.starts_with('|'));
+    let index = tree.files.iter().find(|file| file.path == INDEX);
+    let rows = index.map_or(String::new(), |index| {
+        let rows = index.text.lines().filter(|line| line.starts_with('|'));
         rows.map(|row| format!("{row}\n")).collect()
     });
-    let named: Vec<String> = links(&rows).into_iter().map(|(_, link)| link).collect();
-    let pages = tree.files.iter().filter(|file| is_page(file));
+    let named: Vec<String> = links(&rows)
+        .iter()
+        .filter_map(|(_, link)| resolve_link(INDEX, link))
+        .collect();
+    let pages = tree.files.iter().filter(|file| is_page(file) && file.path != INDEX);
     pages
         .filter(|page| page.path.starts_with(MANUAL) && !named.contains(&page.path))
-        .map(|page| format!("{}: no table of README.md leads here", page.path))
+        .map(|page| format!("{}: no table of {INDEX} leads here", page.path))
         .collect()
 }
 

@@ -589,15 +589,15 @@ fn broken_link_is_caught() {
 }
 
 #[test]
-fn readme_links_to_every_manual_page() {
+fn index_links_to_every_manual_page() {
     assert_no_violations(links::pages_without_a_link(Tree::workspace()));
 }
 
 #[test]
-fn page_missing_from_the_readme_tables_is_caught() {
+fn page_missing_from_the_index_tables_is_caught() {
     let page = ("deploy/docs/disks.md", "# Disks\n");
-    let in_a_table = ("README.md", "| [disks](deploy/docs/disks.md) | full, failed |\n");
-    let in_passing = ("README.md", "See [disks](deploy/docs/disks.md).\n");
+    let in_a_table = ("deploy/docs/README.md", "| [disks](disks.md) | full, failed |\n");
+    let in_passing = ("deploy/docs/README.md", "See [disks](disks.md).\n");
     assert_eq!(
         links::pages_without_a_link(&Tree::from_files(&[page, in_a_table])).len(),
         0
@@ -617,7 +617,7 @@ fn manual_lists_every_metric() {
 fn metric_missing_from_the_manual_is_caught() {
     let page = "# Metrics\n| `millrace_alert` |\n## All metrics\n| `millrace_lag_seconds` | The lag. |\n";
     let violations = |code: &str| {
-        let files = [("deploy/docs/metrics.md", page), ("broker/src/a.rs", code)];
+        let files = [("deploy/docs/reference/metrics.md", page), ("broker/src/a.rs", code)];
         metrics::missing_from_the_manual(&Tree::from_files(&files)).len()
     };
     for planted in [

@@ -6,7 +6,7 @@
 
 use crate::source::{File, Tree, lines_with};
 
-const PAGE: &str = "deploy/docs/metrics.md";
+const PAGE: &str = "deploy/docs/reference/metrics.md";
 
 /// The crates of brokers and controllers.
 const NODE_DIRS: &[&str] = &["broker/", "controller/", "proto/"];

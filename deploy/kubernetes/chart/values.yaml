@@ -150,7 +150,7 @@ tieredStorage:
 # claim. It cannot be changed after the install. See diskless.yaml.
 diskless: false
 
-# The active controller's balancer; see docs/balancer.md. A cluster-wide override (`millrace config set brokers`) takes precedence.
+# The active controller's balancer; see docs/operate/balancer.md. A cluster-wide override (`millrace config set brokers`) takes precedence.
 balancer:
   # off, advise (only report the plan), repair (replace a lost broker's replicas), or full (also even out disks, traffic and bytes).
   mode: advise

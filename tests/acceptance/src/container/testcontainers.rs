@@ -69,7 +69,7 @@ pub fn node(image: &Image) -> Result<String> {
 
 /// Replaces the line that prints the address with `round_trip`, where `ADDRESS` stands for the printed expression.
 fn write_example(image: &Image, language: &str, print: &str, round_trip: &str, path: &Path) -> Result<()> {
-    let page = std::fs::read_to_string(workspace().join("deploy/docs/containers.md"))?;
+    let page = std::fs::read_to_string(workspace().join("deploy/docs/start/containers.md"))?;
     let example = page
         .split("```")
         .find_map(|block| block.strip_prefix(&format!("{language}\n")));

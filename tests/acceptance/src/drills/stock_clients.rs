@@ -15,7 +15,7 @@ use crate::report::Report;
 
 const PARTITIONS: i32 = 12;
 const TIMEOUT: Duration = Duration::from_secs(150);
-/// The settings that deploy/docs/failover.md recommends.
+/// The settings that deploy/docs/concepts/failover.md recommends.
 const LIBRDKAFKA: &[(&str, &str)] = &[("socket.timeout.ms", "3000"), ("request.timeout.ms", "3000")];
 const JAVA: &[(&str, &str)] = &[("request.timeout.ms", "3000")];
 

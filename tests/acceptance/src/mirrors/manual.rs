@@ -1,4 +1,4 @@
-//! Runs `deploy/docs/moving-from-kafka.md` line by line, against Apache Kafka on the same host.
+//! Runs `deploy/docs/production/moving-from-kafka.md` line by line, against Apache Kafka on the same host.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ use tests::cluster::ports;
 use tests::process::Process;
 use tests::wait;
 
-const PAGE: &str = include_str!("../../../../deploy/docs/moving-from-kafka.md");
+const PAGE: &str = include_str!("../../../../deploy/docs/production/moving-from-kafka.md");
 const TIMEOUT: Duration = Duration::from_secs(120);
 const ADMIN_PASSWORD: &str = "correct-horse";
 const MIRROR_PASSWORD: &str = "battery-staple";

@@ -41,7 +41,7 @@ impl Pipeline {
 
     /// Returns the manual's code block that contains `marker`.
     pub fn example(&self, marker: &str) -> Result<String> {
-        let page = std::fs::read_to_string(workspace().join("deploy/docs/change-data-capture.md"))?;
+        let page = std::fs::read_to_string(workspace().join("deploy/docs/develop/change-data-capture.md"))?;
         let mut blocks = page.split("```").skip(1).step_by(2);
         let block = blocks
             .find(|block| block.contains(marker))

@@ -1,4 +1,4 @@
-//! Derives the unit costs of `deploy/docs/sizing.md` from seven loads, and predicts two other loads with them.
+//! Derives the unit costs of `deploy/docs/production/sizing.md` from seven loads, and predicts two other loads with them.
 
 use anyhow::{Result, ensure};
 

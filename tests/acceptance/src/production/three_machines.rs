@@ -1,4 +1,4 @@
-//! Runs every command of `deploy/docs/three-machines.md`, and loses each machine with its disks under load.
+//! Runs every command of `deploy/docs/production/three-machines.md`, and loses each machine with its disks under load.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use crate::report::Report;
 use crate::tls_cluster::lan::fqdn;
 use crate::tls_cluster::loads::{Loads, TOPICS};
 
-const PAGE: &str = include_str!("../../../../deploy/docs/three-machines.md");
+const PAGE: &str = include_str!("../../../../deploy/docs/production/three-machines.md");
 const REPLACE: &str = "Replace a machine";
 const ADD: &str = "Add a machine";
 const RENEW: &str = "Renew the certificates";

@@ -1,4 +1,4 @@
-//! Runs `deploy/docs/securing-a-cluster.md` line by line, under a producer and a consumer group.
+//! Runs `deploy/docs/production/securing-a-cluster.md` line by line, under a producer and a consumer group.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::process::Command;
@@ -15,7 +15,7 @@ use tests::{queries, wait};
 
 use crate::load::{Load, LoadConfig, TailReader, read_all};
 
-const PAGE: &str = include_str!("../../../../deploy/docs/securing-a-cluster.md");
+const PAGE: &str = include_str!("../../../../deploy/docs/production/securing-a-cluster.md");
 const ROLL: &str = "millrace roll run --hook ./restart-node";
 /// The applications move before this command.
 const AFTER_THE_MOVE: &str = "millrace clients --all";
