@@ -31,6 +31,9 @@ const BEFORE_VARYING: &[&str] = &["cluster", "id", "member", "offset", "coordina
 /// Units of durations and of disk space. The number and the unit both differ between runs.
 const UNITS: &[&str] = &["s", "MiB", "GiB", "TiB"];
 
+/// The start of a line that `millrace up` adds on a slow machine.
+const PROGRESS: &str = "still waiting for ";
+
 /// A `$ ` line of a console block, and the lines below it.
 struct Step {
     command: &'static str,
@@ -68,7 +71,9 @@ fn mask_line(line: &str) -> String {
         let is_time = word.starts_with('[') && word.ends_with("Z,");
         let is_absolute_path = word.starts_with('/');
         let varies = is_value && BEFORE_VARYING.contains(&previous);
-        if varies || is_quantity || is_time || is_absolute_path || word.contains("/?token=") {
+        // The console and the schema registry may get any free port.
+        let is_url = word.starts_with("http://127.0.0.1:");
+        if varies || is_quantity || is_time || is_absolute_path || is_url {
             "*"
         } else {
             word
@@ -159,7 +164,8 @@ impl Terminals {
         }
     }
 
-    /// Starts `millrace up` and waits for every line of `expected`, in any order: brokers become ready concurrently.
+    /// Starts `millrace up` and waits until it has printed the lines of `expected`, and no others but progress. The
+    /// order is not compared, because standard output and standard error reach the log independently.
     fn start_cluster(&mut self, line: &str, expected: &str) -> Result<()> {
         let log = self.dir.path().join("up.log");
         self.up = Some(Process::start(self.shell(&format!("exec {line}")), &log)?);
@@ -167,10 +173,14 @@ impl Terminals {
             let output = std::fs::read_to_string(&log)?;
             self.numbers
                 .extend(process_ids(expected).zip(process_ids(&output)));
-            let actual = mask(&output);
+            let mut unmatched = mask(&output);
+            unmatched.retain(|line| !line.starts_with(PROGRESS));
             for line in mask(&self.substitute(expected)) {
-                ensure!(actual.contains(&line), "no line {line:?} in:\n{output}");
+                let index = unmatched.iter().position(|printed| *printed == line);
+                let index = index.with_context(|| format!("no line {line:?} in:\n{output}"))?;
+                unmatched.remove(index);
             }
+            ensure!(unmatched.is_empty(), "the page lacks {unmatched:?} of:\n{output}");
             Ok(())
         })
     }
