@@ -10,11 +10,15 @@ use crate::listener_keys::{
     LISTENER_LIMITS, is_listener_scoped, split_listener_prefix, split_mechanism_prefix,
 };
 use crate::per_ip_limits::parse_per_ip_limits;
+use crate::sasl::SaslMechanism;
 use crate::skip_offsets::SkipOffsets;
 use crate::typed_key::keys;
 
 /// Keys that are dynamic in Kafka but that Millrace reads only at startup.
 const STATIC_ONLY: [&str; 3] = ["config.providers", "listeners", "listener.security.protocol.map"];
+
+const RESTART_REQUIRED: &str =
+    "this key is read only at broker startup: set it in the configuration file and restart the broker";
 
 /// Keys that may be 0 in a file, but must be at least 1 when set dynamically, as in Kafka.
 const AT_LEAST_ONE: [&str; 3] = [
@@ -36,26 +40,15 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
     let Some(key) = catalogue().find(Scope::Node, listener_key) else {
         return Ok(());
     };
-    if key.name.starts_with("ssl.") && key.state == KeyState::Supported {
-        let allowed = "this key is read only at broker startup; a file that it names is reloaded automatically when \
-         replaced";
+    if let Some(reason) = listener_refusal(key, mechanism) {
         return Err(ConfigError {
             key: name.to_owned(),
-            ..key.error(text, ConfigErrorKind::OutOfRange, allowed)
-        });
-    }
-    const RESTART_REQUIRED: &str =
-        "this key is read only at broker startup: set it in the configuration file and restart the broker";
-    let is_reconfigurable = mechanism.is_none() && LISTENER_LIMITS.contains(&key.name);
-    if is_listener_scoped(key, mechanism) && !is_reconfigurable {
-        return Err(ConfigError {
-            key: name.to_owned(),
-            ..key.error(text, ConfigErrorKind::OutOfRange, RESTART_REQUIRED)
+            ..key.error(text, ConfigErrorKind::OutOfRange, reason)
         });
     }
     if listener_key != name {
         let checked = match key.state {
-            KeyState::Supported if !is_reconfigurable => {
+            KeyState::Supported if !is_listener_limit(key, mechanism) => {
                 let allowed = format!("this key cannot be set per listener: set it as {}", key.name);
                 Err(key.error(text, ConfigErrorKind::OutOfRange, allowed))
             }
@@ -67,17 +60,47 @@ pub fn validate_override(resource: &ConfigResource, name: &str, text: &str) -> R
             ..error
         });
     }
-    let reject = |allowed: &str| Err(key.error(text, ConfigErrorKind::OutOfRange, allowed));
-    if key.update == UpdateMode::ReadOnly || STATIC_ONLY.contains(&name) {
-        return reject(RESTART_REQUIRED);
-    }
-    if name.starts_with(balancer::KEY_PREFIX) && *resource != ConfigResource::ClusterDefault {
-        return reject("this key can be set only as a cluster-wide default, not for a single broker");
-    }
-    if key.update == UpdateMode::PerBroker && *resource == ConfigResource::ClusterDefault {
-        return reject("this key can be set only for a single broker, not as a cluster-wide default");
+    if let Some(reason) = resource_refusal(resource, key) {
+        return Err(key.error(text, ConfigErrorKind::OutOfRange, reason));
     }
     validate_value(key, text)
+}
+
+/// Returns true if the key, without a listener's prefix, can be overridden for this resource.
+pub(crate) fn accepts_override(resource: &ConfigResource, key: &Key) -> bool {
+    listener_refusal(key, None).is_none() && resource_refusal(resource, key).is_none()
+}
+
+/// Returns why a key that configures listeners cannot be overridden.
+fn listener_refusal(key: &Key, mechanism: Option<SaslMechanism>) -> Option<&'static str> {
+    if key.name.starts_with("ssl.") && key.state == KeyState::Supported {
+        return Some(
+            "this key is read only at broker startup; a file that it names is reloaded automatically when replaced",
+        );
+    }
+    if is_listener_scoped(key, mechanism) && !is_listener_limit(key, mechanism) {
+        return Some(RESTART_REQUIRED);
+    }
+    None
+}
+
+fn is_listener_limit(key: &Key, mechanism: Option<SaslMechanism>) -> bool {
+    mechanism.is_none() && LISTENER_LIMITS.contains(&key.name)
+}
+
+/// Returns why a key cannot be overridden for this resource.
+fn resource_refusal(resource: &ConfigResource, key: &Key) -> Option<&'static str> {
+    let is_cluster_wide = *resource == ConfigResource::ClusterDefault;
+    if key.update == UpdateMode::ReadOnly || STATIC_ONLY.contains(&key.name) {
+        return Some(RESTART_REQUIRED);
+    }
+    if key.name.starts_with(balancer::KEY_PREFIX) && !is_cluster_wide {
+        return Some("this key can be set only as a cluster-wide default, not for a single broker");
+    }
+    if key.update == UpdateMode::PerBroker && is_cluster_wide {
+        return Some("this key can be set only for a single broker, not as a cluster-wide default");
+    }
+    None
 }
 
 /// Returns true if the value of an override must be hidden, because its key is sensitive or unknown (R4.17).

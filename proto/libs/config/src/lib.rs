@@ -35,6 +35,7 @@ pub mod java_regex;
 mod kerberos;
 pub mod kerberos_rules;
 mod key_errors;
+mod key_subjects;
 mod listener_keys;
 mod listeners;
 mod load;

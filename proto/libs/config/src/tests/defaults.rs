@@ -216,9 +216,33 @@ fn no_dynamic_only_key_is_ignored() {
 
 #[test]
 fn the_reference_page_is_current() {
-    let page = include_str!("../../../../../deploy/docs/configuration.md");
+    let page = include_str!("../../../../../deploy/docs/reference/configuration.md");
     assert!(
         page == render_reference_page(),
-        "deploy/docs/configuration.md is not what `millrace keys` prints"
+        "deploy/docs/reference/configuration.md is not what `millrace keys` prints"
     );
+}
+
+#[test]
+fn the_reference_page_has_every_supported_key_of_nodes() {
+    let page = render_reference_page();
+    let (nodes, _) = page.split_once("## Supported keys for topics").unwrap();
+
+    let missing: Vec<&str> = catalogue()
+        .keys(Scope::Node)
+        .filter(|key| key.state == KeyState::Supported && !nodes.contains(&format!("| `{}` |", key.name)))
+        .map(|key| key.name)
+        .collect();
+
+    assert!(missing.is_empty(), "key_subjects.rs has no prefix of {missing:?}");
+}
+
+#[test]
+fn the_reference_page_says_which_keys_change_at_run_time() {
+    let page = render_reference_page();
+
+    assert!(page.contains("| `log.retention.ms` | broker | one or all |"));
+    assert!(page.contains("| `balancer.mode` | controller | all |"));
+    // Kafka changes this key at run time.
+    assert!(page.contains("| `ssl.keystore.location` | both | no |"));
 }
