@@ -1,12 +1,18 @@
 //! Runs a controller process from its configuration until it exits.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use config::{ConfigError, ControllerSettings, NodeConfig, keys};
 use host::{Clock, ExitReason, OsClock, OsDisk, OsEntropy};
 use observe::Signals;
+use tokio::runtime::{Builder, Runtime};
 
 use crate::node::{ControllerServer, Platform};
+
+/// Each tick of the driver takes a thread from the blocking pool, which wakes its idle threads in turn. With Tokio's default
+/// of 10 s, none would ever be idle for long enough to exit, and the pool would keep the size of its busiest moment.
+const IDLE_THREAD_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// Runs a controller until it receives a stop signal.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -28,14 +34,18 @@ pub fn run(config: NodeConfig) -> ExitReason {
     for warning in config::startup_warnings(&config) {
         tracing::warn!("{warning}");
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(2)
-        .enable_all()
-        .build();
-    match runtime {
+    match build_runtime() {
         Ok(runtime) => runtime.block_on(run_until_stopped(&settings, Arc::new(config))),
         Err(fault) => ExitReason::Failed(format!("cannot start the async runtime: {fault}")),
     }
+}
+
+fn build_runtime() -> std::io::Result<Runtime> {
+    Builder::new_multi_thread()
+        .worker_threads(2)
+        .thread_keep_alive(IDLE_THREAD_TIMEOUT)
+        .enable_all()
+        .build()
 }
 
 async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -> ExitReason {
@@ -82,4 +92,43 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
     node.stop().await;
     tracing::info!("stopped");
     exit
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::OnceCell;
+    use std::sync::Barrier;
+
+    use controller_core::driver::event::TICK_INTERVAL_MS;
+
+    use super::*;
+
+    const BURST: usize = 30;
+
+    thread_local! {
+        /// Each thread of the burst keeps a reference until it exits.
+        static BARRIER: OnceCell<Arc<Barrier>> = const { OnceCell::new() };
+    }
+
+    #[test]
+    fn the_threads_of_a_burst_exit_although_the_driver_keeps_ticking() {
+        let runtime = build_runtime().unwrap();
+        let barrier = Arc::new(Barrier::new(BURST + 1));
+        for _ in 0..BURST {
+            let barrier = Arc::clone(&barrier);
+            runtime.spawn_blocking(move || BARRIER.with(|cell| cell.get_or_init(|| barrier).wait()));
+        }
+        barrier.wait();
+
+        let ticking = runtime.spawn(async move {
+            let mut ticks = tokio::time::interval(Duration::from_millis(TICK_INTERVAL_MS));
+            while Arc::strong_count(&barrier) > BURST / 3 {
+                ticks.tick().await;
+                task::block_in_place(|| ());
+            }
+        });
+
+        let exited = runtime.block_on(async { tokio::time::timeout(Duration::from_secs(60), ticking).await });
+        exited.expect("most threads have exited").unwrap();
+    }
 }
