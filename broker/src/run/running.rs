@@ -150,6 +150,10 @@ impl RunningBroker {
     async fn serve(&mut self, bound: ClientPorts) -> std::io::Result<()> {
         // The first clients must find this broker in the metadata.
         let _ = task::timeout(UNFENCED_IMAGE_TIMEOUT, self.wait_until_unfenced()).await;
+        // They may also ask for the registry's URL, as `millrace up` does.
+        if let Some(bound) = bound.schema_registry {
+            self.serve_schema_registry(bound)?;
+        }
         let mut addresses = Vec::new();
         let listeners = self.node.settings.listeners.iter();
         let listener_security = self.security.listeners.iter().zip(&self.authenticators);
@@ -174,9 +178,6 @@ impl RunningBroker {
                 run_queue,
                 self.stopping.subscribe(),
             );
-        }
-        if let Some(bound) = bound.schema_registry {
-            self.serve_schema_registry(bound)?;
         }
         task::spawn(audit_topic::run(Arc::clone(&self.node)));
         task::spawn(broker_services::internal_topics::run(Arc::clone(&self.node)));
