@@ -61,7 +61,8 @@ pub enum Refusal {
     #[error(
         "broker {broker} has seen metadata that these controllers do not have: {evidence}. The controllers lost their \
          disks or were restored from an older copy. No log was changed. Bring back the controllers' newer data if you \
-         can. If it is lost, run `millrace metadata restore`, which shows what is lost and lets the brokers rejoin"
+         can. If it is lost, run `millrace metadata restore`, which shows what is lost and lets the brokers rejoin. \
+         If the controllers are empty, give that command a backup, because the brokers have no users or ACLs"
     )]
     RolledBack { broker: BrokerId, evidence: String },
     /// The broker must register again with [`crate::command::RejoinBroker`].
