@@ -78,3 +78,23 @@ fn replay_writes_no_tombstone_or_wrong_record_and_continues_after_a_failure() {
         "a:h=1;replaced:;a:h=1;"
     );
 }
+
+#[test]
+fn only_a_copy_without_headers_is_reported_to_lack_them() {
+    let cluster = cluster_with_records(&[0]);
+    run(&cluster, "topic create dlq --partitions 1");
+    add_letter(
+        &cluster,
+        "t:0:7",
+        r#""value":"whole","headers":[{"key":"h","value":"1"}]"#,
+    );
+    add_letter(&cluster, "t:0:8", r#""value":"bare""#);
+
+    let output = run(&cluster, "replay dlq");
+
+    assert!(
+        output.contains("the headers of 1 record cannot be restored"),
+        "{output}"
+    );
+    assert_eq!(run(&cluster, "consume t -o 0 -e -f %v:%h;"), "whole:h=1;bare:;");
+}

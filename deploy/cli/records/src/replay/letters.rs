@@ -1,6 +1,6 @@
 //! Restores the record that a dead letter stands for.
 //!
-//! A dead letter has at most a copy of the key and the value, so the original is read in any case, for its headers.
+//! A dead letter may lack the key, the value or the headers, so the original is read in any case.
 
 use std::collections::BTreeMap;
 

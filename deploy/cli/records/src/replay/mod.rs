@@ -228,6 +228,10 @@ impl Replayer<'_> {
             };
             match self.restorer.restore(&mut self.writer.cluster, letter).await? {
                 Restored::Original(record) => self.writer.push(record, offset).await?,
+                // A dead letter has either all of the original's headers or none.
+                Restored::Copy(record, _) if !record.headers.is_empty() => {
+                    self.writer.push(record, offset).await?
+                }
                 Restored::Copy(record, reason) => {
                     self.writer.push(record, offset).await?;
                     count_problem(
