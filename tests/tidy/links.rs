@@ -46,7 +46,10 @@ pub fn pages_without_a_link(tree: &Tree) -> Vec<String> {
         .iter()
         .filter_map(|(_, link)| resolve_link(INDEX, link))
         .collect();
-    let pages = tree.files.iter().filter(|file| is_page(file) && file.path != INDEX);
+    let pages = tree
+        .files
+        .iter()
+        .filter(|file| is_page(file) && file.path != INDEX);
     pages
         .filter(|page| page.path.starts_with(MANUAL) && !named.contains(&page.path))
         .map(|page| format!("{}: no table of {INDEX} leads here", page.path))

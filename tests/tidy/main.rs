@@ -552,6 +552,24 @@ fn no_markdown_link_is_broken() {
 }
 
 #[test]
+fn no_link_is_broken_in_the_packaged_manual() {
+    let dir = tempfile::tempdir().unwrap();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/package/manual");
+
+    assert!(
+        std::process::Command::new(script)
+            .arg(dir.path())
+            .status()
+            .unwrap()
+            .success()
+    );
+
+    let packaged = Tree::read(dir.path());
+    assert!(packaged.contains("deploy/docs/operate/recovery.md"));
+    assert_no_violations(links::broken(&packaged));
+}
+
+#[test]
 fn broken_link_is_caught() {
     let other = (
         "deploy/docs/disks.md",
@@ -617,7 +635,10 @@ fn manual_lists_every_metric() {
 fn metric_missing_from_the_manual_is_caught() {
     let page = "# Metrics\n| `millrace_alert` |\n## All metrics\n| `millrace_lag_seconds` | The lag. |\n";
     let violations = |code: &str| {
-        let files = [("deploy/docs/reference/metrics.md", page), ("broker/src/a.rs", code)];
+        let files = [
+            ("deploy/docs/reference/metrics.md", page),
+            ("broker/src/a.rs", code),
+        ];
         metrics::missing_from_the_manual(&Tree::from_files(&files)).len()
     };
     for planted in [

@@ -93,13 +93,17 @@ impl Tree {
     }
 
     fn load_workspace() -> Tree {
-        let root = Path::new(env!("CARGO_MANIFEST_DIR"))
-            .parent()
-            .unwrap()
-            .to_path_buf();
+        let tree = Tree::read(Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap());
+        let rust_files = tree.files.iter().filter(|file| file.is_rust());
+        assert!(rust_files.count() > 10, "the workspace was not found");
+        tree
+    }
+
+    /// Reads the files below a folder.
+    pub fn read(root: &Path) -> Tree {
         let mut paths = Vec::new();
-        collect(&root, &mut paths);
-        let name = |path: &PathBuf| Some(path.strip_prefix(&root).ok()?.to_str()?.replace('\\', "/"));
+        collect(root, &mut paths);
+        let name = |path: &PathBuf| Some(path.strip_prefix(root).ok()?.to_str()?.replace('\\', "/"));
         let paths: BTreeSet<String> = paths.iter().filter_map(name).collect();
         let files = paths
             .iter()
@@ -109,10 +113,6 @@ impl Tree {
                 Some(File::new(path, text))
             })
             .collect::<Vec<_>>();
-        assert!(
-            files.iter().filter(|file| file.is_rust()).count() > 10,
-            "the workspace was not found"
-        );
         Tree { files, paths }
     }
 
