@@ -1,7 +1,10 @@
-//! `cargo acceptance production`: the manual's pages on three machines and on sizing, and the lag that operators alert on.
+//! `cargo acceptance production`: the manual's pages on connecting, three machines, recovery and sizing, and the lag
+//! that operators alert on.
 
+mod connecting;
 mod lag;
 mod machines;
+mod recovery;
 mod sizing;
 mod sizing_load;
 mod three_machines;
@@ -10,6 +13,7 @@ use crate::report::Report;
 
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
+    connecting::checks(report);
     report.check("lag in seconds", lag::after_a_minute);
     report.check("scrape with 1,000 groups", lag::scrape_time);
     sizing::checks(report);

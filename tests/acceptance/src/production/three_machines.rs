@@ -11,6 +11,7 @@ use tests::fixtures::metrics::values;
 use tests::{http_probe, wait};
 
 use super::machines::{MACHINES, Machines};
+use super::recovery;
 use crate::report::Report;
 use crate::tls_cluster::lan::fqdn;
 use crate::tls_cluster::loads::{Loads, TOPICS};
@@ -37,6 +38,13 @@ pub fn checks(report: &mut Report) {
         });
     }
     report.check("three machines: add one and renew", || add_and_renew(&machines));
+    // These come last, because the nodes log errors during a recovery.
+    report.check("three machines: recover the quorum", || {
+        recovery::lost_quorum(&machines)
+    });
+    report.check("three machines: restore a backup", || {
+        recovery::restored_backup(&machines)
+    });
 }
 
 /// Returns the commands of the sections with matching titles, for the test network's domain.
