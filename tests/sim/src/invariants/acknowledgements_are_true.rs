@@ -38,7 +38,7 @@ impl Invariant for AcknowledgementsAreTrue {
     }
 
     fn source(&self) -> &'static str {
-        "disks.md, what an acknowledgement promises"
+        "guarantees.md, durability"
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {

@@ -31,7 +31,7 @@ impl Invariant for GracefulRestartsKeepMinIsr {
     }
 
     fn source(&self) -> &'static str {
-        "upgrades.md, the restart lease"
+        "restarts.md, the restart lease"
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {

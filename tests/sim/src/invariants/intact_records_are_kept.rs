@@ -139,7 +139,7 @@ impl Invariant for IntactRecordsAreKept {
     }
 
     fn source(&self) -> &'static str {
-        "disks.md, backup.md"
+        "disks.md, recovery.md"
     }
 
     fn is_void_after_recopy(&self) -> bool {

@@ -20,7 +20,7 @@ impl Invariant for LeaderCompleteness {
     }
 
     fn source(&self) -> &'static str {
-        "disks.md, what an acknowledgement promises"
+        "guarantees.md, durability"
     }
 
     fn is_void_after_unclean_election(&self) -> bool {

@@ -18,7 +18,7 @@ impl Invariant for LossesAreListed {
     }
 
     fn source(&self) -> &'static str {
-        "failover.md, unacknowledged losses"
+        "recovery.md, unacknowledged losses"
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {

@@ -13,7 +13,7 @@ impl Invariant for NoFalseLoss {
     }
 
     fn source(&self) -> &'static str {
-        "failover.md, unacknowledged losses"
+        "recovery.md, unacknowledged losses"
     }
 
     fn is_void_after_unclean_election(&self) -> bool {

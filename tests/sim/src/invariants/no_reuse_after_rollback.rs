@@ -84,7 +84,7 @@ impl Invariant for NoReuseAfterRollback {
     }
 
     fn source(&self) -> &'static str {
-        "backup.md, what a recovery guarantees"
+        "recovery.md, what a recovery guarantees"
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {

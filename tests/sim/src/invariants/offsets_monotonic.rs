@@ -99,7 +99,7 @@ impl Invariant for OffsetsMonotonic {
     }
 
     fn source(&self) -> &'static str {
-        "disks.md, what an acknowledgement promises, G-2, BC-005"
+        "guarantees.md, durability, G-2, BC-005"
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {

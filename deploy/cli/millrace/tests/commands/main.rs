@@ -388,7 +388,10 @@ async fn keys_output_matches_the_reference_page() {
         .output()
         .await
         .unwrap();
-    assert_eq!(out(&output), include_str!("../../../../docs/reference/configuration.md"));
+    assert_eq!(
+        out(&output),
+        include_str!("../../../../docs/reference/configuration.md")
+    );
 }
 
 #[tokio::test]
