@@ -91,8 +91,14 @@ impl Backlog {
         if record.error_code.is_error() {
             return;
         }
-        // A record with a timestamp in the future would hide a stopped group until then.
-        let written_at = WallMs(record.timestamp).min(now);
+        // A timestamp in the future would hide a stopped group until then, so such a record counts from its first lookup.
+        let mut written_at = WallMs(record.timestamp);
+        if written_at > now {
+            written_at = self
+                .current_lookup()
+                .and_then(|lookup| lookup.oldest)
+                .unwrap_or(now);
+        }
         let oldest = if record.timestamp < 0 {
             self.committed_at
         } else if record.is_after_gap {

@@ -135,6 +135,19 @@ fn timestamp_in_the_future_counts_from_its_lookup() {
 }
 
 #[test]
+fn record_from_the_future_ages_while_its_transaction_is_open() {
+    let undecided = NextRecord {
+        is_undecided: true,
+        ..record(2_000)
+    };
+    let first = backlog(0, 5..9, 100, 100).finds(&undecided, 100);
+
+    let later = first.then(5..9, 100, 160).finds(&undecided, 160);
+
+    assert_eq!(seconds(&[later], 160, 160), Some(60));
+}
+
+#[test]
 fn record_without_a_timestamp_counts_from_the_last_commit() {
     assert_eq!(
         seconds(&[backlog(0, 5..9, 100, 160).finds(&record(-1), 160)], 160, 160),
