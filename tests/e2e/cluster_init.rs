@@ -250,3 +250,17 @@ fn files_that_disagree_with_the_topology_get_a_warning_and_no_advice_to_copy_the
     );
     assert!(!output.contains("Next"), "{output}");
 }
+
+#[test]
+fn repeating_a_run_that_could_not_save_its_profile_creates_the_profile() {
+    let station = Workstation::new();
+    // A dangling link looks like a missing folder, but cannot be created.
+    std::os::unix::fs::symlink("missing/folder", station.path("config")).unwrap();
+    station.run(INIT, 1);
+    fs::remove_file(station.path("config")).unwrap();
+
+    let output = station.run(INIT, 0);
+
+    assert!(output.contains("millrace profile use prod"), "{output}");
+    assert!(station.path("config/millrace/profiles/prod.properties").exists());
+}

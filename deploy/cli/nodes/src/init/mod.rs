@@ -72,6 +72,12 @@ pub fn run(args: &InitArgs, style: Style) -> Result<(), CliError> {
 
     host::create_files_as_private();
     let _locked = issue_certificates(&dir, &topology, &operator)?;
+    // Once the topology is saved, repeating a failed command would no longer create the profile.
+    if !args.dry_run
+        && let Some(profile) = &profile
+    {
+        profile.save()?;
+    }
     dir.save_topology(&topology)?;
     let folders = HostFolders::write(&mut dir, &topology, &operator)?;
     let mut next = next_steps(&args.dir, &folders);
@@ -81,7 +87,6 @@ pub fn run(args: &InitArgs, style: Style) -> Result<(), CliError> {
     if args.dry_run {
         next.clear();
     } else if let Some(profile) = &profile {
-        profile.save()?;
         next.push(format!(
             "Run `millrace profile use {}`, and then `millrace status --check`.",
             profile.name
