@@ -15,7 +15,12 @@ use crate::skip_offsets::SkipOffsets;
 use crate::typed_key::keys;
 
 /// Keys that are dynamic in Kafka but that Millrace reads only at startup.
-const STATIC_ONLY: [&str; 3] = ["config.providers", "listeners", "listener.security.protocol.map"];
+const STATIC_ONLY: [&str; 4] = [
+    "config.providers",
+    "listeners",
+    "listener.security.protocol.map",
+    "sasl.mechanism.inter.broker.protocol",
+];
 
 const RESTART_REQUIRED: &str =
     "this key is read only at broker startup: set it in the configuration file and restart the broker";

@@ -12,6 +12,9 @@ use crate::value::Value;
 
 const HEAD: &str = include_str!("reference_page_head.txt");
 
+/// The controller ignores or rejects a single broker's value of these keys, although the value is valid.
+const CLUSTER_WIDE_ONLY: [&str; 2] = ["unclean.leader.election.enable", "min.insync.replicas"];
+
 /// Returns the configuration reference in Markdown.
 pub fn render_reference_page() -> String {
     let mut page = HEAD.to_owned();
@@ -54,7 +57,8 @@ fn write_node_keys(page: &mut String) {
 
 /// Returns the targets of `millrace config set` that accept the key.
 fn run_time_targets(key: &Key) -> &'static str {
-    let for_one = accepts_override(&ConfigResource::Broker(BrokerId(1)), key);
+    let for_one =
+        accepts_override(&ConfigResource::Broker(BrokerId(1)), key) && !CLUSTER_WIDE_ONLY.contains(&key.name);
     let for_all = accepts_override(&ConfigResource::ClusterDefault, key);
     match (for_one, for_all) {
         (true, true) => "one or all",

@@ -243,6 +243,8 @@ fn the_reference_page_says_which_keys_change_at_run_time() {
 
     assert!(page.contains("| `log.retention.ms` | broker | one or all |"));
     assert!(page.contains("| `balancer.mode` | controller | all |"));
-    // Kafka changes this key at run time.
+    assert!(page.contains("| `min.insync.replicas` | both | all |"));
+    // Kafka changes these keys at run time.
+    assert!(page.contains("| `sasl.mechanism.inter.broker.protocol` | broker | no |"));
     assert!(page.contains("| `ssl.keystore.location` | both | no |"));
 }
