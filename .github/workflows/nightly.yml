@@ -95,6 +95,8 @@ jobs:
   kubernetes:
     if: vars.KUBERNETES_RUNNER != ''
     runs-on: ${{ vars.KUBERNETES_RUNNER }}
+    # A release may start while the nightly run uses the cluster.
+    concurrency: kubernetes-cluster
     timeout-minutes: 300
     steps:
       - uses: actions/checkout@v5

@@ -71,15 +71,21 @@ fn mask_line(line: &str) -> String {
         let is_time = word.starts_with('[') && word.ends_with("Z,");
         let is_absolute_path = word.starts_with('/');
         let varies = is_value && BEFORE_VARYING.contains(&previous);
-        // The console and the schema registry may get any free port.
-        let is_url = word.starts_with("http://127.0.0.1:");
-        if varies || is_quantity || is_time || is_absolute_path || is_url {
-            "*"
+        if word.starts_with("http://127.0.0.1:") {
+            mask_urls(word)
+        } else if varies || is_quantity || is_time || is_absolute_path {
+            "*".to_owned()
         } else {
-            word
+            (*word).to_owned()
         }
     });
     masked.collect::<Vec<_>>().join(" ")
+}
+
+/// Removes the ports, because the console and the schema registry may get any, and the value of the token.
+fn mask_urls(urls: &str) -> String {
+    let without_token = urls.split_inclusive("?token=").next().unwrap_or(urls);
+    without_token.replace(|letter: char| letter.is_ascii_digit(), "")
 }
 
 fn mask(text: &str) -> Vec<String> {
