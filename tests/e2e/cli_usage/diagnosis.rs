@@ -278,3 +278,43 @@ fn commands_advised_for_a_feature_and_a_group_succeed() {
     }
     run(&cluster, "explain topic").expect_exit(2, "NAME");
 }
+
+#[test]
+fn restore_without_any_metadata_warns_that_it_cannot_miss_a_broker() {
+    let builder = brokers(2).set("cluster.id", "c3RhdHVzLXRlc3QtaWQtMQ");
+    let mut cluster = builder.start().unwrap();
+    cluster.expect_in_logs("has seen metadata that these controllers do not have");
+    create_topic(&cluster, "ledger", &[1, 2]);
+    run_with_input(&cluster, "produce ledger", "first\n").success();
+    cluster.kill_all(&[controller(1), broker(1), broker(2)]).unwrap();
+    cluster.wipe(controller(1)).unwrap();
+    cluster.start(controller(1)).unwrap();
+    let restore = format!(
+        "metadata restore --controllers {}",
+        addresses(&cluster, &[controller(1)])
+    );
+
+    wait_for(
+        &cluster,
+        &restore,
+        0,
+        &["have reported: none. Start every broker"],
+    );
+    cluster.start(broker(1)).unwrap();
+    wait_for(
+        &cluster,
+        &restore,
+        0,
+        &["have reported: 1. Start every broker", "ledger"],
+    );
+    cluster.start(broker(2)).unwrap();
+    wait_for(&cluster, &restore, 0, &["have reported: 1,2."]);
+
+    run(&cluster, &format!("{restore} --execute")).success();
+    wait_for(
+        &cluster,
+        "consume ledger --from-beginning --exit-at-end",
+        0,
+        &["first"],
+    );
+}

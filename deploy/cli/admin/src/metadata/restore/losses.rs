@@ -26,6 +26,9 @@ pub struct Losses {
     pub diverged: Vec<i32>,
     /// The brokers that the metadata knows, and that have not reported.
     pub missing: Vec<i32>,
+    /// Neither the metadata nor a running broker knows which brokers exist, so `missing` proves nothing.
+    #[serde(skip)]
+    are_brokers_unknown: bool,
     /// The brokers that cannot read all of their logs, and may have topics that are not listed.
     pub unreadable: Vec<i32>,
     /// The topics with partitions that brokers have and the metadata lacks.
@@ -79,6 +82,7 @@ impl Losses {
         Losses {
             diverged: diverged.map(|inventory| inventory.broker.0).collect(),
             missing: expected.filter(|id| !reported.contains(id)).collect(),
+            are_brokers_unknown: image.brokers.is_empty() && lost.is_none(),
             unreadable: unreadable.map(|inventory| inventory.broker.0).collect(),
             topics: unknown_topics(image, inventories, lost),
             changes: lost
@@ -91,6 +95,18 @@ impl Losses {
     /// Returns the lines of the text output. `will_adopt` tells whether the command's options select a topic.
     pub fn lines(&self, will_adopt: impl Fn(&UnknownTopic) -> bool) -> Vec<String> {
         let mut lines = Vec::new();
+        if self.are_brokers_unknown {
+            let reported = if self.reported.is_empty() {
+                "none".to_owned()
+            } else {
+                format_ids(&self.reported)
+            };
+            lines.push(format!(
+                "The metadata lists no brokers, so this command cannot wait for one that is down. Brokers that have reported: \
+                 {reported}. Start every broker that has its data before you use --execute, or the records that only it has \
+                 are lost."
+            ));
+        }
         if !self.missing.is_empty() {
             lines.push(format!(
                 "These brokers have not reported, so their topics are not listed: {}.",
