@@ -11,7 +11,7 @@ use connection::{AuthError, Connection, ConnectionError, Transport};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use host::Clock;
-use ids::{BrokerId, Moment};
+use ids::{BrokerEpoch, BrokerId, Moment};
 use metadata::image::Image;
 use sasl::SaslClient;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
@@ -34,16 +34,21 @@ pub struct BrokerAddress {
     /// A hostname or IP address.
     pub host: String,
     pub port: u16,
+    /// Tells a broker's processes apart. A host that is lost closes no connection, and its successor may have the same name
+    /// but another IP address, so a request on an old connection would wait for its timeout. `None` in another cluster.
+    pub epoch: Option<BrokerEpoch>,
 }
 
 impl BrokerAddress {
     /// Returns a broker's address on a listener, if it has that listener.
     pub fn from_image(image: &Image, broker: BrokerId, listener: &str) -> Option<BrokerAddress> {
-        let endpoint = image.brokers.get(&broker)?.endpoint(listener)?;
+        let registration = image.brokers.get(&broker)?;
+        let endpoint = registration.endpoint(listener)?;
         Some(BrokerAddress {
             broker,
             host: endpoint.host.clone(),
             port: endpoint.port,
+            epoch: Some(registration.epoch),
         })
     }
 }

@@ -102,7 +102,7 @@ mod tests {
 
     use config::{SaslClientSettings, SaslCredentials, SaslMechanism, SaslServerSettings, Secret};
     use host::{SimClock, WallMs};
-    use ids::BrokerId;
+    use ids::{BrokerEpoch, BrokerId};
     use metadata::security::{ScramCredential, ScramMechanism};
     use sasl::{CredentialProvider, FetchFn, SaslServer, SaslStep};
     use tokio::net::{TcpListener, TcpStream};
@@ -212,6 +212,7 @@ mod tests {
             broker: BrokerId(2),
             host: "127.0.0.1".to_owned(),
             port: listener.local_addr().unwrap().port(),
+            epoch: Some(BrokerEpoch(7)),
         };
         let connector = Connector {
             secret: BrokerSecret([0; 16]),
@@ -236,6 +237,19 @@ mod tests {
         let endless = open("right", 0, &clock).await.unwrap();
         clock.advance(Duration::from_secs(1_000_000));
         assert!(endless.is_usable_for(&endless.address.clone(), clock.now()));
+    }
+
+    #[tokio::test]
+    async fn connection_is_replaced_after_the_broker_has_registered_again() {
+        let clock = Arc::new(SimClock::new(WallMs(0)));
+        let client = open("right", 0, &clock).await.unwrap();
+
+        let successor = BrokerAddress {
+            epoch: Some(BrokerEpoch(8)),
+            ..client.address.clone()
+        };
+
+        assert!(!client.is_usable_for(&successor, clock.now()));
     }
 
     #[tokio::test]

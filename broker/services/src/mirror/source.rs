@@ -191,6 +191,7 @@ impl Source {
                     broker,
                     host: described.host,
                     port,
+                    epoch: None,
                 },
             ))
         });
@@ -333,6 +334,7 @@ fn unidentified((host, port): (String, u16)) -> BrokerAddress {
         broker: BOOTSTRAP_ID,
         host,
         port,
+        epoch: None,
     }
 }
 

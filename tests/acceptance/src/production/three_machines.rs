@@ -105,7 +105,19 @@ fn lose(machines: &Machines, name: &str, round: i64) -> Result<String> {
     machines.install(name)?;
     machines.run(&commands(|title| title == REPLACE).replace("kafka-2", name))?;
     expect_offsets(&config, round)?;
+    expect_leadership_to_work(machines)?;
     finish(machines, loads)
+}
+
+/// A new topic gives the replaced broker its first leaderships. A follower that used an old connection to the lost machine
+/// would hold up the writes for `replica.socket.timeout.ms`, which is 30 s.
+fn expect_leadership_to_work(machines: &Machines) -> Result<()> {
+    machines.run(
+        "millrace topic create first-leaderships --partitions 6
+         for partition in {0..5}; do timeout 20 millrace produce first-leaderships --partition $partition --value x; done
+         millrace topic delete first-leaderships",
+    )?;
+    Ok(())
 }
 
 fn add_and_renew(machines: &Machines) -> Result<String> {
