@@ -43,7 +43,9 @@ pub fn read_files(directory: &str, extension: &str) -> Vec<String> {
 
 /// Returns the manual's examples in a language.
 pub fn manual_examples(language: &str) -> Vec<String> {
-    let pages = read_files("deploy/docs", "md");
+    let folders = ["start", "develop", "production", "operate", "reference"];
+    let read_folder = |folder: &&str| read_files(&format!("deploy/docs/{folder}"), "md");
+    let pages: Vec<String> = folders.iter().flat_map(read_folder).collect();
     let blocks = pages.iter().flat_map(|page| page.split("```"));
     let examples = blocks.filter_map(|block| block.strip_prefix(language)?.strip_prefix('\n'));
     examples.map(str::to_owned).collect()
