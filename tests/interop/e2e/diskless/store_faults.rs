@@ -1,6 +1,7 @@
 //! A store that is down, throttles, drops connections, refuses objects, or ignores conditional writes.
 
 use interop::minio;
+use tests::cluster::broker;
 use tests::diskless::{diskless_topic, kill_and_wipe};
 use tests::fixtures::diskless::{EVICTED, UNFLUSHED, leader, start_on, try_write, write};
 use tests::fixtures::tiered::{ORDERS, TIMEOUT};
@@ -40,6 +41,24 @@ fn nothing_is_acknowledged_or_visible_in_an_outage_and_a_takeover_finishes_under
     assert_ne!(proxy.take_failed(), 0);
     proxy.heal();
     assert_reads(&tiered, "orders", 0..60);
+}
+
+#[test]
+fn store_check_repeats_a_read_that_fails_after_racing_writes() {
+    let tiered = TieredCluster::start(brokers(1), minio::bucket().unwrap(), &[]).unwrap();
+    let config = tiered.cluster.config_path(broker(1)).unwrap();
+    let proxy = tiered.bucket.proxy();
+    proxy.inject(StoreFault::ThrottleHalf, |request| {
+        request.operation == Operation::Get && request.target.contains("race-")
+    });
+
+    let checked = tiered
+        .cli
+        .run(&format!("store check --config {}", config.display()))
+        .unwrap();
+
+    assert_ne!(proxy.take_failed(), 0);
+    assert!(checked.contains("can be used for diskless topics"), "{checked}");
 }
 
 #[test]

@@ -179,7 +179,7 @@ impl Checker {
             Err(error) => return Err(error.into()),
             Ok(()) => return Err("the store ignores If-None-Match".into()),
         }
-        if self.store.get(&key, 0..16).await? != "first" {
+        if self.read_after_rejection(&key).await? != "first" {
             return Err(incompatible("replaced an object although it rejected the write"));
         }
         Ok(vec![latency])
@@ -204,9 +204,7 @@ impl Checker {
             }
             match winners[..] {
                 [] => {}
-                [(racer, latency)]
-                    if self.store.get(&key, 0..OBJECT_BYTES as u64).await? == content(racer) =>
-                {
+                [(racer, latency)] if self.read_after_rejection(&key).await? == content(racer) => {
                     latencies.push(latency);
                 }
                 [_] => {
@@ -228,6 +226,23 @@ impl Checker {
             Some(error) if latencies.is_empty() => Err(error.into()),
             _ => Ok(latencies),
         }
+    }
+
+    /// A server that rejects a write before it has read the body may close that connection, so each rejected write can make
+    /// one later request fail. A store may also throttle a key after many writes.
+    async fn read_after_rejection(&self, key: &str) -> Result<Bytes, StoreError> {
+        let read = || self.store.get(key, 0..OBJECT_BYTES as u64);
+        for _ in 0..RACERS {
+            match read().await {
+                Err(error)
+                    if matches!(
+                        error.kind,
+                        StoreErrorKind::Unavailable | StoreErrorKind::Throttled
+                    ) => {}
+                result => return result,
+            }
+        }
+        read().await
     }
 
     /// A seal is an empty object, which brokers recognise by its size in a listing and by reading it.
