@@ -71,13 +71,13 @@ pub fn run(args: &InitArgs, style: Style) -> Result<(), CliError> {
     }
 
     host::create_files_as_private();
-    let _locked = issue_certificates(&dir, &topology, &operator)?;
-    // Once the topology is saved, repeating a failed command would no longer create the profile.
+    // This comes first, because once the directory has files, repeating a failed command would not create the profile.
     if !args.dry_run
         && let Some(profile) = &profile
     {
         profile.save()?;
     }
+    let _locked = issue_certificates(&dir, &topology, &operator)?;
     dir.save_topology(&topology)?;
     let folders = HostFolders::write(&mut dir, &topology, &operator)?;
     let mut next = next_steps(&args.dir, &folders);
