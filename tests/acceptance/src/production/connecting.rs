@@ -7,7 +7,7 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use tests::binaries::binary;
 use tests::clients;
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, broker};
 
 use crate::report::Report;
 
@@ -48,7 +48,7 @@ fn run_program(heading: &str, linter: &str) -> Result<String> {
     let cluster = start_cluster()?;
     let folder = tempfile::tempdir()?;
     let dir = folder.path();
-    let plaintext = cluster.bootstrap();
+    let plaintext = cluster.address(broker(1))?;
     let expected = block("What you need", "text")?;
     let commands = block(heading, "sh")?;
 
