@@ -1,5 +1,7 @@
 //! Rebalancing from one generation to the next (G-17 to G-20).
 
+use std::time::Duration;
+
 use super::members::{ClassicGroup, ClassicGroupMember, InitialRebalanceDelay};
 use super::state::GroupState;
 use crate::group::context::Timer;
@@ -7,6 +9,10 @@ use crate::group::context::{AfterWrite, GroupContext, GroupNotice};
 use crate::group::refusal::Refusal;
 use crate::group::reply::{GroupType, JoinGroupResult, Reply};
 use crate::group::types::{MemberId, ReplyId};
+
+/// A rebalance timeout may be zero: a client can choose that, and the departed member in the record of a downgrade has it. A
+/// join timer that is due again at once would keep the tick from ever returning.
+const JOIN_RETRY_MIN: Duration = Duration::from_millis(100);
 
 impl ClassicGroup {
     /// Starts a rebalance, or completes the current join phase if all members have joined.
@@ -35,13 +41,9 @@ impl ClassicGroup {
         } else if self.has_all_members_joined() {
             self.complete_join(ctx);
         } else {
-            self.schedule_join_timeout(ctx);
+            let until = ctx.at.now.after(self.rebalance_timeout());
+            ctx.timers.set(Timer::Join(self.id.clone()), until);
         }
-    }
-
-    fn schedule_join_timeout(&self, ctx: &mut GroupContext<'_>) {
-        let until = ctx.at.now.after(self.rebalance_timeout());
-        ctx.timers.set(Timer::Join(self.id.clone()), until);
     }
 
     /// Ends the join phase on timeout. The initial delay is extended while new members keep arriving.
@@ -85,7 +87,8 @@ impl ClassicGroup {
         }
         if !self.maybe_elect_joined_leader() && !self.members.is_empty() {
             // Only static members that did not rejoin are left. Their session timeouts decide.
-            self.schedule_join_timeout(ctx);
+            let until = ctx.at.now.after(self.rebalance_timeout().max(JOIN_RETRY_MIN));
+            ctx.timers.set(Timer::Join(self.id.clone()), until);
             return;
         }
         self.generation = self.generation.next();

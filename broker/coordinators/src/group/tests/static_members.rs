@@ -106,6 +106,29 @@ fn a_static_member_stays_when_it_does_not_join_again_in_time() {
     assert_eq!((joined.leader.as_str(), joined.members.len()), (id.as_str(), 2));
 }
 
+/// The join timer used to be due again at once, so the tick never returned.
+#[test]
+fn an_absent_static_member_with_a_rebalance_timeout_of_zero_expires() {
+    let mut fixture = Fixture::new(settings());
+    let to = fixture.send(Request::Join(JoinGroup {
+        instance: Some("i".into()),
+        rebalance_timeout_ms: 0,
+        ..join("a", "")
+    }));
+    let (_, other) = fixture.join_member("b");
+    fixture.advance(6);
+    let member = fixture.joined(to).member.as_str().to_owned();
+    fixture.send(Request::Sync(sync(&member, Generation(1), &[])));
+    fixture.commit_writes();
+
+    fixture.leave(&[&other]);
+    fixture.advance(5);
+    assert_eq!(fixture.state(), "PreparingRebalance");
+    fixture.advance(6);
+
+    assert_eq!(fixture.state(), "Empty");
+}
+
 #[test]
 fn a_static_member_gets_its_place_in_a_full_group_back() {
     let mut fixture = Fixture::new(Settings {
