@@ -4,8 +4,8 @@ use interop::conformance::{check, cluster};
 
 use crate::report::Report;
 
-/// Minimum number of matching cases. Fewer means that some were not run.
-const SAME_MIN: usize = 190;
+/// The number of cases in the recording of Apache Kafka.
+const CASES: usize = 409;
 
 /// Runs the conformance check.
 pub fn checks(report: &mut Report) {
@@ -16,16 +16,10 @@ pub fn checks(report: &mut Report) {
             "{} same, {} accepted, {} differ, {} not served",
             counts.same, counts.accepted, counts.differs, counts.not_served
         );
-        let output: Vec<&str> = counts
-            .lines
-            .iter()
-            .map(String::as_str)
-            .filter(|l| !l.starts_with("not served"))
-            .collect();
-        anyhow::ensure!(counts.differs == 0, "{sums}\n{}", output.join("\n"));
         anyhow::ensure!(
-            counts.same >= SAME_MIN,
-            "{sums}; at least {SAME_MIN} must be the same"
+            counts.differs == 0 && counts.same + counts.accepted == CASES,
+            "{sums}; all {CASES} must be the same or accepted\n{}",
+            counts.lines.join("\n")
         );
         Ok(sums)
     });
