@@ -45,10 +45,7 @@ const DRILLS: &[Check<Release>] = &[
     ("volumes of controllers", volume_loss::evict_controllers),
     ("volumes of brokers", volume_loss::evict_brokers),
     ("way back: quorum", volume_loss::quorum_lost),
-    (
-        "way back: partitions, without readiness",
-        volume_loss::without_readiness,
-    ),
+    ("way back: partitions", volume_loss::partitions_lost),
 ];
 
 /// Checks that each install their own Helm release.

@@ -55,26 +55,19 @@ pub fn evict_controllers(release: &Release) -> Result<String> {
     Ok(seen)
 }
 
-/// Slows the brokers until copying the ballast takes longer than starting a pod.
-fn slow_brokers(release: &Release, probe: &str) -> Result<()> {
-    let changes = [
-        ("resources/requests/cpu", "100m"),
-        ("resources/limits/cpu", "100m"),
-        ("readinessProbe/httpGet/path", probe),
-    ];
-    release.patch("statefulset/millrace-broker", &changes)
-}
-
-fn fast_brokers(release: &Release) -> Result<()> {
-    release.patch("statefulset/millrace-broker", &[("resources/limits/cpu", "4")])
-}
-
 /// Evicts the brokers while they hold data to copy.
 pub fn evict_brokers(release: &Release) -> Result<String> {
+    let set_cpu = |cpu| {
+        release.patch(
+            "statefulset/millrace-broker",
+            &[("resources/requests/cpu", "100m"), ("resources/limits/cpu", cpu)],
+        )
+    };
     let ballast = PodClient::start(release, "ballast", "")?;
-    slow_brokers(release, "/readyz")?;
+    // Copying the ballast then takes longer than starting a pod.
+    set_cpu("100m")?;
     let seen = under_load(release, "", |_| evict_in_turn(release, "broker"))?;
-    fast_brokers(release)?;
+    set_cpu("4")?;
     Ok(format!("at 100m: {seen}\n{}", ballast.verdict()?))
 }
 
@@ -101,17 +94,20 @@ pub fn quorum_lost(release: &Release) -> Result<String> {
     })
 }
 
-/// Proves that the broker drill can fail: with a probe that checks only serving, records are lost.
-pub fn without_readiness(release: &Release) -> Result<String> {
+/// Deletes all brokers with their volumes, bypassing the disruption budget and the restart lease. This also proves that the
+/// client notices lost records.
+pub fn partitions_lost(release: &Release) -> Result<String> {
     let ballast = PodClient::start(release, "ballast", "")?;
-    slow_brokers(release, "/servingz")?;
-    evict_in_turn(release, "broker")?;
-    release.wait_for_rollout()?;
-    let output = release
-        .millrace("status --check")
-        .err()
-        .context("no partition was lost")?;
-    ensure!(output.to_string().contains("without a leader"), "{output}");
+    let objects = [0, 1, 2].map(|id| format!("pvc/data-millrace-broker-{id} pod/millrace-broker-{id}"));
+    release
+        .namespace
+        .kubectl(&format!("delete --grace-period=1 {}", objects.join(" ")))?;
+    until("status names the partitions without a leader", || {
+        let status = release.millrace("status --check");
+        let output = status.err().context("no partition was lost")?;
+        ensure!(output.to_string().contains("without a leader"), "{output}");
+        Ok(())
+    })?;
     release.millrace("config set brokers unclean.leader.election.enable=true")?;
     release.wait_until_ready()?;
     release.millrace("config set brokers --delete unclean.leader.election.enable")?;
