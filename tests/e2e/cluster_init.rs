@@ -184,6 +184,16 @@ fn new_cluster_in_an_old_directory_does_not_keep_the_old_profile() {
 }
 
 #[test]
+fn run_that_could_not_create_its_directory_can_be_repeated() {
+    let station = Workstation::new();
+    std::os::unix::fs::symlink("disk/prod", station.path("prod")).unwrap();
+    station.run(INIT, 1);
+    fs::create_dir_all(station.path("disk/prod")).unwrap();
+
+    assert!(station.run(INIT, 0).contains("millrace profile use prod"));
+}
+
+#[test]
 fn topology_without_its_keys_gets_no_new_ca() {
     let station = Workstation::new();
     station.run(INIT, 0);

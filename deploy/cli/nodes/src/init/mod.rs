@@ -57,7 +57,7 @@ pub fn run(args: &InitArgs, style: Style) -> Result<(), CliError> {
     if is_first_run || args.name.is_some() {
         let chosen = OperatorProfile::choose(args, &dir, &topology, &operator)?;
         if is_first_run {
-            chosen.check_is_new()?;
+            chosen.check_fits_new_cluster()?;
         }
         profile = Some(chosen);
     }

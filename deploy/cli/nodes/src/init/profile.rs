@@ -15,8 +15,10 @@ use crate::certificates::subject::Subject;
 pub struct OperatorProfile {
     pub name: String,
     store: ProfileStore,
-    /// The contents, if the profile does not exist yet.
-    new_text: Option<String>,
+    /// The contents for this cluster.
+    text: String,
+    /// The contents in the store, if the profile exists.
+    stored: Option<String>,
 }
 
 impl OperatorProfile {
@@ -37,7 +39,7 @@ impl OperatorProfile {
         }
         let tls_dir = dir.certificates().join(operator.name());
         let store = ProfileStore::locate()?;
-        let mut new_text = None;
+        let mut stored = None;
         if store.names()?.contains(&name) {
             let own_key = render_property(
                 KEYSTORE_LOCATION_KEY,
@@ -48,34 +50,30 @@ impl OperatorProfile {
             if text.lines().all(|line| line != own_key) {
                 return Err(taken_error(&name));
             }
-        } else {
-            new_text = Some(settings::client_file(
-                topology,
-                "The operator, who may do everything.",
-                &tls_dir,
-            ));
+            stored = Some(text);
         }
         Ok(Self {
             name,
             store,
-            new_text,
+            text: settings::client_file(topology, "The operator, who may do everything.", &tls_dir),
+            stored,
         })
     }
 
-    /// Fails if the profile exists. For a new cluster it would have the brokers of an earlier one in the same directory.
-    pub fn check_is_new(&self) -> Result<(), CliError> {
-        match self.new_text {
-            Some(_) => Ok(()),
-            None => Err(taken_error(&self.name)),
+    /// Fails if the profile is that of an earlier cluster in the same directory. One that a failed run has left is fine.
+    pub fn check_fits_new_cluster(&self) -> Result<(), CliError> {
+        if self.stored.as_ref().is_some_and(|stored| *stored != self.text) {
+            return Err(taken_error(&self.name));
         }
+        Ok(())
     }
 
     /// Stores the profile if it is new.
     pub fn save(&self) -> Result<(), CliError> {
-        match &self.new_text {
-            Some(text) => self.store.save(&self.name, text),
-            None => Ok(()),
+        if self.stored.is_some() {
+            return Ok(());
         }
+        self.store.save(&self.name, &self.text)
     }
 }
 
