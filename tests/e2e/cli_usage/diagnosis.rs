@@ -280,7 +280,7 @@ fn commands_advised_for_a_feature_and_a_group_succeed() {
 }
 
 #[test]
-fn restore_without_any_metadata_warns_that_it_cannot_miss_a_broker() {
+fn restore_without_any_metadata_waits_for_the_brokers_that_the_operator_names() {
     let builder = brokers(2).set("cluster.id", "c3RhdHVzLXRlc3QtaWQtMQ");
     let mut cluster = builder.start().unwrap();
     cluster.expect_in_logs("has seen metadata that these controllers do not have");
@@ -307,10 +307,13 @@ fn restore_without_any_metadata_warns_that_it_cannot_miss_a_broker() {
         0,
         &["have reported: 1. Start every broker", "ledger"],
     );
-    cluster.start(broker(2)).unwrap();
-    wait_for(&cluster, &restore, 0, &["have reported: 1,2."]);
+    let execute = format!("{restore} --execute");
+    run(&cluster, &execute).expect_exit(1, "with --expect-brokers");
+    let named = format!("{execute} --expect-brokers 1,2");
+    run(&cluster, &format!("{named} --timeout 1")).expect_exit(1, "have not reported: 2.");
 
-    run(&cluster, &format!("{restore} --execute")).success();
+    cluster.start(broker(2)).unwrap();
+    run(&cluster, &named).success();
     wait_for(
         &cluster,
         "consume ledger --from-beginning --exit-at-end",

@@ -24,11 +24,10 @@ pub struct Losses {
     pub reported: Vec<i32>,
     /// The brokers that must restart to rejoin.
     pub diverged: Vec<i32>,
-    /// The brokers that the metadata knows, and that have not reported.
+    /// The brokers that the metadata or the operator names, and that have not reported.
     pub missing: Vec<i32>,
-    /// Neither the metadata nor a running broker knows which brokers exist, so `missing` proves nothing.
-    #[serde(skip)]
-    are_brokers_unknown: bool,
+    /// The metadata, the running brokers and the operator name no broker, so `missing` proves nothing.
+    pub are_brokers_unknown: bool,
     /// The brokers that cannot read all of their logs, and may have topics that are not listed.
     pub unreadable: Vec<i32>,
     /// The topics with partitions that brokers have and the metadata lacks.
@@ -55,23 +54,41 @@ fn serialize_id<S: serde::Serializer>(id: &TopicId, serializer: S) -> Result<S::
     serializer.collect_str(id)
 }
 
-/// Returns the brokers that should report: those that this image or a broker's newer one assigns anything to.
-pub fn expected_brokers(image: &Image, inventories: &[Inventory]) -> BTreeSet<BrokerId> {
+/// Returns the brokers that should report: the `named` ones, and those that this image or a broker's newer one assigns
+/// anything to.
+pub fn expected_brokers(
+    image: &Image,
+    inventories: &[Inventory],
+    named: &BTreeSet<BrokerId>,
+) -> BTreeSet<BrokerId> {
     let lost = newest_lost_image(image, inventories)
         .into_iter()
         .flat_map(Image::partitions);
     let replicas = lost.flat_map(|(_, state)| state.replicas.iter().copied());
-    image.brokers.keys().copied().chain(replicas).collect()
+    image
+        .brokers
+        .keys()
+        .chain(named)
+        .copied()
+        .chain(replicas)
+        .collect()
 }
 
 impl Losses {
     /// Compares the inventories with the metadata. `adopted` is that metadata with the configurations that will be adopted.
-    pub fn new(image: &Image, adopted: &Image, inventories: &[Inventory]) -> Losses {
+    pub fn new(
+        image: &Image,
+        adopted: &Image,
+        inventories: &[Inventory],
+        named: &BTreeSet<BrokerId>,
+    ) -> Losses {
         let reported: Vec<i32> = inventories.iter().map(|inventory| inventory.broker.0).collect();
         let diverged = inventories
             .iter()
             .filter(|inventory| has_diverged(image, &inventory.lineage));
-        let expected = expected_brokers(image, inventories).into_iter().map(|id| id.0);
+        let expected = expected_brokers(image, inventories, named)
+            .into_iter()
+            .map(|id| id.0);
         let unreadable = inventories
             .iter()
             .filter(|inventory| may_have_unlisted_topics(image, inventory));
@@ -82,7 +99,7 @@ impl Losses {
         Losses {
             diverged: diverged.map(|inventory| inventory.broker.0).collect(),
             missing: expected.filter(|id| !reported.contains(id)).collect(),
-            are_brokers_unknown: image.brokers.is_empty() && lost.is_none(),
+            are_brokers_unknown: image.brokers.is_empty() && lost.is_none() && named.is_empty(),
             unreadable: unreadable.map(|inventory| inventory.broker.0).collect(),
             topics: unknown_topics(image, inventories, lost),
             changes: lost
@@ -103,8 +120,7 @@ impl Losses {
             };
             lines.push(format!(
                 "The metadata lists no brokers, so this command cannot wait for one that is down. Brokers that have reported: \
-                 {reported}. Start every broker that has its data before you use --execute, or the records that only it has \
-                 are lost."
+                 {reported}. Start every broker that has its data, and name them all with --expect-brokers."
             ));
         }
         if !self.missing.is_empty() {

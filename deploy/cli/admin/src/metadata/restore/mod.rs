@@ -68,6 +68,9 @@ struct RestoreOptions {
     /// Also adopt these topics from logs that the brokers have set aside: comma-separated names.
     #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
     adopt_set_aside: Vec<String>,
+    /// Also wait for these brokers: comma-separated IDs. Required if the metadata lists no brokers, but some have data.
+    #[arg(long, value_name = "ID")]
+    expect_brokers: Vec<CommaList<i32>>,
     /// Continue without the brokers that do not report. Topics that only they have are set aside when they return.
     #[arg(long)]
     without_missing_brokers: bool,
@@ -88,6 +91,13 @@ impl RestoreOptions {
             adopts_served: !self.no_adopt,
             set_aside: self.adopt_set_aside.iter().cloned().collect(),
         }
+    }
+
+    fn named_brokers(&self) -> BTreeSet<BrokerId> {
+        flatten_lists(&self.expect_brokers)
+            .into_iter()
+            .map(BrokerId)
+            .collect()
     }
 
     fn adopts(&self, topic: &UnknownTopic) -> bool {
@@ -126,16 +136,19 @@ async fn restore(
         }
         None => OlderMetadata::from_quorum(&config, addresses).await?,
     };
-    let (mut inventories, mut losses) = older.compare(&args.adoption_policy(), REPORT_TIMEOUT).await?;
+    let policy = args.adoption_policy();
+    let named = args.named_brokers();
+    let (mut inventories, mut losses) = older.compare(&policy, &named, REPORT_TIMEOUT).await?;
     losses
         .lines(|topic| args.adopts(topic))
         .iter()
         .for_each(|line| say(line));
     check_selection(args, &losses)?;
-    let at_stake = older.records_at_stake(&inventories, &args.adoption_policy());
+    let at_stake = older.records_at_stake(&inventories, &policy);
     at_stake.iter().for_each(|records| say(&records.line()));
     let mut outcome = Ok(());
     if args.execute {
+        check_brokers_known(args, &losses)?;
         older.seed(args.timeout, &say).await?;
         if !losses.missing.is_empty() && !args.without_missing_brokers {
             say(&format!(
@@ -143,7 +156,7 @@ async fn restore(
                 format_ids(&losses.missing)
             ));
             // A broker that was started against the empty controllers has exited, and may be back by now.
-            let (new_inventories, new_losses) = older.compare(&args.adoption_policy(), args.timeout).await?;
+            let (new_inventories, new_losses) = older.compare(&policy, &named, args.timeout).await?;
             inventories = new_inventories;
             losses = new_losses;
             check_none_missing(&losses)?;
@@ -181,6 +194,18 @@ fn check_selection(args: &RestoreOptions, losses: &Losses) -> Result<(), CliErro
         ))),
         _ => Ok(()),
     }
+}
+
+/// A broker that is down or slow would go unnoticed, and its logs would be set aside.
+fn check_brokers_known(args: &RestoreOptions, losses: &Losses) -> Result<(), CliError> {
+    if losses.are_brokers_unknown && !losses.diverged.is_empty() && !args.without_missing_brokers {
+        return Err(CliError::Failed(
+            "nothing was changed, because the metadata lists no brokers to wait for. Name every broker that has its data \
+             with --expect-brokers"
+                .to_owned(),
+        ));
+    }
+    Ok(())
 }
 
 fn check_none_missing(losses: &Losses) -> Result<(), CliError> {

@@ -1,5 +1,6 @@
 //! The metadata that a restore continues from: a backup, or what the controllers have.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use cli_client::connection_config::ConnectionConfig;
@@ -12,6 +13,7 @@ use cli_io::terminal::times::format_duration;
 use grpc::backup::Backup;
 use grpc::v1::Inventory;
 use host::{Clock as _, OsClock};
+use ids::BrokerId;
 use metadata::image::Image;
 use serde_json::{Value, json};
 
@@ -107,17 +109,18 @@ impl OlderMetadata {
         })
     }
 
-    /// Collects the brokers' inventories, and compares them with the metadata.
+    /// Collects the brokers' inventories, and compares them with the metadata. The operator expects the `named` brokers too.
     ///
     /// # Errors
     /// Fails if the controller does not respond.
     pub async fn compare(
         &mut self,
         policy: &AdoptionPolicy,
+        named: &BTreeSet<BrokerId>,
         timeout: Duration,
     ) -> Result<(Vec<Inventory>, Losses), CliError> {
         let collector = (&self.collector, &self.controllers);
-        let expected = expected_brokers(&self.image, &[]);
+        let expected = expected_brokers(&self.image, &[], named);
         let inventories = brokers::collect(collector, &self.cluster_id, &expected, timeout).await?;
         if self.backup.is_none() {
             // Brokers that follow these controllers have moved on meanwhile, and must not seem to be ahead.
@@ -129,7 +132,12 @@ impl OlderMetadata {
             .collect();
         let decoded = decoded
             .map_err(|problem| CliError::Failed(format!("a broker's report is invalid: {problem}")))?;
-        let losses = Losses::new(&self.image, &self.adopted_image(&decoded, policy), &decoded);
+        let losses = Losses::new(
+            &self.image,
+            &self.adopted_image(&decoded, policy),
+            &decoded,
+            named,
+        );
         Ok((inventories, losses))
     }
 
