@@ -8,7 +8,7 @@ use tests::wait;
 
 use super::kube_cluster::{TIMEOUT, until};
 use super::pod_client::{PodClient, under_load};
-use super::release::Release;
+use super::release::{NODES, Release, pods};
 
 /// Evicts all pods of a role with their volumes, each as soon as Kubernetes allows.
 fn evict_in_turn(release: &Release, role: &str) -> Result<String> {
@@ -102,12 +102,18 @@ pub fn partitions_lost(release: &Release) -> Result<String> {
     release
         .namespace
         .kubectl(&format!("delete --grace-period=1 {}", objects.join(" ")))?;
-    until("status names the partitions without a leader", || {
-        let status = release.millrace("status --check");
-        let output = status.err().context("no partition was lost")?;
-        ensure!(output.to_string().contains("without a leader"), "{output}");
-        Ok(())
+    until("the empty brokers serve", || {
+        let nodes = pods(&release.namespace, NODES)?;
+        ensure!(nodes.len() == 6, "{nodes:?}");
+        nodes
+            .iter()
+            .try_for_each(|pod| release.http_get(pod, "servingz").map(drop))
     })?;
+    let output = release
+        .millrace("status --check")
+        .err()
+        .context("no partition was lost")?;
+    ensure!(output.to_string().contains("without a leader"), "{output}");
     release.millrace("config set brokers unclean.leader.election.enable=true")?;
     release.wait_until_ready()?;
     release.millrace("config set brokers --delete unclean.leader.election.enable")?;
