@@ -12,6 +12,8 @@ use crate::settings::Settings;
 
 /// A handover usually takes one or two seconds. A controlled shutdown waits this long at most.
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Each attempt costs the old leaders a flush, and they may be overloaded already.
+const BALANCE_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// The active controller's timers for diskless partitions.
 #[derive(Debug, Default)]
@@ -50,6 +52,11 @@ impl DisklessTimers {
                 self.handovers.entry(*id).or_insert(now);
             }
         }
+    }
+
+    /// Schedules another balancing. Otherwise a new broker whose handovers were too slow would stay without partitions.
+    pub fn retry_balancing(&mut self, now: Moment) {
+        self.balance_at.get_or_insert(now.after(BALANCE_RETRY_DELAY));
     }
 
     /// Returns the handovers that have taken too long.

@@ -6,6 +6,7 @@ use config::keys;
 use metadata::balancer;
 use metadata::batch::Provenance;
 use metadata::feature::bootstrap_records;
+use metadata::image::Image;
 use metadata::record::Record;
 
 use super::Driver;
@@ -157,9 +158,26 @@ impl Driver {
                 self.diskless.balance_at.take_if(|_| balances);
             }
         }
+        self.expire_handovers(now, effects);
+    }
+
+    /// Ends the handovers that have taken too long, and schedules another balancing if any was cancelled.
+    fn expire_handovers(&mut self, now: Now, effects: &mut Vec<Effect>) {
         let overdue = self.diskless.take_overdue(now.at);
-        if !overdue.is_empty() {
-            self.run_internal_command(now, &Command::ExpireHandovers(overdue), String::new(), effects);
+        if overdue.is_empty() {
+            return;
+        }
+        let leader_of = |image: &Image, id| image.partition(id).and_then(|state| state.leader);
+        let leaders: Vec<_> = overdue
+            .iter()
+            .map(|id| (*id, leader_of(&self.decided, *id)))
+            .collect();
+        self.run_internal_command(now, &Command::ExpireHandovers(overdue), String::new(), effects);
+        if leaders
+            .iter()
+            .any(|(id, leader)| leader_of(&self.decided, *id) == *leader)
+        {
+            self.diskless.retry_balancing(now.at);
         }
     }
 

@@ -151,7 +151,7 @@ fn a_handover_follows_the_brokers_that_stay_until_none_is_left() {
 }
 
 #[test]
-fn a_move_that_only_evens_out_the_load_is_dropped_if_its_target_never_gets_ready() {
+fn a_move_that_only_evens_out_the_load_is_cancelled_if_its_target_is_not_ready_and_tried_again_later() {
     let (mut cluster, _) = serving();
     (1..6).for_each(|index| create(&mut cluster, &format!("topic-{index}"), &[]));
     for id in [2, 3] {
@@ -166,6 +166,14 @@ fn a_move_that_only_evens_out_the_load_is_dropped_if_its_target_never_gets_ready
 
     assert!(cluster.image().wal.handovers.is_empty());
     assert_eq!(led_counts(&cluster, [1, 2, 3, 4]), [2, 2, 2, 0]);
+
+    cluster.advance(Duration::from_secs(31));
+
+    let handovers = cluster.image().wal.handovers.values();
+    assert_eq!(
+        Vec::from_iter(handovers.map(|handover| handover.to)),
+        [BrokerId(4)]
+    );
 }
 
 #[test]
