@@ -14,6 +14,8 @@ use crate::settings::Settings;
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Each attempt costs the old leaders a flush, and they may be overloaded already.
 const BALANCE_RETRY_DELAY: Duration = Duration::from_secs(30);
+/// A broker that never gets ready must not cause flushes for ever, and a much later attempt would undo reassignments.
+const BALANCE_RETRY_PERIOD: Duration = Duration::from_mins(5);
 
 /// The active controller's timers for diskless partitions.
 #[derive(Debug, Default)]
@@ -23,6 +25,8 @@ pub(super) struct DisklessTimers {
     /// The brokers that were ready for diskless partitions in that image.
     ready: Vec<BrokerId>,
     pub balance_at: Option<Moment>,
+    /// The end of the attempts to balance after the last join.
+    retries_until: Option<Moment>,
     /// The time at which each running handover was first seen.
     handovers: BTreeMap<PartitionId, Moment>,
 }
@@ -40,6 +44,7 @@ impl DisklessTimers {
         let has_joined = !keeps_placement && ready.iter().any(|id| !self.ready.contains(id));
         if has_joined && (self.balance_at.is_some() || !plan(image, true).is_empty()) {
             self.balance_at = Some(now.after(settings.diskless_balance_delay));
+            self.retries_until = Some(now.after(BALANCE_RETRY_PERIOD));
         }
         self.ready = ready;
         if is_new_term {
@@ -56,7 +61,9 @@ impl DisklessTimers {
 
     /// Schedules another balancing. Otherwise a new broker whose handovers were too slow would stay without partitions.
     pub fn retry_balancing(&mut self, now: Moment) {
-        self.balance_at.get_or_insert(now.after(BALANCE_RETRY_DELAY));
+        if self.retries_until.is_some_and(|end| now < end) {
+            self.balance_at.get_or_insert(now.after(BALANCE_RETRY_DELAY));
+        }
     }
 
     /// Returns the handovers that have taken too long.

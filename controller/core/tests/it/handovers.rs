@@ -174,6 +174,13 @@ fn a_move_that_only_evens_out_the_load_is_cancelled_if_its_target_is_not_ready_a
         Vec::from_iter(handovers.map(|handover| handover.to)),
         [BrokerId(4)]
     );
+
+    // A broker that never gets ready must not make the others flush for ever.
+    cluster.advance(Duration::from_mins(6));
+    for _ in 0..20 {
+        cluster.advance(Duration::from_secs(5));
+        assert!(cluster.image().wal.handovers.is_empty());
+    }
 }
 
 #[test]
