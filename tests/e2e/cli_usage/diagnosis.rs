@@ -281,13 +281,15 @@ fn commands_advised_for_a_feature_and_a_group_succeed() {
 
 #[test]
 fn restore_without_any_metadata_waits_for_the_brokers_that_the_operator_names() {
-    let builder = brokers(2).set("cluster.id", "c3RhdHVzLXRlc3QtaWQtMQ");
+    let builder = brokers(3).set("cluster.id", "c3RhdHVzLXRlc3QtaWQtMQ");
     let mut cluster = builder.start().unwrap();
     cluster.expect_in_logs("has seen metadata that these controllers do not have");
     create_topic(&cluster, "ledger", &[1, 2]);
     run_with_input(&cluster, "produce ledger", "first\n").success();
-    cluster.kill_all(&[controller(1), broker(1), broker(2)]).unwrap();
+    let nodes = [controller(1), broker(1), broker(2), broker(3)];
+    cluster.kill_all(&nodes).unwrap();
     cluster.wipe(controller(1)).unwrap();
+    cluster.wipe(broker(3)).unwrap();
     cluster.start(controller(1)).unwrap();
     let restore = format!(
         "metadata restore --controllers {}",
@@ -300,17 +302,23 @@ fn restore_without_any_metadata_waits_for_the_brokers_that_the_operator_names() 
         0,
         &["have reported: none. Start every broker"],
     );
+    // A broker that has lost its disk can register, and that says nothing about the others.
+    cluster.start(broker(3)).unwrap();
+    cluster.wait_until_serving().unwrap();
     cluster.start(broker(1)).unwrap();
     wait_for(
         &cluster,
         &restore,
         0,
-        &["have reported: 1. Start every broker", "ledger"],
+        &["have reported: 1,3. Start every broker", "ledger"],
     );
     let execute = format!("{restore} --execute");
     run(&cluster, &execute).expect_exit(1, "with --expect-brokers");
     let named = format!("{execute} --expect-brokers 1,2");
-    run(&cluster, &format!("{named} --timeout 1")).expect_exit(1, "have not reported: 2.");
+    run(&cluster, &format!("{named} --timeout 1")).expect_exit(
+        1,
+        "have not reported: 2. Start them, and run `millrace metadata restore --execute --expect-brokers 1,2` without",
+    );
 
     cluster.start(broker(2)).unwrap();
     run(&cluster, &named).success();

@@ -51,11 +51,12 @@ pub async fn collect(
 /// Sends the acceptance to the active controller. It is retried, because the quorum may elect a new leader meanwhile.
 ///
 /// # Errors
-/// Fails if the controller rejects the request, or none accepts it within `timeout`.
+/// Fails if the controller rejects the request, or none accepts it within `timeout`. That error advises `next_command`.
 pub async fn accept(
     config: &ConnectionConfig,
     request: &AcceptRequest,
     timeout: Duration,
+    next_command: &str,
 ) -> Result<(), CliError> {
     let mut retry = Retry::every(5 * RETRY_BACKOFF)
         .with_timeout(timeout)
@@ -66,7 +67,7 @@ pub async fn accept(
         };
         if retry.is_exhausted() {
             return Err(CliError::Failed(format!(
-                "the rollback is not accepted yet: {reason}; run `millrace metadata restore --execute` without a file"
+                "the rollback is not accepted yet: {reason}; run `{next_command}` without a file"
             )));
         }
         retry.backoff_with_reason(async || reason).await;

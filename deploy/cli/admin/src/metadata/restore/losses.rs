@@ -26,7 +26,7 @@ pub struct Losses {
     pub diverged: Vec<i32>,
     /// The brokers that the metadata or the operator names, and that have not reported.
     pub missing: Vec<i32>,
-    /// The metadata, the running brokers and the operator name no broker, so `missing` proves nothing.
+    /// Neither the metadata, a running broker nor the operator lists the brokers that have data, so `missing` proves nothing.
     pub are_brokers_unknown: bool,
     /// The brokers that cannot read all of their logs, and may have topics that are not listed.
     pub unreadable: Vec<i32>,
@@ -74,6 +74,15 @@ pub fn expected_brokers(
         .collect()
 }
 
+/// Returns false for empty controllers, also after brokers without data have registered with them.
+fn lists_brokers(image: &Image, diverged: &[BrokerId]) -> bool {
+    if diverged.is_empty() {
+        !image.brokers.is_empty()
+    } else {
+        diverged.iter().any(|id| image.brokers.contains_key(id))
+    }
+}
+
 impl Losses {
     /// Compares the inventories with the metadata. `adopted` is that metadata with the configurations that will be adopted.
     pub fn new(
@@ -83,9 +92,11 @@ impl Losses {
         named: &BTreeSet<BrokerId>,
     ) -> Losses {
         let reported: Vec<i32> = inventories.iter().map(|inventory| inventory.broker.0).collect();
-        let diverged = inventories
+        let diverged: Vec<BrokerId> = inventories
             .iter()
-            .filter(|inventory| has_diverged(image, &inventory.lineage));
+            .filter(|inventory| has_diverged(image, &inventory.lineage))
+            .map(|inventory| inventory.broker)
+            .collect();
         let expected = expected_brokers(image, inventories, named)
             .into_iter()
             .map(|id| id.0);
@@ -97,9 +108,9 @@ impl Losses {
             .iter()
             .any(|inventory| followed_lost_history(image, &inventory.lineage));
         Losses {
-            diverged: diverged.map(|inventory| inventory.broker.0).collect(),
+            diverged: diverged.iter().map(|id| id.0).collect(),
             missing: expected.filter(|id| !reported.contains(id)).collect(),
-            are_brokers_unknown: image.brokers.is_empty() && lost.is_none() && named.is_empty(),
+            are_brokers_unknown: !lists_brokers(image, &diverged) && lost.is_none() && named.is_empty(),
             unreadable: unreadable.map(|inventory| inventory.broker.0).collect(),
             topics: unknown_topics(image, inventories, lost),
             changes: lost
@@ -119,8 +130,9 @@ impl Losses {
                 format_ids(&self.reported)
             };
             lines.push(format!(
-                "The metadata lists no brokers, so this command cannot wait for one that is down. Brokers that have reported: \
-                 {reported}. Start every broker that has its data, and name them all with --expect-brokers."
+                "The metadata does not list the brokers that have data, so this command cannot wait for one that is down. \
+                 Brokers that have reported: {reported}. Start every broker that has its data, and name them all with \
+                 --expect-brokers."
             ));
         }
         if !self.missing.is_empty() {

@@ -68,7 +68,7 @@ struct RestoreOptions {
     /// Also adopt these topics from logs that the brokers have set aside: comma-separated names.
     #[arg(long, value_name = "TOPIC", value_delimiter = ',')]
     adopt_set_aside: Vec<String>,
-    /// Also wait for these brokers: comma-separated IDs. Required if the metadata lists no brokers, but some have data.
+    /// Also wait for these brokers: comma-separated IDs. Required if the metadata does not list the brokers that have data.
     #[arg(long, value_name = "ID")]
     expect_brokers: Vec<CommaList<i32>>,
     /// Continue without the brokers that do not report. Topics that only they have are set aside when they return.
@@ -98,6 +98,26 @@ impl RestoreOptions {
             .into_iter()
             .map(BrokerId)
             .collect()
+    }
+
+    /// Returns the command that continues a restore whose controllers have the metadata already.
+    fn command_to_continue(&self) -> String {
+        let mut command = "millrace metadata restore --execute".to_owned();
+        if !self.expect_brokers.is_empty() {
+            command.push_str(" --expect-brokers ");
+            command.push_str(&format_ids(&flatten_lists(&self.expect_brokers)));
+        }
+        if self.no_adopt {
+            command.push_str(" --no-adopt");
+        }
+        if !self.adopt_set_aside.is_empty() {
+            command.push_str(" --adopt-set-aside ");
+            command.push_str(&escape_control(&self.adopt_set_aside.join(",")));
+        }
+        if self.without_missing_brokers {
+            command.push_str(" --without-missing-brokers");
+        }
+        command
     }
 
     fn adopts(&self, topic: &UnknownTopic) -> bool {
@@ -159,14 +179,14 @@ async fn restore(
             let (new_inventories, new_losses) = older.compare(&policy, &named, args.timeout).await?;
             inventories = new_inventories;
             losses = new_losses;
-            check_none_missing(&losses)?;
+            check_none_missing(args, &losses)?;
             losses
                 .lines(|topic| args.adopts(topic))
                 .iter()
                 .for_each(|line| say(line));
         }
         if !args.without_missing_brokers {
-            check_none_unreadable(&losses)?;
+            check_none_unreadable(args, &losses)?;
         }
         let image = accept(args, &older, inventories, &losses).await?;
         outcome = report(args, &image, &losses, &say);
@@ -200,35 +220,36 @@ fn check_selection(args: &RestoreOptions, losses: &Losses) -> Result<(), CliErro
 fn check_brokers_known(args: &RestoreOptions, losses: &Losses) -> Result<(), CliError> {
     if losses.are_brokers_unknown && !losses.diverged.is_empty() && !args.without_missing_brokers {
         return Err(CliError::Failed(
-            "nothing was changed, because the metadata lists no brokers to wait for. Name every broker that has its data \
-             with --expect-brokers"
+            "nothing was changed, because the metadata does not list the brokers to wait for. Name every broker that has its \
+             data with --expect-brokers"
                 .to_owned(),
         ));
     }
     Ok(())
 }
 
-fn check_none_missing(losses: &Losses) -> Result<(), CliError> {
+fn check_none_missing(args: &RestoreOptions, losses: &Losses) -> Result<(), CliError> {
     if losses.missing.is_empty() {
         Ok(())
     } else {
         Err(CliError::Failed(format!(
             "the brokers are still rejected, because these have not reported: {}. Start them, and run \
-             `millrace metadata restore --execute` without a file. If they are lost, add --without-missing-brokers",
-            format_ids(&losses.missing)
+             `{}` without a file. If they are lost, add --without-missing-brokers",
+            format_ids(&losses.missing),
+            args.command_to_continue()
         )))
     }
 }
 
-fn check_none_unreadable(losses: &Losses) -> Result<(), CliError> {
+fn check_none_unreadable(args: &RestoreOptions, losses: &Losses) -> Result<(), CliError> {
     if losses.unreadable.is_empty() {
         Ok(())
     } else {
         Err(CliError::Failed(format!(
             "the brokers are still rejected, because these cannot read all of their logs: {}. Repair their disks, restart them, \
-             and run `millrace metadata restore --execute` without a file. If the disks are lost, \
-             add --without-missing-brokers",
-            format_ids(&losses.unreadable)
+             and run `{}` without a file. If the disks are lost, add --without-missing-brokers",
+            format_ids(&losses.unreadable),
+            args.command_to_continue()
         )))
     }
 }
@@ -257,7 +278,8 @@ async fn accept(
         adopt_served: !args.no_adopt,
         adopt_set_aside: args.adopt_set_aside.clone(),
     };
-    brokers::accept(&older.controllers, &request, args.timeout).await?;
+    let next_command = args.command_to_continue();
+    brokers::accept(&older.controllers, &request, args.timeout, &next_command).await?;
     let timeout = match (losses.missing.is_empty(), losses.reported.is_empty()) {
         (true, _) => args.timeout,
         (false, false) => args.timeout.min(PARTIAL_REJOIN_TIMEOUT),
