@@ -87,6 +87,7 @@ impl Log {
         self.identity_state == IdentityState::Durable
             && self.epoch_checkpoint == EpochCheckpointState::Current
             && !self.active.has_partial_write
+            && !self.may_have_unsynced_truncation
             && u64::from(segment.size()) + size_bytes as u64 <= u64::from(self.config.segment_bytes)
             && segment.is_open_for_append()
     }
@@ -296,6 +297,7 @@ impl Log {
             .max()
             .unwrap_or(-1);
         self.create_directory()?;
+        self.sync_earlier_truncation()?;
         let rolled = self.maybe_roll(Offset(first.base_offset), last, size, max_timestamp, now)?;
         for (header, _) in stored {
             if header.partition_leader_epoch >= 0 {

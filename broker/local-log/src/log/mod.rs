@@ -106,6 +106,8 @@ pub struct Log {
     journal: JournalState,
     /// True if a power loss may bring back a removed journal marker, whether or not the log has a new one.
     has_unsynced_marker_removal: bool,
+    /// True if a power loss may bring back records that an earlier process has truncated.
+    may_have_unsynced_truncation: bool,
     epochs: Arc<LeaderEpochCache>,
     epoch_checkpoint: EpochCheckpointState,
     producers: ProducerStateTable,
@@ -207,6 +209,7 @@ impl Log {
             synced_records_end: Offset::ZERO,
             journal: JournalState::Unmarked,
             has_unsynced_marker_removal: false,
+            may_have_unsynced_truncation: false,
             epochs,
             epoch_checkpoint: parts.epoch_checkpoint,
             producers: parts.producers,

@@ -65,6 +65,7 @@ impl Log {
         if is_checked {
             self.rewrite_records()?;
         }
+        self.may_have_unsynced_truncation = from.is_some() && !is_checked;
         self.segments.iter().for_each(|segment| segment.release());
         Ok(())
     }

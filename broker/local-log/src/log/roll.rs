@@ -140,6 +140,7 @@ impl Log {
     }
 
     fn create_segment(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
+        self.sync_earlier_truncation()?;
         let created = Segment::create(&self.host.disk, &self.dir, base)?;
         self.activate_segment(created, now);
         Ok(())

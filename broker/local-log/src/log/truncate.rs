@@ -82,6 +82,25 @@ impl Log {
         Ok(SyncAction::BeforeResponse)
     }
 
+    /// Syncs what a killed process may have truncated without a sync. A truncation to the recovery point leaves nothing
+    /// for recovery to find, and a sync of every such log would delay the start, so the first write does it.
+    pub(super) fn sync_earlier_truncation(&mut self) -> Result<(), LogFault> {
+        if !self.may_have_unsynced_truncation {
+            return Ok(());
+        }
+        let segment = &self.active_segment().log;
+        segment
+            .get()?
+            .sync_data()
+            .map_err(LogFault::io("sync", segment.path()))?;
+        self.host
+            .disk
+            .sync_dir(&self.dir)
+            .map_err(LogFault::io("sync", &self.dir))?;
+        self.may_have_unsynced_truncation = false;
+        Ok(())
+    }
+
     pub(super) fn reset_to(&mut self, start: Offset) -> Result<(), LogFault> {
         self.create_directory()?;
         // A log that starts above 0 counts as having records. Without its topic ID, a restart would set it aside.

@@ -432,3 +432,29 @@ fn truncation_on_a_full_disk_rolls_back_producer_state() {
         assert_eq!(log.view().epochs(), epochs_before, "cut to {end}");
     }
 }
+
+/// A process was killed between a truncation to the recovery point and its sync. The next process found nothing to check, and
+/// went on writing. A power loss then restored the truncated records, in the place of the new ones or before their segment.
+#[test]
+fn records_that_a_killed_process_truncated_do_not_return_after_an_append() {
+    let fits = values(3);
+    let needs_a_roll = sized_batch(3, 300);
+    for (batch, seed) in [fits, needs_a_roll].iter().cycle().zip(0..32) {
+        let (disk, mut log) = new_log(small_segments());
+        append(&mut log, &values(11));
+        append(&mut log, &sized_batch(3, 20));
+        sync(&mut log);
+        let _never_synced = log.truncate_to(Offset(11)).unwrap();
+        let before = read_all(&log.view(), Offset::ZERO);
+        drop(log);
+
+        let (mut log, _) = reopen(&disk, small_segments(), unclean_options(11));
+        log.append_as_leader(None, batch, leader_params(1)).unwrap();
+        let after = read_all(&log.view(), Offset::ZERO);
+        disk.crash(seed);
+
+        let (log, _) = reopen(&disk, small_segments(), unclean_options(11));
+        let left = read_all(&log.view(), Offset::ZERO);
+        assert!(left == before || left == after, "seed {seed}");
+    }
+}
