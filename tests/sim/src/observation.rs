@@ -163,6 +163,8 @@ pub enum Observation {
         leader: BrokerId,
         /// The actual log ends on disk.
         logs: Vec<(BrokerId, LogEndPosition)>,
+        /// The candidates that have the log of the last known leader and further records, if that leader is a candidate.
+        continuing: Vec<BrokerId>,
     },
     /// An unclean election was held while a replica's broker was registered and starting.
     ElectedDuringStartup {

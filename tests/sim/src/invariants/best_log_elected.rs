@@ -36,13 +36,16 @@ impl Invariant for BestLogElected {
             partition,
             leader,
             logs,
+            continuing,
         } = observation
         else {
             return Ok(());
         };
         let own = logs.iter().find(|(broker, _)| broker == leader);
+        // A log that continues the last leader's wins against those that do not, whatever their epochs.
         match logs
             .iter()
+            .filter(|(broker, _)| !continuing.contains(leader) || continuing.contains(broker))
             .find(|(_, other)| own.is_some_and(|(_, own)| is_better(other, own)))
         {
             Some(better) => Err(format!("{partition} is led by {own:?}, and there is {better:?}")),
@@ -72,28 +75,39 @@ mod tests {
         assert!(is_better(&other(51), &emptied));
     }
 
-    #[test]
-    fn a_longer_log_of_an_older_epoch_is_rejected() {
-        let log = |broker, epoch, end| {
-            (
-                BrokerId(broker),
-                LogEndPosition {
-                    last_epoch: Some(LeaderEpoch(epoch)),
-                    end_offset: end,
-                },
-            )
-        };
-        let elected = |leader| Observation::ElectionCandidates {
+    /// Takes the broker, last epoch and end offset of each candidate.
+    fn may_be_elected(leader: i32, logs: &[(i32, i32, i64)], continuing: &[i32]) -> bool {
+        let logs = logs.iter().map(|&(broker, epoch, end_offset)| {
+            let position = LogEndPosition {
+                last_epoch: Some(LeaderEpoch(epoch)),
+                end_offset,
+            };
+            (BrokerId(broker), position)
+        });
+        let election = Observation::ElectionCandidates {
             partition: PartitionId {
                 topic: TopicId::default(),
                 index: PartitionIndex(0),
             },
             leader: BrokerId(leader),
-            logs: vec![log(1, 3, 90), log(2, 4, 50)],
+            logs: logs.collect(),
+            continuing: continuing.iter().copied().map(BrokerId).collect(),
         };
-        assert_eq!(
-            [1, 2].map(|leader| BestLogElected.observe(&elected(leader)).is_ok()),
-            [false, true]
-        );
+        BestLogElected.observe(&election).is_ok()
+    }
+
+    #[test]
+    fn a_longer_log_of_an_older_epoch_is_rejected() {
+        let logs = [(1, 3, 90), (2, 4, 50)];
+        assert!(!may_be_elected(1, &logs, &[]));
+        assert!(may_be_elected(2, &logs, &[]));
+    }
+
+    /// The invariant preferred a later epoch, although an unclean election had given up its records.
+    #[test]
+    fn the_best_continuation_of_the_last_leader_wins_against_a_later_epoch() {
+        let logs = [(1, 6, 14), (2, 1, 14), (3, 2, 34), (4, 2, 20)];
+        assert!(may_be_elected(3, &logs, &[3, 4]));
+        assert!(!may_be_elected(4, &logs, &[3, 4]));
     }
 }

@@ -138,11 +138,26 @@ impl World {
         if logs.first().is_some_and(|(first, _)| *first != leader) {
             self.coverage.hit(Mark::BetterLogElected);
         }
+        let base = logs.iter().find(|(broker, _)| Some(*broker) == last_known);
+        let continuing = logs
+            .iter()
+            .map(|(broker, _)| *broker)
+            .filter(|broker| base.is_some_and(|(_, base)| self.continues(*broker, election.id, *base)))
+            .collect();
         self.observe(&Observation::ElectionCandidates {
             partition: election.id,
             leader,
             logs,
+            continuing,
         });
+    }
+
+    /// Returns true if the broker's log has the last record of `base` and further ones.
+    fn continues(&self, broker: BrokerId, partition: PartitionId, base: LogEndPosition) -> bool {
+        self.log_of(broker, partition).is_some_and(|log| {
+            let shared = log.view().epochs().last_written(ids::Offset(base.end_offset));
+            log.log_end().0 > base.end_offset && shared.map(|entry| entry.epoch) == base.last_epoch
+        })
     }
 
     pub(super) fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&local_log::Log> {

@@ -179,3 +179,14 @@ fn a_partition_that_lost_its_only_in_sync_disk_gets_an_unclean_election() {
         Pattern::of(UncleanElectionRequested).then(ElectedByItsLog),
     );
 }
+
+/// The invariant preferred a divergent log of a later epoch to one that continued the last leader's.
+#[test]
+fn a_log_that_continues_the_last_leaders_wins_against_a_later_epoch() {
+    assert_reaches(
+        "1957801584",
+        Pattern::of(FaultKind::LoseCheckpoints)
+            .then(ElectedByItsLog)
+            .during(AnotherLogShorter),
+    );
+}
