@@ -36,6 +36,8 @@ pub(super) struct FailingClient {
     pub operation: Operation,
     pub duration: Duration,
     pub last_response: Option<String>,
+    /// The write behind which an unanswered request is queued. The broker starts no later request while it verifies one.
+    pub queued_behind: Option<Operation>,
 }
 
 struct Attempts {
@@ -141,12 +143,25 @@ impl ClientFailures {
             return None;
         }
         attempts.reported_at = now;
+        let last_response = attempts.last_response.take();
+        let queued_behind = self
+            .oldest_transactional_write(stream)
+            .filter(|_| last_response.is_none());
         Some(FailingClient {
             stream,
             operation: operation.clone(),
             duration,
-            last_response: attempts.last_response.take(),
+            last_response,
+            queued_behind,
         })
+    }
+
+    fn oldest_transactional_write(&self, stream: StreamKey) -> Option<Operation> {
+        self.in_flight
+            .range((stream, 0)..=(stream, u64::MAX))
+            .flat_map(|(_, (operations, _))| operations)
+            .find(|operation| matches!(operation, Operation::TransactionalWrite(..)))
+            .cloned()
     }
 }
 

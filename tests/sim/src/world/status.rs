@@ -10,9 +10,12 @@ use crate::observation::Observation;
 
 impl World {
     pub(super) fn report_failing_client(&mut self, failing: &FailingClient) {
-        let partitions = failing.operation.partitions(&self.latest_image);
+        let mut partitions = failing.operation.partitions(&self.latest_image);
         if partitions.is_empty() {
             return;
+        }
+        if let Some(earlier) = &failing.queued_behind {
+            partitions.extend(earlier.partitions(&self.latest_image));
         }
         let status = partitions
             .into_iter()

@@ -33,3 +33,12 @@ fn the_status_names_attempts_that_fail_slowly() {
 fn the_status_names_a_marker_for_a_partition_without_a_leader() {
     assert_reaches("20206549", Pattern::of(status("which has no leader")));
 }
+
+/// Two writes share a connection, and the producer gives up while the first waits for its coordinator.
+#[test]
+fn the_status_names_the_write_behind_which_another_is_queued() {
+    assert_reaches(
+        "1957802613 --faults 16,20",
+        Pattern::of(status("a transactional write waits for its coordinator")),
+    );
+}
