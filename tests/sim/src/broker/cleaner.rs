@@ -35,14 +35,14 @@ impl Broker {
         });
     }
 
-    /// Compacts until the disks have made `changes` changes, which is where the process is to crash. Returns the first
-    /// change that was not made.
-    pub fn clean_until(&mut self, at: SimTime, changes: u32) -> Option<DiskOp> {
+    /// Compacts until the disks reach the limit that `set_limit` gives them, which is where the process is to crash. Returns
+    /// the first change that was not made.
+    pub fn clean_until(&mut self, at: SimTime, set_limit: impl Fn(&SimDisk)) -> Option<DiskOp> {
         let disks = self.disks.clone();
         // The process is about to crash, so its output is discarded.
         self.run_at(at, |broker| {
             let mut pass = broker.cleaner.pass.take().or_else(|| broker.start_pass());
-            disks.iter().for_each(|disk| disk.fail_after(changes));
+            disks.iter().for_each(set_limit);
             while let Some(current) = pass {
                 pass = broker.step_pass(current);
             }

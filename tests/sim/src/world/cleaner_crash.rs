@@ -10,6 +10,13 @@ use super::World;
 /// About as many changes as it takes to replace two groups of segments.
 const CHANGES_MAX: u64 = 70;
 
+/// Few changes are syncs, so from this seed on, every third crash waits for one. The corpus and the mutants rely on the runs of
+/// lower seeds.
+const FIRST_SEED_FOR_SYNCS: u64 = 20_400_000;
+
+/// About as many syncs as it takes to replace two groups of segments.
+const SYNCS_MAX: u32 = 8;
+
 impl World {
     /// Pauses the cleaner, so that there is something to compact when the fault ends.
     pub(super) fn pause_cleaner(&mut self, broker: i32) -> Option<String> {
@@ -26,7 +33,14 @@ impl World {
             return None;
         }
         let changes = u32::try_from((fault.entropy >> 32) % CHANGES_MAX).expect("few");
-        let stopped_at = process.clean_until(at, changes);
+        let (stopped_at, after) = if self.plan.seed >= FIRST_SEED_FOR_SYNCS && changes % 3 == 0 {
+            let syncs = changes % SYNCS_MAX;
+            let stopped_at = process.clean_until(at, |disk| disk.fail_after_only(DiskOp::Sync, syncs));
+            (stopped_at, format!("{syncs} syncs"))
+        } else {
+            let stopped_at = process.clean_until(at, |disk| disk.fail_after(changes));
+            (stopped_at, format!("{changes} changes"))
+        };
         match stopped_at {
             Some(DiskOp::Create | DiskOp::Write) => self.coverage.hit(Mark::CrashAtCleanerWrite),
             Some(DiskOp::Sync) => self.coverage.hit(Mark::CrashAtCleanerSync),
@@ -34,8 +48,6 @@ impl World {
             None => {}
         }
         let ended = self.lose_power(broker, fault)?;
-        Some(format!(
-            "{ended} after {changes} changes of its cleaner, at {stopped_at:?}"
-        ))
+        Some(format!("{ended} after {after} of its cleaner, at {stopped_at:?}"))
     }
 }

@@ -73,6 +73,8 @@ struct State {
     broken: bool,
     /// The number of operations that succeed before the disk breaks.
     ops_left: Option<u32>,
+    /// The only kind of operation that counts towards `ops_left`, or `None` if all do.
+    counted_op: Option<DiskOp>,
     stopped_at: Option<DiskOp>,
     /// The fault for the next sync of a file whose name has this suffix.
     sync_fault: Option<(&'static str, SyncFault)>,
@@ -148,10 +150,17 @@ impl SimDisk {
         self.state().ops_left = Some(changes);
     }
 
+    /// Like [`SimDisk::fail_after`], but counts only operations of one kind, and breaks the disk at one of them.
+    pub fn fail_after_only(&self, op: DiskOp, count: u32) {
+        self.fail_after(count);
+        self.state().counted_op = Some(op);
+    }
+
     /// Cancels [`SimDisk::fail_after`]. Returns the operation that failed, if the limit was reached.
     pub fn resume(&self) -> Option<DiskOp> {
         let mut state = self.state();
         state.ops_left = None;
+        state.counted_op = None;
         state.broken &= state.stopped_at.is_none();
         state.stopped_at.take()
     }
@@ -247,6 +256,9 @@ impl SimDisk {
 
 impl State {
     fn count_op(&mut self, change: DiskOp) -> io::Result<()> {
+        if self.counted_op.is_some_and(|op| op != change) {
+            return Ok(());
+        }
         if self.ops_left == Some(0) {
             self.broken = true;
             self.stopped_at = Some(change);
