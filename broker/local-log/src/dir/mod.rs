@@ -195,15 +195,15 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn clear_clean_shutdown(&mut self) -> Result<(), LogFault> {
-        if self.clean_shutdown.is_none() {
-            return Ok(());
+        if self.clean_shutdown.is_some() {
+            let marker = self.path.join(CLEAN_SHUTDOWN);
+            self.host
+                .disk
+                .remove_file(&marker)
+                .map_err(LogFault::io("remove", &marker))?;
         }
-        let marker = self.path.join(CLEAN_SHUTDOWN);
-        let disk = &*self.host.disk;
-        disk.remove_file(&marker)
-            .map_err(LogFault::io("remove", &marker))?;
-        disk.sync_dir(&self.path)
-            .map_err(LogFault::io("sync", &self.path))
+        // Even without a marker: a killed process may have removed it, or lowered a recovery point, without a sync.
+        self.sync()
     }
 
     /// Returns the directory's ID.

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use host::{Disk, OpenMode, OsDisk, SimDisk};
+use host::{Disk, DiskOp, OpenMode, OsDisk, SimDisk};
 use ids::Offset;
 use local_log::{
     CleanShutdown, DirOwner, Log, LogConfig, LogDir, LogDirError, LogHost, OpenOptions, TopicPartition,
@@ -151,6 +151,30 @@ fn clean_shutdown_marker_is_consumed_by_the_next_start() {
     let mut dir = open(&host);
     assert_eq!(dir.clean_shutdown(), None);
     assert_eq!(dir.take_open_options(&orders()).recover_from, Some(Offset(0)));
+}
+
+/// A process was killed after it had removed the marker. The next one wrote records, and a power loss brought the marker back.
+#[test]
+fn clean_shutdown_marker_that_a_killed_process_removed_does_not_return() {
+    for seed in 0..16 {
+        let disk = SimDisk::new();
+        let host = host_on(disk.clone());
+        let marker = CleanShutdown {
+            broker_epoch: Some(42),
+            unserved: Vec::new(),
+        };
+        open(&host).write_clean_shutdown(&marker).unwrap();
+        let mut killed = open(&host);
+        disk.fail_after_only(DiskOp::Sync, 0);
+        killed.clear_clean_shutdown().unwrap_err();
+        disk.resume();
+        drop(killed);
+
+        open(&host).clear_clean_shutdown().unwrap();
+        disk.crash(seed);
+
+        assert_eq!(open(&host).clean_shutdown(), None, "seed {seed}");
+    }
 }
 
 /// Regression: a log whose deletion had failed was opened again as cleanly closed, so its records were never synced.
