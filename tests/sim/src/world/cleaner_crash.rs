@@ -33,7 +33,7 @@ impl World {
             return None;
         }
         let changes = u32::try_from((fault.entropy >> 32) % CHANGES_MAX).expect("few");
-        let (stopped_at, after) = if self.plan.seed >= FIRST_SEED_FOR_SYNCS && changes % 3 == 0 {
+        let (stopped_at, progress) = if self.plan.seed >= FIRST_SEED_FOR_SYNCS && changes % 3 == 0 {
             let syncs = changes % SYNCS_MAX;
             let stopped_at = process.clean_until(at, |disk| disk.fail_after_only(DiskOp::Sync, syncs));
             (stopped_at, format!("{syncs} syncs"))
@@ -48,6 +48,8 @@ impl World {
             None => {}
         }
         let ended = self.lose_power(broker, fault)?;
-        Some(format!("{ended} after {after} of its cleaner, at {stopped_at:?}"))
+        Some(format!(
+            "{ended} after {progress} of its cleaner, at {stopped_at:?}"
+        ))
     }
 }

@@ -144,9 +144,11 @@ impl ClientFailures {
         }
         attempts.reported_at = now;
         let last_response = attempts.last_response.take();
-        let queued_behind = self
-            .oldest_transactional_write(stream)
-            .filter(|_| last_response.is_none());
+        let queued_behind = if last_response.is_none() {
+            self.oldest_transactional_write(stream)
+        } else {
+            None
+        };
         Some(FailingClient {
             stream,
             operation: operation.clone(),
