@@ -67,7 +67,8 @@ pub async fn accept(
         };
         if retry.is_exhausted() {
             return Err(CliError::Failed(format!(
-                "the rollback is not accepted yet: {reason}; run `{next_command}` without a file"
+                "the rollback is not accepted yet: {reason}; run `{next_command}` without a file, with the same \
+                 connection options"
             )));
         }
         retry.backoff_with_reason(async || reason).await;

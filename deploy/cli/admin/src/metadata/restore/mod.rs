@@ -234,7 +234,7 @@ fn check_none_missing(args: &RestoreOptions, losses: &Losses) -> Result<(), CliE
     } else {
         Err(CliError::Failed(format!(
             "the brokers are still rejected, because these have not reported: {}. Start them, and run \
-             `{}` without a file. If they are lost, add --without-missing-brokers",
+             `{}` without a file, with the same connection options. If they are lost, add --without-missing-brokers",
             format_ids(&losses.missing),
             args.command_to_continue()
         )))
@@ -247,7 +247,8 @@ fn check_none_unreadable(args: &RestoreOptions, losses: &Losses) -> Result<(), C
     } else {
         Err(CliError::Failed(format!(
             "the brokers are still rejected, because these cannot read all of their logs: {}. Repair their disks, restart them, \
-             and run `{}` without a file. If the disks are lost, add --without-missing-brokers",
+             and run `{}` without a file, with the same connection options. If the disks are lost, add \
+             --without-missing-brokers",
             format_ids(&losses.unreadable),
             args.command_to_continue()
         )))
