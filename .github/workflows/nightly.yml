@@ -30,23 +30,23 @@ jobs:
       - if: vars.KUBERNETES_RUNNER == ''
         run: echo "::warning::The part kubernetes is skipped, because KUBERNETES_RUNNER is not set. A release needs it."
 
-  # One release build serves all parts.
+  # One build serves all parts. It is the build of the packages and the images.
   programs:
     runs-on: ubuntu-24.04
     container: rust:1.95.0-bookworm
-    timeout-minutes: 45
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: cargo build --locked --release -p millrace
+      - run: deploy/package/build amd64
       - uses: actions/upload-artifact@v4
         with:
           name: programs
           path: |
-            target/release/millrace
-            target/release/millrace-broker
-            target/release/millrace-controller
+            target/dist/millrace
+            target/dist/millrace-broker
+            target/dist/millrace-controller
           retention-days: 7
 
   part:
