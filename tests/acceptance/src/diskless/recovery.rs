@@ -5,12 +5,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tests::cluster::{Cluster, broker};
 use tests::diskless::{delete_nodes, kill_and_wipe, led_by, restore_from_bucket, wait_for_metadata_copy};
+use tests::raw::Connection;
 use tests::tiered::partition::{OffsetSpec, offset};
 use tests::tiered::{Bucket, StoreFault, orphans};
 use tests::wait;
 
 use super::fixture::{goals, start, start_on};
-use super::workload::{TOPIC, Workload, wait_until_writable};
+use super::workload::{TOPIC, Workload, wait_until_writable, write_until_refused};
 
 /// Half of the flush interval, after which the WAL has its average length.
 const LOAD_TIME: Duration = Duration::from_secs(15);
@@ -24,7 +25,8 @@ pub enum Fault {
     StoreOutage,
 }
 
-/// Measures from a broker's fault, or from the end of an outage, until every affected partition acknowledges a write.
+/// Measures until every affected partition acknowledges a write: from a broker's fault, from the last acknowledgement of
+/// a broker that shuts down, or from the end of a store outage.
 pub fn failover(fault: Fault, seconds_max: f64) -> Result<String> {
     let (mut tiered, workload) = (
         start(Cluster::builder().brokers(3), 100, &[])?,
@@ -39,7 +41,12 @@ pub fn failover(fault: Fault, seconds_max: f64) -> Result<String> {
     match fault {
         Fault::KillAndWipe => kill_and_wipe(&mut tiered.cluster, &[victim])?,
         Fault::Pause => tiered.cluster.pause(victim)?,
-        Fault::Sigterm => tiered.cluster.send_sigterm(victim)?,
+        Fault::Sigterm => {
+            let leader = Connection::open(&tiered.cluster.address(victim)?)?;
+            tiered.cluster.send_sigterm(victim)?;
+            // The partitions stay writable while their next leaders prepare.
+            started = write_until_refused(leader, &affected)?;
+        }
         Fault::StoreOutage => {
             proxy.inject(StoreFault::Disconnect, |_| true);
             // The brokers report the failure and reach their longest backoff in this time.

@@ -181,6 +181,24 @@ pub fn wait_until_writable(addresses: &str, partitions: BTreeSet<i32>, spare: us
     })
 }
 
+/// Writes to a leader until it refuses one of the partitions, and returns when it last acknowledged them all.
+pub fn write_until_refused(mut leader: Connection, partitions: &BTreeSet<i32>) -> Result<Instant> {
+    let batch = Batch::new(&[b"probe"]).bytes();
+    let batches: Vec<_> = partitions
+        .iter()
+        .map(|index| (TOPIC, *index, batch.as_slice()))
+        .collect();
+    let started = Instant::now();
+    let mut acknowledged_at = started;
+    while let Ok(results) = leader.produce_many(-1, &batches)
+        && results.iter().all(|result| result.error == code::NONE)
+    {
+        ensure!(started.elapsed() < TIMEOUT, "the leader keeps its partitions");
+        acknowledged_at = Instant::now();
+    }
+    Ok(acknowledged_at)
+}
+
 /// Returns the leader's address for each partition that has one.
 fn leaders(bootstrap: &str) -> Result<BTreeMap<i32, String>> {
     let response = queries::metadata(bootstrap, TOPIC)?;
