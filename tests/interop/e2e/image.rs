@@ -73,3 +73,25 @@ fn a_program_runs_with_nothing_but_what_the_image_holds() {
     );
     assert_eq!(text.trim(), concat!("millrace ", env!("CARGO_PKG_VERSION")));
 }
+
+/// Runs a script until it calls Cargo, and returns the arguments and the environment of that call.
+fn first_cargo_call(script: &str) -> String {
+    let dir = tempfile::tempdir().unwrap();
+    let cargo = dir.path().join("cargo");
+    let recorder =
+        "#!/bin/sh\n{ echo \"$@\"; env -u _ -u OLDPWD -u SHLVL -u PATH | sort; } >\"$0.call\"\nexit 1\n";
+    std::fs::write(&cargo, recorder).unwrap();
+    output(dir.path(), "chmod +x cargo");
+    let path = format!("{}:{}", dir.path().display(), std::env::var("PATH").unwrap());
+    let mut command = Command::new(workspace().join(script));
+    command.env_clear().env("PATH", path);
+    assert!(!command.status().unwrap().success());
+    std::fs::read_to_string(cargo.with_extension("call")).unwrap()
+}
+
+#[test]
+fn the_image_and_the_packages_share_one_build() {
+    let for_image = first_cargo_call("deploy/image/make");
+    assert!(for_image.starts_with("build "), "{for_image}");
+    assert_eq!(first_cargo_call("deploy/package/make"), for_image);
+}
