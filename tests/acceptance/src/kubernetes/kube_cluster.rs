@@ -46,7 +46,7 @@ impl KubeCluster {
         Ok((kube, "built and published".to_owned()))
     }
 
-    /// Checks the size of the image, whose limit only the programs of the profile `dist` meet.
+    /// Checks the size of the image.
     pub fn check_image_size(&self) -> Result<String> {
         let megabytes = at_most("MB", self.image_bytes as f64 / 1e6, &30.0)?;
         Ok(format!("{megabytes:.1} MB compressed"))

@@ -119,7 +119,8 @@ fn scenarios(report: &mut Report) {
 
 /// Each rare branch of upgrades and unclean elections must be reached often.
 fn simulate_upgrades() -> Result<String> {
-    let count = 100;
+    // The rarest branch occurs about once in five seeds.
+    let count = 200;
     let limits = Constraints {
         only: Some(vec![
             FaultKind::Upgrade,
