@@ -233,7 +233,11 @@ pub const ALL: &[Mutant] = &[
         "markers follow a committed decision",
     ),
     by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
-    by_sim("failed_marker_counts_as_written", FEW, "no aborted read"),
+    by_sim_with(
+        "failed_marker_counts_as_written",
+        "--only crash,hand-over,clean-stop",
+        "no aborted read",
+    ),
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
     by_sim(
         "transaction_answered_before_written",
@@ -341,7 +345,11 @@ pub const ALL: &[Mutant] = &[
     by_sim_with("seal_taken_as_own", WAL_RACES, DISKLESS_STORED),
     by_sim_with("confirmed_out_of_order", WAL_RACES, DISKLESS_STORED),
     by_sim_with("handed_over_early", WAL_RACES, WAL_END),
-    by_sim_with("not_written_again", WAL_RACES, "convergence after healing"),
+    by_sim_with(
+        "not_written_again",
+        "--diskless --only reassign,store-outage --topology 1+3 --without groups",
+        "convergence after healing",
+    ),
     by_sim_with("wal_deleted_before_metadata_copy", WAL_RACES, DISKLESS_STORED),
     by_sim_with("closed_wal_trimmed", WAL_RACES, DISKLESS_STORED),
     by_sim_with(
