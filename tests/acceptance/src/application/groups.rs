@@ -89,11 +89,13 @@ pub fn consume_under_faults(cluster: &mut Cluster, kind: ConsumerKind) -> Result
         .into_iter()
         .map(|id| cluster.address(id))
         .collect::<Result<Vec<_>>>()?;
+    let coordinator = coordinator(cluster, &group)?;
+    let idle_group = commit_idle_group(cluster, coordinator, &topic)?;
+    let idle_monitor = OffsetMonitor::start(addresses.clone(), &topic, &idle_group);
     let monitor = OffsetMonitor::start(addresses, &topic, &group);
     members[0].kill()?;
     members.push(ConsumerProcess::start(kind, subscription, 3)?);
     await_more(&mut members, 1..3)?;
-    let coordinator = coordinator(cluster, &group)?;
     cluster.kill(coordinator)?;
     await_more(&mut members, 1..3)?;
     cluster.start(coordinator)?;
@@ -121,10 +123,26 @@ pub fn consume_under_faults(cluster: &mut Cluster, kind: ConsumerKind) -> Result
     })?;
     let samples = monitor.finish()?;
     at_least("looks at committed offsets", samples, 20)?;
+    at_least("looks at the idle group", idle_monitor.finish()?, 20)?;
     queries::wait_for_full_isr(&bootstrap, &topic, Duration::from_secs(30))?;
     Ok(format!(
         "{total} records, each read; member and coordinator {coordinator} killed; {samples} looks, no commit lost; {described}"
     ))
+}
+
+/// Commits an offset for a group without members on this coordinator, and returns the group's name. Members would hide
+/// a lost offset with their next commit.
+fn commit_idle_group(cluster: &Cluster, node: NodeId, topic: &str) -> Result<String> {
+    for number in 0..100 {
+        let group = format!("idle-{topic}-{number}");
+        if coordinator(cluster, &group)? == node {
+            let mut connection = queries::loaded_coordinator(&cluster.bootstrap(), &group)?;
+            let codes = connection.commit(&group, topic, &[(0, 1)])?;
+            ensure!(codes == [0], "{codes:?}");
+            return Ok(group);
+        }
+    }
+    anyhow::bail!("broker {node} coordinates none of 100 groups")
 }
 
 fn all_read(members: &[ConsumerProcess]) -> Result<BTreeSet<usize>> {

@@ -20,7 +20,7 @@ const PARTITIONS: i32 = 6;
 const SEGMENT_BYTES: &str = "1048576";
 const PAYLOAD_BYTES: usize = 500;
 /// Minimum acknowledged records per client for a check to be meaningful.
-const RECORDS_MIN: usize = 10_000;
+pub const RECORDS_MIN: usize = 10_000;
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
 /// A follower learns the high watermark from its next fetch response, within `replica.fetch.wait.max.ms`. If it is left
 /// alone before that, below min ISR, it has the last records but cannot expose them.
