@@ -221,7 +221,10 @@ fn wait_for_bootstrap(log: &Path, process: &mut Process) -> Result<String> {
         }
         let text = std::fs::read_to_string(log)?;
         let words = text.split(|c: char| c.is_whitespace() || c == '`' || c == '\'');
-        let word = words.rev().find(|word| word.matches("127.0.0.1:").count() >= 3);
+        // The schema registry's addresses are such a list too, but they are URLs.
+        let word = words
+            .rev()
+            .find(|word| word.starts_with("127.0.0.1:") && word.matches(',').count() >= 2);
         let word = word
             .with_context(|| format!("not yet in:\n{text}"))?
             .trim_end_matches(['.', ')']);
