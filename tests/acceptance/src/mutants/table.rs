@@ -233,11 +233,14 @@ pub const ALL: &[Mutant] = &[
         "markers follow a committed decision",
     ),
     by_sim("prepared_completed_unmarked", MANY, "convergence after healing"),
-    by_sim_with(
-        "failed_marker_counts_as_written",
-        "--only crash,hand-over,clean-stop",
-        "no aborted read",
-    ),
+    Mutant {
+        name: "failed_marker_counts_as_written",
+        checker: Checker::Seeds {
+            max_seeds: FEW,
+            options: "--only crash,hand-over,clean-stop",
+            invariant: "no aborted read",
+        },
+    },
     by_sim("fence_keeps_epoch", FEW, "atomic across partitions"),
     by_sim(
         "transaction_answered_before_written",

@@ -119,7 +119,6 @@ fn scenarios(report: &mut Report) {
 
 /// Each rare branch of upgrades and unclean elections must be reached often.
 fn simulate_upgrades() -> Result<String> {
-    // The rarest branch occurs about once in five seeds.
     let count = 200;
     let limits = Constraints {
         only: Some(vec![
@@ -141,7 +140,7 @@ fn simulate_upgrades() -> Result<String> {
         Ok(format!(
             "{} {}",
             mark.name(),
-            at_least(mark.name(), found.coverage.count(*mark), 20)?
+            at_least(mark.name(), found.coverage.count(*mark), 40)?
         ))
     });
     Ok(format!(
