@@ -467,14 +467,18 @@ impl Cluster {
         expected.sort_unstable();
         for id in brokers {
             let address = self.address(id)?;
-            wait::until(&format!("broker {id} serves"), SERVING_TIMEOUT, || {
+            let served = wait::until(&format!("broker {id} serves"), SERVING_TIMEOUT, || {
                 if let Some(status) = self.running_mut(id)?.exit_status() {
                     bail!("broker {id} ended: {status}");
                 }
                 let known = queries::brokers(&address)?;
                 ensure!(known == expected, "it knows {known:?} instead of {expected:?}");
                 Ok(())
-            })?;
+            });
+            // A suite reports an error instead of panicking, so the cluster is dropped without printing its logs.
+            if let Err(error) = served {
+                bail!("{error:#}\n{}", node_log::tail(&self.node(id)?.log));
+            }
         }
         Ok(())
     }

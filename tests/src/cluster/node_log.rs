@@ -44,13 +44,16 @@ pub fn ports_in(line: &str) -> Vec<u16> {
     line.split("127.0.0.1:").skip(1).filter_map(port).collect()
 }
 
+/// Returns the last lines of the log, below its path.
+pub fn tail(log: &Path) -> String {
+    let text = read(log).unwrap_or_default();
+    let lines: Vec<&str> = text.lines().collect();
+    let last = lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n");
+    format!("--- {}, last of {} lines\n{last}", log.display(), lines.len())
+}
+
 /// Prints the last lines of the log.
 #[allow(clippy::print_stderr, reason = "it reports to a terminal")]
 pub fn print_tail(log: &Path) {
-    let text = read(log).unwrap_or_default();
-    let lines: Vec<&str> = text.lines().collect();
-    eprintln!("--- {}, last of {} lines", log.display(), lines.len());
-    for line in &lines[lines.len().saturating_sub(TAIL_LINES)..] {
-        eprintln!("{line}");
-    }
+    eprintln!("{}", tail(log));
 }
