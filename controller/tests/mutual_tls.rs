@@ -136,12 +136,14 @@ impl Cluster {
 
     /// Waits for an active controller, and returns its index and status.
     async fn active(&self, caller: &NodeSecurity) -> (usize, v1::StatusReply) {
+        // The voters come from Raft's metrics, which can show the first membership after the controller became active.
+        let is_settled = |status: &v1::StatusReply| status.active && !status.voters.is_empty();
         let polling = async {
             let mut ticks = tokio::time::interval(Duration::from_millis(10));
             for at in (0..3).cycle() {
                 ticks.tick().await;
                 let result = status(self.channel(at, Some(caller))).await;
-                if let Some(status) = result.ok().filter(|status| status.active) {
+                if let Some(status) = result.ok().filter(is_settled) {
                     return (at, status);
                 }
             }
