@@ -1,14 +1,46 @@
 //! `millrace replay`.
 
 use tests::cluster::Cluster;
-use tests::fixtures::session::{self, cluster_with_records};
+use tests::fixtures::session;
 use tests::fixtures::share_groups::{builder, join, run, start, wait_for};
 use tests::share_member::{ACCEPT, REJECT};
 
-/// Appends a dead letter for `TOPIC:PARTITION:OFFSET` to the topic `dlq`. `fields` are those of `--from-json`.
+const NO_COPY: &str = r#""value":null"#;
+const FORGED: &str = r#""value":"forged""#;
+
+/// Starts a cluster in which the group `g` reads both partitions of `t`, and has the dead-letter topic `dlq`.
+fn start_with_source() -> Cluster {
+    let settings = builder(1).set("errors.deadletterqueue.topic.name.prefix", "dlq");
+    let cluster = start(settings, "");
+    run(&cluster, "topic create t --partitions 2");
+    run(
+        &cluster,
+        "topic create dlq --partitions 1 --config errors.deadletterqueue.group.enable=true",
+    );
+    run(
+        &cluster,
+        "config set group:g errors.deadletterqueue.topic.name=dlq",
+    );
+    run(
+        &cluster,
+        "group reset-offsets g --share --topic t --to-earliest --execute",
+    );
+    cluster
+}
+
+/// Moves the log start offset of `t-0` to 10.
+fn delete_originals(cluster: &Cluster) {
+    session::run_with_input(cluster, "produce t -p 0", session::numbers(0..10)).success();
+    run(cluster, "topic delete-records t --partition 0 --before end");
+}
+
+/// Appends a dead letter for `TOPIC:PARTITION:OFFSET:GROUP` to the topic `dlq`. `fields` are those of `--from-json`.
 fn add_letter(cluster: &Cluster, source: &str, fields: &str) {
     let mut line = "produce dlq --from-json".to_owned();
-    for (name, value) in ["topic", "partition", "offset"].iter().zip(source.split(':')) {
+    for (name, value) in ["topic", "partition", "offset", "group"]
+        .iter()
+        .zip(source.split(':'))
+    {
         line += &format!(" -H __dlq.errors.{name}={value}");
     }
     if fields.contains("timestamp") {
@@ -51,20 +83,19 @@ fn rejected_records_are_read_from_their_source_and_delivered_again() {
 
 #[test]
 fn replay_writes_no_tombstone_or_wrong_record_and_continues_after_a_failure() {
-    const NO_COPY: &str = r#""value":null"#;
-    let cluster = cluster_with_records(&[0, 0]);
-    run(&cluster, "topic create dlq --partitions 1");
+    let cluster = start_with_source();
+    delete_originals(&cluster);
     run(&cluster, "produce t -p 1 --value a -H h=1");
     run(&cluster, "produce t -p 1 -k k --tombstone");
-    add_letter(&cluster, "t:1:0", r#""value":"a""#);
-    add_letter(&cluster, "t:0:7", r#""value":"gone""#);
-    add_letter(&cluster, "t:1:0", r#""value":"replaced""#);
-    add_letter(&cluster, "t:1:7", &format!(r#""value":"{:300}""#, ""));
-    add_letter(&cluster, "t:1:1", NO_COPY);
-    add_letter(&cluster, "t:0:7", NO_COPY);
-    add_letter(&cluster, "t:1:0", r#""value":null,"timestamp":5"#);
+    add_letter(&cluster, "t:1:0:g", r#""value":"a""#);
+    add_letter(&cluster, "t:0:7:g", r#""value":"gone""#);
+    add_letter(&cluster, "t:1:0:g", r#""value":"a""#);
+    add_letter(&cluster, "t:0:7:g", &format!(r#""value":"{:300}""#, ""));
+    add_letter(&cluster, "t:1:1:g", NO_COPY);
+    add_letter(&cluster, "t:0:7:g", NO_COPY);
+    add_letter(&cluster, "t:1:0:g", r#""value":null,"timestamp":5"#);
     add_letter(&cluster, "t", r#""value":"stray""#);
-    add_letter(&cluster, "t:1:0", NO_COPY);
+    add_letter(&cluster, "t:1:0:g", NO_COPY);
     run(&cluster, "config set topic:t max.message.bytes=200");
 
     session::run(&cluster, "replay dlq -p 1").expect_exit(1, "has no partition 1");
@@ -72,23 +103,23 @@ fn replay_writes_no_tombstone_or_wrong_record_and_continues_after_a_failure() {
     let rest = session::run(&cluster, "replay dlq -o 4").expect_exit(1, "t:1:1 is a tombstone");
 
     assert!(rest.contains("4 records of dlq cannot be replayed"), "{rest}");
-    assert_eq!(run(&cluster, "consume t -p 0 -o 0 -e -f %v:%h;"), "gone:;");
+    assert_eq!(run(&cluster, "consume t -p 0 -o 10 -e -f %v:%h;"), "gone:;");
     assert_eq!(
         run(&cluster, "consume t -p 1 -o 2 -e -f %v:%h;"),
-        "a:h=1;replaced:;a:h=1;"
+        "a:h=1;a:h=1;a:h=1;"
     );
 }
 
 #[test]
 fn only_a_copy_without_headers_is_reported_to_lack_them() {
-    let cluster = cluster_with_records(&[0]);
-    run(&cluster, "topic create dlq --partitions 1");
+    let cluster = start_with_source();
+    delete_originals(&cluster);
     add_letter(
         &cluster,
-        "t:0:7",
+        "t:0:7:g",
         r#""value":"whole","headers":[{"key":"h","value":"1"}]"#,
     );
-    add_letter(&cluster, "t:0:8", r#""value":"bare""#);
+    add_letter(&cluster, "t:0:8:g", r#""value":"bare""#);
 
     let output = run(&cluster, "replay dlq");
 
@@ -96,5 +127,77 @@ fn only_a_copy_without_headers_is_reported_to_lack_them() {
         output.contains("the headers of 1 record cannot be restored"),
         "{output}"
     );
-    assert_eq!(run(&cluster, "consume t -o 0 -e -f %v:%h;"), "whole:h=1;bare:;");
+    assert!(
+        output.contains("no original confirms the contents of 2 records"),
+        "{output}"
+    );
+    assert_eq!(
+        run(&cluster, "consume t -p 0 -o 10 -e -f %v:%h;"),
+        "whole:h=1;bare:;"
+    );
+}
+
+#[test]
+fn a_letter_is_not_written_to_a_topic_that_its_group_has_not_read() {
+    let cluster = start_with_source();
+    // The group `other` reads `jobs`, but has no dead-letter topic. The group `g` only subscribes to `jobs`.
+    run(
+        &cluster,
+        "group reset-offsets other --share --topic jobs --to-earliest --execute",
+    );
+    let _subscriber = join(&cluster, "a");
+    wait_for(&cluster, "group describe g", "jobs");
+    run(&cluster, "topic delete-records jobs --before 5");
+    for source in [
+        "jobs:0:0:g",
+        "jobs:0:0",
+        "jobs:0:0:other",
+        "jobs:0:0:missing",
+        "jobs:0:0:",
+        "t:2:0:g",
+    ] {
+        add_letter(&cluster, source, FORGED);
+    }
+    add_letter(&cluster, "jobs:0:9:g", NO_COPY);
+
+    session::run(&cluster, "replay dlq").expect_exit(1, "7 records of dlq cannot be replayed");
+    session::run(&cluster, "replay dlq --group g").expect_exit(1, "\"g\" has no offset in jobs-0");
+    session::run(&cluster, "replay dlq --group missing").expect_exit(1, "has no offset in jobs-0");
+    assert_eq!(run(&cluster, "consume jobs -o 5 -e -f %v"), "56789");
+
+    // An operator who names the group vouches for it.
+    assert!(run(&cluster, "replay dlq --group other").starts_with("wrote 1 record"));
+}
+
+#[test]
+fn a_copy_that_the_source_contradicts_is_written_only_with_to() {
+    let cluster = start_with_source();
+    run(&cluster, "produce t -p 1 -k k --value real");
+    add_letter(&cluster, "t:1:0:g", r#""key":"k","value":"forged""#);
+    add_letter(&cluster, "t:1:0:g", r#""key":"forged","value":"real""#);
+    add_letter(&cluster, "t:1:999:g", FORGED);
+    add_letter(
+        &cluster,
+        "t:1:0:g",
+        r#""value":"real","headers":[{"key":"h","value":"forged"}]"#,
+    );
+    let advice = "--partition 0 --offset 2 --until 3 --to t";
+
+    session::run(&cluster, "replay dlq --group g").expect_exit(1, advice);
+    assert_eq!(run(&cluster, "consume t -p 1 -o 1 -e -f %k:%v:%h;"), "k:real:;");
+
+    run(&cluster, &format!("replay dlq {advice}"));
+    assert_eq!(run(&cluster, "consume t -p 1 -o 2 -e -f %v"), "forged");
+}
+
+#[test]
+fn to_does_not_pass_on_the_records_of_a_topic_that_the_group_has_not_read() {
+    let cluster = start_with_source();
+    run(&cluster, "produce jobs -k secret --value known -H h=secret");
+    add_letter(&cluster, "jobs:0:10:g", NO_COPY);
+    add_letter(&cluster, "jobs:0:10:g", r#""value":"known""#);
+
+    session::run(&cluster, "replay dlq --to t").expect_exit(1, "has no offset in jobs-0");
+
+    assert_eq!(run(&cluster, "consume t -o 0 -e -f %k:%v:%h;"), ":known:;");
 }

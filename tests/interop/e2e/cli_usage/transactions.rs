@@ -329,5 +329,6 @@ fn only_a_committed_record_is_copied_or_replayed() {
     }
     let source = "-H __dlq.errors.topic=t -H __dlq.errors.partition=0 -H __dlq.errors.offset=0";
     run(&cluster, &format!("produce t -p 1 --value aborted {source}")).success();
-    run(&cluster, "replay t -p 1").expect_exit(1, "was aborted");
+    run(&cluster, "topic create retries").success();
+    run(&cluster, "replay t -p 1 --to retries").expect_exit(1, "was aborted");
 }

@@ -108,7 +108,11 @@ fn replay_dead_letter(browser: &Browser, at: &str) {
     let values = || millrace(at, "consume orders --partition 1 --from-beginning --exit-at-end");
     browser.visit("/topic?name=dlq.orders").unwrap();
     browser.follow("Replay dead letters").unwrap();
-    dry_run(browser, &[], "would write 1 record from dlq.orders to orders");
+    dry_run(
+        browser,
+        &[("to", "orders")],
+        "would write 1 record from dlq.orders to orders",
+    );
     assert_eq!(values(), "job\n");
     confirm(browser, "Open the groups");
     assert_eq!(values(), "job\njob\n");

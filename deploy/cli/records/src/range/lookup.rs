@@ -57,7 +57,8 @@ impl fmt::Display for RecordAddress {
 pub enum Missing {
     Deleted,
     PastEnd,
-    Gap,
+    Compacted,
+    Marker,
     Aborted,
     Unstable,
 }
@@ -68,7 +69,8 @@ impl Missing {
         let reason = match self {
             Self::Deleted => "it has been deleted",
             Self::PastEnd => "the partition ends before that offset",
-            Self::Gap => "compaction has removed it, or the offset is a transaction marker",
+            Self::Compacted => "compaction has removed it",
+            Self::Marker => "the offset is a transaction marker",
             Self::Aborted => "its transaction was aborted",
             Self::Unstable => "an open transaction blocks it; `millrace transaction list` shows which",
         };
@@ -125,11 +127,13 @@ impl RecordLookup {
             IsolationLevel::ReadCommitted,
         );
         batches.fill().await?;
-        if batches.fetched.front().is_some_and(|(_, is_aborted)| *is_aborted) {
-            return Ok(Err(Missing::Aborted));
+        match batches.fetched.front() {
+            Some((_, true)) => return Ok(Err(Missing::Aborted)),
+            Some((batch, _)) if batch.header.attributes.is_control() => return Ok(Err(Missing::Marker)),
+            _ => {}
         }
         self.decoded = batches.decode(&mut offset)?;
-        Ok(self.find_decoded(address).ok_or(Missing::Gap))
+        Ok(self.find_decoded(address).ok_or(Missing::Compacted))
     }
 
     fn find_decoded(&self, address: &RecordAddress) -> Option<ConsumerRecord> {

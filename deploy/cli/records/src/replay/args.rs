@@ -35,7 +35,8 @@ pub struct ReplayArgs {
     /// Stop before this position. By default, it stops at the end that the topic had when the command started.
     #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
     pub until: Option<OffsetSpec>,
-    /// Write the records to this topic instead, partitioned by key.
+    /// Write the records to this topic instead, partitioned by key. This also replays the dead letters whose source
+    /// cannot be confirmed.
     #[arg(long, value_name = "TOPIC", value_parser = NonEmptyStringValueParser::new())]
     pub to: Option<String>,
     /// Check the records and show where they would go, without writing them.

@@ -1,12 +1,15 @@
 //! Restores the record that a dead letter stands for.
 //!
-//! A dead letter may lack the key, the value or the headers, so the original is read in any case.
+//! A dead letter may lack the key, the value or the headers, so the original is read in any case. A dead letter may also
+//! be forged, so only its group's state or `--to` decides which topic is written, and whose records are passed on.
 
 use std::collections::BTreeMap;
 
 use cli_client::Cluster;
 use cli_io::error::CliError;
 
+use super::args::ReplayArgs;
+use super::sources::GroupSources;
 use crate::consume::record::ConsumerRecord;
 use crate::range::lookup::{Missing, RecordAddress, RecordLookup};
 
@@ -27,61 +30,72 @@ pub enum Restored {
 /// Restores the records of one command.
 #[derive(Default)]
 pub struct Restorer {
+    sources: GroupSources,
     lookup: RecordLookup,
     /// The errors of the partitions that cannot be read, so that not every copy waits for them again.
     unreadable: BTreeMap<(String, i32), String>,
 }
 
 impl Restorer {
-    /// Reads the original of a dead letter.
+    /// Checks the source of a dead letter, and reads its original.
     ///
     /// # Errors
-    /// The original is needed, and may be readable later.
+    /// The original or the group's state is needed, and may be readable later.
     pub async fn restore(
         &mut self,
         cluster: &mut Cluster,
-        mut letter: ConsumerRecord,
+        args: &ReplayArgs,
+        letter: ConsumerRecord,
     ) -> Result<Restored, CliError> {
         let Some(source) = source_of(&letter) else {
             return Ok(Restored::Skipped(
                 "it is not a dead letter, because its headers name no source".to_owned(),
             ));
         };
-        let has_copy = letter.value.is_some();
-        let partition = (source.topic.clone(), source.partition);
-        let reason = match self.unreadable.get(&partition) {
-            Some(reason) if has_copy => reason.clone(),
-            _ => match self.lookup.find(cluster, &source).await {
-                Ok(Ok(original)) if !has_copy => return Ok(check_original(&letter, original, &source)),
-                Ok(Ok(original)) if original.key == letter.key && original.value == letter.value => {
-                    return Ok(Restored::Original(original));
-                }
-                Ok(Ok(_)) => format!("{source} is another record now"),
-                // Share groups deliver such records by default, and a replay would commit them.
-                Ok(Err(missing @ Missing::Aborted)) => {
-                    return Ok(Restored::Skipped(missing.describe(&source)));
-                }
-                Ok(Err(missing @ Missing::Unstable)) => {
-                    return Err(CliError::Failed(missing.describe(&source)));
-                }
-                Ok(Err(missing)) => missing.describe(&source),
-                Err(error) if has_copy && !error.is_transient() => {
-                    let reason = format!("cannot read {}-{}: {error}", source.topic, source.partition);
-                    self.unreadable.insert(partition, reason.clone());
-                    reason
-                }
-                Err(error) => return Err(CliError::Failed(format!("cannot read {source}: {error}"))),
-            },
+        let doubt = if args.to.as_ref() == Some(&source.topic) {
+            None
+        } else {
+            self.sources
+                .doubt(cluster, args, header(&letter, "group"), &source)
+                .await?
         };
-        if !has_copy {
-            return Ok(Restored::Skipped(format!("it has no copy, and {reason}")));
+        let has_copy = letter.value.is_some();
+        if let Some(doubt) = &doubt
+            && (args.to.is_none() || !has_copy)
+        {
+            return Ok(skip_untrusted(&letter, &source, doubt));
         }
-        letter
-            .headers
-            .retain(|(name, _)| !name.starts_with(HEADER_PREFIX));
-        letter.topic = source.topic;
-        letter.partition = source.partition;
-        Ok(Restored::Copy(letter, reason))
+        let partition = (source.topic.clone(), source.partition);
+        if has_copy && let Some(reason) = self.unreadable.get(&partition) {
+            return Ok(copy_of(letter, source, reason.clone()));
+        }
+        let (reason, is_contradicted) = match self.lookup.find(cluster, &source).await {
+            Ok(Ok(original)) if !has_copy => return Ok(check_original(&letter, original, &source)),
+            Ok(Ok(original)) if is_copy(&letter, &original) => match doubt {
+                None => return Ok(Restored::Original(original)),
+                // The original's key and headers would reach readers that may not read its topic.
+                Some(doubt) => (doubt, false),
+            },
+            Ok(Ok(_)) => (format!("{source} is another record"), true),
+            // Share groups deliver such records by default, and a replay would commit them.
+            Ok(Err(missing @ Missing::Aborted)) => return Ok(Restored::Skipped(missing.describe(&source))),
+            Ok(Err(missing @ Missing::Unstable)) => return Err(CliError::Failed(missing.describe(&source))),
+            Ok(Err(missing @ (Missing::PastEnd | Missing::Marker))) => (missing.describe(&source), true),
+            Ok(Err(missing @ (Missing::Deleted | Missing::Compacted))) => (missing.describe(&source), false),
+            Err(error) if has_copy && !error.is_transient() => {
+                let reason = format!("cannot read {}-{}: {error}", source.topic, source.partition);
+                self.unreadable.insert(partition, reason.clone());
+                (reason, false)
+            }
+            Err(error) => return Err(CliError::Failed(format!("cannot read {source}: {error}"))),
+        };
+        Ok(if !has_copy {
+            Restored::Skipped(format!("it has no copy, and {reason}"))
+        } else if is_contradicted && args.to.is_none() {
+            skip_untrusted(&letter, &source, &reason)
+        } else {
+            copy_of(letter, source, reason)
+        })
     }
 }
 
@@ -100,9 +114,39 @@ fn source_of(letter: &ConsumerRecord) -> Option<RecordAddress> {
     )
 }
 
+fn copy_of(mut letter: ConsumerRecord, source: RecordAddress, reason: String) -> Restored {
+    letter
+        .headers
+        .retain(|(name, _)| !name.starts_with(HEADER_PREFIX));
+    letter.topic = source.topic;
+    letter.partition = source.partition;
+    Restored::Copy(letter, reason)
+}
+
+/// The advice selects one dead letter, because `--to` applies to all that are selected.
+fn skip_untrusted(letter: &ConsumerRecord, source: &RecordAddress, reason: &str) -> Restored {
+    Restored::Skipped(format!(
+        "{reason}; if you trust this dead letter, replay it with `--partition {} --offset {} --until {} --to {}`",
+        letter.partition,
+        letter.offset,
+        letter.offset + 1,
+        source.topic
+    ))
+}
+
+/// An application that writes its own dead letters may leave the key out.
+fn is_copy(letter: &ConsumerRecord, original: &ConsumerRecord) -> bool {
+    let lacks_key = letter.key.is_none() && !is_newer(original, letter);
+    letter.value == original.value && (letter.key == original.key || lacks_key)
+}
+
+fn is_newer(original: &ConsumerRecord, letter: &ConsumerRecord) -> bool {
+    letter.timestamp.saturating_add(CLOCK_SKEW_MS_MAX) < original.timestamp
+}
+
 /// A dead letter names no topic ID, so without a copy only the time shows that its offset was used again.
 fn check_original(letter: &ConsumerRecord, original: ConsumerRecord, source: &RecordAddress) -> Restored {
-    let problem = if letter.timestamp.saturating_add(CLOCK_SKEW_MS_MAX) < original.timestamp {
+    let problem = if is_newer(&original, letter) {
         "is newer than the dead letter, so its topic may have been recreated"
     } else if original.value.is_none() {
         "is a tombstone, which could delete a newer value"

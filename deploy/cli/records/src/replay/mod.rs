@@ -5,6 +5,7 @@
 mod args;
 mod letters;
 mod report;
+mod sources;
 mod writer;
 
 use std::cell::Cell;
@@ -226,19 +227,24 @@ impl Replayer<'_> {
                     ));
                 }
             };
-            match self.restorer.restore(&mut self.writer.cluster, letter).await? {
+            match self
+                .restorer
+                .restore(&mut self.writer.cluster, self.args, letter)
+                .await?
+            {
                 Restored::Original(record) => self.writer.push(record, offset).await?,
-                // A dead letter has either all of the original's headers or none.
-                Restored::Copy(record, _) if !record.headers.is_empty() => {
-                    self.writer.push(record, offset).await?
-                }
                 Restored::Copy(record, reason) => {
+                    // A dead letter has either all of the original's headers or none.
+                    let lacks_headers = record.headers.is_empty();
                     self.writer.push(record, offset).await?;
-                    count_problem(
-                        &mut self.report.without_headers,
-                        "lacks the original's headers",
-                        &reason,
-                    );
+                    self.report.copies += 1;
+                    if lacks_headers {
+                        count_problem(
+                            &mut self.report.without_headers,
+                            "lacks the original's headers",
+                            &reason,
+                        );
+                    }
                 }
                 Restored::Skipped(reason) => count_problem(&mut self.report.skipped, "is skipped", &reason),
             }

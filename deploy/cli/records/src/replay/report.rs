@@ -13,6 +13,8 @@ pub struct Replayed {
     pub written: bool,
     /// The number of records that each topic has got.
     pub destinations: BTreeMap<String, u64>,
+    /// The records whose contents come from the dead letter, and not from the original.
+    pub copies: u64,
     /// The records that lack their own headers, because the original was not available.
     pub without_headers: u64,
     /// The selected dead letters that cannot be replayed.
@@ -49,6 +51,12 @@ impl Replayed {
         }
         if lines.is_empty() {
             lines.push(format!("{wrote} no record from {topic}"));
+        }
+        if self.copies > 0 {
+            lines.push(format!(
+                "no original confirms the contents of {}, which any writer of {topic} can have chosen",
+                pluralize(self.copies, "record")
+            ));
         }
         if self.without_headers > 0 {
             lines.push(format!(
