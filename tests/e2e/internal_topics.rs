@@ -1,4 +1,5 @@
-//! The names of the internal topics are reserved, and their settings are repaired or reported.
+//! The names of the internal topics are reserved, and their settings are repaired or reported. Admin requests that
+//! treat all topics alike leave their contents intact.
 
 use std::time::Duration;
 
@@ -7,7 +8,9 @@ use tests::clients::millrace_command;
 use tests::cluster::{Cluster, broker};
 use tests::fixtures::audit::wait_for_event;
 use tests::fixtures::session::{brokers, run};
+use tests::fixtures::share_groups;
 use tests::fixtures::users::{builder, connect, run_as};
+use tests::load::transactional::{TxnProducer, TxnVersion};
 use tests::raw::Connection;
 use tests::raw::admin::ConfigOp;
 use tests::raw::batch::Batch;
@@ -18,7 +21,10 @@ use tests::{queries, wait};
 const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPIC_CONFIGS: i8 = 2;
 const AUDIT: &str = "__millrace_audit";
+const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
+const INVALID_PARTITIONS: i16 = 37;
 const POLICY_VIOLATION: i16 = 44;
+const EARLIEST: i64 = -2;
 
 fn wait_for_config(cluster: &Cluster, topic: &str, key: &str, expected: &str) {
     wait::until_equal(key, TIMEOUT, expected.to_owned(), || {
@@ -45,6 +51,90 @@ fn wait_until_healthy(cluster: &Cluster) {
         tests::clients::millrace(&cluster.bootstrap(), "status --check")
     })
     .unwrap();
+}
+
+/// Starts a broker with the topic `jobs`, and records in the topics of all three coordinators.
+fn start_with_coordinator_state() -> Cluster {
+    let settings = share_groups::builder(1).set("log.retention.check.interval.ms", 10);
+    let cluster = share_groups::start(settings, "");
+    run(
+        &cluster,
+        "group reset-offsets billing --topic jobs --to-offset 7 --execute",
+    )
+    .success();
+    run(
+        &cluster,
+        "group reset-offsets g --share --topic jobs --to-offset 7 --execute",
+    )
+    .success();
+    TxnProducer::start(&cluster.bootstrap(), "billing", TxnVersion::First).unwrap();
+    cluster
+}
+
+#[test]
+fn internal_topics_get_no_more_partitions() {
+    let cluster = start_with_coordinator_state();
+    let audited = brokers(1).set("audit.log.topic.enable", true).start().unwrap();
+    wait_for_event(&audited, "--operation start");
+    run(&cluster, "topic create _schemas --partitions 1").success();
+    let mut admin = Connection::open(&cluster.bootstrap()).unwrap();
+
+    for name in COORDINATOR_TOPICS.into_iter().chain(["_schemas"]) {
+        assert_eq!(
+            admin.create_partitions(name, 60).unwrap(),
+            POLICY_VIOLATION,
+            "{name}"
+        );
+        assert_eq!(
+            admin.create_partitions(name, 1).unwrap(),
+            INVALID_PARTITIONS,
+            "{name}"
+        );
+        run(&cluster, &format!("topic alter {name} --partitions 60 --dry-run"))
+            .expect_exit(1, "cannot change the partition count");
+    }
+    assert_eq!(admin.create_partitions("jobs", 2).unwrap(), 0);
+    let mut admin = Connection::open(&audited.bootstrap()).unwrap();
+    assert_eq!(admin.create_partitions(AUDIT, 2).unwrap(), POLICY_VIOLATION);
+}
+
+#[test]
+fn retention_that_is_set_on_every_topic_spares_the_coordinators() {
+    let cluster = start_with_coordinator_state();
+    let mut admin = Connection::open(&cluster.bootstrap()).unwrap();
+    let changes = [
+        ("cleanup.policy", ConfigOp::Set("delete")),
+        ("retention.ms", ConfigOp::Set("0")),
+    ];
+
+    for name in COORDINATOR_TOPICS.into_iter().chain(["jobs"]) {
+        assert_eq!(admin.alter_config(TOPIC_CONFIGS, name, &changes).unwrap(), 0);
+    }
+
+    wait::until_equal("retention has run", TIMEOUT, 10, || {
+        Ok(admin.list_offset("jobs", 0, EARLIEST)?.2)
+    })
+    .unwrap();
+    let starts = COORDINATOR_TOPICS.map(|name| admin.list_offset(name, 0, EARLIEST).unwrap().2);
+    assert_eq!(starts, [0; 3]);
+}
+
+#[test]
+fn a_coordinators_topic_is_deleted_only_on_purpose_or_with_all_other_topics() {
+    let cluster = start_with_coordinator_state();
+    let mut admin = Connection::open(&cluster.bootstrap()).unwrap();
+    let mut delete = |names: &[&str]| {
+        let results = admin.delete_topics(names).unwrap();
+        Vec::from_iter(results.into_iter().map(|(_, code)| code))
+    };
+
+    assert_eq!(delete(&COORDINATOR_TOPICS), [POLICY_VIOLATION; 3]);
+    let deleted = run(&cluster, "topic delete __transaction_state").expect_exit(0, "is internal");
+    assert_eq!(deleted, "deleted __transaction_state\n");
+    assert_eq!(
+        delete(&["__consumer_offsets", "__share_group_state", "jobs"]),
+        [0; 3]
+    );
 }
 
 #[test]

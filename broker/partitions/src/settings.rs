@@ -39,7 +39,8 @@ impl TopicConfigs {
             node_dynamic: &image.configs.get(&self.broker_resource()),
             cluster: &image.configs.get(&ConfigResource::ClusterDefault),
             node: &self.node,
-        });
+        })
+        .without_harmful_cleanup(name.unwrap_or_default());
         if let Some((adjust, name)) = self.adjust.as_ref().zip(name) {
             adjust(name, &mut settings);
         }

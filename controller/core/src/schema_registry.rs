@@ -13,7 +13,7 @@ use metadata::tiering::is_enabled;
 use crate::features::gate;
 use crate::refusal::Refusal;
 
-/// Checks that a topic may be deleted or get more partitions.
+/// Checks that a topic may be deleted.
 ///
 /// # Errors
 /// It is the registry's.

@@ -54,4 +54,22 @@ impl InternalTopic {
             Self::Schemas => SCHEMAS_TOPIC,
         }
     }
+
+    /// Returns the error message for a request that adds partitions. Every internal topic keeps its partition count.
+    #[must_use]
+    pub fn fixed_partitions_message(self) -> String {
+        let reason = match self {
+            Self::Offsets | Self::Transactions | Self::ShareState => {
+                "the coordinators would no longer find their stored state"
+            }
+            Self::Audit => "the audit log uses only one partition",
+            Self::Schemas => {
+                "the schema registry keeps its schemas in _schemas, and needs exactly one partition"
+            }
+        };
+        format!(
+            "cannot change the partition count of {}: {reason}; leave this topic out",
+            self.name()
+        )
+    }
 }

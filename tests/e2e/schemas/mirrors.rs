@@ -129,7 +129,8 @@ fn the_plan_names_what_the_registry_cannot_use() {
     let line = format!("mirror plan --source {} --topic _schemas", source.bootstrap());
 
     let plan = target.millrace(&line).unwrap();
-    millrace(&source.bootstrap(), "topic alter _schemas --partitions 2").unwrap();
+    millrace(&source.bootstrap(), "topic delete _schemas").unwrap();
+    millrace(&source.bootstrap(), "topic create _schemas --partitions 2").unwrap();
 
     assert!(plan.contains("offset 1 "), "{plan}");
     assert!(

@@ -3,6 +3,7 @@
 
 use ids::{BrokerId, PartitionId, PartitionIndex};
 use metadata::image::{Image, Topic};
+use metadata::internal_topics::InternalTopic;
 use metadata::record::{PartitionCreated, Record};
 use metadata::security::Operation;
 use planner::diskless::LeaderPlacer;
@@ -16,7 +17,6 @@ use crate::mutation_quota::QuotaUsage;
 use crate::policies::PolicyEnforcer;
 use crate::refusal::Refusal;
 use crate::rng::SeededRng;
-use crate::schema_registry;
 use crate::time::check_timeout;
 
 /// Adds partitions to topics.
@@ -31,7 +31,6 @@ pub fn create(context: &DecisionContext<'_>, command: &CreatePartitions) -> Resu
     let (unique, repeated) = split_duplicates(&command.topics, |topic| &topic.name);
     let authorize = |topic: &NewPartitions| {
         context.authorize_topic(Operation::Alter, &topic.name)?;
-        schema_registry::check_not_protected(image, &topic.name)?;
         check_not_mirrored(context, &topic.name)
     };
     // Unauthorized topics do not count toward the partition limit.
@@ -128,6 +127,9 @@ fn add_partitions(
             given: requested.count,
             reason: format!("the topic already has {current} partitions, and the count can only increase"),
         })?;
+    if let Some(internal) = InternalTopic::named(&topic.name) {
+        return Err(Refusal::PolicyViolation(internal.fixed_partitions_message()));
+    }
     let replicas = match &requested.assignments {
         None if image.is_diskless(topic.id) => {
             place_diskless(&mut LeaderPlacer::new(image), topic.id, additional)?

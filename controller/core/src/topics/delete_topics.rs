@@ -1,6 +1,10 @@
 //! Deletes topics by name or by ID (R2.40–R2.43).
 
-use metadata::image::Topic;
+use std::collections::BTreeSet;
+
+use ids::TopicId;
+use metadata::image::{Image, Topic};
+use metadata::internal_topics::{INTERNAL_TOPICS, InternalTopic};
 use metadata::record::Record;
 use metadata::security::Operation;
 
@@ -27,6 +31,10 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
         .into_iter()
         .map(|given| (given, resolve_topic(context, can_delete_any, given)))
         .collect();
+    let requested: BTreeSet<TopicId> = found
+        .iter()
+        .filter_map(|(_, topic)| Some(topic.as_ref().ok()?.id))
+        .collect();
     let mut usage = context.mutation_quota.start(command.strict_quota);
     let mut records = Vec::new();
     for (given, topic) in &found {
@@ -51,6 +59,7 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
             )))
         } else {
             schema_registry::check_not_protected(context.image, &topic.name)
+                .and_then(|()| check_state_unused(context.image, given, &requested))
                 .and_then(|()| usage.acquire(topic.partitions.len()))
         };
         if deleted.is_ok() {
@@ -64,6 +73,23 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
     }
     let decision = Decision::with_records(records, Reply::TopicsDeleted(results));
     Ok(decision.with_quota_usage(&usage))
+}
+
+/// Keeps a coordinator's topic while its state can concern a topic that the request leaves. Scripts and patterns that catch
+/// such a topic by accident use names, so its ID counts as consent.
+fn check_state_unused(image: &Image, given: &TopicRef, requested: &BTreeSet<TopicId>) -> Result<(), Refusal> {
+    let remains =
+        |topic: &Topic| InternalTopic::named(&topic.name).is_none() && !requested.contains(&topic.id);
+    if let TopicRef::Name(name) = given
+        && INTERNAL_TOPICS.contains(&name.as_str())
+        && image.topics.values().any(|topic| remains(topic))
+    {
+        return Err(Refusal::PolicyViolation(format!(
+            "{name} stores the state of all groups or transactions; leave this topic out, or discard that state with \
+             `millrace topic delete {name}`, which deletes the topic by its ID"
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the topic if the requester may delete it. The error reveals whether the topic exists only if the requester

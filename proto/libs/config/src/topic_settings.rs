@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use metadata::internal_topics::InternalTopic;
+
 use crate::describe::ConfigLayers;
 use crate::tiering::TieringSettings;
 use crate::typed_key::{TopicKey, topic_keys};
@@ -141,6 +143,24 @@ impl TopicSettings {
             tiering: TieringSettings::effective(layers),
             is_diskless: layers.get(topic_keys::DISKLESS_ENABLE),
         }
+    }
+
+    /// Returns the settings without a cleanup that would destroy the contents of this topic, if it is internal. Brokers repair
+    /// such configs, but retention or compaction could run first.
+    #[must_use]
+    pub fn without_harmful_cleanup(mut self, topic: &str) -> Self {
+        match InternalTopic::named(topic) {
+            Some(InternalTopic::Offsets | InternalTopic::Transactions) => self.cleanup.delete = false,
+            Some(InternalTopic::ShareState) => {
+                self.cleanup.compact = false;
+                self.retention = None;
+                self.retention_bytes = None;
+            }
+            Some(InternalTopic::Audit) => self.cleanup.compact = false,
+            // The controller rejects such configs once the registry has taken the topic over.
+            Some(InternalTopic::Schemas) | None => {}
+        }
+        self
     }
 
     /// Returns the settings under which neither retention nor compaction deletes a record.

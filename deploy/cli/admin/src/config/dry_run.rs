@@ -102,11 +102,11 @@ impl ConfigImpact {
                 .filter(|(_, entry)| entry.overridden)
                 .filter_map(|(key, entry)| Some((key, entry.value?)))
                 .collect();
-            let old = before.effective(&overrides);
+            let old = before.effective(&overrides).without_harmful_cleanup(&topic.name);
             if matches!(target, ConfigTarget::Topic(_)) {
                 apply(change, target, &mut overrides);
             }
-            let new = after.effective(&overrides);
+            let new = after.effective(&overrides).without_harmful_cleanup(&topic.name);
             impact.record_partitions(topic, &moving, &old, &new, broker);
             if old.tiering.is_some() && new.tiering.is_none() {
                 impact.record_remote_deletion(cluster, topic).await;

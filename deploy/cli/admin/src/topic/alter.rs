@@ -10,15 +10,13 @@ use cli_client::{Cluster, topic_requests};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint};
 use metadata::feature::MIN_ISR_CONFIG;
+use metadata::internal_topics::InternalTopic;
 
 use crate::reassignment::cluster_state::ClusterState;
 use crate::reassignment::executor::ThrottleArgs;
 use crate::reassignment::fixed_plan::FixedPlan;
 use crate::reassignment::plan::{self, PlanScope};
 use crate::report::ChangeReport;
-
-/// Internal topics whose partition count determines the coordinator of a group or transaction.
-const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
 
 /// Options of `topic alter`.
 #[derive(Debug, Args)]
@@ -99,10 +97,9 @@ pub async fn alter(
     };
     let name = &args.name;
     let validate_only = args.dry_run;
-    if COORDINATOR_TOPICS.contains(&name.as_str()) {
-        return Err(CliError::Failed(format!(
-            "cannot change the partition count of {name}: the coordinators would no longer find their stored state"
-        )));
+    // Kafka and older controllers would accept the request.
+    if let Some(internal) = InternalTopic::named(name) {
+        return Err(CliError::Failed(internal.fixed_partitions_message()));
     }
     let mut cluster = Cluster::connect(conn_config).await?;
     let before = cluster.topic(name).await?.leaders.len();

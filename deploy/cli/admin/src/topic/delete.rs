@@ -4,14 +4,16 @@ use clap::Args;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::{self, TopicView};
-use cli_client::errors::check_write_error;
+use cli_client::errors::{check_write_error, only_entry};
 use cli_client::options::BootstrapArgs;
 use cli_client::{Cluster, permissions, sizes, topic_requests};
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_ids, pluralize};
+use metadata::internal_topics::INTERNAL_TOPICS;
 use metadata::schema_registry::{PROTECTED, SCHEMAS_TOPIC, protection_message};
 use serde_json::{Value, json};
 use wire::ErrorCode;
+use wire::messages::DeleteTopicsRequest;
 
 use super::extents::Extents;
 use super::unread;
@@ -61,7 +63,8 @@ pub(super) async fn attempt(
     for line in deletion_notice(conn_config, &names).await {
         warn(&format!("warning: {line}"));
     }
-    let (_, mut response) = client.call(6, &topic_requests::delete(names)).await?;
+    let request = delete_request(client, names, warn).await?;
+    let (_, mut response) = client.call(6, &request).await?;
     response
         .responses
         .sort_by(|result, other| result.name.cmp(&other.name));
@@ -81,6 +84,34 @@ pub(super) async fn attempt(
             ))
         },
     )))
+}
+
+/// Refers to the coordinators' topics by ID, because the controller does not delete them by name.
+async fn delete_request(
+    client: &mut Client,
+    names: Vec<String>,
+    warn: &mut dyn FnMut(&str),
+) -> Result<DeleteTopicsRequest, CliError> {
+    let mut request = topic_requests::delete(names);
+    for (name, entry) in request.topic_names.iter().zip(&mut request.topics) {
+        if !INTERNAL_TOPICS.contains(&name.as_str()) {
+            continue;
+        }
+        let (_, response) = client.call(12, &describe::metadata_request(&[name])).await?;
+        let id = only_entry(&response.topics, name)?.topic_id;
+        if !id.is_zero() {
+            warn(&internal_warning(name));
+            entry.name = None;
+            entry.topic_id = id;
+        }
+    }
+    Ok(request)
+}
+
+fn internal_warning(name: &str) -> String {
+    format!(
+        "warning: {name} is internal; without it, all groups or transactions lose the state that it stores"
+    )
 }
 
 /// Returns one line for each of these topics that has records, or that the amount is unknown.
@@ -139,10 +170,7 @@ async fn dry_run(
     }
     let extents = Extents::query(client.conn_config(), &topics, warn).await;
     for topic in topics.iter().filter(|topic| topic.internal) {
-        warn(&format!(
-            "warning: {} is internal; all groups or transactions would lose the state that it stores",
-            topic.name
-        ));
+        warn(&internal_warning(&topic.name));
     }
     let items = topics.iter().map(|topic| Ok(describe_loss(topic, &extents)));
     let mut report = ChangeReport::from_items(items).with_failures(failures);

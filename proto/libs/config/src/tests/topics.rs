@@ -315,3 +315,14 @@ fn cleaner_threads_share_memory_and_broker_overrides_win() {
     };
     assert_eq!(CleanerSettings::effective(&node, &overrides, &for_all), changed);
 }
+
+#[test]
+fn a_default_of_compaction_spares_the_topics_whose_records_do_not_replace_each_other() {
+    let compacted = settings(&[], &[("log.cleanup.policy", "compact")], &default_config());
+    let is_compacted = |topic| compacted.clone().without_harmful_cleanup(topic).cleanup.compact;
+
+    assert!(!is_compacted("__share_group_state"));
+    assert!(!is_compacted("__millrace_audit"));
+    assert!(is_compacted("__consumer_offsets"));
+    assert!(is_compacted("orders"));
+}
