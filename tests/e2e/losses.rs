@@ -117,47 +117,6 @@ fn the_checkpoint_of_a_deleted_topic_says_nothing_about_a_later_one_with_its_nam
 }
 
 #[test]
-fn a_batch_does_not_overtake_one_that_was_rejected_before_its_topic_existed() {
-    let cluster = Cluster::builder().start().unwrap();
-    let (id, epoch) = queries::producer_id(&cluster.bootstrap()).unwrap();
-    let mut connection = Connection::open(&cluster.bootstrap()).unwrap();
-    let mut send = |sequence| {
-        let batch = Batch::new(&[b"a"]).with_producer(id, epoch, sequence);
-        let produced = connection.produce("orders", 0, -1, &batch.bytes()).unwrap();
-        (produced.error, produced.base_offset)
-    };
-    assert_eq!(send(0), (code::UNKNOWN_TOPIC_OR_PARTITION, -1));
-    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
-    assert_eq!(produce(&cluster), 0);
-
-    assert_eq!(send(1), (code::NOT_LEADER_OR_FOLLOWER, -1));
-
-    assert_eq!([0, 1].map(send), [(code::NONE, 1), (code::NONE, 2)]);
-}
-
-#[test]
-fn a_retry_does_not_overtake_a_batch_that_is_rejected_before_it_reaches_the_log() {
-    let cluster = Cluster::builder().start().unwrap();
-    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
-    assert_eq!(produce(&cluster), 0);
-    let (id, epoch) = queries::producer_id(&cluster.bootstrap()).unwrap();
-    let mut connection = Connection::open(&cluster.bootstrap()).unwrap();
-    let mut send = |sequence, acks| {
-        let batch = Batch::new(&[b"a"]).with_producer(id, epoch, sequence);
-        connection
-            .produce("orders", 0, acks, &batch.bytes())
-            .unwrap()
-            .error
-    };
-    assert_eq!(send(8, -1), code::NOT_LEADER_OR_FOLLOWER);
-    assert_ne!(send(7, 5), code::NONE);
-
-    assert_ne!(send(8, -1), code::NONE);
-
-    assert_eq!([send(7, -1), send(8, -1)], [code::NONE; 2]);
-}
-
-#[test]
 fn writes_resume_when_min_insync_replicas_is_lowered_in_an_outage() {
     let mut cluster = Cluster::builder()
         .brokers(2)

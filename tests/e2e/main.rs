@@ -46,6 +46,7 @@ mod pki_dir;
 mod pods;
 mod policies;
 mod private_apis;
+mod producers;
 mod racks;
 mod readiness;
 mod recovery;

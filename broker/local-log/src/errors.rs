@@ -256,6 +256,16 @@ pub enum AppendRefusal {
         /// The batch's first sequence number.
         actual: i32,
     },
+    /// The batch has the sequences of a recent batch, but is not its retry (T-2).
+    #[error(
+        "producer {producer} has used sequence number {sequence} before, {reuse}; continue with a new producer"
+    )]
+    SequenceReused {
+        producer: ProducerId,
+        /// The batch's first sequence number.
+        sequence: i32,
+        reuse: SequenceReuse,
+    },
     /// A batch outside a transaction while the producer has one open here (T-7).
     #[error("producer {producer} cannot write outside a transaction while it has one open")]
     TransactionOpen { producer: ProducerId },
@@ -280,13 +290,23 @@ pub enum AppendRefusal {
     },
 }
 
+/// The reason why a batch is not the retry of the one whose sequences it has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SequenceReuse {
+    /// The producer may still retry the original.
+    #[error("for other records")]
+    OtherRecords,
+    #[error("in a transaction that has ended")]
+    AfterTransaction,
+}
+
 impl AppendRefusal {
     /// Returns true if the batch may be valid after records that this log lacks, such as those of a newer leader.
     #[must_use]
     pub fn may_be_outdated(&self) -> bool {
         matches!(
             self,
-            Self::OutOfOrderSequence { .. } | Self::TransactionOpen { .. }
+            Self::OutOfOrderSequence { .. } | Self::SequenceReused { .. } | Self::TransactionOpen { .. }
         )
     }
 }

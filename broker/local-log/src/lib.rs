@@ -48,7 +48,7 @@ pub use cleaner::{
 pub use config::{CleanupPolicy, CompactionConfig, LogConfig, RemoteTier, StoredCompression, TimestampKind};
 pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir, StoredEnd};
 pub use errors::{
-    AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError,
+    AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError, SequenceReuse,
 };
 pub use files::LogHost;
 pub use journal::{Journal, JournalEntry};
@@ -61,9 +61,7 @@ pub use log::{
     ReadView, ReplacedFiles, RestartPoint, RetentionLimits, ScratchEnvironment, ScratchLog, SyncAction,
     SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
 };
-pub use producer_state::{
-    EpochPolicy, ExpiredProducer, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus,
-};
+pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
 pub use segment::{AbortedTxn, Cached};
 pub use summary::LogSummary;

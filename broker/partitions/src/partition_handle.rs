@@ -68,6 +68,15 @@ pub struct PartitionHandle {
     pub stalled: StalledWork,
 }
 
+/// A client's reaction to the error for a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retry {
+    /// It sends the batch again, or its records in smaller batches.
+    Expected,
+    /// It reports the error to the application.
+    Never,
+}
+
 impl PartitionHandle {
     /// Returns the log's directory.
     pub fn dir(&self) -> DirIndex {
@@ -133,18 +142,19 @@ impl PartitionHandle {
         }
     }
 
-    /// Records a client's batch that was rejected, so that no later one of its producer overtakes it. Call it before the
-    /// next request of the connection starts.
-    pub fn on_batch_rejected(&self, header: &BatchHeader, now: Moment) {
+    /// Records a client's batch that was rejected, so that no later one of its producer overtakes its retry. Call it before
+    /// the next request of the connection starts.
+    pub fn on_batch_rejected(&self, header: &BatchHeader, retry: Retry, now: Moment) {
         if header.producer_id < 0 || header.base_sequence < 0 {
             return;
         }
         let view = &self.snapshot.load().view;
-        if matches!(view.serving, ServingState::Leader { .. }) {
-            let batch = convert::batch_sequence(header);
-            self.unknown_producers
-                .lock()
-                .on_rejected(batch, view.leader_epoch, now);
+        let leader_epoch = matches!(view.serving, ServingState::Leader { .. }).then_some(view.leader_epoch);
+        let batch = convert::batch_sequence(header);
+        let mut unknown = self.unknown_producers.lock();
+        match retry {
+            Retry::Expected => unknown.on_rejected(batch, leader_epoch, now),
+            Retry::Never => unknown.on_failed(batch, header.record_count, leader_epoch, now),
         }
     }
 

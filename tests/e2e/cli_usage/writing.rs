@@ -6,7 +6,6 @@ use tests::queries;
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
-use wire::messages::ApiVersionsRequest;
 
 const NOT_LEADER: i16 = 6;
 const OUT_OF_ORDER: i16 = 45;
@@ -95,12 +94,7 @@ fn librdkafka_is_asked_to_retry_once_before_it_gets_a_sequence_error() {
     let codes = |software_name: &str, sequences: &[i32]| -> Vec<i16> {
         let (id, epoch) = queries::producer_id(&bootstrap).unwrap();
         let mut leader = queries::leader(&bootstrap, "t", 0).unwrap();
-        let versions = ApiVersionsRequest {
-            client_software_name: software_name.to_owned(),
-            client_software_version: "1".to_owned(),
-            ..Default::default()
-        };
-        leader.call(3, &versions).unwrap();
+        leader.name_library(software_name).unwrap();
         let send = |sequence: &i32| {
             let batch = Batch::new(&[b"a"]).with_producer(id, epoch, *sequence).bytes();
             leader.produce("t", 0, -1, &batch).unwrap().error

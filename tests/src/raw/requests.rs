@@ -433,6 +433,16 @@ impl Connection {
         let response = self.request(18, 0, &[])?;
         api_versions(&response)
     }
+
+    /// Names the client's library in ApiVersions v3.
+    pub fn name_library(&mut self, name: &str) -> Result<()> {
+        let request = wire::messages::ApiVersionsRequest {
+            client_software_name: name.to_owned(),
+            client_software_version: "1".to_owned(),
+            ..Default::default()
+        };
+        self.call(3, &request).map(drop)
+    }
 }
 
 /// Decodes the body of an ApiVersions v0 response.

@@ -9,7 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerId, LeaderEpoch, Offset};
 
-pub use self::unknown_producers::{BatchSequence, FirstBatchRefusal, UnknownProducers};
+pub use self::unknown_producers::{
+    BatchSequence, FirstBatch, FirstBatchRefusal, FirstBatches, UnknownProducers,
+};
 
 /// The producer's `acks` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

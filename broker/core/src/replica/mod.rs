@@ -422,6 +422,15 @@ impl Replica {
         }
     }
 
+    /// Returns the time for which this replica has led in the current leader epoch.
+    #[must_use]
+    pub fn leader_age(&self, now: Moment) -> Duration {
+        match &self.role {
+            Role::Leader(leader_state) => now.since(leader_state.started_at),
+            Role::Follower(_) | Role::Offline(_) => Duration::ZERO,
+        }
+    }
+
     /// Like [`Self::validate_append`], for a batch that is valid only in one leader epoch, such as a coordinator's.
     ///
     /// # Errors

@@ -14,11 +14,14 @@ use broker_node::metrics::AppendTimings;
 use broker_node::node::produce_window::WindowPlace;
 use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
 use broker_partitions::event::{AppendOptions, Event};
-use broker_partitions::partition_handle::PartitionUnavailable;
+use broker_partitions::partition_handle::{PartitionUnavailable, Retry};
 use broker_services::share::dead_letters::is_dead_letter_topic;
 use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
-use local_log::{AppendOrigin, ProduceVersionLimits, TxnAppend, VerificationGuard, check_payload};
+use local_log::{
+    AppendError, AppendOrigin, AppendRefusal, ProduceVersionLimits, TxnAppend, VerificationGuard,
+    check_payload,
+};
 use metadata::image::Topic;
 use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::schema_registry::protection_message;
@@ -34,6 +37,7 @@ use wire::messages::produce::{
 use wire::{ErrorCode, Records, RequestHeader};
 
 use super::produce_verification;
+use super::producer_library::ProducerLibrary;
 use super::schema_validation::{self, Rejections};
 use crate::request::context::RequestContext;
 use crate::request::partitions;
@@ -209,6 +213,7 @@ fn dispatch(
 ) {
     validated.dispatched_at = ctx.node.clock.now();
     validated.in_window = enter_window(ctx, &batches, validated.dispatched_at);
+    let first_batches = ProducerLibrary::of(ctx).first_batches();
     for (slot, ((partition, batch), guard)) in batches.into_iter().zip(guards).enumerate() {
         match (ctx.node.partitions.get(partition), validated.acks, guard) {
             (Some(handle), Some(acks), Ok(guard)) if !validated.rejections.contains_key(&slot) => {
@@ -220,19 +225,24 @@ fn dispatch(
                         origin: AppendOrigin::Client,
                         leader_epoch: None,
                         transaction: guard.map(TxnAppend::Records),
+                        first_batches,
                     },
                     delayed_produce: (Arc::clone(&validated.delayed_produce), slot),
                 })
             }
             (handle, _, guard) => {
-                if let Some(handle) = handle {
-                    handle.on_batch_rejected(&batch.header, ctx.node.now());
-                }
                 validated.rejections.extend(
                     guard
                         .err()
                         .map(|code| (slot, ProduceError::without_log_start(code))),
                 );
+                if let Some(handle) = handle {
+                    let retry = validated
+                        .rejections
+                        .get(&slot)
+                        .map_or(Retry::Expected, retry_after);
+                    handle.on_batch_rejected(&batch.header, retry, ctx.node.now());
+                }
                 validated.delayed_produce.report(slot, AppendState::Gone);
             }
         }
@@ -335,7 +345,7 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
             let before = named.get(&(topic_index, partition.index)).copied();
             let checked = if is_authorized[topic_index] {
                 validate_partition(ctx, topic, partition, acks)
-                    .inspect_err(|_| record_rejection(ctx, topic, partition))
+                    .inspect_err(|(error, _)| record_rejection(ctx, topic, partition, retry_after(error)))
             } else {
                 Err((
                     ProduceError::without_log_start(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
@@ -383,7 +393,12 @@ fn batch_header(partition: &PartitionProduceData) -> Option<BatchHeader> {
 }
 
 /// Tells a partition of a batch that does not reach its lane.
-fn record_rejection(ctx: &RequestContext, topic: &TopicProduceData, partition: &PartitionProduceData) {
+fn record_rejection(
+    ctx: &RequestContext,
+    topic: &TopicProduceData,
+    partition: &PartitionProduceData,
+    retry: Retry,
+) {
     let handle = resolve_topic(ctx, topic).and_then(|found| {
         ctx.node.partitions.get(PartitionId {
             topic: found.id,
@@ -391,7 +406,15 @@ fn record_rejection(ctx: &RequestContext, topic: &TopicProduceData, partition: &
         })
     });
     if let Some((handle, header)) = handle.zip(batch_header(partition)) {
-        handle.on_batch_rejected(&header, ctx.node.now());
+        handle.on_batch_rejected(&header, retry, ctx.node.now());
+    }
+}
+
+fn retry_after(error: &ProduceError) -> Retry {
+    if error.code.is_retriable() {
+        Retry::Expected
+    } else {
+        Retry::Never
     }
 }
 
@@ -573,13 +596,10 @@ fn to_result(
                 hint,
             )
         }
-        Some(AppendState::Failed { error, log_start }) => error_result(
-            index,
-            errors::code_for_append(error),
-            Some(log_start),
-            hints,
-            None,
-        ),
+        Some(AppendState::Failed { error, log_start }) => {
+            let error = code_for_append(hints.ctx, error);
+            error_result(index, error, Some(log_start), hints, None)
+        }
         Some(AppendState::Gone) | None => error_result(
             index,
             ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER),
@@ -600,6 +620,16 @@ fn to_result(
             hints,
             None,
         ),
+    }
+}
+
+fn code_for_append(ctx: &RequestContext, error: AppendError) -> ProduceError {
+    let AppendError::Rejected(AppendRefusal::SequenceReused { reuse, .. }) = error else {
+        return errors::code_for_append(error);
+    };
+    ProduceError {
+        code: ProducerLibrary::of(ctx).code_for_reuse(reuse),
+        ..errors::code_for_append(error)
     }
 }
 

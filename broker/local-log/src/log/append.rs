@@ -72,12 +72,6 @@ pub struct FollowerAppendInfo {
 }
 
 impl Log {
-    /// Returns true if the log already has this batch, so that an append would write nothing (T-2).
-    #[must_use]
-    pub fn is_duplicate(&self, batch: &Batch) -> bool {
-        self.producers.find_duplicate(&batch.header).is_some()
-    }
-
     /// Returns true if an append of this size is a single write to an open file: it fits the segment, and needs no
     /// read. A time-based roll and a new epoch on a follower are not predicted; they write small files but sync
     /// none.
@@ -119,7 +113,7 @@ impl Log {
             .into());
         }
         if append.origin == AppendOrigin::Client
-            && let Some(original) = self.producers.find_duplicate(header)
+            && let Some(original) = self.find_original(batch)?
         {
             return Ok(self.duplicate_info(&original));
         }

@@ -14,6 +14,7 @@ mod consumer_read;
 mod create;
 mod delete_horizon;
 mod diskless;
+mod duplicates;
 mod excerpt;
 mod file_slice;
 mod full_scan;
@@ -54,7 +55,7 @@ use crate::config::LogConfig;
 use crate::errors::LogFault;
 use crate::files::LogHost;
 use crate::leader_epoch_cache::LeaderEpochCache;
-use crate::producer_state::{ExpiredProducer, ProducerStateTable, VerificationGuards};
+use crate::producer_state::{ProducerStateTable, VerificationGuards};
 use crate::segment::Segment;
 use crate::segment::txn_index_checkpoint::TxnIndexChecksums;
 use ids::{LeaderEpoch, Offset, TopicId};
@@ -369,10 +370,10 @@ impl Log {
         self.segments.last().expect("a log must always have a segment")
     }
 
-    /// Expires idle producers (T-9), and returns them.
-    pub fn expire_producers(&mut self, now: WallMs) -> Vec<ExpiredProducer> {
+    /// Expires idle producers (T-9).
+    pub fn expire_producers(&mut self, now: WallMs) {
         self.guards.expire(now, self.config.producer_id_expiration_ms);
-        self.producers.expire(now, self.config.producer_id_expiration_ms)
+        self.producers.expire(now, self.config.producer_id_expiration_ms);
     }
 
     /// Returns true if any segment file is open.

@@ -3,6 +3,7 @@
 //! This module must not write. Records and markers use the normal append path.
 
 use host::WallMs;
+use wire::batch::BatchHeader;
 
 use super::Log;
 use crate::producer_state::{ProducerStateEntry, TxnProducer, VerificationStatus};
@@ -70,6 +71,12 @@ impl Log {
     /// Returns true if the log has state for this producer.
     pub fn has_producer(&self, id: ProducerId) -> bool {
         self.producers.contains(id)
+    }
+
+    /// Returns the sequence with which the producer of a batch would continue, if the log remembers it from before its state
+    /// expired.
+    pub fn sequence_after_expiry(&self, header: &BatchHeader) -> Option<i32> {
+        self.producers.sequence_after_expiry(header)
     }
 
     /// Returns the number of producers that the log has state for.

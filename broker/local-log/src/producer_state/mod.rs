@@ -4,6 +4,7 @@
 //! The state derives from one partition's batches alone, so replaying the same batches gives the same state on every
 //! replica. This module must not query a coordinator.
 
+mod expired;
 mod rebuild;
 mod recent_batches;
 mod recordless_txns;
@@ -19,6 +20,7 @@ use crate::errors::AppendRefusal;
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{Offset, ProducerId};
 
+use self::expired::{ExpiredProducer, ExpiredProducers};
 pub(crate) use self::rebuild::{replay, replay_from};
 pub(crate) use self::verification::VerificationGuards;
 pub use self::verification::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
@@ -49,14 +51,6 @@ pub(crate) struct ProducerStateEntry {
     pub last_timestamp: i64,
     /// The first offset of the open transaction.
     pub txn_first_offset: Option<Offset>,
-}
-
-/// A producer whose state has been removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ExpiredProducer {
-    pub id: ProducerId,
-    pub epoch: ProducerEpoch,
-    pub next_sequence: i32,
 }
 
 /// A transaction that a marker ended.
@@ -115,6 +109,7 @@ pub(crate) struct ProducerStateTable {
     ongoing_txns: BTreeSet<(Offset, ProducerId)>,
     /// Ended transactions whose marker is not yet below the high watermark: first offset → marker offset (F-7).
     unreplicated_txns: BTreeMap<Offset, Offset>,
+    expired: ExpiredProducers,
 }
 
 impl ProducerStateTable {
@@ -135,7 +130,20 @@ impl ProducerStateTable {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.iter().next().is_none()
+        self.by_id.is_empty() && self.expired().next().is_none()
+    }
+
+    /// Returns the producers whose state has expired, and that have not written since.
+    fn expired(&self) -> impl Iterator<Item = ExpiredProducer> {
+        self.expired.iter().filter(|producer| !self.contains(producer.id))
+    }
+
+    /// Returns the sequence with which the batch's producer would continue, if its state has expired.
+    pub(crate) fn sequence_after_expiry(&self, header: &BatchHeader) -> Option<i32> {
+        let (id, epoch) = producer_id_and_epoch(header)?;
+        let mut expired = self.expired.iter();
+        let found = expired.find(|producer| producer.id == id && producer.epoch == epoch)?;
+        Some(increment_sequence(found.last_sequence, 1))
     }
 
     /// Returns the batches to keep, as of the high watermark. A replica that copies the compacted log may never get the
@@ -226,6 +234,24 @@ impl ProducerStateTable {
             .iter()
             .copied()
             .find(|batch| (batch.first_sequence, batch.last_sequence) == bounds)
+    }
+
+    /// Returns true if a transactional batch has the first sequence of a recent batch whose transaction has ended.
+    pub(crate) fn starts_in_ended_transaction(&self, header: &BatchHeader) -> bool {
+        if !header.attributes.is_transactional() {
+            return false;
+        }
+        let Some(producer) = self.by_id.get(&ProducerId(header.producer_id)) else {
+            return false;
+        };
+        let is_ended = |batch: &BatchMetadata| {
+            producer
+                .txn_first_offset
+                .is_none_or(|first| batch.first_offset < first)
+        };
+        let mut batches = producer.batches.iter();
+        producer.epoch.0 == header.producer_epoch
+            && batches.any(|batch| batch.first_sequence == header.base_sequence && is_ended(batch))
     }
 
     /// Validates a client's data batch against the producer's state (T-3, T-4, T-7).
@@ -358,21 +384,23 @@ impl ProducerStateTable {
     }
 
     /// Expires producers that have no open transaction and have been idle for `expiration_ms` (T-9).
-    pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) -> Vec<ExpiredProducer> {
+    pub(crate) fn expire(&mut self, now: WallMs, expiration_ms: u64) {
         let expiration_ms = i64::try_from(expiration_ms).unwrap_or(i64::MAX);
-        let expired = self.by_id.extract_if(.., |_, producer| {
+        self.expired.retain(|id| !self.by_id.contains_key(&id));
+        let idle = self.by_id.extract_if(.., |_, producer| {
             producer.txn_first_offset.is_none()
                 && expiration_ms <= now.0.saturating_sub(producer.last_timestamp)
         });
-        let expired = expired.map(|(id, producer)| {
-            let last = producer.batches.back().map(|batch| batch.last_sequence);
-            ExpiredProducer {
-                id,
-                epoch: producer.epoch,
-                next_sequence: last.map_or(0, |last| increment_sequence(last, 1)),
+        for (id, producer) in idle {
+            // Without a batch in its epoch, the producer continues at sequence 0, like a new one.
+            if let Some(last) = producer.batches.back() {
+                self.expired.push(ExpiredProducer {
+                    id,
+                    epoch: producer.epoch,
+                    last_sequence: last.last_sequence,
+                });
             }
-        });
-        expired.collect()
+        }
     }
 }
 
@@ -565,11 +593,13 @@ mod tests {
     fn idle_producers_expire_by_record_timestamp() {
         let mut producers = ProducerStateTable::default();
         producers.replay_data(&header(0, 0, 1, 0));
-        assert_eq!(producers.expire(WallMs(1_999), 1_000).len(), 0);
-        assert_eq!(producers.expire(WallMs(2_000), 1_000).len(), 1);
-        assert_eq!(producers.iter().count(), 0);
+        producers.expire(WallMs(1_999), 1_000);
+        assert_eq!(producers.len(), 1);
+        producers.expire(WallMs(2_000), 1_000);
+        assert_eq!(producers.len(), 0);
 
         producers.replay_data(&transactional(header(0, 0, 1, 0)));
-        assert_eq!(producers.expire(WallMs(i64::MAX), 0).len(), 0);
+        producers.expire(WallMs(i64::MAX), 0);
+        assert_eq!(producers.len(), 1);
     }
 }

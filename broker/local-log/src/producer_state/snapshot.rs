@@ -7,11 +7,14 @@
 //! ```
 //! Kafka writes one entry per producer, for its last batch. Millrace writes one entry per recent batch, oldest first,
 //! because any of them may be resent after all replicas were stopped at once. A reader that keeps one entry per
-//! producer, such as Kafka, uses the last one. This module must not touch the disk.
+//! producer, such as Kafka, uses the last one.
+//!
+//! The remembered expired producers come first, with timestamp 0 and coordinator epoch -2. Kafka and earlier versions of
+//! Millrace take them for ordinary producers, and expire them when they load the file. This module must not touch the disk.
 
 use std::collections::VecDeque;
 
-use super::{BatchMetadata, ProducerStateEntry, ProducerStateTable, decrement_sequence};
+use super::{BatchMetadata, ExpiredProducer, ProducerStateEntry, ProducerStateTable, decrement_sequence};
 use crate::types::{CoordinatorEpoch, ProducerEpoch};
 use ids::{Offset, ProducerId};
 
@@ -21,11 +24,17 @@ pub(crate) const MAX_SNAPSHOT_BYTES: u64 = 512 * 1024 * 1024;
 const VERSION: i16 = 1;
 const HEADER_BYTES: usize = 6;
 const ENTRY_BYTES: usize = 46;
+/// The coordinator epoch that marks the entry of an expired producer.
+const EXPIRED: CoordinatorEpoch = CoordinatorEpoch(-2);
 
 /// Encodes a snapshot.
 pub(crate) fn encode(producers: &ProducerStateTable) -> Vec<u8> {
     let mut body = vec![0; 4];
     let mut count = 0_i32;
+    for expired in producers.expired() {
+        encode_expired(&mut body, expired);
+        count += 1;
+    }
     for (id, producer) in producers.iter() {
         let last = producer.batches.back();
         for batch in producer.batches.iter().rev().skip(1).rev() {
@@ -52,6 +61,21 @@ pub(crate) fn encode(producers: &ProducerStateTable) -> Vec<u8> {
     bytes.extend_from_slice(&crc32c::crc32c(&body).to_be_bytes());
     bytes.extend_from_slice(&body);
     bytes
+}
+
+fn encode_expired(body: &mut Vec<u8>, expired: ExpiredProducer) {
+    let batch = BatchMetadata {
+        first_sequence: expired.last_sequence,
+        last_sequence: expired.last_sequence,
+        first_offset: Offset(0),
+        last_offset: Offset(0),
+        timestamp: 0,
+    };
+    let producer = ProducerStateEntry {
+        coordinator_epoch: Some(EXPIRED),
+        ..ProducerStateEntry::new(expired.epoch)
+    };
+    encode_entry(body, expired.id, &producer, Some(&batch), batch.timestamp, None);
 }
 
 fn encode_entry(
@@ -90,7 +114,15 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<ProducerStateTable> {
     let mut producers = ProducerStateTable::default();
     for entry in entries.chunks_exact(ENTRY_BYTES) {
         let (id, producer) = decode_producer(entry)?;
-        producers.load_entry(id, producer);
+        if producer.coordinator_epoch == Some(EXPIRED) {
+            producers.expired.push(ExpiredProducer {
+                id,
+                epoch: producer.epoch,
+                last_sequence: producer.batches.back()?.last_sequence,
+            });
+        } else {
+            producers.load_entry(id, producer);
+        }
     }
     Some(producers)
 }
@@ -116,7 +148,7 @@ fn decode_producer(entry: &[u8]) -> Option<(ProducerId, ProducerStateEntry)> {
         epoch: ProducerEpoch(i16::from_be_bytes(*entry[8..].first_chunk()?)),
         batches,
         coordinator_epoch: Some(i32_at(34)?)
-            .filter(|epoch| *epoch >= 0)
+            .filter(|epoch| *epoch >= 0 || *epoch == EXPIRED.0)
             .map(CoordinatorEpoch),
         last_timestamp: timestamp,
         txn_first_offset: Some(i64_at(38)?).filter(|first| *first >= 0).map(Offset),
@@ -207,6 +239,20 @@ mod tests {
             .copied()
             .collect();
         assert_eq!(lasts, encode(&last)[HEADER_BYTES + 4..]);
+    }
+
+    #[test]
+    fn an_expired_producer_has_an_ordinary_entry_with_the_oldest_timestamp() {
+        let mut producers = sample();
+        producers.close_txn(ProducerId(0x1122));
+        producers.expire(host::WallMs(2_000), 1_000);
+
+        let bytes = encode(&producers);
+
+        let (id, entry) = decode_producer(&bytes[HEADER_BYTES + 4..]).unwrap();
+        assert_eq!((id, entry.epoch), (ProducerId(0x1122), ProducerEpoch(3)));
+        assert_eq!((entry.batches[0].last_sequence, entry.last_timestamp), (6, 0));
+        assert_eq!(decode(&bytes), Some(producers));
     }
 
     #[test]

@@ -113,20 +113,20 @@ fn duplicate_returns_the_offsets_and_timestamp_of_the_original() {
 }
 
 #[test]
-fn is_duplicate_detects_a_retry_before_the_append() {
+fn repeats_sequences_detects_a_retry_before_the_append() {
     let (_disk, mut log) = new_log(LogConfig::default());
     append(&mut log, &idempotent_batch(9, 0, 0, 3));
 
-    assert!(log.is_duplicate(&idempotent_batch(9, 0, 0, 3)));
+    assert!(log.repeats_sequences(&idempotent_batch(9, 0, 0, 3)));
     assert!(
-        !log.is_duplicate(&idempotent_batch(9, 0, 0, 4)),
+        !log.repeats_sequences(&idempotent_batch(9, 0, 0, 4)),
         "other bounds are another batch"
     );
     assert!(
-        !log.is_duplicate(&idempotent_batch(9, 1, 0, 3)),
+        !log.repeats_sequences(&idempotent_batch(9, 1, 0, 3)),
         "another epoch too"
     );
-    assert!(!log.is_duplicate(&values(3)));
+    assert!(!log.repeats_sequences(&values(3)));
 }
 
 #[test]
@@ -372,7 +372,7 @@ fn follower_keeps_the_batches_appended_before_the_disk_filled() {
         for (n, batch) in batches.iter().enumerate() {
             // The log remembers a producer's last five batches.
             let is_known = (end.0 - 5..end.0).contains(&(n as i64));
-            assert_eq!(log.is_duplicate(batch), is_known, "{capacity}: {n} of {end}");
+            assert_eq!(log.repeats_sequences(batch), is_known, "{capacity}: {n} of {end}");
         }
         disk.set_capacity(None);
         let rest = read_all(&leader.view(), end);

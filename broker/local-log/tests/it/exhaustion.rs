@@ -44,7 +44,7 @@ fn open_succeeds_on_retry_after_any_single_call_fails() {
             assert_eq!(report.truncated_tail, None, "call {nth}");
             assert_eq!(read_all(&log.view(), Offset::ZERO), there, "call {nth}");
             assert!(
-                log.is_duplicate(&idempotent_batch(9, 0, 57, 3)),
+                log.repeats_sequences(&idempotent_batch(9, 0, 57, 3)),
                 "call {nth}: its producer is known"
             );
             append(&mut log, &idempotent_batch(9, 0, 60, 3));

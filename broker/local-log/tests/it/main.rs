@@ -4,6 +4,7 @@
 mod append;
 mod compaction;
 mod dir;
+mod duplicates;
 mod empty_logs;
 mod exhaustion;
 mod failed_sync;

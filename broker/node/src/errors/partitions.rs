@@ -100,6 +100,10 @@ fn code_for_append_refusal(refusal: AppendRefusal) -> ProduceError {
         R::InvalidRecords { records } => code_for_records(records),
         R::StaleProducerEpoch { .. } => ProduceError::with_log_start(ErrorCode::INVALID_PRODUCER_EPOCH),
         R::OutOfOrderSequence { .. } => ProduceError::with_log_start(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
+        R::SequenceReused { .. } => ProduceError {
+            message: Some(refusal.to_string()),
+            ..ProduceError::with_log_start(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER)
+        },
         R::TransactionOpen { .. } | R::TransactionEnded { .. } => {
             ProduceError::with_log_start(ErrorCode::INVALID_TXN_STATE)
         }

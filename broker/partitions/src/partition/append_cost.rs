@@ -41,6 +41,10 @@ impl LocalPartition {
     }
 
     fn batch_cost(&self, batch: &Batch) -> AppendCost {
+        // The original is read and compared.
+        if self.log.repeats_sequences(batch) {
+            return AppendCost::Blocking;
+        }
         let size = batch.header.size();
         match (self.log.config().compression, batch.header.attributes.codec()) {
             (StoredCompression::Producer, Some(Codec::None)) => self.write_cost(size),

@@ -8,12 +8,12 @@ use std::sync::Arc;
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogEnd;
 use broker_core::outage::Activity;
-use broker_core::produce::{Acks, BatchSequence, ProduceRefusal, WaitOutcome};
+use broker_core::produce::{Acks, FirstBatch, FirstBatches, ProduceRefusal, WaitOutcome};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
     AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
 };
-use wire::batch::Batch;
+use wire::batch::{Batch, BatchHeader};
 
 use super::LocalPartition;
 use super::unsynced::PendingAppend;
@@ -22,6 +22,7 @@ use crate::delayed_produce::{AppendState, DelayedProduce};
 use crate::event::AppendOptions;
 use crate::mutants::{self, Mutant};
 use crate::observer::Change;
+use crate::partition_handle::Retry;
 use crate::shared::LaneContext;
 use crate::waiter::Waiter;
 
@@ -40,7 +41,8 @@ impl LocalPartition {
             Ok(epoch) => epoch,
             Err(refusal) => {
                 self.handle.traffic.produce_rejected();
-                self.handle.on_batch_rejected(&batch.header, shared.now());
+                self.handle
+                    .on_batch_rejected(&batch.header, retry_after_refusal(refusal), shared.now());
                 if refusal.is_unavailability() {
                     self.record_failed_write(shared, &refusal);
                 }
@@ -79,7 +81,8 @@ impl LocalPartition {
             }
             Err(error) => {
                 self.record_append_failure(&error, batch);
-                self.handle.on_batch_rejected(&batch.header, shared.now());
+                let retry = retry_after_error(&error, &batch.header, options.first_batches);
+                self.handle.on_batch_rejected(&batch.header, retry, shared.now());
                 if let AppendError::Fault(fault) = &error {
                     self.record_failed_write(shared, fault);
                     self.handle_fault(shared, "an append failed", fault);
@@ -141,7 +144,7 @@ impl LocalPartition {
         batch: &Batch,
         options: AppendOptions,
     ) -> Result<LeaderEpoch, ProduceRefusal> {
-        let is_duplicate = || options.origin == AppendOrigin::Client && self.log.is_duplicate(batch);
+        let is_duplicate = || options.origin == AppendOrigin::Client && self.log.repeats_sequences(batch);
         self.replica.check_writable()?;
         // The coordinator rejects a transactional producer that it does not know.
         if batch.header.producer_id >= 0 && !batch.header.attributes.is_transactional() {
@@ -160,20 +163,29 @@ impl LocalPartition {
         };
         // Without a response, a client cannot retry.
         if options.origin == AppendOrigin::Client && options.acks != Acks::None {
-            self.check_first_batch(convert::batch_sequence(&batch.header), leader_epoch)?;
+            self.check_first_batch(shared, &batch.header, options.first_batches, leader_epoch)?;
         }
         Ok(leader_epoch)
     }
 
     fn check_first_batch(
         &self,
-        batch: BatchSequence,
+        shared: &LaneContext,
+        header: &BatchHeader,
+        client: FirstBatches,
         leader_epoch: LeaderEpoch,
     ) -> Result<(), ProduceRefusal> {
+        let batch = convert::batch_sequence(header);
         if batch.producer.0 < 0 || batch.sequence < 0 || self.log.has_producer(batch.producer) {
             return Ok(());
         }
-        let admitted = self.handle.unknown_producers.lock().admit(batch, leader_epoch);
+        let admitted = self.handle.unknown_producers.lock().admit(FirstBatch {
+            batch,
+            client,
+            expected_sequence: self.log.sequence_after_expiry(header),
+            leader_epoch,
+            leader_age: self.replica.leader_age(shared.now()),
+        });
         admitted.map_err(|reason| ProduceRefusal::UnknownProducer {
             sequence: batch.sequence,
             reason,
@@ -222,5 +234,30 @@ impl LocalPartition {
     pub(super) fn on_log_extended(&mut self, shared: &LaneContext, end: Offset) {
         let effects = self.replica.on_appended(LogEnd(end), shared.now());
         self.apply_effects(shared, effects);
+    }
+}
+
+fn retry_after_refusal(refusal: ProduceRefusal) -> Retry {
+    match refusal {
+        ProduceRefusal::MirrorTopic | ProduceRefusal::ProducerOfSource => Retry::Never,
+        _ => Retry::Expected,
+    }
+}
+
+fn retry_after_error(error: &AppendError, header: &BatchHeader, client: FirstBatches) -> Retry {
+    let AppendError::Rejected(refusal) = error else {
+        return Retry::Expected;
+    };
+    match refusal {
+        // Java splits the batch. A client that does not pipeline has sent nothing that could overtake the parts.
+        AppendRefusal::BatchTooLarge { .. }
+            if header.record_count > 1 && client == FirstBatches::Pipelined =>
+        {
+            Retry::Expected
+        }
+        AppendRefusal::Corrupt { .. }
+        | AppendRefusal::StaleGuard
+        | AppendRefusal::OutOfOrderSequence { .. } => Retry::Expected,
+        _ => Retry::Never,
     }
 }

@@ -2,7 +2,6 @@
 
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogStart;
-use broker_core::produce::BatchSequence;
 use config::keys;
 use local_log::{CleanupPolicy, LogFault};
 use tokio::sync::oneshot;
@@ -70,20 +69,11 @@ impl LocalPartition {
 
     /// Removes the state of idle producers.
     pub fn expire_producers(&mut self, shared: &LaneContext) {
-        let expired = self.log.expire_producers(shared.wall());
-        let mut unknown = self.handle.unknown_producers.lock();
-        unknown.expire_rejected(shared.now());
-        if !self.handle.is_leader() {
-            return;
-        }
-        for producer in expired {
-            let next = BatchSequence {
-                producer: producer.id,
-                producer_epoch: producer.epoch.0,
-                sequence: producer.next_sequence,
-            };
-            unknown.on_expired(next, self.replica.assignment().state.leader_epoch);
-        }
+        self.handle
+            .unknown_producers
+            .lock()
+            .expire(shared.now(), |id| self.log.has_producer(id));
+        self.log.expire_producers(shared.wall());
     }
 
     /// Deletes segments past their retention.

@@ -27,6 +27,8 @@ pub struct LeaderState {
     pub(super) log: LogOffsets,
     /// The log end offset when this leader epoch started.
     epoch_start: LogEnd,
+    /// The time at which this leader epoch started.
+    pub(super) started_at: Moment,
     /// For a diskless partition, the offset up to which the object store has the log.
     wal_end: Option<LogEnd>,
     isr: Isr,
@@ -57,6 +59,7 @@ impl LeaderState {
             partition_epoch: assignment.state.epoch,
             followers: followers(&assignment, at),
             epoch_start: log.end,
+            started_at: at,
             wal_end: assignment.is_diskless().then_some(log.end),
             log,
             waiters: Waiters::default(),

@@ -1,0 +1,140 @@
+//! A batch with the sequences of a recent one is a duplicate only if it is its retry (T-2).
+
+use ids::Offset;
+use local_log::{AppendOutcome, AppendRefusal, Log, LogConfig, SequenceReuse, TimestampKind};
+use wire::batch::{Batch, BatchBuilder, ProducerState};
+use wire::codec::Codec;
+
+use crate::compaction::fixture::{
+    after, batch_summaries, build_batch, clean, compacted_log, plain_batch, producer_builder, roll_and_sync,
+};
+use crate::support::*;
+
+const PRODUCER: ProducerState = ProducerState {
+    id: 9,
+    epoch: 0,
+    base_sequence: 0,
+};
+const ABORT: u8 = 0;
+const COMMIT: u8 = 1;
+
+/// Two records, of which the second has this key, value and header value.
+fn batch(codec: Codec, timestamp: i64, [key, value, header]: [&str; 3]) -> Batch {
+    let mut builder = BatchBuilder::new(codec).producer(PRODUCER);
+    builder.append(timestamp, None, Some(b"first"), &[]);
+    let headers = [(&b"h"[..], Some(header.as_bytes()))];
+    builder.append(timestamp, Some(key.as_bytes()), Some(value.as_bytes()), &headers);
+    build_parsed(builder)
+}
+
+fn in_transaction(values: &[&str]) -> Batch {
+    let mut builder = BatchBuilder::new(Codec::None).producer(PRODUCER).transactional();
+    for value in values {
+        builder.append(NOW.0, None, Some(value.as_bytes()), &[]);
+    }
+    build_parsed(builder)
+}
+
+fn reuse(log: &mut Log, batch: &Batch) -> SequenceReuse {
+    match refusal(log.append_as_leader(None, batch, leader_params(0))) {
+        AppendRefusal::SequenceReused { reuse, .. } => reuse,
+        other => panic!("rejected for another reason: {other}"),
+    }
+}
+
+/// Regression: KafkaJS gave the sequence of a written batch to its next one, which was acknowledged and not stored.
+#[test]
+fn another_key_value_or_header_is_no_duplicate_even_after_a_restart() {
+    let (disk, mut log) = new_log(LogConfig::default());
+    append(&mut log, &batch(Codec::Zstd, NOW.0, ["k", "v", "h"]));
+    drop(log);
+    let (mut log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
+
+    let others = [["K", "v", "h"], ["k", "V", "h"], ["k", "v", "H"]];
+    let reasons = others.map(|parts| reuse(&mut log, &batch(Codec::Zstd, NOW.0, parts)));
+
+    assert_eq!(reasons, [SequenceReuse::OtherRecords; 3]);
+    assert_eq!(log.log_end(), Offset(2));
+}
+
+#[test]
+fn a_retry_may_have_another_timestamp_and_codec_than_the_stored_batch() {
+    let (_, mut log) = new_log(LogConfig {
+        timestamp_type: TimestampKind::LogAppendTime,
+        ..LogConfig::default()
+    });
+    append(&mut log, &batch(Codec::Gzip, NOW.0 - 500, ["k", "v", "h"]));
+
+    let retried = append(&mut log, &batch(Codec::None, NOW.0 - 200, ["k", "v", "h"]));
+
+    assert_eq!(
+        (retried.outcome, retried.first_offset),
+        (AppendOutcome::Duplicate, Offset(0))
+    );
+}
+
+/// Regression: librdkafka used the sequence of an aborted batch again, and its next transaction committed without the record.
+#[test]
+fn no_batch_is_a_duplicate_of_an_aborted_one() {
+    let (_, mut log) = new_log(LogConfig::default());
+    append(&mut log, &in_transaction(&["a"]));
+    assert_eq!(
+        append(&mut log, &in_transaction(&["a"])).outcome,
+        AppendOutcome::Duplicate
+    );
+    append_marker(&mut log, &marker(PRODUCER.id, ABORT));
+
+    let reasons = [&["a"][..], &["b"], &["a", "b"]].map(|values| reuse(&mut log, &in_transaction(values)));
+
+    assert_eq!(reasons, [SequenceReuse::AfterTransaction; 3]);
+}
+
+#[test]
+fn an_aborted_batch_stays_aborted_while_the_next_transaction_is_open() {
+    let (_, mut log) = new_log(LogConfig::default());
+    append(&mut log, &in_transaction(&["a"]));
+    append_marker(&mut log, &marker(PRODUCER.id, ABORT));
+    append(&mut log, &txn_batch(PRODUCER.id, 1));
+
+    assert_eq!(
+        reuse(&mut log, &in_transaction(&["a"])),
+        SequenceReuse::AfterTransaction
+    );
+    assert_eq!(
+        append(&mut log, &txn_batch(PRODUCER.id, 1)).outcome,
+        AppendOutcome::Duplicate
+    );
+}
+
+#[test]
+fn only_the_same_records_are_a_duplicate_of_a_committed_batch() {
+    let (_, mut log) = new_log(LogConfig::default());
+    append(&mut log, &in_transaction(&["a"]));
+    append_marker(&mut log, &marker(PRODUCER.id, COMMIT));
+
+    assert_eq!(
+        append(&mut log, &in_transaction(&["a"])).outcome,
+        AppendOutcome::Duplicate
+    );
+    assert_eq!(
+        reuse(&mut log, &in_transaction(&["b"])),
+        SequenceReuse::AfterTransaction
+    );
+}
+
+#[test]
+fn a_retry_is_compared_with_the_records_that_compaction_has_kept() {
+    let (_, mut log) = compacted_log();
+    let with_last = |value| build_batch(producer_builder(9, 0), &[("a", Some("1")), ("b", Some(value))]);
+    append(&mut log, &with_last("2"));
+    append(&mut log, &plain_batch(&[("a", Some("3"))]));
+    roll_and_sync(&mut log);
+    clean(&mut log, after(0)).unwrap();
+    assert_eq!(batch_summaries(&log)[0], (0, 1, 1));
+
+    assert_eq!(
+        append(&mut log, &with_last("2")).outcome,
+        AppendOutcome::Duplicate
+    );
+    assert_eq!(reuse(&mut log, &with_last("other")), SequenceReuse::OtherRecords);
+}

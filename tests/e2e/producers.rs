@@ -1,0 +1,218 @@
+//! The sequences of idempotent producers: batches that overtake, producers that return after their state has expired, and
+//! sequences that a client uses twice.
+
+use std::time::Duration;
+
+use tests::clients::millrace;
+use tests::cluster::{Cluster, ClusterBuilder, broker};
+use tests::raw::Connection;
+use tests::raw::batch::{Batch, now_ms};
+use tests::raw::requests::{NewTopic, code};
+use tests::{queries, wait};
+use wire::ErrorCode;
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+const TOPIC: &str = "orders";
+const JAVA: Option<&str> = Some("apache-kafka-java");
+const LIBRDKAFKA: Option<&str> = Some("librdkafka");
+/// KafkaJS and aiokafka name no library.
+const UNNAMED: Option<&str> = None;
+
+/// An idempotent producer with one connection.
+struct Producer {
+    id: i64,
+    connection: Connection,
+}
+
+impl Producer {
+    fn new(cluster: &Cluster, library: Option<&str>) -> Producer {
+        let address = cluster.address(broker(1)).unwrap();
+        let (id, _) = queries::producer_id(&address).unwrap();
+        Producer::at(&address, id, library)
+    }
+
+    fn at(address: &str, id: i64, library: Option<&str>) -> Producer {
+        let mut connection = Connection::open(address).unwrap();
+        if let Some(name) = library {
+            connection.name_library(name).unwrap();
+        }
+        Producer { id, connection }
+    }
+
+    fn send_bytes(&mut self, batch: &[u8]) -> i16 {
+        self.connection.produce(TOPIC, 0, -1, batch).unwrap().error
+    }
+
+    fn send_batch(&mut self, sequence: i32, batch: Batch) -> i16 {
+        self.send_bytes(&batch.with_producer(self.id, 0, sequence).bytes())
+    }
+
+    fn send(&mut self, sequence: i32) -> i16 {
+        self.send_batch(sequence, Batch::new(&[b"a"]))
+    }
+}
+
+fn start(builder: ClusterBuilder, topic: NewTopic) -> Cluster {
+    let cluster = builder.start().unwrap();
+    queries::create_topic(&cluster.bootstrap(), topic).unwrap();
+    wait_for_leader(&cluster, 1);
+    cluster
+}
+
+/// Waits until this broker serves the partition, and returns the number of its producers.
+fn wait_for_leader(cluster: &Cluster, id: u32) -> usize {
+    wait::until("the leader", TIMEOUT, || {
+        let described = Connection::open(&cluster.address(broker(id))?)?.describe_producers((TOPIC, 0))?;
+        anyhow::ensure!(!described.error_code.is_error(), "{described:?}");
+        Ok(described.active_producers.len())
+    })
+    .unwrap()
+}
+
+/// Lets each producer write sequence 0 with an old timestamp, and waits until their state has expired.
+fn write_and_expire(cluster: &Cluster, producers: &mut [Producer]) {
+    let month_ago = now_ms() - 30 * 86_400_000;
+    for producer in producers {
+        let mut old = Batch::new(&[b"old"]);
+        old.base_timestamp = month_ago;
+        old.max_timestamp = month_ago;
+        assert_eq!(producer.send_batch(0, old), code::NONE);
+    }
+    wait::until_equal("the expiry", TIMEOUT, 0, || Ok(wait_for_leader(cluster, 1))).unwrap();
+}
+
+fn expiring() -> ClusterBuilder {
+    Cluster::builder().set("producer.id.expiration.check.interval.ms", 100)
+}
+
+#[test]
+fn a_batch_does_not_overtake_one_that_was_rejected_before_its_topic_existed() {
+    let cluster = Cluster::builder().start().unwrap();
+    let mut producer = Producer::new(&cluster, JAVA);
+    assert_eq!(producer.send(0), code::UNKNOWN_TOPIC_OR_PARTITION);
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new(TOPIC, 1, 1)).unwrap();
+    wait_for_leader(&cluster, 1);
+
+    assert_eq!(producer.send(1), code::NOT_LEADER_OR_FOLLOWER);
+
+    assert_eq!([producer.send(0), producer.send(1)], [code::NONE; 2]);
+}
+
+#[test]
+fn a_retry_does_not_overtake_a_batch_that_is_rejected_before_it_reaches_the_log() {
+    let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
+    let mut producer = Producer::new(&cluster, JAVA);
+    assert_eq!(producer.send(8), code::NOT_LEADER_OR_FOLLOWER);
+    let mut damaged = Batch::new(&[b"a"]).with_producer(producer.id, 0, 7).bytes();
+    *damaged.last_mut().unwrap() ^= 1;
+    assert_eq!(producer.send_bytes(&damaged), code::CORRUPT_MESSAGE);
+
+    assert_ne!(producer.send(8), code::NONE);
+
+    assert_eq!([producer.send(7), producer.send(8)], [code::NONE; 2]);
+}
+
+/// Regression: only one leader remembered 64 expired producers, and the others had to retry, which KafkaJS does not survive.
+#[test]
+fn expired_producers_continue_without_an_error_after_a_restart_and_a_leader_change() {
+    let topic = NewTopic::new(TOPIC, 1, 2).assigned(&[(0, &[1, 2])]);
+    let mut cluster = start(expiring().brokers(2).set("restart.lease.wait.ms", 0), topic);
+    let mut producers: Vec<_> = (0..100).map(|_| Producer::new(&cluster, LIBRDKAFKA)).collect();
+    write_and_expire(&cluster, &mut producers);
+    cluster.restart(broker(2)).unwrap();
+    queries::wait_for_full_isr(&cluster.bootstrap(), TOPIC, TIMEOUT).unwrap();
+    cluster.terminate(broker(1)).unwrap();
+    assert_eq!(wait_for_leader(&cluster, 2), 0);
+    let address = cluster.address(broker(2)).unwrap();
+    let (last, others) = producers.split_last().unwrap();
+
+    let codes: Vec<i16> = others
+        .iter()
+        .map(|producer| Producer::at(&address, producer.id, LIBRDKAFKA).send(1))
+        .collect();
+
+    assert_eq!(codes, [code::NONE; 99]);
+    let mut overtaking = Producer::at(&address, last.id, LIBRDKAFKA);
+    let codes = [2, 1, 2].map(|sequence| overtaking.send(sequence));
+    assert_eq!(codes, [code::NOT_LEADER_OR_FOLLOWER, code::NONE, code::NONE]);
+}
+
+#[test]
+fn clients_that_do_not_pipeline_continue_without_an_error_in_a_recreated_topic() {
+    let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
+    let mut producers =
+        [UNNAMED, Some("sarama"), Some("kgo")].map(|library| Producer::new(&cluster, library));
+    assert_eq!(
+        producers.each_mut().map(|producer| producer.send(0)),
+        [code::NONE; 3]
+    );
+    millrace(&cluster.bootstrap(), "topic delete orders").unwrap();
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new(TOPIC, 1, 1)).unwrap();
+    assert_eq!(wait_for_leader(&cluster, 1), 0);
+
+    assert_eq!(producers.map(|mut producer| producer.send(1)), [code::NONE; 3]);
+}
+
+/// Regression: the leader waited for a retry that never came, and aiokafka could not write for five minutes.
+#[test]
+fn a_first_batch_that_failed_for_good_does_not_hold_up_the_next() {
+    let topic = NewTopic::new(TOPIC, 1, 1).with("max.message.bytes", "1000");
+    let cluster = start(Cluster::builder(), topic);
+    let large = [0; 2000];
+    let mut from_the_future = Batch::new(&[b"a"]);
+    from_the_future.base_timestamp += 86_400_000;
+    let cases = [
+        (JAVA, Batch::new(&[&large]), code::MESSAGE_TOO_LARGE),
+        (JAVA, from_the_future, code::INVALID_TIMESTAMP),
+        (UNNAMED, Batch::new(&[&large]), code::MESSAGE_TOO_LARGE),
+        (UNNAMED, Batch::new(&[&large, &large]), code::MESSAGE_TOO_LARGE),
+    ];
+    for (library, batch, error) in cases {
+        let mut producer = Producer::new(&cluster, library);
+        let next = batch.count;
+        assert_eq!(producer.send_batch(0, batch), error);
+
+        assert_eq!(producer.send(next), code::NONE, "{library:?} after error {error}");
+    }
+}
+
+#[test]
+fn a_batch_does_not_overtake_the_parts_of_one_that_java_splits() {
+    let topic = NewTopic::new(TOPIC, 1, 1).with("max.message.bytes", "1000");
+    let cluster = start(Cluster::builder(), topic);
+    let mut producer = Producer::new(&cluster, JAVA);
+    let half = [0; 600];
+    assert_eq!(
+        producer.send_batch(0, Batch::new(&[&half, &half])),
+        code::MESSAGE_TOO_LARGE
+    );
+
+    assert_eq!(producer.send(2), code::OUT_OF_ORDER_SEQUENCE_NUMBER);
+
+    assert_eq!([0, 1, 2].map(|sequence| producer.send(sequence)), [code::NONE; 3]);
+}
+
+/// Regression: other records with the sequence of a recent batch were acknowledged, and not stored.
+#[test]
+fn each_library_gets_the_error_from_which_it_recovers_when_it_reuses_a_sequence() {
+    let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
+    let cases = [
+        (JAVA, code::OUT_OF_ORDER_SEQUENCE_NUMBER),
+        (Some("sarama"), code::OUT_OF_ORDER_SEQUENCE_NUMBER),
+        (LIBRDKAFKA, ErrorCode::UNKNOWN_PRODUCER_ID.0),
+        (UNNAMED, code::NOT_LEADER_OR_FOLLOWER),
+    ];
+    for (library, error) in cases {
+        let mut producer = Producer::new(&cluster, library);
+        assert_eq!(producer.send(0), code::NONE);
+
+        assert_eq!(
+            producer.send_batch(0, Batch::new(&[b"other"])),
+            error,
+            "{library:?}"
+        );
+
+        assert_eq!(producer.send(0), code::NONE);
+        assert_eq!(producer.send_batch(1, Batch::new(&[b"other"])), code::NONE);
+    }
+}
