@@ -14,6 +14,7 @@
 //!
 //! This module must not know Kafka's requests, error codes or versions, use randomness, or read a clock.
 
+mod attempted_starts;
 mod marker_routing;
 mod pending_markers;
 mod record;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, ProducerId};
 
+use super::attempted_starts::AttemptedStarts;
 use super::pending_markers::PendingMarkers;
 use super::record::{EpochBump, NEVER_TIMES_OUT, Record, TransactionMetadata, TxnState};
 use super::request::{
@@ -49,6 +50,7 @@ pub struct Shard {
     pending_markers: BTreeMap<TransactionalId, PendingMarkers>,
     /// Requests that wait for a transaction's markers, oldest first.
     deferred: BTreeMap<TransactionalId, Vec<(ReplyId, Request)>>,
+    attempted_starts: AttemptedStarts,
     timers: Timers<Timer>,
 }
 
@@ -76,6 +78,7 @@ impl Shard {
             writes: PendingWrites::default(),
             pending_markers: BTreeMap::new(),
             deferred: BTreeMap::new(),
+            attempted_starts: AttemptedStarts::default(),
             timers: Timers::default(),
         }
     }
@@ -88,7 +91,10 @@ impl Shard {
             .is_some_and(|value| value.producer.is_epoch_exhausted());
         match record.value {
             Some(value) => self.committed.insert(record.id, value),
-            None => self.committed.remove(&record.id),
+            None => {
+                self.attempted_starts.forget(&record.id);
+                self.committed.remove(&record.id)
+            }
         };
     }
 
@@ -176,18 +182,27 @@ impl Shard {
             Request::Describe(id) => return ctx.reply(to, self.describe(id)),
             Request::List => return ctx.reply(to, Ok(TxnResponse::Listing(self.list()))),
         };
-        let newest = match self.writes.latest(&id) {
-            // Otherwise each retry would consume another epoch while the log is down (BC-107).
-            Some((write, _)) if write.is_failed_or_timed_out() => {
-                return ctx.reply(to, Err(Refusal::ConcurrentTransactions));
-            }
+        let in_flight = self.writes.latest(&id);
+        let newest = match in_flight {
             Some((_, record)) => record.value.as_ref(),
             None => self.committed.get(&id),
         };
+        if let Some(txn) = newest {
+            self.attempted_starts.on_request(&request, txn);
+        }
+        // Otherwise each retry would consume another epoch while the log is down (BC-107).
+        if in_flight.is_some_and(|(write, _)| write.is_failed_or_timed_out()) {
+            return ctx.reply(to, Err(Refusal::ConcurrentTransactions));
+        }
         let outcome = match &request {
             Request::Init(_, init) => self.state_machine.init_producer_id(newest, *init, ctx.at.wall_ms),
             Request::Add(_, add) => transitions::add_partitions(newest, add, ctx.at.wall_ms),
-            Request::End(_, end) => self.state_machine.end_txn(newest, *end, ctx.at.wall_ms),
+            Request::End(_, end) => match newest {
+                Some(txn) if self.attempted_starts.is_aborted_by(&id, *end, txn) => {
+                    transitions::abort_unstarted(txn, end.version, ctx.at.wall_ms)
+                }
+                _ => self.state_machine.end_txn(newest, *end, ctx.at.wall_ms),
+            },
             Request::Describe(_) | Request::List => return,
         };
         let reply = match outcome {

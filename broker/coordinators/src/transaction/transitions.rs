@@ -235,6 +235,23 @@ pub(super) fn add_partitions(
     }
 }
 
+/// Aborts a transaction that the coordinator could not start.
+pub(super) fn abort_unstarted(
+    txn: &TransactionMetadata,
+    version: TransactionVersion,
+    now_ms: i64,
+) -> Result<Transition, Refusal> {
+    if matches!(txn.state, TxnState::Prepare(_)) {
+        return Err(Refusal::ConcurrentTransactions);
+    }
+    // The write shows that no newer coordinator has started it.
+    let prepared = prepare_abort_or_commit(txn, TxnResult::Abort, version, now_ms);
+    Ok(Transition::Write(
+        prepared,
+        Ok(TxnResponse::Producer(txn.producer)),
+    ))
+}
+
 /// Returns the state of a transaction whose markers are all written.
 pub(super) fn prepare_complete(
     txn: &TransactionMetadata,

@@ -115,6 +115,59 @@ fn a_deferred_request_times_out() {
     assert_eq!(fixture.state(), "CompleteCommit");
 }
 
+/// librdkafka ends a transaction even if none of its partitions was added, and INVALID_TXN_STATE is fatal for it.
+#[test]
+fn a_transaction_that_waits_for_the_previous_commit_can_be_aborted() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.begin_txn();
+    fixture.end(producer, Commit, Zero).unwrap();
+    fixture.send(add_with_mode(producer, &[0], AddMode::Add(Zero)));
+    fixture.advance(100);
+
+    assert_eq!(
+        fixture.end(producer, Abort, Zero),
+        Err(Refusal::ConcurrentTransactions)
+    );
+    assert_eq!(fixture.marker_requests[0].marker.txn_result, Commit);
+    fixture.drain();
+    assert_eq!(fixture.state(), "CompleteCommit");
+    assert_eq!(fixture.end(producer, Abort, Zero), Ok(producer));
+    assert!(fixture.marker_requests.is_empty());
+    assert_eq!(fixture.state(), "CompleteAbort");
+    assert_eq!(fixture.end(producer, Abort, Zero), Ok(producer));
+}
+
+#[test]
+fn a_transaction_whose_start_was_not_written_can_be_aborted() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.init(None).unwrap();
+    fixture.send(add_with_mode(producer, &[0], AddMode::Add(Zero)));
+    fixture.complete_write(WriteOutcome::Failed(WriteError::NotEnoughReplicas));
+
+    assert_eq!(fixture.end(producer, Abort, Zero), Ok(producer));
+}
+
+#[test]
+fn an_abort_that_may_mean_the_committed_transaction_is_rejected() {
+    let mut fixture = Fixture::new();
+    let producer = fixture.init(None).unwrap();
+    fixture
+        .call(add_with_mode(producer, &[0], AddMode::Add(Zero)))
+        .unwrap();
+    fixture.end(producer, Commit, Zero).unwrap();
+    fixture
+        .call(add_with_mode(producer, &[0], AddMode::VerifyOnly))
+        .unwrap_err();
+    assert_eq!(fixture.end(producer, Abort, Zero), Err(Refusal::InvalidState));
+
+    // The retried commit shows that the request before it was a late duplicate.
+    fixture.send(add_with_mode(producer, &[0], AddMode::Add(Zero)));
+    fixture.advance(100);
+    fixture.end(producer, Commit, Zero).unwrap_err();
+    fixture.drain();
+    assert_eq!(fixture.end(producer, Abort, Zero), Err(Refusal::InvalidState));
+}
+
 /// If they were deferred behind the next transaction's first request, they would apply to that transaction, which has
 /// the same epoch.
 #[test]
