@@ -36,6 +36,7 @@ mod journal;
 mod json_output;
 mod log_lines;
 mod losses;
+mod lost_hosts;
 mod membership;
 mod metrics;
 mod metrics_page;

@@ -490,6 +490,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// Kills `id`, and leaves the connections to it open and silent. Requires `partitionable`.
+    pub fn lose_host(&mut self, id: NodeId) -> Result<()> {
+        self.links.lose_connections(id);
+        self.kill(id)
+    }
+
     /// Sends SIGTERM and waits for the exit.
     pub fn terminate(&mut self, id: NodeId) -> Result<ExitStatus> {
         let status = self.running_mut(id)?.terminate(Duration::from_secs(40))?;

@@ -19,6 +19,8 @@ use crate::process::owner_of_connection;
 struct State {
     partitioned: BTreeSet<(NodeId, NodeId)>,
     processes: BTreeMap<NodeId, u32>,
+    /// How often each node has lost its host.
+    losses: BTreeMap<NodeId, u32>,
     bytes_between_nodes: usize,
     stopped: bool,
 }
@@ -28,6 +30,15 @@ struct State {
 pub struct Links {
     state: Mutex<State>,
     changed: Condvar,
+}
+
+/// The ends of a connection.
+#[derive(Clone, Copy)]
+struct Route {
+    from: Option<NodeId>,
+    to: NodeId,
+    /// The losses of `to` before the connection was opened.
+    losses: Option<u32>,
 }
 
 fn link(one: NodeId, other: NodeId) -> (NodeId, NodeId) {
@@ -50,6 +61,11 @@ impl Links {
         self.changed.notify_all();
     }
 
+    /// Holds all traffic for ever on the connections that are open to the node, whoever opened them.
+    pub fn lose_connections(&self, node: NodeId) {
+        *self.state().losses.entry(node).or_default() += 1;
+    }
+
     /// Node `node` now runs as process `pid`.
     pub fn set_pid(&self, node: NodeId, pid: u32) {
         self.state().processes.insert(node, pid);
@@ -66,10 +82,16 @@ impl Links {
         self.changed.notify_all();
     }
 
-    /// Waits while the link is partitioned. Returns false after shutdown.
-    fn wait_until_open(&self, from: Option<NodeId>, to: NodeId) -> bool {
+    /// Waits while the link is partitioned or the connection is lost. Returns false after shutdown.
+    fn wait_until_open(&self, route: Route) -> bool {
+        let is_held = |state: &State| {
+            state.losses.get(&route.to).copied() != route.losses
+                || route
+                    .from
+                    .is_some_and(|from| state.partitioned.contains(&link(from, route.to)))
+        };
         let mut state = self.state();
-        while !state.stopped && from.is_some_and(|from| state.partitioned.contains(&link(from, to))) {
+        while !state.stopped && is_held(&state) {
             state = self.changed.wait(state).expect("no holder of this lock panics");
         }
         !state.stopped
@@ -107,10 +129,12 @@ pub fn forward(links: &Arc<Links>, port: u16, to: NodeId, target: u16) -> Result
                 let links = Arc::clone(&links);
                 thread::spawn(move || {
                     let from = links.source_node(&stream, port);
-                    if links.wait_until_open(from, to) {
+                    let losses = links.state().losses.get(&to).copied();
+                    let route = Route { from, to, losses };
+                    if links.wait_until_open(route) {
                         // If the target refuses the connection, close the client's too.
                         if let Ok(onward) = TcpStream::connect(("127.0.0.1", target)) {
-                            join_streams(&links, stream, onward, from, to);
+                            join_streams(&links, stream, onward, route);
                         }
                     }
                 });
@@ -119,25 +143,25 @@ pub fn forward(links: &Arc<Links>, port: u16, to: NodeId, target: u16) -> Result
     Ok(())
 }
 
-fn join_streams(links: &Arc<Links>, one: TcpStream, other: TcpStream, from: Option<NodeId>, to: NodeId) {
+fn join_streams(links: &Arc<Links>, one: TcpStream, other: TcpStream, route: Route) {
     let _ = one.set_nodelay(true);
     let _ = other.set_nodelay(true);
     let (Ok(one_back), Ok(other_back)) = (one.try_clone(), other.try_clone()) else {
         return;
     };
     let back = Arc::clone(links);
-    thread::spawn(move || pump(&back, other_back, one_back, from, to));
-    pump(links, one, other, from, to);
+    thread::spawn(move || pump(&back, other_back, one_back, route));
+    pump(links, one, other, route);
 }
 
-fn pump(links: &Links, mut source: TcpStream, mut sink: TcpStream, from: Option<NodeId>, to: NodeId) {
+fn pump(links: &Links, mut source: TcpStream, mut sink: TcpStream, route: Route) {
     let mut buffer = vec![0; 64 << 10];
     loop {
         let read = source.read(&mut buffer).unwrap_or(0);
-        if from.is_some() {
+        if route.from.is_some() {
             links.state().bytes_between_nodes += read;
         }
-        if !links.wait_until_open(from, to) {
+        if !links.wait_until_open(route) {
             let _ = source.shutdown(Shutdown::Both);
             let _ = sink.shutdown(Shutdown::Both);
             return;

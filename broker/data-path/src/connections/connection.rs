@@ -62,7 +62,7 @@ pub enum CloseReason {
     PeerClosed,
     /// The peer used TLS on a plaintext listener and was sent an alert.
     UnexpectedTls,
-    /// The idle timeout expired.
+    /// The idle timeout expired, or a silent producer may be stuck.
     Idle,
     /// This node is stopping.
     Stopping,
@@ -680,6 +680,15 @@ impl Connection {
         let is_muted = muted.is_some();
         let may_read = !self.peer_closed && (is_muted || self.pipeline.can_read_request());
         let is_drained = self.pipeline.pending() == 0;
+        let producer = self
+            .client
+            .session
+            .offsets_sender()
+            .filter(|_| is_drained && !is_muted);
+        let stuck = self
+            .node
+            .stuck_producers
+            .wait(producer.unwrap_or_default(), &*self.node.clock);
         tokio::select! {
             biased;
             reports = self.in_flight.next_completed() => Wakeup::Reports(reports),
@@ -687,6 +696,7 @@ impl Connection {
             () = task::sleep_or_pending(muted), if is_muted => Wakeup::CheckMute,
             // Also with requests in flight: one may wait for weeks for a client that is gone.
             () = self.idle_timer.expired(self.active_at, &*self.node.clock), if !is_muted => Wakeup::Idle,
+            () = stuck, if producer.is_some() => Wakeup::Idle,
             () = stopped, if is_drained => Wakeup::Stopping,
         }
     }

@@ -2,6 +2,7 @@
 //!
 //! This module must not know a mechanism.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use broker_node::node::clients::{Software, truncated};
@@ -20,6 +21,10 @@ pub struct ClientSession {
     software: OnceLock<Software>,
     /// The first broker secret that the connection has sent, and its hash.
     first_secret: OnceLock<(BrokerSecret, IncarnationId)>,
+    /// The transactional ID of a librdkafka producer. It has only one.
+    transactional_id: OnceLock<String>,
+    /// True from that producer's AddOffsetsToTxn until its EndTxn.
+    is_sending_offsets: AtomicBool,
 }
 
 impl ClientSession {
@@ -31,6 +36,8 @@ impl ClientSession {
             token_id: None,
             software: OnceLock::new(),
             first_secret: OnceLock::new(),
+            transactional_id: OnceLock::new(),
+            is_sending_offsets: AtomicBool::new(false),
         }
     }
 
@@ -45,6 +52,8 @@ impl ClientSession {
             token_id: result.token_id,
             software: self.software.clone(),
             first_secret: OnceLock::new(),
+            transactional_id: OnceLock::new(),
+            is_sending_offsets: AtomicBool::new(false),
         }
     }
 
@@ -88,6 +97,25 @@ impl ClientSession {
         self.software().is_some_and(|software| {
             software.name.contains("rdkafka") || software.name.starts_with("confluent-kafka-")
         })
+    }
+
+    /// Records a successful AddOffsetsToTxn.
+    pub fn on_offsets_added(&self, transactional_id: &str) {
+        if self.is_librdkafka() {
+            self.transactional_id.get_or_init(|| transactional_id.to_owned());
+            self.is_sending_offsets.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Records an EndTxn.
+    pub fn on_transaction_ending(&self) {
+        self.is_sending_offsets.store(false, Ordering::Relaxed);
+    }
+
+    /// Returns the transactional ID of a librdkafka producer that may be waiting for a group's coordinator.
+    pub fn offsets_sender(&self) -> Option<&str> {
+        let id = self.transactional_id.get()?;
+        self.is_sending_offsets.load(Ordering::Relaxed).then_some(id)
     }
 }
 

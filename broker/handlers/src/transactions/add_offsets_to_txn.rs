@@ -39,9 +39,9 @@ async fn add(ctx: &RequestContext, request: &AddOffsetsToTxnRequest) -> Result<(
         mode: AddMode::Add(TransactionVersion::Zero),
     };
     let id = request.transactional_id.as_str().into();
-    verify::call_local_coordinator(&ctx.node, &ctx.image, id, |id| AddToTransaction(id, add))
-        .await
-        .map(drop)
+    verify::call_local_coordinator(&ctx.node, &ctx.image, id, |id| AddToTransaction(id, add)).await?;
+    ctx.session.on_offsets_added(&request.transactional_id);
+    Ok(())
 }
 
 /// Returns the group's offsets partition, even if the topic does not exist yet: a producer looks up the group

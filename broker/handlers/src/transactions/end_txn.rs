@@ -19,6 +19,7 @@ const TXN_V2_MIN_VERSION: i16 = 5;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: EndTxnRequest) -> EndTxnResponse {
+    ctx.session.on_transaction_ending();
     let end = EndTxn {
         producer: transaction::producer(request.producer_id, request.producer_epoch),
         txn_result: TxnResult::from_committed(request.committed),

@@ -11,6 +11,7 @@ mod lineage;
 pub mod produce_window;
 mod producer_ids;
 pub mod stop;
+pub mod stuck_producers;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
@@ -51,13 +52,14 @@ use self::clients::ClientRegistry;
 use self::fetch_sessions::FetchSessions;
 use self::producer_ids::ProducerIdPool;
 use self::stop::StopSignal;
+use self::stuck_producers::StuckProducers;
 use crate::controller_client::ControllerClient;
 use crate::coordinator::Coordinators;
 use crate::metrics::{BrokerMetrics, Health};
-use crate::peers::Connector;
 use crate::peers::broker_client::Network;
 use crate::peers::identity;
 use crate::peers::transactions::PeerClients;
+use crate::peers::{Connector, Departures};
 use crate::quotas::QuotaManager;
 use crate::sockets::connection_limits::ConnectionCounts;
 use crate::sockets::memory_pool::MemoryPool;
@@ -108,6 +110,7 @@ pub struct Node {
     /// Clients for transaction requests to other brokers.
     pub peers: PeerClients,
     pub connector: Arc<Connector>,
+    pub stuck_producers: StuckProducers,
     pub auto_creations: AutoTopicCreations,
     /// The latest metadata for responses.
     pub published: ArcSwap<PublishedMetadata>,
@@ -192,6 +195,7 @@ impl Node {
             node_security: parts.node_security.clone(),
             clock: Arc::clone(&parts.clock),
             network: parts.network,
+            departures: Departures::default(),
         });
         Arc::new(Node {
             wal: Arc::default(),
@@ -223,6 +227,7 @@ impl Node {
             moves: LogMoves::default(),
             producer_ids,
             coordinators: parts.coordinators,
+            stuck_producers: StuckProducers::default(),
             auto_creations: AutoTopicCreations::default(),
             published: ArcSwap::from_pointee(published),
             leader_throttle: Mutex::default(),
@@ -331,10 +336,14 @@ impl Node {
         };
         self.published.store(Arc::new(PublishedMetadata {
             schema_rules: before.schema_rules.updated(&before.image, &image),
-            image,
+            image: Arc::clone(&image),
             cluster_id,
             acls_offset,
         }));
+        self.connector
+            .departures
+            .disconnect(|address| address.is_gone_in(&image));
+        self.stuck_producers.on_image(&before.image, &image, self.now());
         self.published_offset.send_replace(next_offset);
     }
 

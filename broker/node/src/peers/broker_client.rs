@@ -11,12 +11,13 @@ use connection::{AuthError, Connection, ConnectionError, Transport};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use host::Clock;
-use ids::{BrokerEpoch, BrokerId, Moment};
-use metadata::image::Image;
+use ids::Moment;
 use sasl::SaslClient;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
 use wire::{ApiVersion, BrokerSecret, Encoded, Request};
 
+pub use super::address::BrokerAddress;
+use super::departures::Departure;
 use crate::sockets::reader::{FrameReader, ReadOutcome};
 use crate::sockets::response::Response;
 use crate::sockets::socket::Socket;
@@ -26,32 +27,6 @@ use crate::sockets::writer;
 pub const CLIENT_ID: &str = "millrace-replica";
 /// The first version with tagged fields, which the broker secret and the private APIs need.
 const API_VERSIONS_VERSION: ApiVersion = ApiVersion(3);
-
-/// The address of a broker.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct BrokerAddress {
-    pub broker: BrokerId,
-    /// A hostname or IP address.
-    pub host: String,
-    pub port: u16,
-    /// Tells a broker's processes apart. A host that is lost closes no connection, and its successor may have the same name
-    /// but another IP address, so a request on an old connection would wait for its timeout. `None` in another cluster.
-    pub epoch: Option<BrokerEpoch>,
-}
-
-impl BrokerAddress {
-    /// Returns a broker's address on a listener, if it has that listener.
-    pub fn from_image(image: &Image, broker: BrokerId, listener: &str) -> Option<BrokerAddress> {
-        let registration = image.brokers.get(&broker)?;
-        let endpoint = registration.endpoint(listener)?;
-        Some(BrokerAddress {
-            broker,
-            host: endpoint.host.clone(),
-            port: endpoint.port,
-            epoch: Some(registration.epoch),
-        })
-    }
-}
 
 /// A network that carries requests to other brokers in place of TCP.
 pub trait Network: Send + Sync {
@@ -89,6 +64,7 @@ impl Transport for PeerTransport {
 pub struct BrokerClient {
     connection: Connection<PeerTransport>,
     pub(super) address: BrokerAddress,
+    departure: Arc<Departure>,
     /// The time at which to replace the connection, before its SASL session expires.
     reconnect_at: Option<Moment>,
 }
@@ -97,22 +73,32 @@ impl BrokerClient {
     pub(super) fn over_stream(
         stream: net::Stream,
         address: BrokerAddress,
+        departure: &Arc<Departure>,
         client_id: &'static str,
         frame_bytes_max: usize,
     ) -> Self {
         let transport = PeerTransport::Socket(stream.into(), Box::new(FrameReader::new(frame_bytes_max)));
-        Self::new(Connection::new(transport, client_id), address)
+        Self::new(Connection::new(transport, client_id), address, departure)
     }
 
-    pub(super) fn over_network(network: &Arc<dyn Network>, address: BrokerAddress) -> Self {
+    pub(super) fn over_network(
+        network: &Arc<dyn Network>,
+        address: BrokerAddress,
+        departure: &Arc<Departure>,
+    ) -> Self {
         let transport = PeerTransport::Network(Arc::clone(network), address.clone());
-        Self::new(Connection::new(transport, CLIENT_ID), address)
+        Self::new(Connection::new(transport, CLIENT_ID), address, departure)
     }
 
-    fn new(connection: Connection<PeerTransport>, address: BrokerAddress) -> Self {
+    fn new(
+        connection: Connection<PeerTransport>,
+        address: BrokerAddress,
+        departure: &Arc<Departure>,
+    ) -> Self {
         Self {
             connection,
             address,
+            departure: Arc::clone(departure),
             reconnect_at: None,
         }
     }
@@ -139,14 +125,14 @@ impl BrokerClient {
         Ok(())
     }
 
-    /// Returns true if the connection is to `address` and its SASL session will not expire during a fetch.
+    /// Returns true if the connection is to `address` and need not be replaced.
     pub fn is_usable_for(&self, address: &BrokerAddress, now: Moment) -> bool {
-        self.address == *address && !self.is_expiring(now)
+        self.address == *address && !self.is_stale(now)
     }
 
-    /// Returns true if the connection must be replaced, because its SASL session expires soon.
-    pub fn is_expiring(&self, now: Moment) -> bool {
-        self.reconnect_at.is_some_and(|reconnect_at| reconnect_at <= now)
+    /// Returns true if the connection must be replaced, because its process is gone or its SASL session expires soon.
+    pub fn is_stale(&self, now: Moment) -> bool {
+        self.departure.is_gone() || self.reconnect_at.is_some_and(|reconnect_at| reconnect_at <= now)
     }
 
     /// Returns true if the peer closed the idle connection, as a broker does on shutdown or idle timeout.
@@ -178,16 +164,20 @@ impl BrokerClient {
     /// Sends a request and waits for its response. After an error the connection is unusable.
     ///
     /// # Errors
-    /// Socket errors, `TimedOut`, or `InvalidData` on a protocol violation.
+    /// Socket errors, `TimedOut`, `ConnectionAborted` if the process is gone, or `InvalidData` on a protocol violation.
     pub async fn call<R: Request>(
         &mut self,
         version: ApiVersion,
         request: &R,
         timeout: Duration,
     ) -> io::Result<R::Response> {
-        let response = task::timeout(timeout, self.connection.call(version, request)).await;
-        let response = response.map_err(|_| io::ErrorKind::TimedOut)?;
-        response.map_err(into_io_error)
+        tokio::select! {
+            biased;
+            response = task::timeout(timeout, self.connection.call(version, request)) => {
+                response.map_err(|_| io::ErrorKind::TimedOut)?.map_err(into_io_error)
+            }
+            error = self.departure.wait() => Err(error),
+        }
     }
 }
 

@@ -13,6 +13,7 @@ use tls::Tls;
 use wire::BrokerSecret;
 
 use super::broker_client::{BrokerAddress, BrokerClient, CLIENT_ID, Network, denied};
+use super::departures::{Departure, Departures};
 use super::identity::verify_broker;
 
 /// The client ID of a mirror at its source, for the source's quotas.
@@ -31,6 +32,8 @@ pub struct Connector {
     pub clock: Arc<dyn Clock>,
     /// Replaces TCP in the simulator.
     pub network: Option<Arc<dyn Network>>,
+    /// The brokers of this cluster.
+    pub departures: Departures,
 }
 
 impl Connector {
@@ -40,15 +43,24 @@ impl Connector {
     /// # Errors
     /// Socket errors, `TimedOut`, or `PermissionDenied` if the peer is not that broker or rejects this one.
     pub fn connect(&self, address: BrokerAddress) -> BoxFuture<'_, io::Result<BrokerClient>> {
-        Box::pin(async move { Ok(self.open(address).await?.with_secret(self.secret)) })
+        let departure = self.departures.watch(&address);
+        Box::pin(async move {
+            tokio::select! {
+                biased;
+                client = self.open(address, &departure) => Ok(client?.with_secret(self.secret)),
+                error = departure.wait() => Err(error),
+            }
+        })
     }
 
-    async fn open(&self, address: BrokerAddress) -> io::Result<BrokerClient> {
+    async fn open(&self, address: BrokerAddress, departure: &Arc<Departure>) -> io::Result<BrokerClient> {
         if let Some(network) = &self.network {
-            return Ok(BrokerClient::over_network(network, address));
+            return Ok(BrokerClient::over_network(network, address, departure));
         }
         let stream = net::dial(&address.host, address.port, DIAL_TIMEOUT).await?;
-        let open = |stream| BrokerClient::over_stream(stream, address.clone(), CLIENT_ID, FRAME_BYTES_MAX);
+        let open = |stream| {
+            BrokerClient::over_stream(stream, address.clone(), departure, CLIENT_ID, FRAME_BYTES_MAX)
+        };
         let Some(node_security) = &self.node_security else {
             return Ok(open(Stream::Plain(stream)));
         };
@@ -66,18 +78,20 @@ impl Connector {
         handshake.map_err(|_| io::ErrorKind::TimedOut)?
     }
 
-    /// Connects to a broker of another cluster, as an ordinary client.
+    /// Connects to a broker of another cluster, as an ordinary client. `departures` belongs to that cluster.
     ///
     /// # Errors
     /// Socket errors, `TimedOut`, or `PermissionDenied` if the broker rejects the credentials.
     pub async fn connect_as_client(
         &self,
         address: BrokerAddress,
+        departures: &Departures,
         tls: Option<&Tls>,
         sasl_client: Option<&SaslClient>,
     ) -> io::Result<BrokerClient> {
+        let departure = &departures.watch(&address);
         if let Some(network) = &self.network {
-            return Ok(BrokerClient::over_network(network, address));
+            return Ok(BrokerClient::over_network(network, address, departure));
         }
         let stream = net::dial(&address.host, address.port, DIAL_TIMEOUT).await?;
         let handshake = async {
@@ -85,7 +99,8 @@ impl Connector {
                 Some(tls) => Stream::connect_tls(stream, &address.host, tls).await?.0,
                 None => Stream::Plain(stream),
             };
-            let mut client = BrokerClient::over_stream(stream, address, MIRROR_CLIENT_ID, RESPONSE_BYTES_MAX);
+            let mut client =
+                BrokerClient::over_stream(stream, address, departure, MIRROR_CLIENT_ID, RESPONSE_BYTES_MAX);
             if let Some(sasl) = sasl_client {
                 client.authenticate(sasl, "sasl.mechanism", &*self.clock).await?;
             }
@@ -219,6 +234,7 @@ mod tests {
             node_security: Some(node_security(password)),
             clock: clock.clone(),
             network: None,
+            departures: Departures::default(),
         };
         let other = async { fake_broker(listener.accept().await.unwrap().0, session_lifetime_ms).await };
         tokio::join!(connector.connect(address), other).0
@@ -250,6 +266,41 @@ mod tests {
         };
 
         assert!(!client.is_usable_for(&successor, clock.now()));
+    }
+
+    #[tokio::test]
+    async fn connections_to_a_process_that_is_gone_are_left() {
+        // It accepts connections, and never responds.
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = BrokerAddress {
+            broker: BrokerId(2),
+            host: "127.0.0.1".to_owned(),
+            port: listener.local_addr().unwrap().port(),
+            epoch: Some(BrokerEpoch(7)),
+        };
+        let connector = Connector {
+            secret: BrokerSecret([0; 16]),
+            node_security: None,
+            clock: Arc::new(SimClock::new(WallMs(0))),
+            network: None,
+            departures: Departures::default(),
+        };
+        let now = connector.clock.now();
+        let idle = connector.connect(address.clone()).await.unwrap();
+        let mut busy = connector.connect(address.clone()).await.unwrap();
+        connector
+            .departures
+            .disconnect(|other| other.broker == BrokerId(3));
+        assert!(idle.is_usable_for(&address, now));
+
+        let (response, ()) = tokio::join!(biased; busy.api_versions(Duration::from_secs(60)), async {
+            connector.departures.disconnect(|_| true);
+        });
+
+        assert_eq!(response.unwrap_err().kind(), io::ErrorKind::ConnectionAborted);
+        assert!(!idle.is_usable_for(&address, now));
+        let later = connector.connect(address.clone()).await.unwrap();
+        assert!(later.is_usable_for(&address, now));
     }
 
     #[tokio::test]

@@ -2,8 +2,10 @@
 //!
 //! This module must not know why a call is made.
 
+mod address;
 pub mod broker_client;
 mod connector;
+mod departures;
 pub mod identity;
 pub mod produce;
 mod queues;
@@ -11,4 +13,5 @@ mod schemas;
 pub mod transactions;
 
 pub use connector::Connector;
+pub use departures::Departures;
 pub use queues::{PeerError, PeerQueues, PeerRequest};

@@ -11,10 +11,11 @@ use ids::{BrokerId, PartitionId};
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::mirror::{MirrorAction, StopCause};
-use mirror::MirrorPartition;
+use mirror::{MirrorPartition, SourceLeader};
 use task::TaskGuard;
 use tracing::{debug, error, warn};
 
+use super::source::SourceMetadata;
 use super::state::{LedPartition, RunningMirror};
 use super::{fetcher, topics};
 
@@ -102,6 +103,7 @@ fn update_partitions(node: &Node, mirror: &RunningMirror, image: &Image) -> bool
 
 async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
     let mut refreshed_at = node.now();
+    let mut leaders = BTreeMap::new();
     loop {
         task::sleep(TICK).await;
         let is_old = node.now().since(refreshed_at) >= METADATA_MAX_AGE;
@@ -123,6 +125,9 @@ async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
             .metadata(Some(topics.iter().cloned().collect()))
             .await;
         refreshed_at = node.now();
+        if let Ok(metadata) = &result {
+            disconnect_changed_leaders(mirror, metadata, &mut leaders);
+        }
         for led in mirror
             .partitions
             .lock()
@@ -138,6 +143,33 @@ async fn refresh_metadata(node: &Node, mirror: &RunningMirror) {
             }
         }
     }
+}
+
+/// Metadata has no broker epochs, and a broker can be lost and return between two requests for it. The only trace is then a
+/// new leader epoch. `leaders` has the newest leader of each partition so far.
+fn disconnect_changed_leaders(
+    mirror: &RunningMirror,
+    metadata: &SourceMetadata,
+    leaders: &mut BTreeMap<PartitionId, SourceLeader>,
+) {
+    let mut changed = BTreeSet::new();
+    let partitions = mirror.partitions.lock();
+    leaders.retain(|id, _| partitions.contains_key(id));
+    for (id, led) in partitions.iter() {
+        let name = &led.handle.name;
+        let listed = metadata.partition(&name.topic, name.partition);
+        let Some(leader) = listed.and_then(|partition| partition.leader) else {
+            continue;
+        };
+        let known = leaders.entry(*id).or_insert(leader);
+        if known.epoch < leader.epoch {
+            changed.extend([known.broker, leader.broker]);
+            *known = leader;
+        }
+    }
+    mirror
+        .source
+        .disconnect(|address| changed.contains(&address.broker));
 }
 
 /// A stopped partition leaves the list when the image shows its stop. Until then, the command is repeated.

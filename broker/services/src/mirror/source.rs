@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use broker_node::peers::Connector;
 use broker_node::peers::broker_client::{BrokerAddress, BrokerClient};
+use broker_node::peers::{Connector, Departures};
 use ids::{BrokerId, LeaderEpoch, TopicId, Uuid};
 use metadata::mirror::MirrorSettings;
 use mirror::{SourceLeader, SourcePartition};
@@ -26,6 +26,8 @@ use wire::{ApiKey, ApiVersion, ErrorCode, Request};
 pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time after which a metadata request goes to the next broker too.
 const HEDGE_DELAY: Duration = Duration::from_millis(250);
+/// The time that a request still gets after the metadata has hinted that its broker's process is gone.
+const DEPARTURE_GRACE: Duration = Duration::from_secs(1);
 /// The ID of a bootstrap server, whose real one is unknown.
 const BOOTSTRAP_ID: BrokerId = BrokerId(-1);
 /// The last version in which errors are reported only for each topic.
@@ -44,7 +46,8 @@ pub struct Source {
     known_brokers: Vec<BrokerAddress>,
     /// Metadata requests take turns, so that one outdated or unreachable broker cannot hold up the mirror.
     next_metadata_broker: AtomicUsize,
-    idle: Mutex<BTreeMap<(String, u16), Vec<Connection>>>,
+    idle: Mutex<BTreeMap<BrokerAddress, Vec<Connection>>>,
+    departures: Departures,
 }
 
 struct Security {
@@ -100,6 +103,7 @@ impl Source {
             known_brokers: settings.known_brokers.iter().cloned().map(unidentified).collect(),
             next_metadata_broker: AtomicUsize::new(0),
             idle: Mutex::default(),
+            departures: Departures::with_grace(DEPARTURE_GRACE),
         }
     }
 
@@ -195,8 +199,12 @@ impl Source {
                 },
             ))
         });
-        *self.brokers.lock() = brokers.collect();
-        self.close_unused_connections();
+        let brokers: BTreeMap<BrokerId, BrokerAddress> = brokers.collect();
+        self.disconnect(|known| brokers.get(&known.broker) != Some(known));
+        self.idle
+            .lock()
+            .retain(|address, _| brokers.get(&address.broker) == Some(address));
+        *self.brokers.lock() = brokers;
         let topics = response.topics.into_iter().filter_map(|mut topic| {
             topic
                 .partitions
@@ -207,6 +215,12 @@ impl Source {
             cluster_id,
             topics: topics.collect(),
         })
+    }
+
+    /// Ends the connections to the brokers whose process may be gone.
+    pub fn disconnect(&self, may_be_gone: impl Fn(&BrokerAddress) -> bool) {
+        self.departures
+            .disconnect(|address| address.broker != BOOTSTRAP_ID && may_be_gone(address));
     }
 
     /// Sends a request to a broker of the newest metadata, in the highest version up to `max_version` that it supports.
@@ -236,18 +250,21 @@ impl Source {
         let exchange = async {
             let mut connection = match self.take_idle(address) {
                 Some(connection) => connection,
-                None => connect(address, security, &self.connector).await?,
+                None => connect(address, security, &self.connector, &self.departures).await?,
             };
             let version = connection.version(R::KEY, max_version)?;
             let response = connection
                 .client
                 .call(version, &request(version), timeout)
                 .await?;
-            self.idle
-                .lock()
-                .entry((address.host.clone(), address.port))
-                .or_default()
-                .push(connection);
+            // The bootstrap servers are the last resort, so they must not depend on connections that may be dead.
+            if address.broker != BOOTSTRAP_ID {
+                self.idle
+                    .lock()
+                    .entry(address.clone())
+                    .or_default()
+                    .push(connection);
+            }
             Ok(response)
         };
         exchange
@@ -255,19 +272,11 @@ impl Source {
             .map_err(|error| format!("{}:{}: {}", address.host, address.port, describe(&error)))
     }
 
-    /// Closes the connections to addresses that the source's brokers no longer have.
-    fn close_unused_connections(&self) {
-        let mut current = self.addresses();
-        let bootstrap = self.security.iter().flat_map(|security| &security.bootstrap);
-        current.extend(bootstrap.map(|address| (address.host.clone(), address.port)));
-        self.idle.lock().retain(|address, _| current.contains(address));
-    }
-
     fn take_idle(&self, address: &BrokerAddress) -> Option<Connection> {
         let mut idle = self.idle.lock();
-        let connections = idle.get_mut(&(address.host.clone(), address.port))?;
+        let connections = idle.get_mut(address)?;
         connections.retain_mut(|connection| {
-            !connection.client.is_expiring(self.connector.clock.now()) && !connection.client.is_closed()
+            !connection.client.is_stale(self.connector.clock.now()) && !connection.client.is_closed()
         });
         connections.pop()
     }
@@ -291,10 +300,13 @@ async fn connect(
     address: &BrokerAddress,
     security: &Security,
     connector: &Connector,
+    departures: &Departures,
 ) -> io::Result<Connection> {
     let tls = security.tls.as_deref();
     let sasl = security.sasl.as_deref();
-    let mut client = connector.connect_as_client(address.clone(), tls, sasl).await?;
+    let mut client = connector
+        .connect_as_client(address.clone(), departures, tls, sasl)
+        .await?;
     let response = client
         .call(ApiVersion(0), &ApiVersionsRequest::default(), REQUEST_TIMEOUT)
         .await?;
@@ -375,15 +387,19 @@ mod tests {
             node_security: None,
             clock: Arc::new(host::OsClock::new()),
             network: None,
+            departures: Departures::default(),
         };
         let source = Source::new(&MirrorSettings::default(), None, Arc::new(connector));
-        let [old, current] = ["old.invalid", "current.invalid"].map(|host| (host.to_owned(), 9092));
+        let [old, current] = ["old.invalid", "current.invalid"].map(|host| BrokerAddress {
+            broker: BrokerId(0),
+            ..unidentified((host.to_owned(), 9092))
+        });
         source
             .idle
             .lock()
             .extend([(old, Vec::new()), (current.clone(), Vec::new())]);
         let broker = MetadataResponseBroker {
-            host: current.0.clone(),
+            host: current.host.clone(),
             port: 9092,
             ..Default::default()
         };

@@ -16,8 +16,9 @@ use host::{Clock as _, OsClock};
 use ids::Moment;
 use task::OwnedTask;
 use tokio::io::AsyncReadExt as _;
-use tokio::time::timeout;
-use wire::messages::ApiVersionsRequest;
+use tokio::time::{sleep, timeout};
+use wire::messages::metadata::MetadataResponseBroker;
+use wire::messages::{ApiVersionsRequest, MetadataRequest};
 use wire::{ApiKey, ApiVersion, ErrorCode, Message as _, Reader, Request};
 
 use super::connection_config::ConnectionConfig;
@@ -32,6 +33,12 @@ const HEDGE_DELAY: Duration = Duration::from_millis(250);
 
 /// The response timeout. It is longer than any server-side wait that the CLI requests.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(40);
+
+/// The time without a response before each check whether the broker is gone.
+const DEPARTURE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+/// The time that such a check waits for the broker itself, before it asks the others.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The fraction of the session lifetime after which the client re-authenticates, as in Kafka's clients.
 const REAUTH_FRACTION: f64 = 0.85;
@@ -63,6 +70,7 @@ pub struct Client {
     api_versions: BTreeMap<i16, (i16, i16)>,
     /// The time to re-authenticate, if the session expires.
     reauth_at: Option<(OsClock, Moment)>,
+    watch: DepartureWatch,
 }
 
 impl Client {
@@ -131,6 +139,7 @@ impl Client {
             conn_config: conn_config.clone(),
             api_versions: BTreeMap::new(),
             reauth_at: None,
+            watch: DepartureWatch::default(),
         };
         let request = ApiVersionsRequest {
             client_software_name: "millrace".to_owned(),
@@ -147,6 +156,10 @@ impl Client {
             (api.api_key, (api.min_version, api.max_version))
         };
         client.api_versions = response.api_keys.iter().map(range).collect();
+        if response.broker_id >= 0 {
+            client.watch.process = Some((response.broker_id, response.broker_epoch));
+            client.watch.brokers.clone_from(&conn_config.brokers);
+        }
         // A TLS listener offers a plaintext client only ApiVersions.
         if client.api_versions.len() == 1 && conn_config.tls.is_none() {
             let reason = "the listener serves no requests without TLS: use --command-config with a file that sets \
@@ -186,22 +199,50 @@ impl Client {
     async fn ensure_ready(&mut self) -> Result<(), ConnectError> {
         if self.connection.response_pending {
             let timeout = self.connection.transport.timeout;
-            *self = Self::connect_to(&self.address.clone(), &self.conn_config.clone()).await?;
+            let connected = Self::connect_to(&self.address.clone(), &self.conn_config.clone()).await?;
+            let previous = std::mem::replace(self, connected).watch;
+            if previous.is_advertised {
+                self.set_advertised_by(previous.brokers);
+            }
             self.connection.transport.timeout = timeout;
         }
         let is_due = |(clock, due): &(OsClock, Moment)| *due <= clock.now();
         if self.reauth_at.as_ref().is_some_and(is_due) {
-            self.authenticate().await
+            let departure = self.departure();
+            tokio::select! {
+                biased;
+                authenticated = self.authenticate() => authenticated,
+                error = departure => Err(error.to_string().into()),
+            }
         } else {
             Ok(())
         }
     }
 
+    /// Records that the address comes from the metadata of these brokers.
+    pub(crate) fn set_advertised_by(&mut self, brokers: Vec<Address>) {
+        self.watch.brokers = brokers;
+        self.watch.is_advertised = true;
+    }
+
+    /// Completes when the broker's process is known to be gone.
+    fn departure(&self) -> BoxFuture<'static, ConnectionError> {
+        let wait = self
+            .watch
+            .clone()
+            .wait(self.address.clone(), self.conn_config.clone());
+        Box::pin(async move { std::io::Error::other(wait.await).into() })
+    }
+
     /// Waits until an abandoned response starts to arrive, so that the next request cannot overtake the previous one.
     pub async fn await_pending_response(&mut self) {
         if self.connection.response_pending {
+            let departure = self.departure();
             let transport = &mut self.connection.transport;
-            let _ = timeout(transport.timeout, transport.stream.read_u8()).await;
+            tokio::select! {
+                _ = timeout(transport.timeout, transport.stream.read_u8()) => {}
+                _ = departure => {}
+            }
         }
     }
 
@@ -287,7 +328,12 @@ impl Client {
             };
             let task = async {
                 let version = self.prepare(api, max_version).await?;
-                let body = self.connection.exchange(version, request).await;
+                let departure = self.departure();
+                let body = tokio::select! {
+                    biased;
+                    body = self.connection.exchange(version, request) => body,
+                    error = departure => Err(error),
+                };
                 Ok((version, body.map_err(|error| self.request_error(api, &error))?))
             };
             WaitReporter::start().report_during(describe_wait, task).await
@@ -304,7 +350,12 @@ impl Client {
         message: &R,
     ) -> Result<(), ClientError> {
         let version = self.prepare(R::KEY, max_version).await?;
-        let sent = self.connection.send(version, message).await;
+        let departure = self.departure();
+        let sent = tokio::select! {
+            biased;
+            sent = self.connection.send(version, message) => sent,
+            error = departure => Err(error),
+        };
         sent.map_err(|error| self.request_error(R::KEY, &error))
     }
 
@@ -366,4 +417,60 @@ impl Client {
             _ => reason,
         }
     }
+}
+
+/// Finds out that the process at the other end of a connection is gone. A lost host closes no connection, so a request to it
+/// would otherwise wait for its timeout, even after the broker has returned.
+#[derive(Clone, Debug, Default)]
+struct DepartureWatch {
+    /// The broker's ID and epoch. Kafka and earlier releases do not send them.
+    process: Option<(i32, i64)>,
+    /// The brokers to ask for their metadata.
+    brokers: Vec<Address>,
+    /// False for a bootstrap server, which may have another address in the metadata.
+    is_advertised: bool,
+}
+
+impl DepartureWatch {
+    /// Completes with the reason when the process that was at `address` is gone.
+    async fn wait(mut self, address: Address, conn_config: ConnectionConfig) -> &'static str {
+        self.brokers.retain(|other| *other != address);
+        loop {
+            sleep(DEPARTURE_CHECK_INTERVAL).await;
+            let probe = timeout(PROBE_TIMEOUT, Client::connect_to(&address, &conn_config)).await;
+            let current = probe.ok().and_then(|connected| connected.ok()?.watch.process);
+            match self.process.zip(current) {
+                Some((known, current)) if known == current => continue,
+                // Behind a load balancer, another ID proves nothing.
+                Some(((id, _), (current_id, _))) if id == current_id => return "the broker has restarted",
+                _ => {}
+            }
+            let others = conn_config.with_brokers(self.brokers.clone());
+            if let Ok(Some(listed)) = timeout(CONNECT_TIMEOUT, list_brokers(&others)).await
+                && !listed.iter().any(|broker| self.is_same_broker(broker, &address))
+            {
+                return "the broker does not respond, and the other brokers no longer list it";
+            }
+        }
+    }
+
+    fn is_same_broker(&self, listed: &MetadataResponseBroker, address: &Address) -> bool {
+        if self.is_advertised {
+            listed.host == address.host && listed.port == i32::from(address.port)
+        } else {
+            self.process.is_none_or(|(id, _)| id == listed.node_id)
+        }
+    }
+}
+
+/// Returns the unfenced brokers, or `None` if no broker names any.
+async fn list_brokers(conn_config: &ConnectionConfig) -> Option<Vec<MetadataResponseBroker>> {
+    let mut client = Client::connect(conn_config).await.ok()?;
+    let version = client.usable_version(ApiKey::Metadata, 12)?;
+    let request = MetadataRequest {
+        topics: Some(Vec::new()),
+        ..Default::default()
+    };
+    let brokers = client.connection.call(version, &request).await.ok()?.brokers;
+    (!brokers.is_empty()).then_some(brokers)
 }

@@ -148,6 +148,11 @@ impl Cluster {
                 self.brokers.insert(broker.node_id, Address { host, port });
             }
         }
+        // The connection to a lost host stays open.
+        self.idle_clients.retain(|id, client| {
+            let mut listed = response.brokers.iter();
+            listed.any(|broker| broker.node_id == *id) && self.brokers.get(id) == Some(client.address())
+        });
         Ok(response)
     }
 
@@ -187,7 +192,7 @@ impl Cluster {
     }
 
     /// Returns all known broker addresses, with the usual broker last.
-    fn known_addresses(&self) -> Vec<Address> {
+    pub(crate) fn known_addresses(&self) -> Vec<Address> {
         let mut all = self.conn_config.brokers.clone();
         all.extend(
             self.brokers
@@ -210,10 +215,19 @@ impl Cluster {
             .brokers
             .get(&broker)
             .map(|address| self.conn_config.with_brokers(vec![address.clone()]));
+        let others = if open.is_none() {
+            self.known_addresses()
+        } else {
+            Vec::new()
+        };
         async move {
             match (open, conn_config) {
                 (Some(client), _) => Ok(client),
-                (None, Some(conn_config)) => Ok(Client::connect(&conn_config).await?),
+                (None, Some(conn_config)) => {
+                    let mut client = Client::connect(&conn_config).await?;
+                    client.set_advertised_by(others);
+                    Ok(client)
+                }
                 (None, None) => Err(CliError::Failed(format!(
                     "unknown broker {broker}; `millrace status` lists the brokers"
                 ))),

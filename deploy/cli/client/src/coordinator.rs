@@ -183,7 +183,10 @@ pub async fn connect(
             port,
         };
         match Client::connect(&cluster.conn_config().with_brokers(vec![address])).await {
-            Ok(client) => return Ok(client),
+            Ok(mut client) => {
+                client.set_advertised_by(cluster.known_addresses());
+                return Ok(client);
+            }
             // The coordinator may have failed, with a replacement on the way.
             Err(error) if !timed_out => {
                 retry

@@ -5,6 +5,7 @@
 use std::ops::RangeInclusive;
 
 use config::{NodeConfig, keys};
+use ids::BrokerId;
 use wire::messages::api_versions::{
     ApiVersionRange, ApiVersionsRequest, ApiVersionsResponse, FinalizedFeatureKey, SupportedFeatureKey,
 };
@@ -65,7 +66,12 @@ pub fn handle(
     }
     // Stock tools print the keys that they do not know.
     let served = served.filter(|api| request.include_private_apis || !api.is_private());
+    let id = BrokerId(ctx.node().id.0);
+    let names_process = request.include_private_apis && matches!(ctx.node().role, NodeRole::Broker { .. });
+    let registration = ctx.image().brokers.get(&id).filter(|_| names_process);
     ApiVersionsResponse {
+        broker_id: registration.map_or(-1, |_| id.0),
+        broker_epoch: registration.map_or(-1, |broker| broker.epoch.0),
         api_keys: version_ranges(served, |api| supported_versions(api, ctx.node().config)),
         supported_features: supported_features(ctx),
         finalized_features_epoch: ctx.image().next_offset.0 - 1,
