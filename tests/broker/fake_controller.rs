@@ -197,9 +197,15 @@ impl FakeController {
 
     /// Registers broker 2, which never runs, with this incarnation ID.
     pub fn register_peer(&self, incarnation: &str) {
+        // Nobody connects to a fenced broker that has no replicas.
+        let endpoint = |listener: &str| v1::BrokerEndpoint {
+            listener: listener.to_owned(),
+            ..Default::default()
+        };
         self.register(&v1::Register {
             broker: 2,
             incarnation: incarnation.to_owned(),
+            endpoints: vec![endpoint("PLAINTEXT"), endpoint("OUT")],
             ..Default::default()
         });
     }

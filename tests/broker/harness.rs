@@ -316,11 +316,17 @@ impl Connection {
 
     /// Reads the next response frame.
     pub fn receive_frame(&mut self) -> Bytes {
+        self.try_receive_frame().unwrap()
+    }
+
+    /// Reads the next response frame, unless the broker closes the connection. It works with TLS too.
+    pub fn try_receive_frame(&mut self) -> Option<Bytes> {
         let mut prefix = [0; 4];
-        self.read_exact(&mut prefix);
+        self.read(&mut prefix[..1]).ok().filter(|count| *count == 1)?;
+        self.read_exact(&mut prefix[1..]);
         let mut frame = vec![0; usize::try_from(u32::from_be_bytes(prefix)).unwrap()];
         self.read_exact(&mut frame);
-        frame.into()
+        Some(frame.into())
     }
 
     /// Sends a request and returns its response, or `None` if the broker closes the connection.

@@ -12,6 +12,7 @@ mod harness;
 mod metrics;
 mod peers;
 mod quotas;
+mod reserve;
 mod resilience;
 mod sasl;
 mod startup;

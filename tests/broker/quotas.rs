@@ -13,7 +13,8 @@ use wire::messages::{ApiVersionsRequest, FetchRequest, FetchResponse, MetadataRe
 use crate::frames::{create_topic, produce_request};
 use crate::harness::{Broker, Connection};
 use crate::metrics;
-use crate::peers::{EARLIER_INCARNATION, SECRET};
+use crate::peers::{EARLIER_INCARNATION, SECRET, TWO_LISTENERS, UNTAGGED_SECRET};
+use crate::reserve::cli_request;
 
 const HOURLY_WINDOWS: [&str; 2] = ["quota.window.num=2", "quota.window.size.seconds=3600"];
 const TWO_HOURS_MS: i32 = 7_200_000;
@@ -111,11 +112,7 @@ fn producer_over_quota_gets_an_immediate_response_and_is_muted() {
 
 /// Returns for each listener whether a write with a broker's client ID and this secret is exempt from the quota.
 fn exemptions(registered: &str, secret: Option<BrokerSecret>) -> [bool; 2] {
-    let listeners = [
-        "listeners=PLAINTEXT://127.0.0.1:0,OUT://127.0.0.1:0",
-        "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUT:PLAINTEXT,CONTROLLER:PLAINTEXT",
-    ];
-    let broker = Broker::start(&[HOURLY_WINDOWS, listeners].concat());
+    let broker = Broker::start(&[HOURLY_WINDOWS, TWO_LISTENERS].concat());
     broker.controller().register_peer(registered);
     create_topic(&mut broker.connect(), "orders");
     let name = "millrace-replica";
@@ -124,16 +121,22 @@ fn exemptions(registered: &str, secret: Option<BrokerSecret>) -> [bool; 2] {
     [0, 1].map(|listener| {
         let mut peer = broker.connect_to(listener).with_client_id(name);
         peer.broker_secret = secret;
-        let response = peer.call(9, &produce_request("orders", &[b'x'; OVER_QUOTA_BYTES]));
-        response.throttle_time_ms == 0
+        let response = peer.try_call(9, &produce_request("orders", &[b'x'; OVER_QUOTA_BYTES]));
+        response.is_some_and(|response| response.throttle_time_ms == 0)
     })
 }
 
 #[test]
-fn broker_is_recognised_by_its_secret_on_every_listener() {
+fn broker_is_recognised_by_its_secret_only_where_it_connects() {
     let (secret, incarnation) = SECRET;
-    assert_eq!(exemptions(incarnation, Some(secret)), [true, true]);
+    assert_eq!(exemptions(incarnation, Some(secret)), [true, false]);
     assert_eq!(exemptions(incarnation, None), [false, false]);
+}
+
+#[test]
+fn broker_whose_secret_names_no_listener_is_recognised_on_every_listener() {
+    let (secret, incarnation) = UNTAGGED_SECRET;
+    assert_eq!(exemptions(incarnation, Some(secret)), [true, true]);
 }
 
 #[test]
@@ -223,25 +226,29 @@ fn request_quota_applies_to_clients_but_not_brokers() {
 #[test]
 fn ip_connection_rate_quota_rejects_clients_but_not_brokers() {
     let broker = Broker::start(&["quota.window.num=1", "metrics.listener=127.0.0.1:0"]);
+    broker.controller().register_peer(SECRET.1);
     let ip = QuotaEntity::Ip(EntityName::Named("127.0.0.1".into()));
     set_quota(&broker, ip, QuotaKey::ConnectionCreationRate, 1.0);
 
-    let served = |name: &'static str, count: usize| {
+    let served = |name: &'static str, secret: Option<BrokerSecret>, count: usize| {
         let send = |_| {
             let mut peer = broker.connect_as(name);
-            peer.send_request(0, &ApiVersionsRequest::default());
+            peer.broker_secret = secret;
+            peer.send_request(3, &cli_request());
             peer
         };
         let peers: Vec<Connection> = (0..count).map(send).collect();
         peers.iter().filter(|peer| peer.has_response()).count()
     };
 
-    let clients = served("orders", 100);
-    assert!(
-        clients < 100,
-        "{clients} of 100 at once, where one a second may come"
-    );
-    assert_eq!(served("millrace-replica", 20), 20);
+    for name in ["orders", "millrace", "millrace-replica"] {
+        let clients = served(name, None, 100);
+        assert!(
+            clients < 100,
+            "{clients} of 100 at once as {name}, where one a second may come"
+        );
+    }
+    assert_eq!(served("millrace-replica", Some(SECRET.0), 20), 20);
     let (_, text) = broker.http_get("/metrics");
     let refused = "millrace_connections_refused_total{listener=\"PLAINTEXT\",reason=\"rate\"}";
     assert!(text.contains(refused), "{text}");

@@ -7,7 +7,10 @@ use wire::messages::{
     MetadataRequest,
 };
 
+use crate::frames::create_topic;
 use crate::harness::{Broker, Connection};
+use crate::peers::SECRET;
+use crate::reserve::{cli_request, if_served};
 
 fn gets_response(mut peer: Connection) -> bool {
     peer.try_call(3, &ApiVersionsRequest::default()).is_some()
@@ -63,12 +66,17 @@ fn connection_flood_leaves_descriptors_for_brokers_and_probes() {
         "ulimit -n 160; exec \"$0\" \"$@\"",
         &["metrics.listener=127.0.0.1:0"],
     );
+    broker.controller().register_peer(SECRET.1);
+    create_topic(&mut broker.connect(), "orders");
     let held: Vec<Connection> = (0..250).map(|_| broker.connect()).collect();
-    // First use up the reserved slots for connections that have not yet sent a client ID.
     while gets_response(broker.connect()) {}
-    for name in ["millrace", "millrace-replica"] {
-        while !gets_response(broker.connect_as(name)) {}
-    }
+    while if_served(broker.connect(), &cli_request()).is_none() {}
+    let as_follower = || {
+        let mut peer = broker.connect();
+        peer.broker_secret = Some(SECRET.0);
+        peer
+    };
+    while !gets_response(as_follower()) {}
     assert_eq!(broker.http_get("/readyz").0, 200);
     drop(held);
     while !gets_response(broker.connect()) {}

@@ -14,6 +14,7 @@ use wire::messages::{
 
 use crate::frames::{create_topic, frame, header, long_poll_fetch, produce_request};
 use crate::harness::{Broker, Connection};
+use crate::reserve::{application_request, cli_request, if_served};
 
 const PLAINTEXT_LISTENER: usize = 0;
 const SASL_LISTENER: usize = 1;
@@ -229,6 +230,30 @@ fn unauthenticated_connections_do_not_lock_clients_out() {
     let broker = broker(&["max.connections=1"]);
     let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(SASL_LISTENER)).collect();
     assert!(is_served(&mut alice(&broker)));
+}
+
+/// The CLI asks for the private APIs before it authenticates.
+#[test]
+fn cli_connects_to_a_full_sasl_listener_without_being_a_super_user() {
+    let broker = Broker::start(&[
+        "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+        "inter.broker.listener.name=SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms=PLAIN",
+        "sasl.mechanism.inter.broker.protocol=PLAIN",
+        "listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule \
+         required username=\"node\" password=\"x\" user_node=\"x\" user_alice=\"wonder\";",
+        "max.connections=1",
+    ]);
+    let connect = |first: ApiVersionsRequest| {
+        let mut peer = if_served(broker.connect_as("millrace"), &first).unwrap();
+        authenticate(&mut peer, "alice", "wonder");
+        peer
+    };
+    let mut held = connect(application_request());
+    assert!(is_served(&mut held));
+
+    assert!(!is_served(&mut connect(application_request())));
+    assert!(is_served(&mut connect(cli_request())));
 }
 
 /// BC-143

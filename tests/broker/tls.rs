@@ -13,6 +13,7 @@ use wire::{ErrorCode, Records};
 
 use crate::frames::{create_topic, frame, header, produce_request};
 use crate::harness::{Broker, Connection};
+use crate::reserve::{application_request, cli_request, if_served};
 use crate::startup;
 
 const PLAINTEXT_LISTENER: usize = 0;
@@ -228,7 +229,7 @@ fn tls_client_on_a_plaintext_listener_gets_an_alert() {
 #[test]
 fn connections_without_a_handshake_do_not_lock_clients_out() {
     let ca = TestCa::new();
-    let broker = ca.broker(&["max.connections=1"]);
+    let broker = ca.broker(&["listener.name.safe.max.connections=1"]);
     let _silent: Vec<Connection> = (0..20).map(|_| broker.connect_to(TLS_LISTENER)).collect();
     let mut client = broker.connect_to(TLS_LISTENER).with_tls(&ca.client(None));
     assert_eq!(
@@ -245,17 +246,9 @@ fn cli_connects_over_tls_when_clients_exhaust_connections() {
     let broker = Broker::start_with_shell("ulimit -n 160; exec \"$0\" \"$@\"", &overrides);
     let _held: Vec<Connection> = (0..250).map(|_| broker.connect_to(PLAINTEXT_LISTENER)).collect();
     let config = ca.client(None);
-    let is_served = |name| {
-        let mut peer = broker
-            .connect_to(TLS_LISTENER)
-            .with_tls(&config)
-            .with_client_id(name);
-        peer.send_request(0, &ApiVersionsRequest::default());
-        !peer.is_closed()
-    };
-    // First use up the reserved slots for connections that have not yet sent a client ID.
-    while is_served("orders") {}
-    while !is_served("millrace") {}
+    let connect = || broker.connect_to(TLS_LISTENER).with_tls(&config);
+    while if_served(connect(), &application_request()).is_some() {}
+    while if_served(connect(), &cli_request()).is_none() {}
 }
 
 #[test]

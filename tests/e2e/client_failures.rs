@@ -11,6 +11,7 @@ use tests::fixtures::{diagnosis, metrics, session, users};
 use tests::raw::Connection;
 use tests::raw::batch::Batch;
 use tests::wait;
+use wire::messages::ApiVersionsRequest;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -93,6 +94,20 @@ fn a_full_broker_still_serves_the_operator() -> Result<()> {
 
     millrace(&address, "config set broker:1 max.connections=100")?;
     fail_until(&cluster, 0, "brokers: 1", attempt)
+}
+
+#[test]
+fn a_client_id_hides_neither_an_application_nor_its_failures() -> Result<()> {
+    let cluster = session::cluster_with_records(&[0]);
+    millrace(&cluster.bootstrap(), "config set topic:t max.message.bytes=100")?;
+    let mut client = Connection::open(&cluster.bootstrap())?.with_client_id("millrace-replica");
+    client.call(0, &ApiVersionsRequest::default())?;
+    let large = Batch::new(&[&[0; 200]]).bytes();
+
+    fail_until(&cluster, 0, "MESSAGE_TOO_LARGE", || {
+        client.produce("t", 0, 1, &large).map(drop)
+    })?;
+    expect_output(&cluster, "clients", 0, "millrace-replica")
 }
 
 #[test]

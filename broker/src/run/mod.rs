@@ -19,6 +19,7 @@ use broker_node::controller_client::{ControllerClient, cluster_id};
 use broker_node::coordinator::Coordinators;
 use broker_node::metrics::BrokerMonitor;
 use broker_node::node::{Node, NodeParts};
+use broker_node::peers::identity;
 use broker_partitions::dirs::{self, LogDirs, LogDirsError};
 use broker_partitions::settings::TopicConfigs;
 use broker_services::gauges::register_gauges;
@@ -30,7 +31,6 @@ use local_log::{DirOwner, LogHost};
 use net::SecurityHealth;
 use observe::{HealthSource, Signals};
 use tracing::{info, warn};
-use wire::BrokerSecret;
 
 use self::addresses::{ClientPorts, advertised_endpoints, bind, bind_metrics, local_hostname};
 use self::running::RunningBroker;
@@ -165,7 +165,7 @@ async fn run_broker(
         Err(error) => return ExitReason::Failed(format!("cannot start threads: {error}")),
     };
     let node = Node::new(NodeParts {
-        secret: random_secret(&*entropy),
+        secret: identity::new_secret(&*entropy, &settings.inter_broker_listener),
         network: None,
         coordinators,
         topics: Arc::new(TopicConfigs {
@@ -193,12 +193,6 @@ async fn run_broker(
 fn controller_client(settings: &BrokerSettings, security: &Security) -> Arc<ControllerClient> {
     let node_security = security.controllers.clone();
     Arc::new(ControllerClient::new(&settings.controllers, node_security))
-}
-
-fn random_secret(entropy: &dyn Entropy) -> BrokerSecret {
-    let mut bytes = [0; 16];
-    entropy.fill(&mut bytes);
-    BrokerSecret(bytes)
 }
 
 fn open_store(settings: &BrokerSettings, config: &NodeConfig) -> Result<Option<OpenStore>, String> {

@@ -2,14 +2,18 @@
 //!
 //! This module must not read from a connection.
 
+use std::future::pending;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker_node::client_failures::{Attempt, Cause};
+use broker_node::node::Node;
 use broker_node::sockets::connection_limits::{ConnectionLimits, Limit};
+use broker_node::sockets::evicting_pool::{Holder, Slot};
 use broker_node::sockets::socket::Socket;
-use host::FdHeadroom;
+use host::{FdHeadroom, fd_headroom};
+use metadata::principal::Principal;
 use net::Listener;
 use observe::Acceptor;
 use task::RunQueue;
@@ -18,9 +22,9 @@ use tokio::net::TcpStream;
 use tokio::sync::watch;
 use tracing::debug;
 
-use super::connection::{CloseReason, Transport};
+use super::connection::{self, CloseReason, Transport};
 use super::listener::{AcceptedConnection, ClientListener};
-use super::{connection, reserved_connections};
+use super::reserved_connections::{Entitlement, find_entitlement};
 use crate::request::context::ConnectionContext;
 use crate::request::dispatch::Dispatcher;
 
@@ -31,6 +35,15 @@ struct ListenerContext {
     dispatcher: Dispatcher,
     run_queue: Arc<RunQueue>,
     stopping: watch::Receiver<bool>,
+}
+
+/// The terms on which a connection is served.
+struct Admission {
+    limits: ConnectionLimits,
+    /// See [`Transport::restriction`].
+    restriction: Option<Cause>,
+    /// True if the connection takes a slot of the reserve, from which a later one can evict it.
+    is_reserved: bool,
 }
 
 /// Starts the task that accepts connections until the node stops.
@@ -67,30 +80,46 @@ async fn accept(ctx: ListenerContext, listener: Listener) {
                 _ = stopping.wait_for(|stopping| *stopping) => return,
             }
         }
-        if headroom == FdHeadroom::Available
-            && let Err(wait) = ctx
-                .dispatcher
-                .services
-                .node
-                .check_ip_connection_rate(&ctx.listener.name, host)
-        {
-            ctx.throttle_connection(stream, host, wait);
-            continue;
-        }
-        match headroom {
-            FdHeadroom::Available => ctx.admit(stream, host),
-            FdHeadroom::Reserved => {
-                acceptor.warn_out_of_fds();
-                task::spawn_isolated(
-                    ctx.clone()
-                        .serve_if_internal(stream, host, Cause::OutOfDescriptors),
-                );
+        let node = &ctx.dispatcher.services.node;
+        if headroom != FdHeadroom::Available {
+            acceptor.warn_out_of_fds();
+            match into_reserved_descriptor(node, stream, headroom).await {
+                Some(stream) => ctx.admit_beyond(Cause::OutOfDescriptors, Duration::ZERO, stream, host),
+                None => ctx.record_failure(Cause::OutOfDescriptors, host),
             }
-            FdHeadroom::Exhausted => {
-                acceptor.warn_out_of_fds();
-                ctx.record_failure(Cause::OutOfDescriptors, host);
-            }
+        } else if let Err(wait) = node.check_ip_connection_rate(&ctx.listener.name, host) {
+            let reason = "the client's IP address exceeded its connection_creation_rate quota";
+            ctx.listener.record_rejection(host, "rate", &reason);
+            // A client that reconnects as soon as it is rejected would otherwise connect even more often.
+            ctx.admit_beyond(Cause::AddressRate, wait, stream, host);
+        } else {
+            ctx.admit(stream, host);
         }
+    }
+}
+
+/// Moves a connection out of the descriptors that files need, into that of a connection that it evicts. Otherwise clients that
+/// have proved nothing could hold all reserved descriptors.
+async fn into_reserved_descriptor(node: &Node, stream: TcpStream, headroom: FdHeadroom) -> Option<TcpStream> {
+    if headroom != FdHeadroom::Exhausted {
+        return Some(stream);
+    }
+    if !node.excess_connections.close_one().await {
+        return None;
+    }
+    // A duplicate gets the lowest free descriptor.
+    let moved = stream.into_std().ok()?.try_clone().ok()?;
+    if fd_headroom(&moved) == FdHeadroom::Exhausted {
+        return None;
+    }
+    TcpStream::from_std(moved).ok()
+}
+
+/// Waits until the connection has lost its slot of the reserve, if it has one.
+async fn evicted(slot: Option<&mut Slot>) {
+    match slot {
+        Some(slot) => slot.evicted().await,
+        None => pending().await,
     }
 }
 
@@ -101,35 +130,64 @@ impl ListenerContext {
         match connections.check(&self.listener.name, host, self.limits(host)) {
             Ok(()) if self.listener.is_plaintext() => {
                 let accepted = AcceptedConnection::without_sasl(Socket::Plain(stream), Peer::anonymous());
-                self.serve_within(self.limits(host), accepted, host);
+                self.serve(&self.ordinary(host), accepted, host);
             }
             Ok(()) => {
                 task::spawn_isolated(self.clone().handshake_and_serve(stream, host));
             }
-            Err(limit) => self.admit_beyond(limit, stream, host),
+            Err(Limit::Address) => self.record_failure(self.record_rejection(Limit::Address, host), host),
+            Err(limit) => self.admit_beyond(self.record_rejection(limit, host), Duration::ZERO, stream, host),
         }
     }
 
     async fn handshake_and_serve(self, stream: TcpStream, host: IpAddr) {
         if let Some(accepted) = self.listener.handshake(&self.dispatcher, stream, host).await {
-            self.serve_within(self.limits(host), accepted, host);
+            self.serve(&self.ordinary(host), accepted, host);
         }
     }
 
-    /// Lets replication go on at a full broker, and lets the operator see the cause and raise the limit.
-    fn admit_beyond(&self, limit: Limit, stream: TcpStream, host: IpAddr) {
-        let cause = self.record_rejection(limit, host);
-        if limit == Limit::Address {
-            return self.record_failure(cause, host);
-        }
-        let Ok(permit) = Arc::clone(&self.listener.throttled_permits).try_acquire_owned() else {
-            return self.record_failure(cause, host);
-        };
+    /// Serves only brokers and operators, so that replication goes on and the limit can be raised. Any other client fails for
+    /// `cause`, and its connection is closed once `close_delay` has passed.
+    fn admit_beyond(&self, cause: Cause, close_delay: Duration, stream: TcpStream, host: IpAddr) {
+        let pool = &self.dispatcher.services.node.excess_connections.pending;
+        let mut slot = pool.acquire(self.holder(host, Principal::anonymous()));
         let ctx = self.clone();
         task::spawn_isolated(async move {
-            ctx.serve_if_internal(stream, host, cause).await;
-            drop(permit);
+            tokio::select! {
+                biased;
+                () = ctx.serve_if_entitled(cause, close_delay, stream, host) => {}
+                () = slot.evicted() => ctx.record_failure(cause, host),
+            }
         });
+    }
+
+    async fn serve_if_entitled(&self, cause: Cause, close_delay: Duration, stream: TcpStream, host: IpAddr) {
+        let delay = task::sleep(close_delay);
+        let handshake = self
+            .listener
+            .handshake_with_timeout(&self.dispatcher, stream, host);
+        let Some(mut accepted) = handshake.await else {
+            return;
+        };
+        let node = &self.dispatcher.services.node;
+        let (restriction, is_reserved) =
+            match find_entitlement(node, &self.listener.name, host, &mut accepted).await {
+                Some(Entitlement::Broker) => (None, false),
+                Some(Entitlement::EarlierBroker) => (None, true),
+                Some(Entitlement::Operator) => (Some(cause), true),
+                // Only proof lifts the quota of an address.
+                Some(Entitlement::PossibleOperator) if cause != Cause::AddressRate => (Some(cause), true),
+                Some(Entitlement::PossibleOperator) | None => {
+                    self.record_failure(cause, host);
+                    return delay.await;
+                }
+            };
+        let admission = Admission {
+            limits: self.limits(host).only_per_ip(),
+            restriction,
+            is_reserved,
+        };
+        self.serve(&admission, accepted, host);
     }
 
     fn limits(&self, host: IpAddr) -> ConnectionLimits {
@@ -137,62 +195,44 @@ impl ListenerContext {
         node.connection_limits(&self.listener.name, host)
     }
 
-    fn serve_within(&self, limits: ConnectionLimits, accepted: AcceptedConnection, host: IpAddr) {
-        if let Err(limit) = self.spawn_connection(limits, accepted, host) {
+    fn ordinary(&self, host: IpAddr) -> Admission {
+        Admission {
+            limits: self.limits(host),
+            restriction: None,
+            is_reserved: false,
+        }
+    }
+
+    fn holder(&self, host: IpAddr, principal: Principal) -> Holder {
+        Holder {
+            listener: Arc::clone(&self.listener.name),
+            host,
+            principal,
+        }
+    }
+
+    fn serve(&self, admission: &Admission, accepted: AcceptedConnection, host: IpAddr) {
+        if let Err(limit) = self.spawn_connection(admission, accepted, host) {
             let cause = self.record_rejection(limit, host);
             self.record_failure(cause, host);
         }
     }
 
-    /// Serves only brokers and the CLI. Any other client fails for `cause`; its connection is returned if it completed the
-    /// handshake.
-    async fn serve_if_internal(
-        self,
-        stream: TcpStream,
-        host: IpAddr,
-        cause: Cause,
-    ) -> Option<AcceptedConnection> {
-        let mut accepted = self
-            .listener
-            .handshake_with_timeout(&self.dispatcher, stream, host)
-            .await?;
-        if !reserved_connections::is_internal_client(&mut accepted.socket).await {
-            self.record_failure(cause, host);
-            return Some(accepted);
-        }
-        self.serve_within(self.limits(host).with_reserve(), accepted, host);
-        None
-    }
-
-    /// Closes a connection from an address that exceeded its connection rate. The close is delayed, because otherwise a
-    /// client that reconnects immediately would connect even more often.
-    fn throttle_connection(&self, stream: TcpStream, host: IpAddr, wait: Duration) {
-        let reason = "the client's IP address exceeded its connection_creation_rate quota";
-        let client_listener = &self.listener;
-        let ctx = self.clone();
-        client_listener.record_rejection(host, "rate", &reason);
-        let Ok(permit) = Arc::clone(&client_listener.throttled_permits).try_acquire_owned() else {
-            return;
-        };
-        task::spawn_isolated(async move {
-            let delay = task::sleep(wait);
-            let closed = ctx.serve_if_internal(stream, host, Cause::AddressRate).await;
-            if closed.is_some() {
-                delay.await;
-            }
-            drop((closed, permit));
-        });
-    }
-
     fn spawn_connection(
         &self,
-        limits: ConnectionLimits,
+        admission: &Admission,
         accepted: AcceptedConnection,
         host: IpAddr,
     ) -> Result<(), Limit> {
         let dispatcher = self.dispatcher.clone();
         let node = &dispatcher.services.node;
-        let admitted = node.connections.try_acquire(&self.listener.name, host, limits)?;
+        let admitted = node
+            .connections
+            .try_acquire(&self.listener.name, host, admission.limits)?;
+        let mut slot = admission.is_reserved.then(|| {
+            let holder = self.holder(host, accepted.session.peer().principal.clone());
+            node.excess_connections.reserved.acquire(holder)
+        });
         node.metrics.connections.inc();
         let client = ConnectionContext {
             listener: Arc::clone(&self.listener.name),
@@ -213,16 +253,22 @@ impl ListenerContext {
             frame_reader: accepted.frame_reader,
             authenticator: self.listener.authenticator.clone(),
             failures: Arc::clone(&self.listener.failures),
+            restriction: admission.restriction,
         };
         let stopping = self.stopping.clone();
         let client_listener = Arc::clone(&self.listener);
         self.run_queue.detach_isolated(Box::pin(async move {
-            match connection::serve(transport, dispatcher, client, stopping).await {
+            let ended = tokio::select! {
+                biased;
+                () = evicted(slot.as_mut()) => Ok(CloseReason::Evicted),
+                ended = connection::serve(transport, dispatcher, client, stopping) => ended,
+            };
+            match ended {
                 Ok(CloseReason::UnexpectedTls) => client_listener.record_unexpected_tls(host),
                 Ok(ended) => debug!(%host, ?ended, "connection closed"),
                 Err(error) => debug!(%host, %error, "connection failed"),
             }
-            drop(admitted);
+            drop((admitted, slot));
         }));
         Ok(())
     }

@@ -1,28 +1,30 @@
-//! Tells brokers and the CLI from applications by their client ID.
+//! Tells brokers and the CLI from applications, so that their successes do not hide that applications fail.
 //!
-//! Anyone can claim a client ID, so this module must not be used to authorize.
+//! Any client can behave like the CLI, so this module must not be used to authorize.
 
-use broker_node::peers::broker_client;
-use wire::{ApiKey, RequestHeader};
+use wire::ApiKey;
 
-/// The client ID of the `millrace` CLI.
-const CLI_CLIENT_ID: &str = "millrace";
+use crate::request::sender::Sender;
+use crate::request::session::ClientSession;
 
-/// What the sender of a request claims to be.
+/// The kind of a request's sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientKind {
     Application,
     Broker,
+    /// The client has asked for the private APIs, which no Kafka client does.
     Cli,
 }
 
 impl ClientKind {
-    /// Returns the kind that a request's client ID names.
-    pub fn of(header: &RequestHeader) -> Self {
-        match header.client_id.as_deref() {
-            Some(CLI_CLIENT_ID) => Self::Cli,
-            Some(broker_client::CLIENT_ID) => Self::Broker,
-            _ => Self::Application,
+    /// Returns the kind of a sender.
+    pub fn of(sender: Sender, session: &ClientSession) -> Self {
+        if sender.is_broker() {
+            Self::Broker
+        } else if session.wants_private_apis() {
+            Self::Cli
+        } else {
+            Self::Application
         }
     }
 

@@ -40,6 +40,7 @@ use super::client_kind::ClientKind;
 use super::credentials::has_token_ended;
 use super::idle_timeout::IdleTimer;
 use super::request_timer::{StepReport, TimedStep, charge_cpu_time};
+use super::reserved_connections::is_for_applications;
 use super::sasl_transport::UnauthenticatedPeer;
 use crate::request::context::ConnectionContext;
 use crate::request::dispatch::{self, Dispatcher};
@@ -64,6 +65,8 @@ pub enum CloseReason {
     UnexpectedTls,
     /// The idle timeout expired, or a silent producer may be stuck.
     Idle,
+    /// A later connection took its slot of the reserve.
+    Evicted,
     /// This node is stopping.
     Stopping,
 }
@@ -90,6 +93,8 @@ pub struct Transport {
     /// Handles re-authentication.
     pub authenticator: Option<Arc<SaslAuthenticator>>,
     pub failures: Arc<ListenerFailures>,
+    /// Set if the connection is an operator's, beyond a limit. The requests of applications then fail for this cause.
+    pub restriction: Option<Cause>,
 }
 
 #[doc(alias = "KafkaChannel")]
@@ -101,6 +106,7 @@ struct Connection {
     /// `None` until the first request starts.
     client_kind: Option<ClientKind>,
     failures: Arc<ListenerFailures>,
+    restriction: Option<Cause>,
     registration: Registration,
     authenticator: Option<Arc<SaslAuthenticator>>,
     quotas: ClientQuotas,
@@ -231,6 +237,7 @@ impl Connection {
             frame_reader,
             authenticator,
             failures,
+            restriction,
         } = transport;
         let limits = &node.settings.limits;
         let pool = Arc::clone(&node.memory_pool);
@@ -252,6 +259,7 @@ impl Connection {
             client,
             client_kind: None,
             failures,
+            restriction,
             authenticator,
             frame_reader: frame_reader
                 .unwrap_or_else(|| FrameReader::with_pool(frame_bytes_max, pool))
@@ -521,15 +529,22 @@ impl Connection {
         let Some((header, body)) = queued.request else {
             return Some(Event::Completed(id, RequestOutcome::Close));
         };
+        if let Some(cause) = self.restriction
+            && is_for_applications(header.api_key)
+        {
+            self.failures
+                .record_failure(Attempt::Connection, cause, self.client.host, String::new());
+            return Some(Event::Completed(id, RequestOutcome::Close));
+        }
         self.frame = queued.frame;
-        self.record_sender(ClientKind::of(&header));
         let mut timings = RequestTimings::arrived(header.api_key, header.api_version, queued.received_at);
         timings.first_byte = queued.first_byte;
         self.active_at = self.node.clock.now();
         timings.started = Some(self.active_at);
         self.timings.push((id, timings, queued.meter.clone()));
         let state = self.dispatcher.start(&self.client, &header, body, queued.meter);
-        // This runs after the handler, because the ApiVersions handler records the client's library.
+        // These run after the handler, because ApiVersions records the client's library and the APIs that it wants.
+        self.record_sender(&header);
         self.client.record_request(&mut self.registration, &header);
         match state {
             HandlerState::Completed(result) => Some(self.on_completed(id, result)),
@@ -548,9 +563,13 @@ impl Connection {
 
     /// Only an application shows that clients can connect. Brokers and the CLI have reserved connections, and often other
     /// credentials.
-    fn record_sender(&mut self, kind: ClientKind) {
+    fn record_sender(&mut self, header: &RequestHeader) {
+        let sender = self
+            .client
+            .sender(&self.node, &self.node.published.load().image, header);
+        let kind = ClientKind::of(sender, &self.client.session);
         let is_first = self.client_kind.replace(kind).is_none();
-        if is_first && kind == ClientKind::Application {
+        if is_first && kind == ClientKind::Application && self.restriction.is_none() {
             let session = self.client.session.sasl_session();
             self.failures
                 .record_connected(session.map(|session| session.mechanism.name()));

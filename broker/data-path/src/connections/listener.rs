@@ -24,13 +24,10 @@ use super::plaintext_on_tls;
 use crate::request::dispatch::Dispatcher;
 use crate::request::session::ClientSession;
 
-/// The handshake timeout when file descriptors are scarce.
+/// The handshake timeout of a connection beyond a limit.
 const SHORT_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The maximum number of plaintext clients that are sent an error response at a time.
 const PLAINTEXT_REPLIES_MAX: usize = 64;
-/// The maximum number of throttled connections; further ones are closed immediately. Each holds a file descriptor for
-/// up to one quota window and may need a handshake to find out whether it is a node.
-const THROTTLED_CONNECTIONS_MAX: usize = 256;
 
 /// A connection that has completed its handshakes.
 pub struct AcceptedConnection {
@@ -60,8 +57,6 @@ pub struct ClientListener {
     pending_handshakes: PendingHandshakes,
     /// Permits for sending error responses to plaintext clients.
     plaintext_permits: Semaphore,
-    /// Permits for holding connections that exceeded the connection rate or a limit.
-    pub throttled_permits: Arc<Semaphore>,
     pub failures: Arc<ListenerFailures>,
     metrics: Arc<BrokerMetrics>,
 }
@@ -80,7 +75,6 @@ impl ClientListener {
             authenticator,
             pending_handshakes: PendingHandshakes::default(),
             plaintext_permits: Semaphore::new(PLAINTEXT_REPLIES_MAX),
-            throttled_permits: Arc::new(Semaphore::new(THROTTLED_CONNECTIONS_MAX)),
             failures: metrics.client_failures.listener(name),
             metrics,
         }

@@ -1,64 +1,100 @@
-//! Identifies the clients that are still served when all connection slots are taken: other brokers, which replication
-//! needs, and the CLI, which diagnoses the problem.
+//! Decides which clients are still served beyond a limit: other brokers, which replication needs, and operators, who
+//! diagnose the problem and raise the limit.
 //!
-//! This module must not consume bytes from a connection. This module only peeks at the bytes.
+//! This module must not consume bytes from a connection, or take a client's name for evidence.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
+use broker_node::node::Node;
 use broker_node::sockets::socket::Socket;
 use bytes::Bytes;
-use wire::{Reader, RequestHeader};
+use metadata::image::Image;
+use metadata::principal::Principal;
+use metadata::security::{AuthorizationResult, Operation};
+use wire::{ApiKey, Reader, RequestHeader};
 
-use super::client_kind::ClientKind;
+use super::listener::AcceptedConnection;
+use crate::request::sender::{Origin, Sender};
 
 /// Brokers and the CLI send their first request immediately.
 const PEEK_TIMEOUT: Duration = Duration::from_secs(1);
 /// The size of a request's length prefix.
 const PREFIX_BYTES: usize = 4;
-/// Enough for the header of their first request.
-const HEADER_BYTES_MAX: usize = 128;
+/// Enough for the header of a broker's request, and for the whole ApiVersions request of the CLI.
+const PEEK_BYTES_MAX: usize = 256;
 
-/// Returns true if the client ID in the first request is a broker's or the CLI's.
-pub async fn is_internal_client(socket: &mut Socket) -> bool {
-    let mut first = [0; HEADER_BYTES_MAX];
-    let peeked = task::timeout(PEEK_TIMEOUT, socket.peek(&mut first)).await;
-    matches!(peeked, Ok(Ok(count)) if has_internal_client_id(&first[..count]))
+/// The reason to serve a client beyond a limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Entitlement {
+    /// The client has the secret of a broker.
+    Broker,
+    /// See [`Sender::EarlierBroker`].
+    EarlierBroker,
+    /// The client has authenticated as a node or a super user, or an ACL lets its principal change the limit.
+    Operator,
+    /// The inter-broker listener lets this client change the limit without proof that it is an operator, and the client has
+    /// asked for the private APIs. The latter only spares applications a connection that they could not use.
+    PossibleOperator,
 }
 
-fn has_internal_client_id(request: &[u8]) -> bool {
-    let header = request.get(PREFIX_BYTES..).unwrap_or_default();
-    let header = RequestHeader::decode(&mut Reader::new(Bytes::copy_from_slice(header)));
-    header.is_ok_and(|header| ClientKind::of(&header) != ClientKind::Application)
-}
-
-#[cfg(test)]
-mod tests {
-    use wire::messages::api_versions::ApiVersionsRequest;
-    use wire::messages::fetch::FetchRequest;
-    use wire::{ApiVersion, CorrelationId, frame};
-
-    use super::*;
-
-    #[test]
-    fn brokers_and_the_cli_are_recognized_by_their_first_request() {
-        let hello = |name| {
-            let request = ApiVersionsRequest::default();
-            frame::request(ApiVersion(4), CorrelationId(1), name, &request)
-                .unwrap()
-                .into_bytes()
-        };
-        let fetch = frame::request(
-            ApiVersion(13),
-            CorrelationId(1),
-            Some("millrace-replica"),
-            &FetchRequest::default(),
-        );
-        assert!(has_internal_client_id(&hello(Some("millrace"))));
-        assert!(has_internal_client_id(&fetch.unwrap().into_bytes()));
-        for other in [None, Some(""), Some("millrace-bench"), Some("orders")] {
-            assert!(!has_internal_client_id(&hello(other)), "{other:?}");
-        }
-        assert!(!has_internal_client_id(b"GET / HTTP/1.1\r\n\r\n"));
-        assert!(!has_internal_client_id(b"\0\0"));
+/// Waits for a client's first request, and returns the reason to serve the client, if there is one.
+pub async fn find_entitlement(
+    node: &Node,
+    listener: &str,
+    host: IpAddr,
+    accepted: &mut AcceptedConnection,
+) -> Option<Entitlement> {
+    let (header, body) = peek_request(&mut accepted.socket).await?;
+    let session = &accepted.session;
+    session.record_requested_apis(&header, &body);
+    let origin = Origin {
+        listener,
+        host,
+        session,
+    };
+    let image = &node.published.load().image;
+    match Sender::of(node, image, &origin, &header) {
+        Sender::Broker(_) => Some(Entitlement::Broker),
+        Sender::EarlierBroker => Some(Entitlement::EarlierBroker),
+        Sender::Client | Sender::Unregistered | Sender::WrongListener(_) => as_operator(node, image, &origin),
     }
+}
+
+/// Returns true for the APIs that an operator's reserved connection does not get, because applications would work through it.
+pub fn is_for_applications(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::Produce
+            | ApiKey::Fetch
+            | ApiKey::ShareFetch
+            | ApiKey::JoinGroup
+            | ApiKey::ConsumerGroupHeartbeat
+            | ApiKey::ShareGroupHeartbeat
+            | ApiKey::StreamsGroupHeartbeat
+    )
+}
+
+fn as_operator(node: &Node, image: &Image, origin: &Origin<'_>) -> Option<Entitlement> {
+    let peer = origin.session.peer();
+    let permission = origin.authorize_cluster(node, image, Operation::AlterConfigs);
+    let is_named = node.is_node_principal(&peer)
+        || node.settings.super_users.contains(&peer.principal)
+        || matches!(permission, Some(AuthorizationResult::AllowedBy(_)));
+    if is_named && peer.principal != Principal::anonymous() {
+        return Some(Entitlement::Operator);
+    }
+    let is_possible = origin.listener == node.settings.inter_broker_listener
+        && permission.is_none_or(AuthorizationResult::is_allowed)
+        && origin.session.wants_private_apis();
+    is_possible.then_some(Entitlement::PossibleOperator)
+}
+
+/// Returns the header of the next request, and the start of its body.
+async fn peek_request(socket: &mut Socket) -> Option<(RequestHeader, Reader)> {
+    let mut first = [0; PEEK_BYTES_MAX];
+    let peeked = task::timeout(PEEK_TIMEOUT, socket.peek(&mut first)).await;
+    let request = first.get(PREFIX_BYTES..peeked.ok()?.ok()?)?;
+    let mut reader = Reader::new(Bytes::copy_from_slice(request));
+    Some((RequestHeader::decode(&mut reader).ok()?, reader))
 }

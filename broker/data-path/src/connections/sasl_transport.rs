@@ -100,6 +100,7 @@ impl SaslTransport for UnauthenticatedPeer<'_> {
     }
 
     fn api_versions(&self, header: &RequestHeader, body: Reader) -> Option<Encoded> {
+        self.client.session.record_requested_apis(header, &body);
         let ctx = RequestContext::new(
             &self.dispatcher.services,
             self.client,

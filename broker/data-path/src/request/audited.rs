@@ -1,12 +1,41 @@
-//! Adds administrative requests to the audit log, with their outcomes.
+//! Adds administrative requests and the uses of broker secrets to the audit log, with their outcomes.
 
-use audit::KafkaRequest;
+use audit::{Event, KafkaRequest, Kind};
 use futures::FutureExt as _;
 use server::Authorize as _;
 use wire::ApiKey;
 
+use super::context::RequestContext;
 use super::decode::RawRequest;
 use super::response::{HandlerResult, HandlerState, HandlerStep};
+use super::sender::Sender;
+use super::session::SecretUse;
+
+/// The mechanism in the event of a broker secret.
+const SECRET_MECHANISM: &str = "BrokerSecret";
+
+/// Records that a request has a broker secret: once for each connection, and again if the outcome changes.
+pub fn record_secret(ctx: &RequestContext) {
+    let (log, client) = ctx.audit();
+    let secret_use = match ctx.sender {
+        Sender::Broker(id) => SecretUse::Accepted(id),
+        Sender::WrongListener(id) => SecretUse::WrongListener(id),
+        Sender::Client | Sender::EarlierBroker | Sender::Unregistered => SecretUse::Unknown,
+    };
+    if !log.is_enabled() || !ctx.session.record_secret_use(secret_use) {
+        return;
+    }
+    log.record(|| {
+        let event = Event::new(Kind::Authentication, client, SECRET_MECHANISM, Vec::new());
+        match secret_use {
+            SecretUse::Accepted(id) => event.with_detail(&format!("the secret of broker {id}")),
+            SecretUse::WrongListener(id) => event.with_failure(Some(format!(
+                "the secret of broker {id}, which does not connect to this listener; restart that broker to replace it"
+            ))),
+            SecretUse::Unknown => event.with_failure(Some("the secret of no registered broker")),
+        }
+    });
+}
 
 /// Starts a handler.
 pub fn run(handler: fn(RawRequest) -> HandlerState, request: RawRequest) -> HandlerState {

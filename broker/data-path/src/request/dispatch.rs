@@ -53,11 +53,18 @@ impl Dispatcher {
             header: header.clone(),
             body,
         };
+        if header.broker_secret.is_some() {
+            audited::record_secret(&request.ctx);
+        }
         if api == ApiKey::ApiVersions {
+            client.session.record_requested_apis(header, &request.body);
             return self.list_apis(request);
         }
         // A broker retries after a closed connection. It would take a denial for final, and skip a dead letter.
-        if request.ctx.sender == Sender::Unregistered {
+        if matches!(
+            request.ctx.sender,
+            Sender::Unregistered | Sender::WrongListener(_)
+        ) {
             return HandlerState::Completed(HandlerResult::Close);
         }
         let mut handlers = self.tables.iter().flat_map(|table| table.iter());

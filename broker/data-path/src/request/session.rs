@@ -7,10 +7,20 @@ use std::sync::{Arc, OnceLock};
 
 use broker_node::node::clients::{Software, truncated};
 use broker_node::peers::identity;
-use ids::IncarnationId;
+use ids::{BrokerId, IncarnationId};
+use parking_lot::Mutex;
 use server::sasl::{Authenticated, SaslSession};
 use tls::Peer;
-use wire::BrokerSecret;
+use wire::messages::ApiVersionsRequest;
+use wire::{ApiKey, BrokerSecret, Message as _, Reader, RequestHeader};
+
+/// The outcome of a request's broker secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SecretUse {
+    Accepted(BrokerId),
+    WrongListener(BrokerId),
+    Unknown,
+}
 
 /// The identity of a connection until its next authentication.
 #[derive(Debug)]
@@ -19,6 +29,9 @@ pub struct ClientSession {
     sasl_session: Option<SaslSession>,
     token_id: Option<String>,
     software: OnceLock<Software>,
+    wants_private_apis: AtomicBool,
+    /// The last use of a broker secret that the audit log has.
+    audited_secret: Mutex<Option<SecretUse>>,
     /// The first broker secret that the connection has sent, and its hash.
     first_secret: OnceLock<(BrokerSecret, IncarnationId)>,
     /// The transactional ID of a librdkafka producer. It has only one.
@@ -35,6 +48,8 @@ impl ClientSession {
             sasl_session: None,
             token_id: None,
             software: OnceLock::new(),
+            wants_private_apis: AtomicBool::new(false),
+            audited_secret: Mutex::default(),
             first_secret: OnceLock::new(),
             transactional_id: OnceLock::new(),
             is_sending_offsets: AtomicBool::new(false),
@@ -51,6 +66,8 @@ impl ClientSession {
             sasl_session: Some(result.session),
             token_id: result.token_id,
             software: self.software.clone(),
+            wants_private_apis: AtomicBool::new(self.wants_private_apis()),
+            audited_secret: Mutex::default(),
             first_secret: OnceLock::new(),
             transactional_id: OnceLock::new(),
             is_sending_offsets: AtomicBool::new(false),
@@ -77,6 +94,28 @@ impl ClientSession {
         let hash = || identity::incarnation_of(secret);
         let (first, incarnation) = self.first_secret.get_or_init(|| (secret, hash()));
         if *first == secret { *incarnation } else { hash() }
+    }
+
+    /// Records a use of a broker secret. Returns true if it differs from the previous one.
+    pub fn record_secret_use(&self, secret_use: SecretUse) -> bool {
+        self.audited_secret.lock().replace(secret_use) != Some(secret_use)
+    }
+
+    /// Records it if the request is an ApiVersions request that asks for the private APIs.
+    pub fn record_requested_apis(&self, header: &RequestHeader, body: &Reader) {
+        let version = header.api_version;
+        if header.api_key == ApiKey::ApiVersions
+            && header.api_key.versions().contains(&version)
+            && ApiVersionsRequest::decode(version, &mut body.clone())
+                .is_ok_and(|request| request.include_private_apis)
+        {
+            self.wants_private_apis.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns true if the client has asked for the private APIs. Any client can, so it proves nothing.
+    pub fn wants_private_apis(&self) -> bool {
+        self.wants_private_apis.load(Ordering::Relaxed)
     }
 
     /// Records the client's library. The first one that a connection names applies.

@@ -22,7 +22,11 @@ impl Node {
         let overrides = parse_per_ip_limits(&overrides.unwrap_or_default()).unwrap_or_default();
         let ip_override = overrides.get(&host.to_canonical()).copied();
         ConnectionLimits {
-            total: count(self.dynamic_config(image, keys::MAX_CONNECTIONS)),
+            total: if self.is_dedicated_inter_broker(listener) {
+                usize::MAX
+            } else {
+                count(self.dynamic_config(image, keys::MAX_CONNECTIONS))
+            },
             per_listener: count(self.listener_limit(image, listener, keys::MAX_CONNECTIONS)),
             per_ip: ip_override.map_or_else(
                 || count(self.dynamic_config(image, keys::MAX_CONNECTIONS_PER_IP)),

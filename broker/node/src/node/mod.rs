@@ -61,7 +61,7 @@ use crate::peers::identity;
 use crate::peers::transactions::PeerClients;
 use crate::peers::{Connector, Departures};
 use crate::quotas::QuotaManager;
-use crate::sockets::connection_limits::ConnectionCounts;
+use crate::sockets::connection_limits::{ConnectionCounts, ExcessConnections};
 use crate::sockets::memory_pool::MemoryPool;
 use crate::telemetry::{SubscriptionCache, TelemetryStore};
 
@@ -121,6 +121,7 @@ pub struct Node {
     pub health: Arc<Health>,
     /// The counts of client connections.
     pub connections: Arc<ConnectionCounts>,
+    pub excess_connections: ExcessConnections,
     pub clients: Arc<ClientRegistry>,
     /// The subscriptions to client metrics, and the metrics that clients have pushed.
     pub subscriptions: SubscriptionCache,
@@ -211,6 +212,7 @@ impl Node {
             config: parts.config,
             fetch_sessions: FetchSessions::new(sessions_max),
             connections: Arc::default(),
+            excess_connections: ExcessConnections::default(),
             audit: AuditLog::default(),
             metrics: parts.metrics,
             health: parts.health,

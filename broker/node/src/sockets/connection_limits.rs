@@ -10,8 +10,37 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-/// Enough for the fetchers of a large cluster and a few commands. Anyone can claim to be a broker, so it is bounded.
-const RESERVED_CONNECTIONS: usize = 128;
+use super::evicting_pool::EvictingPool;
+
+/// Each holds a file descriptor for its handshake and first request, or for up to one quota window.
+const PENDING_CONNECTIONS_MAX: usize = 256;
+/// Enough for a few commands and consoles, and for the fetchers of the brokers that have no secret.
+const RESERVED_CONNECTIONS_MAX: usize = 128;
+
+/// The connections beyond a limit, except those of brokers that have shown their secret.
+#[derive(Debug)]
+pub struct ExcessConnections {
+    /// Those that have yet to show a reason to be served, or wait to be closed.
+    pub pending: EvictingPool,
+    /// Those that are served.
+    pub reserved: EvictingPool,
+}
+
+impl Default for ExcessConnections {
+    fn default() -> Self {
+        Self {
+            pending: EvictingPool::new(PENDING_CONNECTIONS_MAX),
+            reserved: EvictingPool::new(RESERVED_CONNECTIONS_MAX),
+        }
+    }
+}
+
+impl ExcessConnections {
+    /// Closes a connection to free its file descriptor. Returns false if there is none.
+    pub async fn close_one(&self) -> bool {
+        self.pending.close_one().await || self.reserved.close_one().await
+    }
+}
 
 /// The number of open connections.
 #[derive(Debug, Default)]
@@ -41,12 +70,12 @@ pub struct ConnectionLimits {
 }
 
 impl ConnectionLimits {
-    /// Returns the limits for brokers and the CLI. That of an address stays, because it can be meant to keep a host out.
+    /// Returns the limits for brokers and operators. That of an address stays, because it can be meant to keep a host out.
     #[must_use]
-    pub fn with_reserve(self) -> Self {
+    pub fn only_per_ip(self) -> Self {
         Self {
-            total: self.total.saturating_add(RESERVED_CONNECTIONS),
-            per_listener: self.per_listener.saturating_add(RESERVED_CONNECTIONS),
+            total: usize::MAX,
+            per_listener: usize::MAX,
             ..self
         }
     }

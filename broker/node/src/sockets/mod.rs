@@ -4,6 +4,7 @@
 
 pub mod connection_limits;
 pub mod disk_read;
+pub mod evicting_pool;
 mod frame_buffers;
 pub mod memory_pool;
 mod page_cache;

@@ -413,7 +413,9 @@ impl Client {
                  max.connections.per.ip"
             ),
             // A SASL listener allows only ApiVersions before authentication.
-            2 if is_closed && self.conn_config.sasl.is_none() => format!("{reason}; {SASL_HINT}"),
+            2 if is_closed && self.conn_config.sasl.is_none() => {
+                format!("{reason}; the broker may have reached max.connections, or {SASL_HINT}")
+            }
             _ => reason,
         }
     }

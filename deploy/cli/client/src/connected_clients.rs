@@ -50,9 +50,15 @@ impl ConnectedClient {
         self.apis.contains_key(api.name())
     }
 
-    /// Returns true for a broker, a mirror or the `millrace` command.
+    /// Returns true for a broker, a mirror or the `millrace` command. An application may have the same client ID, but these
+    /// name their library whenever they send ApiVersions.
     pub fn is_millrace(&self) -> bool {
-        ["millrace", "millrace-replica", "millrace-mirror"].contains(&self.identity.client_id.as_str())
+        let ClientIdentity {
+            client_id, library, ..
+        } = &self.identity;
+        ["millrace", "millrace-replica", "millrace-mirror"].contains(&client_id.as_str())
+            && (library.as_deref() == Some("millrace")
+                || (library.is_none() && !self.uses(ApiKey::ApiVersions)))
     }
 
     fn add(&mut self, broker: i32, connection: ClientConnection) {
