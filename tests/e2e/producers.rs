@@ -197,8 +197,8 @@ fn a_batch_does_not_overtake_the_parts_of_one_that_java_splits() {
 fn each_library_gets_the_error_from_which_it_recovers_when_it_reuses_a_sequence() {
     let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
     let cases = [
-        (JAVA, code::OUT_OF_ORDER_SEQUENCE_NUMBER),
-        (Some("sarama"), code::OUT_OF_ORDER_SEQUENCE_NUMBER),
+        (JAVA, ErrorCode::UNKNOWN_PRODUCER_ID.0),
+        (Some("sarama"), ErrorCode::UNKNOWN_PRODUCER_ID.0),
         (LIBRDKAFKA, ErrorCode::UNKNOWN_PRODUCER_ID.0),
         (UNNAMED, code::NOT_LEADER_OR_FOLLOWER),
     ];
@@ -215,4 +215,21 @@ fn each_library_gets_the_error_from_which_it_recovers_when_it_reuses_a_sequence(
         assert_eq!(producer.send(0), code::NONE);
         assert_eq!(producer.send_batch(1, Batch::new(&[b"other"])), code::NONE);
     }
+}
+
+/// KafkaJS may retry a keyless record in another partition, so that it keeps the sequence of the written batch for ever.
+#[test]
+fn kafkajs_continues_if_it_never_retries_the_batch_whose_sequence_it_reuses() {
+    let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
+    let mut producer = Producer::new(&cluster, UNNAMED);
+    assert_eq!(producer.send(0), code::NONE);
+    let other = Batch::new(&[b"other"]).with_producer(producer.id, 0, 0).bytes();
+
+    wait::until_equal("the append", TIMEOUT, (code::NONE, 1), || {
+        let produced = producer.connection.produce(TOPIC, 0, -1, &other)?;
+        Ok((produced.error, produced.base_offset))
+    })
+    .unwrap();
+
+    assert_eq!(producer.send(1), code::NONE);
 }

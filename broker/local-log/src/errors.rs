@@ -258,7 +258,7 @@ pub enum AppendRefusal {
     },
     /// The batch has the sequences of a recent batch, but is not its retry (T-2).
     #[error(
-        "producer {producer} has used sequence number {sequence} before, {reuse}; continue with a new producer"
+        "producer {producer} has used sequence number {sequence} before, for other records or in an aborted transaction; bump its epoch, or continue with a new producer"
     )]
     SequenceReused {
         producer: ProducerId,
@@ -290,14 +290,13 @@ pub enum AppendRefusal {
     },
 }
 
-/// The reason why a batch is not the retry of the one whose sequences it has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+/// The stored batch whose sequences another one has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SequenceReuse {
-    /// The producer may still retry the original.
-    #[error("for other records")]
-    OtherRecords,
-    #[error("in a transaction that has ended")]
-    AfterTransaction,
+    /// The producer's last batch, with the same last sequence too.
+    LastBatch,
+    /// An earlier batch, or one of another size.
+    Other,
 }
 
 impl AppendRefusal {

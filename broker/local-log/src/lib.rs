@@ -58,8 +58,8 @@ pub use log::{
     CleanableRange, CleaningReason, ClosedSegment, CompletedCopy, CopyProgress, DeletedSegment,
     DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan, FutureLog, KeptTail,
     LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail, ProduceVersionLimits,
-    ReadView, ReplacedFiles, RestartPoint, RetentionLimits, ScratchEnvironment, ScratchLog, SyncAction,
-    SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
+    ReadView, ReplacedFiles, RestartPoint, RetentionLimits, RetryRules, ScratchEnvironment, ScratchLog,
+    SyncAction, SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
 };
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};

@@ -7,7 +7,7 @@ use std::sync::mpsc::{Receiver, Sender};
 use std::sync::{Arc, OnceLock, Weak};
 
 use broker_core::offsets::LogStart;
-use broker_core::produce::{Acks, FirstBatches, WaitOutcome, WaiterId};
+use broker_core::produce::{Acks, ProducerLibrary, WaitOutcome, WaiterId};
 use broker_core::replica::{AlterPartitionResult, DeleteRecordsRefusal, FollowerFetch};
 use broker_core::replica_changes::ReplicaChange;
 use bytes::Bytes;
@@ -172,8 +172,8 @@ pub struct AppendOptions {
     pub leader_epoch: Option<LeaderEpoch>,
     /// The batch's role in a transaction.
     pub transaction: Option<TxnAppend>,
-    /// Has an effect only on a client's batches.
-    pub first_batches: FirstBatches,
+    /// The library of a client.
+    pub library: Option<ProducerLibrary>,
 }
 
 /// A DeleteRecords in progress: the local log start offset has advanced, but the followers' may not have.

@@ -1,6 +1,8 @@
 //! The produce path: when an append is allowed, and how long a response waits for the in-sync replicas. Events release
 //! waiters; nothing polls. This module must not know records.
 
+mod library;
+mod reused_sequences;
 #[cfg(test)]
 mod tests;
 mod unknown_producers;
@@ -9,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ids::{BrokerId, LeaderEpoch, Offset};
 
-pub use self::unknown_producers::{
-    BatchSequence, FirstBatch, FirstBatchRefusal, FirstBatches, UnknownProducers,
-};
+pub use self::library::ProducerLibrary;
+pub use self::reused_sequences::ReusedSequences;
+pub use self::unknown_producers::{BatchSequence, FirstBatch, FirstBatchRefusal, UnknownProducers};
 
 /// The producer's `acks` setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

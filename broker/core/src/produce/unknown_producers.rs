@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use ids::{LeaderEpoch, Moment, ProducerId};
 
+use super::ProducerLibrary;
 use crate::mutants::{self, Mutant};
 
 /// A producer that has not retried for this long starts over. Clients give up on a batch after two to five minutes.
@@ -29,20 +30,11 @@ pub struct BatchSequence {
     pub sequence: i32,
 }
 
-/// The number of batches that a client sends to a partition before the first one is acknowledged.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum FirstBatches {
-    /// The next batch waits for the response.
-    One,
-    /// Several may be in flight, even to different leaders.
-    Pipelined,
-}
-
 /// A batch of a producer that has no state in the log.
 #[derive(Clone, Copy, Debug)]
 pub struct FirstBatch {
     pub batch: BatchSequence,
-    pub client: FirstBatches,
+    pub library: ProducerLibrary,
     /// The sequence with which the producer would continue, if the log remembers it from before its state expired.
     pub expected_sequence: Option<i32>,
     pub leader_epoch: LeaderEpoch,
@@ -69,6 +61,8 @@ pub struct UnknownProducers {
 #[derive(Clone, Copy, Debug)]
 struct Rejected {
     lowest_sequence: i32,
+    /// False if the batch before `lowest_sequence` has failed for good, and the one with that sequence has not been seen.
+    is_seen: bool,
     /// `None` if the replica was not the leader.
     leader_epoch: Option<LeaderEpoch>,
     at: Moment,
@@ -77,8 +71,13 @@ struct Rejected {
 impl FirstBatch {
     /// Returns true if another broker may have rejected or lost an earlier batch.
     fn may_follow_missing_batch(&self) -> bool {
-        let is_suspect = self.expected_sequence.is_some() || self.leader_age < PREVIOUS_LEADER_WINDOW;
-        self.client == FirstBatches::Pipelined && self.batch.sequence != 0 && is_suspect
+        let has_skipped = self.expected_sequence.is_some();
+        let is_suspect = match self.library {
+            ProducerLibrary::Pipelining => has_skipped || self.leader_age < PREVIOUS_LEADER_WINDOW,
+            ProducerLibrary::FranzGo => has_skipped,
+            ProducerLibrary::Sarama | ProducerLibrary::WithoutEpochBump => false,
+        };
+        self.batch.sequence != 0 && is_suspect
     }
 }
 
@@ -94,7 +93,11 @@ impl UnknownProducers {
         {
             return Ok(());
         }
-        let rejected = self.rejected.get(&(batch.producer, batch.producer_epoch));
+        // aiokafka skips a sequence for every failed batch, even one that this replica has not seen.
+        let rejected = self
+            .rejected
+            .get(&(batch.producer, batch.producer_epoch))
+            .filter(|rejected| rejected.is_seen || first.library == ProducerLibrary::Pipelining);
         let follows_rejected =
             rejected.is_some_and(|rejected| precedes(rejected.lowest_sequence, batch.sequence));
         // Since an attempt in an earlier epoch, the client may have sent any of its batches to another leader.
@@ -113,6 +116,7 @@ impl UnknownProducers {
     pub fn on_rejected(&mut self, batch: BatchSequence, leader_epoch: Option<LeaderEpoch>, now: Moment) {
         let own = Rejected {
             lowest_sequence: batch.sequence,
+            is_seen: true,
             leader_epoch,
             at: now,
         };
@@ -141,6 +145,7 @@ impl UnknownProducers {
         if batch.sequence == 0 || batch.sequence == lowest_sequence {
             let next = Rejected {
                 lowest_sequence: batch.sequence.wrapping_add(record_count) & i32::MAX,
+                is_seen: false,
                 leader_epoch,
                 at: now,
             };
@@ -180,7 +185,7 @@ mod tests {
     fn at_new_leader(sequence: i32) -> FirstBatch {
         FirstBatch {
             batch: batch(sequence),
-            client: FirstBatches::Pipelined,
+            library: ProducerLibrary::Pipelining,
             expected_sequence: None,
             leader_epoch: EPOCH,
             leader_age: Duration::ZERO,
@@ -223,7 +228,7 @@ mod tests {
     #[test]
     fn a_client_that_does_not_pipeline_continues_at_once_at_a_new_leader() {
         let first = FirstBatch {
-            client: FirstBatches::One,
+            library: ProducerLibrary::WithoutEpochBump,
             ..at_new_leader(70)
         };
 
@@ -282,6 +287,33 @@ mod tests {
 
         assert_eq!(producers.admit(at_new_leader(4)), Ok(()));
         assert_eq!(producers.admit(at_new_leader(5)), Err(OutOfOrder));
+    }
+
+    #[test]
+    fn aiokafka_may_skip_further_batches_after_one_that_failed_for_good() {
+        let mut producers = UnknownProducers::default();
+        producers.on_failed(batch(0), 1, Some(EPOCH), Moment::START);
+        let first = FirstBatch {
+            library: ProducerLibrary::WithoutEpochBump,
+            ..at_new_leader(2)
+        };
+
+        assert_eq!(producers.admit(first), Ok(()));
+    }
+
+    #[test]
+    fn franz_go_retries_only_if_it_skips_the_remembered_sequence() {
+        let forgotten = FirstBatch {
+            library: ProducerLibrary::FranzGo,
+            ..at_new_leader(80)
+        };
+        let remembered = FirstBatch {
+            expected_sequence: Some(70),
+            ..forgotten
+        };
+
+        assert_eq!(UnknownProducers::default().admit(forgotten), Ok(()));
+        assert_eq!(UnknownProducers::default().admit(remembered), Err(MustRetry));
     }
 
     #[test]

@@ -10,7 +10,6 @@ mod fetch_wait;
 mod offset_for_leader_epoch;
 mod produce;
 mod produce_verification;
-mod producer_library;
 mod schema_validation;
 
 use wire::ApiKey;

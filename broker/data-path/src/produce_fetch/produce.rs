@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::leader_hint::{self, ProduceRouting};
-use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
+use broker_core::produce::{Acks, ProduceRefusal, ProducerLibrary, WaitOutcome};
 use broker_node::errors::{self, LogStartVisibility, ProduceError};
 use broker_node::metrics::AppendTimings;
 use broker_node::node::produce_window::WindowPlace;
@@ -18,10 +18,7 @@ use broker_partitions::partition_handle::{PartitionUnavailable, Retry};
 use broker_services::share::dead_letters::is_dead_letter_topic;
 use futures::FutureExt;
 use ids::{BrokerId, LeaderEpoch, Moment, Offset, PartitionId, PartitionIndex};
-use local_log::{
-    AppendError, AppendOrigin, AppendRefusal, ProduceVersionLimits, TxnAppend, VerificationGuard,
-    check_payload,
-};
+use local_log::{AppendOrigin, ProduceVersionLimits, TxnAppend, VerificationGuard, check_payload};
 use metadata::image::Topic;
 use metadata::internal_topics::AUDIT_TOPIC;
 use metadata::schema_registry::protection_message;
@@ -37,7 +34,6 @@ use wire::messages::produce::{
 use wire::{ErrorCode, Records, RequestHeader};
 
 use super::produce_verification;
-use super::producer_library::ProducerLibrary;
 use super::schema_validation::{self, Rejections};
 use crate::request::context::RequestContext;
 use crate::request::partitions;
@@ -213,7 +209,7 @@ fn dispatch(
 ) {
     validated.dispatched_at = ctx.node.clock.now();
     validated.in_window = enter_window(ctx, &batches, validated.dispatched_at);
-    let first_batches = ProducerLibrary::of(ctx).first_batches();
+    let library = Some(producer_library(ctx));
     for (slot, ((partition, batch), guard)) in batches.into_iter().zip(guards).enumerate() {
         match (ctx.node.partitions.get(partition), validated.acks, guard) {
             (Some(handle), Some(acks), Ok(guard)) if !validated.rejections.contains_key(&slot) => {
@@ -225,7 +221,7 @@ fn dispatch(
                         origin: AppendOrigin::Client,
                         leader_epoch: None,
                         transaction: guard.map(TxnAppend::Records),
-                        first_batches,
+                        library,
                     },
                     delayed_produce: (Arc::clone(&validated.delayed_produce), slot),
                 })
@@ -253,6 +249,11 @@ fn dispatch(
             .delayed_produce
             .add_write_time(ctx.node.clock.now().since(validated.dispatched_at));
     }
+}
+
+fn producer_library(ctx: &RequestContext) -> ProducerLibrary {
+    let name = ctx.session.software().map(|software| software.name.as_str());
+    ProducerLibrary::identify(name, ctx.version.0)
 }
 
 fn enter_window(ctx: &RequestContext, batches: &PendingBatches, now: Moment) -> Option<WindowPlace> {
@@ -597,7 +598,7 @@ fn to_result(
             )
         }
         Some(AppendState::Failed { error, log_start }) => {
-            let error = code_for_append(hints.ctx, error);
+            let error = errors::code_for_client_append(error, producer_library(hints.ctx));
             error_result(index, error, Some(log_start), hints, None)
         }
         Some(AppendState::Gone) | None => error_result(
@@ -620,16 +621,6 @@ fn to_result(
             hints,
             None,
         ),
-    }
-}
-
-fn code_for_append(ctx: &RequestContext, error: AppendError) -> ProduceError {
-    let AppendError::Rejected(AppendRefusal::SequenceReused { reuse, .. }) = error else {
-        return errors::code_for_append(error);
-    };
-    ProduceError {
-        code: ProducerLibrary::of(ctx).code_for_reuse(reuse),
-        ..errors::code_for_append(error)
     }
 }
 

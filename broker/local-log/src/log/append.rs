@@ -11,6 +11,7 @@ use host::{File, WallMs};
 use wire::batch::{Batch, BatchError, BatchHeader, Batches, EndTxnMarker};
 
 use super::active::RollTimestamp;
+use super::duplicates::{Repetition, RetryRules};
 use super::roll::Rolled;
 use super::validate::{AppendOrigin, check_size, validate_batch};
 use super::{EpochCheckpointState, IdentityState, Log};
@@ -99,6 +100,20 @@ impl Log {
         batch: &Batch,
         append: LeaderAppendParams,
     ) -> Result<AppendInfo, AppendError> {
+        self.append_with_rules(transaction, batch, append, RetryRules::Strict)
+    }
+
+    /// Like [`Self::append_as_leader`], for a client that retries in its own way.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn append_with_rules(
+        &mut self,
+        transaction: Option<TxnAppend>,
+        batch: &Batch,
+        append: LeaderAppendParams,
+        rules: RetryRules,
+    ) -> Result<AppendInfo, AppendError> {
         let mut validated = validate_batch(batch, &self.config, append.origin, append.now)?;
         let header = &mut validated.header;
         if header.length != batch.header.length {
@@ -112,12 +127,14 @@ impl Log {
             }
             .into());
         }
-        if append.origin == AppendOrigin::Client
-            && let Some(original) = self.find_original(batch)?
-        {
-            return Ok(self.duplicate_info(&original));
+        let repetition = match append.origin {
+            AppendOrigin::Client => self.check_repetition(batch, rules)?,
+            AppendOrigin::Coordinator => Repetition::None,
+        };
+        if let Repetition::RetryOf(original) = &repetition {
+            return Ok(self.duplicate_info(original));
         }
-        self.check_producer(transaction, batch, append)?;
+        self.check_producer(transaction, batch, append, &repetition)?;
         header.base_offset = self.bounds.log_end.0;
         header.partition_leader_epoch = append.leader_epoch.0;
         let head = header.to_bytes();
@@ -158,6 +175,7 @@ impl Log {
         transaction: Option<TxnAppend>,
         batch: &Batch,
         append: LeaderAppendParams,
+        repetition: &Repetition,
     ) -> Result<(), AppendRefusal> {
         let producers = &self.producers;
         let header = &batch.header;
@@ -169,6 +187,9 @@ impl Log {
             _ => {}
         }
         match append.origin {
+            AppendOrigin::Client if matches!(repetition, Repetition::Reuse) => {
+                producers.check_open_transaction(header)
+            }
             AppendOrigin::Client => producers.check(header),
             #[cfg(feature = "mutants")]
             AppendOrigin::Coordinator if crate::mutants::fenced_offsets_accepted() => Ok(()),

@@ -11,6 +11,25 @@ use crate::errors::{AppendError, AppendRefusal, LogFault, SequenceReuse};
 use crate::producer_state::BatchMetadata;
 use crate::segment::{ReadAhead, ScanError};
 
+/// The treatment of a batch that repeats sequences.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RetryRules {
+    /// A retry has the same keys, values and headers. Any other batch is rejected.
+    Strict,
+    /// A retry may have other headers.
+    IgnoreHeaders,
+    /// Other records with the sequences of the producer's last batch are appended.
+    AppendReused,
+}
+
+/// The relation of a batch to its producer's recent ones.
+pub(super) enum Repetition {
+    None,
+    RetryOf(BatchMetadata),
+    /// It is to be appended, although it has the sequences of the last one.
+    Reuse,
+}
+
 impl Log {
     /// Returns true if a recent batch has the same sequences, so that an append would write nothing.
     #[must_use]
@@ -18,46 +37,66 @@ impl Log {
         self.producers.find_duplicate(&batch.header).is_some()
     }
 
-    /// Returns the stored batch of which this valid batch is a retry.
+    /// Compares a valid batch with the recent ones of its producer.
     ///
     /// # Errors
     /// `SequenceReused` if its sequences belong to other records, or an I/O error.
-    pub(super) fn find_original(&self, batch: &Batch) -> Result<Option<BatchMetadata>, AppendError> {
+    pub(super) fn check_repetition(
+        &self,
+        batch: &Batch,
+        rules: RetryRules,
+    ) -> Result<Repetition, AppendError> {
         let header = &batch.header;
         let producer = ProducerId(header.producer_id);
-        let original = self.producers.find_duplicate(header);
-        let reuse = if self.producers.starts_in_ended_transaction(header) {
-            if let Some(original) = &original
-                && self.has_same_records(original, batch)? == Some(true)
-                && !self.is_aborted(producer, original.first_offset)?
-            {
-                return Ok(Some(*original));
-            }
-            SequenceReuse::AfterTransaction
-        } else if let Some(original) = &original
-            && self.has_same_records(original, batch)? == Some(false)
-        {
-            SequenceReuse::OtherRecords
+        let is_ended = self.producers.starts_in_ended_transaction(header);
+        let reused = |reuse| {
+            AppendError::Rejected(AppendRefusal::SequenceReused {
+                producer,
+                sequence: header.base_sequence,
+                reuse,
+            })
+        };
+        let Some(original) = self.producers.find_duplicate(header) else {
+            return if is_ended {
+                Err(reused(SequenceReuse::Other))
+            } else {
+                Ok(Repetition::None)
+            };
+        };
+        let is_same = self.has_same_records(&original, batch, rules)?;
+        let is_retry = if is_ended {
+            is_same == Some(true) && !self.is_aborted(producer, original.first_offset)?
         } else {
             // Without the original, a retry is far more likely than reuse, and an error would make the client duplicate it.
-            return Ok(original);
+            is_same != Some(false)
         };
-        Err(AppendError::Rejected(AppendRefusal::SequenceReused {
-            producer,
-            sequence: header.base_sequence,
-            reuse,
-        }))
+        if is_retry {
+            Ok(Repetition::RetryOf(original))
+        } else if !self.producers.is_last_batch(producer, &original) {
+            Err(reused(SequenceReuse::Other))
+        } else if rules == RetryRules::AppendReused {
+            Ok(Repetition::Reuse)
+        } else {
+            Err(reused(SequenceReuse::LastBatch))
+        }
     }
 
     /// Returns `None` if the original is no longer in a local segment, or is damaged.
-    fn has_same_records(&self, original: &BatchMetadata, batch: &Batch) -> Result<Option<bool>, LogFault> {
+    fn has_same_records(
+        &self,
+        original: &BatchMetadata,
+        batch: &Batch,
+        rules: RetryRules,
+    ) -> Result<Option<bool>, LogFault> {
         let stored = match self.read_batch(original.first_offset) {
             Ok(Some(stored)) if stored.header.base_offset == original.first_offset.0 => stored,
             Ok(_) | Err(ScanError::Corrupt { .. }) => return Ok(None),
             Err(ScanError::Fault(fault)) => return Err(fault),
         };
         let budget = self.config.max_decompressed_bytes as usize;
-        let compared = stored.check().and_then(|()| contains_all(batch, &stored, budget));
+        let compared = stored
+            .check()
+            .and_then(|()| contains_all(batch, &stored, budget, rules));
         Ok(compared.ok())
     }
 
@@ -81,7 +120,7 @@ impl Log {
 
 /// Returns true if `batch` has every record of `stored`, of which compaction may have removed some. Timestamps and codecs are
 /// ignored, because KafkaJS sets them anew for each attempt, and the leader may have rewritten them.
-fn contains_all(batch: &Batch, stored: &Batch, budget: usize) -> Result<bool, BatchError> {
+fn contains_all(batch: &Batch, stored: &Batch, budget: usize, rules: RetryRules) -> Result<bool, BatchError> {
     if batch.header.attributes.is_transactional() != stored.header.attributes.is_transactional() {
         return Ok(false);
     }
@@ -95,7 +134,8 @@ fn contains_all(batch: &Batch, stored: &Batch, budget: usize) -> Result<bool, Ba
             if record.offset_delta != kept.offset_delta {
                 continue;
             }
-            if record.key != kept.key || record.value != kept.value || !record.headers.eq(kept.headers) {
+            let has_same_headers = rules == RetryRules::IgnoreHeaders || record.headers.eq(kept.headers);
+            if record.key != kept.key || record.value != kept.value || !has_same_headers {
                 return Ok(false);
             }
             break;

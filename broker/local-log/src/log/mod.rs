@@ -67,6 +67,7 @@ pub use self::batch_list::{BatchList, ListLimits, ListedBatch};
 pub use self::cleanable::{CleanableRange, CleaningReason};
 pub use self::consumer_read::EmptyTail;
 pub(crate) use self::create::create_log_files;
+pub use self::duplicates::RetryRules;
 pub use self::excerpt::{ClosedSegment, LogExcerpt, LogTail};
 pub use self::file_slice::FileSlice;
 pub use self::full_scan::FullScan;

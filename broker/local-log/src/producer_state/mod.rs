@@ -216,7 +216,7 @@ impl ProducerStateTable {
         }
     }
 
-    /// Returns the stored batch with the same producer, epoch and sequence range (T-2).
+    /// Returns the latest stored batch with the same producer, epoch and sequence range (T-2).
     pub(crate) fn find_duplicate(&self, header: &BatchHeader) -> Option<BatchMetadata> {
         #[cfg(feature = "mutants")]
         if crate::mutants::duplicate_sequence_accepted() {
@@ -233,7 +233,7 @@ impl ProducerStateTable {
             .batches
             .iter()
             .copied()
-            .find(|batch| (batch.first_sequence, batch.last_sequence) == bounds)
+            .rfind(|batch| (batch.first_sequence, batch.last_sequence) == bounds)
     }
 
     /// Returns true if a transactional batch has the first sequence of a recent batch whose transaction has ended.
@@ -250,8 +250,14 @@ impl ProducerStateTable {
                 .is_none_or(|first| batch.first_offset < first)
         };
         let mut batches = producer.batches.iter();
-        producer.epoch.0 == header.producer_epoch
-            && batches.any(|batch| batch.first_sequence == header.base_sequence && is_ended(batch))
+        let latest = batches.rfind(|batch| batch.first_sequence == header.base_sequence);
+        producer.epoch.0 == header.producer_epoch && latest.is_some_and(is_ended)
+    }
+
+    pub(crate) fn is_last_batch(&self, id: ProducerId, batch: &BatchMetadata) -> bool {
+        self.by_id
+            .get(&id)
+            .is_some_and(|producer| producer.batches.back() == Some(batch))
     }
 
     /// Validates a client's data batch against the producer's state (T-3, T-4, T-7).
@@ -284,7 +290,18 @@ impl ProducerStateTable {
                 actual: header.base_sequence,
             });
         }
-        if producer.txn_first_offset.is_some() && !header.attributes.is_transactional() {
+        self.check_open_transaction(header)
+    }
+
+    /// Checks that the batch is transactional if its producer has an open transaction (T-7).
+    pub(crate) fn check_open_transaction(&self, header: &BatchHeader) -> Result<(), AppendRefusal> {
+        let id = ProducerId(header.producer_id);
+        let is_open = || {
+            self.by_id
+                .get(&id)
+                .is_some_and(|producer| producer.txn_first_offset.is_some())
+        };
+        if !header.attributes.is_transactional() && is_open() {
             return Err(AppendRefusal::TransactionOpen { producer: id });
         }
         Ok(())

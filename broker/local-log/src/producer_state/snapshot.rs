@@ -114,11 +114,16 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<ProducerStateTable> {
     let mut producers = ProducerStateTable::default();
     for entry in entries.chunks_exact(ENTRY_BYTES) {
         let (id, producer) = decode_producer(entry)?;
-        if producer.coordinator_epoch == Some(EXPIRED) {
+        // An operator's marker can have any coordinator epoch, but not that timestamp.
+        let is_expired = producer.coordinator_epoch == Some(EXPIRED) && producer.last_timestamp == 0;
+        if is_expired
+            && producer.txn_first_offset.is_none()
+            && let Some(last) = producer.batches.back()
+        {
             producers.expired.push(ExpiredProducer {
                 id,
                 epoch: producer.epoch,
-                last_sequence: producer.batches.back()?.last_sequence,
+                last_sequence: last.last_sequence,
             });
         } else {
             producers.load_entry(id, producer);
@@ -253,6 +258,19 @@ mod tests {
         assert_eq!((id, entry.epoch), (ProducerId(0x1122), ProducerEpoch(3)));
         assert_eq!((entry.batches[0].last_sequence, entry.last_timestamp), (6, 0));
         assert_eq!(decode(&bytes), Some(producers));
+    }
+
+    #[test]
+    fn a_marker_with_the_coordinator_epoch_of_expired_entries_expires_nobody() {
+        let mut producers = ProducerStateTable::default();
+        let producer = ProducerStateEntry {
+            coordinator_epoch: Some(EXPIRED),
+            last_timestamp: 1_000,
+            ..ProducerStateEntry::new(ProducerEpoch(3))
+        };
+        producers.load_entry(ProducerId(7), producer);
+
+        assert_eq!(decode(&encode(&producers)), Some(producers));
     }
 
     #[test]

@@ -1,7 +1,8 @@
 //! A batch with the sequences of a recent one is a duplicate only if it is its retry (T-2).
 
 use ids::Offset;
-use local_log::{AppendOutcome, AppendRefusal, Log, LogConfig, SequenceReuse, TimestampKind};
+use local_log::SequenceReuse::{LastBatch, Other};
+use local_log::{AppendOutcome, AppendRefusal, Log, LogConfig, RetryRules, SequenceReuse, TimestampKind};
 use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
@@ -53,7 +54,7 @@ fn another_key_value_or_header_is_no_duplicate_even_after_a_restart() {
     let others = [["K", "v", "h"], ["k", "V", "h"], ["k", "v", "H"]];
     let reasons = others.map(|parts| reuse(&mut log, &batch(Codec::Zstd, NOW.0, parts)));
 
-    assert_eq!(reasons, [SequenceReuse::OtherRecords; 3]);
+    assert_eq!(reasons, [LastBatch; 3]);
     assert_eq!(log.log_end(), Offset(2));
 }
 
@@ -86,7 +87,7 @@ fn no_batch_is_a_duplicate_of_an_aborted_one() {
 
     let reasons = [&["a"][..], &["b"], &["a", "b"]].map(|values| reuse(&mut log, &in_transaction(values)));
 
-    assert_eq!(reasons, [SequenceReuse::AfterTransaction; 3]);
+    assert_eq!(reasons, [LastBatch, LastBatch, Other]);
 }
 
 #[test]
@@ -96,10 +97,7 @@ fn an_aborted_batch_stays_aborted_while_the_next_transaction_is_open() {
     append_marker(&mut log, &marker(PRODUCER.id, ABORT));
     append(&mut log, &txn_batch(PRODUCER.id, 1));
 
-    assert_eq!(
-        reuse(&mut log, &in_transaction(&["a"])),
-        SequenceReuse::AfterTransaction
-    );
+    assert_eq!(reuse(&mut log, &in_transaction(&["a"])), Other);
     assert_eq!(
         append(&mut log, &txn_batch(PRODUCER.id, 1)).outcome,
         AppendOutcome::Duplicate
@@ -116,10 +114,7 @@ fn only_the_same_records_are_a_duplicate_of_a_committed_batch() {
         append(&mut log, &in_transaction(&["a"])).outcome,
         AppendOutcome::Duplicate
     );
-    assert_eq!(
-        reuse(&mut log, &in_transaction(&["b"])),
-        SequenceReuse::AfterTransaction
-    );
+    assert_eq!(reuse(&mut log, &in_transaction(&["b"])), LastBatch);
 }
 
 #[test]
@@ -136,5 +131,46 @@ fn a_retry_is_compared_with_the_records_that_compaction_has_kept() {
         append(&mut log, &with_last("2")).outcome,
         AppendOutcome::Duplicate
     );
-    assert_eq!(reuse(&mut log, &with_last("other")), SequenceReuse::OtherRecords);
+    assert_eq!(reuse(&mut log, &with_last("other")), LastBatch);
+}
+
+fn append_with(log: &mut Log, batch: &Batch, rules: RetryRules) -> (AppendOutcome, Offset) {
+    let appended = log
+        .append_with_rules(None, batch, leader_params(0), rules)
+        .unwrap();
+    (appended.outcome, appended.first_offset)
+}
+
+#[test]
+fn a_retry_of_sarama_may_have_other_headers() {
+    let (_, mut log) = new_log(LogConfig::default());
+    append(&mut log, &batch(Codec::None, NOW.0, ["k", "v", "first attempt"]));
+
+    let retry = batch(Codec::None, NOW.0, ["k", "v", "second attempt"]);
+
+    assert_eq!(
+        append_with(&mut log, &retry, RetryRules::IgnoreHeaders),
+        (AppendOutcome::Duplicate, Offset(0))
+    );
+}
+
+#[test]
+fn records_that_are_appended_under_reused_sequences_are_deduplicated_in_turn() {
+    let (_, mut log) = new_log(LogConfig::default());
+    append(&mut log, &in_transaction(&["a"]));
+    append_marker(&mut log, &marker(PRODUCER.id, ABORT));
+
+    let outcomes = [(); 2].map(|()| append_with(&mut log, &in_transaction(&["a"]), RetryRules::AppendReused));
+
+    assert_eq!(
+        outcomes,
+        [
+            (AppendOutcome::Written, Offset(2)),
+            (AppendOutcome::Duplicate, Offset(2))
+        ]
+    );
+    assert_eq!(
+        append(&mut log, &txn_batch(PRODUCER.id, 1)).outcome,
+        AppendOutcome::Written
+    );
 }

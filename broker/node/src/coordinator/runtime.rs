@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use broker_core::outage::Activity;
-use broker_core::produce::{Acks, FirstBatches};
+use broker_core::produce::Acks;
 use broker_partitions::delayed_produce::DelayedProduce;
 use broker_partitions::event::{AppendOptions, Event as StorageEvent};
 use broker_partitions::partition_handle::PartitionHandle;
@@ -297,7 +297,7 @@ impl CoordinatorRuntime {
                     origin: AppendOrigin::Coordinator,
                     leader_epoch: Some(self.context.leader_epoch()),
                     transaction: built.transaction,
-                    first_batches: FirstBatches::One,
+                    library: None,
                 },
                 delayed_produce: (Arc::clone(&delayed), 0),
             });

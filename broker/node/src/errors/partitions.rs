@@ -2,11 +2,11 @@
 
 use broker_core::fetch::FetchRefusal;
 use broker_core::fetch_session::SessionRefusal;
-use broker_core::produce::{FirstBatchRefusal, ProduceRefusal, WaitOutcome};
+use broker_core::produce::{FirstBatchRefusal, ProduceRefusal, ProducerLibrary, WaitOutcome};
 use broker_core::replica::DeleteRecordsRefusal;
 use broker_partitions::event::DeletionFailure;
 use broker_partitions::partition_handle::PartitionUnavailable;
-use local_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
+use local_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError, SequenceReuse};
 use wire::ErrorCode;
 
 /// Returns the code for a partition that this broker does not serve. The client then looks up the leader again, or
@@ -82,6 +82,20 @@ pub fn code_for_append(error: AppendError) -> ProduceError {
     }
 }
 
+/// Like [`code_for_append`], for a client with this library.
+pub fn code_for_client_append(error: AppendError, library: ProducerLibrary) -> ProduceError {
+    if library == ProducerLibrary::WithoutEpochBump
+        && let AppendError::Rejected(AppendRefusal::SequenceReused { reuse, .. }) = error
+    {
+        return ProduceError::with_log_start(match reuse {
+            // A retry of the batch succeeds: see `ReusedSequences`.
+            SequenceReuse::LastBatch => ErrorCode::NOT_LEADER_OR_FOLLOWER,
+            SequenceReuse::Other => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
+        });
+    }
+    code_for_append(error)
+}
+
 fn code_for_append_refusal(refusal: AppendRefusal) -> ProduceError {
     use AppendRefusal as R;
     match refusal {
@@ -100,9 +114,11 @@ fn code_for_append_refusal(refusal: AppendRefusal) -> ProduceError {
         R::InvalidRecords { records } => code_for_records(records),
         R::StaleProducerEpoch { .. } => ProduceError::with_log_start(ErrorCode::INVALID_PRODUCER_EPOCH),
         R::OutOfOrderSequence { .. } => ProduceError::with_log_start(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER),
+        // Clients bump their epoch after this error. A sequence error would be fatal for librdkafka, and for franz-go's
+        // transactions.
         R::SequenceReused { .. } => ProduceError {
             message: Some(refusal.to_string()),
-            ..ProduceError::with_log_start(ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER)
+            ..ProduceError::with_log_start(ErrorCode::UNKNOWN_PRODUCER_ID)
         },
         R::TransactionOpen { .. } | R::TransactionEnded { .. } => {
             ProduceError::with_log_start(ErrorCode::INVALID_TXN_STATE)

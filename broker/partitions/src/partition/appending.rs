@@ -8,21 +8,19 @@ use std::sync::Arc;
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::LogEnd;
 use broker_core::outage::Activity;
-use broker_core::produce::{Acks, FirstBatch, FirstBatches, ProduceRefusal, WaitOutcome};
+use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
     AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
 };
-use wire::batch::{Batch, BatchHeader};
+use wire::batch::Batch;
 
 use super::LocalPartition;
 use super::unsynced::PendingAppend;
-use crate::convert;
 use crate::delayed_produce::{AppendState, DelayedProduce};
 use crate::event::AppendOptions;
 use crate::mutants::{self, Mutant};
 use crate::observer::Change;
-use crate::partition_handle::Retry;
 use crate::shared::LaneContext;
 use crate::waiter::Waiter;
 
@@ -41,8 +39,7 @@ impl LocalPartition {
             Ok(epoch) => epoch,
             Err(refusal) => {
                 self.handle.traffic.produce_rejected();
-                self.handle
-                    .on_batch_rejected(&batch.header, retry_after_refusal(refusal), shared.now());
+                self.record_refused_batch(shared, &batch.header, refusal);
                 if refusal.is_unavailability() {
                     self.record_failed_write(shared, &refusal);
                 }
@@ -59,10 +56,14 @@ impl LocalPartition {
             now: shared.wall(),
             origin: options.origin,
         };
+        let rules = self.retry_rules(shared, &batch.header, options);
         let appended = self
             .prepare_append(shared)
             .map_err(AppendError::Fault)
-            .and_then(|()| self.log.append_as_leader(options.transaction, batch, params));
+            .and_then(|()| {
+                self.log
+                    .append_with_rules(options.transaction, batch, params, rules)
+            });
         delayed.0.add_write_time(shared.clock.now().since(start));
         match appended {
             Ok(mut appended) => {
@@ -81,8 +82,7 @@ impl LocalPartition {
             }
             Err(error) => {
                 self.record_append_failure(&error, batch);
-                let retry = retry_after_error(&error, &batch.header, options.first_batches);
-                self.handle.on_batch_rejected(&batch.header, retry, shared.now());
+                self.record_failed_batch(shared, &batch.header, options, &error);
                 if let AppendError::Fault(fault) = &error {
                     self.record_failed_write(shared, fault);
                     self.handle_fault(shared, "an append failed", fault);
@@ -162,34 +162,12 @@ impl LocalPartition {
             None => self.replica.validate_append(options.acks, is_duplicate)?,
         };
         // Without a response, a client cannot retry.
-        if options.origin == AppendOrigin::Client && options.acks != Acks::None {
-            self.check_first_batch(shared, &batch.header, options.first_batches, leader_epoch)?;
+        if let Some(library) = options.library
+            && options.acks != Acks::None
+        {
+            self.check_first_batch(shared, &batch.header, library, leader_epoch)?;
         }
         Ok(leader_epoch)
-    }
-
-    fn check_first_batch(
-        &self,
-        shared: &LaneContext,
-        header: &BatchHeader,
-        client: FirstBatches,
-        leader_epoch: LeaderEpoch,
-    ) -> Result<(), ProduceRefusal> {
-        let batch = convert::batch_sequence(header);
-        if batch.producer.0 < 0 || batch.sequence < 0 || self.log.has_producer(batch.producer) {
-            return Ok(());
-        }
-        let admitted = self.handle.unknown_producers.lock().admit(FirstBatch {
-            batch,
-            client,
-            expected_sequence: self.log.sequence_after_expiry(header),
-            leader_epoch,
-            leader_age: self.replica.leader_age(shared.now()),
-        });
-        admitted.map_err(|reason| ProduceRefusal::UnknownProducer {
-            sequence: batch.sequence,
-            reason,
-        })
     }
 
     /// Reports an append to the replica, and completes it unless it must wait for the ISR.
@@ -234,30 +212,5 @@ impl LocalPartition {
     pub(super) fn on_log_extended(&mut self, shared: &LaneContext, end: Offset) {
         let effects = self.replica.on_appended(LogEnd(end), shared.now());
         self.apply_effects(shared, effects);
-    }
-}
-
-fn retry_after_refusal(refusal: ProduceRefusal) -> Retry {
-    match refusal {
-        ProduceRefusal::MirrorTopic | ProduceRefusal::ProducerOfSource => Retry::Never,
-        _ => Retry::Expected,
-    }
-}
-
-fn retry_after_error(error: &AppendError, header: &BatchHeader, client: FirstBatches) -> Retry {
-    let AppendError::Rejected(refusal) = error else {
-        return Retry::Expected;
-    };
-    match refusal {
-        // Java splits the batch. A client that does not pipeline has sent nothing that could overtake the parts.
-        AppendRefusal::BatchTooLarge { .. }
-            if header.record_count > 1 && client == FirstBatches::Pipelined =>
-        {
-            Retry::Expected
-        }
-        AppendRefusal::Corrupt { .. }
-        | AppendRefusal::StaleGuard
-        | AppendRefusal::OutOfOrderSequence { .. } => Retry::Expected,
-        _ => Retry::Never,
     }
 }

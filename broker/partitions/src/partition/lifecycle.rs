@@ -80,6 +80,7 @@ impl LocalPartition {
             handle,
             unsynced: Default::default(),
             waiters: Default::default(),
+            reused_sequences: Default::default(),
             last_used: now,
             files_are_open: true,
             synced_at: now,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use broker_core::offsets::LogStart;
-use broker_core::produce::{Acks, FirstBatches};
+use broker_core::produce::Acks;
 use bytes::Bytes;
 use ids::{LeaderEpoch, Offset};
 use local_log::{AppendError, AppendOrigin, FollowerAppendInfo};
@@ -106,7 +106,7 @@ impl LocalPartition {
             origin: AppendOrigin::Coordinator,
             leader_epoch: None,
             transaction: None,
-            first_batches: FirstBatches::One,
+            library: None,
         };
         for marker in markers {
             let unobserved = Arc::new(DelayedProduce::new(vec![self.handle.id]));

@@ -19,6 +19,7 @@ mod mirror;
 mod moving;
 mod retention;
 mod role;
+mod sequences;
 mod syncing;
 mod tiering;
 mod transactions;
@@ -28,6 +29,7 @@ use std::sync::Arc;
 
 use broker_core::fetch::WakeReason;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
+use broker_core::produce::ReusedSequences;
 use broker_core::replica::{Effect, Replica, ReplicaAssignment, Role};
 use broker_core::replica_fetcher::LocalLog;
 use broker_core::short_log::ShortLog;
@@ -77,6 +79,7 @@ pub struct LocalPartition {
     awaited_sync: AwaitedSync,
     /// The assignment that makes this replica the leader, while its log does not continue the remote log.
     deferred_leadership: Option<Box<ReplicaAssignment>>,
+    reused_sequences: ReusedSequences,
 }
 
 impl LocalPartition {

@@ -74,6 +74,7 @@ impl LocalPartition {
             .lock()
             .expire(shared.now(), |id| self.log.has_producer(id));
         self.log.expire_producers(shared.wall());
+        self.reused_sequences.expire(|id| self.log.has_producer(id));
     }
 
     /// Deletes segments past their retention.

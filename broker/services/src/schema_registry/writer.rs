@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_core::produce::{Acks, FirstBatches, ProduceRefusal, WaitOutcome};
+use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use broker_node::coordinator::wait_for_high_watermark;
 use broker_node::node::Node;
 use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
@@ -196,7 +196,7 @@ async fn append(
             origin: AppendOrigin::Coordinator,
             leader_epoch: Some(epoch),
             transaction: None,
-            first_batches: FirstBatches::One,
+            library: None,
         },
         delayed_produce: (Arc::clone(&delayed), 0),
     });

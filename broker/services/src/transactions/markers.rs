@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::outage::Activity;
-use broker_core::produce::{Acks, FirstBatches, ProduceRefusal};
+use broker_core::produce::{Acks, ProduceRefusal};
 use broker_node::coordinator::CoordinatorHandle;
 use broker_node::coordinator::convert;
 use broker_node::errors;
@@ -187,7 +187,7 @@ async fn write_one(
             origin: AppendOrigin::Coordinator,
             leader_epoch: None,
             transaction: Some(part),
-            first_batches: FirstBatches::One,
+            library: None,
         },
         delayed_produce: (Arc::clone(&delayed), 0),
     });

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker_core::produce::{Acks, FirstBatches};
+use broker_core::produce::Acks;
 use broker_core::replica_changes::ReplicaChange;
 use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
 use broker_partitions::event::{AppendOptions, Event};
@@ -43,7 +43,7 @@ fn produce(leader: &Follower) -> Arc<DelayedProduce> {
             origin: AppendOrigin::Client,
             leader_epoch: None,
             transaction: None,
-            first_batches: FirstBatches::One,
+            library: None,
         },
         delayed_produce: (Arc::clone(&delayed), 0),
     });
