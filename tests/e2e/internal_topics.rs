@@ -17,6 +17,8 @@ use tests::raw::batch::Batch;
 use tests::raw::requests::NewTopic;
 use tests::schemas::RegistryCluster;
 use tests::{queries, wait};
+use wire::messages::MetadataRequest;
+use wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPIC_CONFIGS: i8 = 2;
@@ -135,6 +137,39 @@ fn a_coordinators_topic_is_deleted_only_on_purpose_or_with_all_other_topics() {
         delete(&["__consumer_offsets", "__share_group_state", "jobs"]),
         [0; 3]
     );
+}
+
+#[test]
+fn a_coordinators_topic_stays_if_the_deletion_of_the_other_topics_fails() {
+    let cluster = start_with_coordinator_state();
+    let mut admin = Connection::open(&cluster.bootstrap()).unwrap();
+    let all = MetadataRequest {
+        topics: None,
+        ..Default::default()
+    };
+    let topics = admin.call(12, &all).unwrap().topics;
+    let jobs = topics.iter().find(|topic| topic.name.as_deref() == Some("jobs"));
+    let by_name = |name: &str| DeleteTopicState {
+        name: Some(name.to_owned()),
+        ..Default::default()
+    };
+    // A topic that is given twice is not deleted.
+    let by_id = DeleteTopicState {
+        name: None,
+        topic_id: jobs.unwrap().topic_id,
+    };
+    let request = DeleteTopicsRequest {
+        topics: vec![by_name("__consumer_offsets"), by_name("jobs"), by_id],
+        timeout_ms: 30_000,
+        ..Default::default()
+    };
+
+    let results = admin.call(6, &request).unwrap().responses;
+
+    let offsets = results
+        .iter()
+        .find(|result| result.name.as_deref() == Some("__consumer_offsets"));
+    assert_eq!(offsets.unwrap().error_code.0, POLICY_VIOLATION);
 }
 
 #[test]

@@ -27,14 +27,13 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
     let (unique, repeated) = split_duplicates(&command.topics, |topic| topic);
     let mut results: Vec<DeleteTopicResult> = repeated.into_iter().map(duplicate_result).collect();
     let can_delete_any = context.authorize_cluster(Operation::Delete).is_ok();
-    let found: Vec<(&TopicRef, Result<&Topic, Box<DeleteTopicResult>>)> = unique
+    let mut found: Vec<(&TopicRef, Result<&Topic, Box<DeleteTopicResult>>)> = unique
         .into_iter()
         .map(|given| (given, resolve_topic(context, can_delete_any, given)))
         .collect();
-    let requested: BTreeSet<TopicId> = found
-        .iter()
-        .filter_map(|(_, topic)| Some(topic.as_ref().ok()?.id))
-        .collect();
+    // They depend on the deletions that succeed.
+    found.sort_by_key(|(given, _)| coordinator_topic_name(given).is_some());
+    let mut deleted_ids = BTreeSet::new();
     let mut usage = context.mutation_quota.start(command.strict_quota);
     let mut records = Vec::new();
     for (given, topic) in &found {
@@ -59,10 +58,11 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
             )))
         } else {
             schema_registry::check_not_protected(context.image, &topic.name)
-                .and_then(|()| check_state_unused(context.image, given, &requested))
+                .and_then(|()| check_state_unused(context.image, given, &deleted_ids))
                 .and_then(|()| usage.acquire(topic.partitions.len()))
         };
         if deleted.is_ok() {
+            deleted_ids.insert(topic.id);
             records.push(Record::TopicDeleted { topic: topic.id });
         }
         results.push(DeleteTopicResult {
@@ -75,13 +75,18 @@ pub fn delete(context: &DecisionContext<'_>, command: &DeleteTopics) -> Result<D
     Ok(decision.with_quota_usage(&usage))
 }
 
+fn coordinator_topic_name(given: &TopicRef) -> Option<&str> {
+    match given {
+        TopicRef::Name(name) if INTERNAL_TOPICS.contains(&name.as_str()) => Some(name),
+        _ => None,
+    }
+}
+
 /// Keeps a coordinator's topic while its state can concern a topic that the request leaves. Scripts and patterns that catch
 /// such a topic by accident use names, so its ID counts as consent.
-fn check_state_unused(image: &Image, given: &TopicRef, requested: &BTreeSet<TopicId>) -> Result<(), Refusal> {
-    let remains =
-        |topic: &Topic| InternalTopic::named(&topic.name).is_none() && !requested.contains(&topic.id);
-    if let TopicRef::Name(name) = given
-        && INTERNAL_TOPICS.contains(&name.as_str())
+fn check_state_unused(image: &Image, given: &TopicRef, deleted: &BTreeSet<TopicId>) -> Result<(), Refusal> {
+    let remains = |topic: &Topic| InternalTopic::named(&topic.name).is_none() && !deleted.contains(&topic.id);
+    if let Some(name) = coordinator_topic_name(given)
         && image.topics.values().any(|topic| remains(topic))
     {
         return Err(Refusal::PolicyViolation(format!(
