@@ -9,10 +9,14 @@ use std::io::{ErrorKind, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
+use crate::wait;
+
 const MIB: usize = 1 << 20;
+const COPY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The file system of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,9 +97,17 @@ impl Disk {
         fill_up(&self.hog_file())
     }
 
-    /// Removes the file that filled the disk.
+    /// Removes the file that filled the disk, if it is there. A power loss can take it away or bring it back.
     pub fn free_space(&self) -> Result<()> {
-        fs::remove_file(self.hog_file()).context("make room")
+        match fs::remove_file(self.hog_file()) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            removed => removed.context("make room"),
+        }
+    }
+
+    /// Writes everything to the disk.
+    pub fn sync(&self) -> Result<()> {
+        run("sync", ["--file-system"], &[&self.mount_point])
     }
 
     /// Makes writes to unused blocks fail when they reach the disk.
@@ -136,7 +148,11 @@ impl Disk {
     /// Discards everything that has not reached the disk. No file on it may be open.
     pub fn lose_power(&self) -> Result<()> {
         let copy = self.backing_dir.join("copy");
-        run("cp", ["--sparse=always"], &[&self.image(), &copy])?;
+        // A copy during which the kernel wrote would mix two moments, which no power loss does.
+        wait::until("the disk holds still", COPY_TIMEOUT, || {
+            run("cp", ["--sparse=always"], &[&self.image(), &copy])?;
+            run("cmp", [], &[&self.image(), &copy])
+        })?;
         run("umount", [], &[&self.mount_point])?;
         fs::rename(copy, self.image())?;
         self.mount()

@@ -8,6 +8,7 @@
 //! cargo acceptance whole                     what a user's first application needs, including its mutants
 //! cargo acceptance access                    every SASL mechanism, and tool output compared with Apache Kafka
 //! cargo acceptance hosts                     three replicas under load while disks, descriptors and brokers fail; needs root
+//! cargo acceptance clients --seed N          six clients under overlapping faults for ten `--minutes`, and while producers expire; needs root
 //! cargo acceptance network                   six hosts over TLS, certificate rotation, clients accepted and rejected; needs root
 //! cargo acceptance production                the manual's three machines and sizing formulas, and the lag in seconds; needs root
 //! cargo acceptance kubernetes                StatefulSets under load while pods, volumes and nodes fail; needs a spare cluster
@@ -40,6 +41,7 @@
 
 mod application;
 mod balancer;
+mod clients;
 mod compaction;
 mod comparison;
 mod console;
@@ -88,15 +90,14 @@ fn main() -> ExitCode {
     let (mut only, mut mutant, mut minutes) = (Vec::new(), None, None);
     let mut skipped = Vec::new();
     let mut size_percent = 100;
+    let mut seed = None;
     while let Some(arg) = args.next() {
         match (arg.as_str(), args.next()) {
             ("--only", Some(prefix)) => only.push(prefix),
             ("--skip", Some(prefix)) => skipped.push(prefix),
             ("--mutant", Some(chosen)) => mutant = Some(chosen),
-            ("--minutes", Some(count)) => match count.parse() {
-                Ok(count) => minutes = Some(count),
-                Err(_) => return usage(),
-            },
+            ("--minutes", Some(count)) if count.parse::<u64>().is_ok() => minutes = count.parse().ok(),
+            ("--seed", Some(number)) if number.parse::<u64>().is_ok() => seed = number.parse().ok(),
             ("--size", Some(percent)) => match percent.parse() {
                 Ok(percent @ 1..=1_000) => size_percent = percent,
                 _ => return usage(),
@@ -113,6 +114,7 @@ fn main() -> ExitCode {
         ("whole", None) => application::run_suite(&mut report),
         ("access", None) => security::run_suite(&mut report),
         ("balancer", None) => balancer::run_suite(&mut report),
+        ("clients", None) => clients::run_suite(&mut report, minutes, seed),
         ("compaction", None) => compaction::run_suite(&mut report),
         ("console", None) => console::run_suite(&mut report),
         ("consumer-groups", None) => consumer_groups::run_suite(&mut report),
@@ -147,7 +149,7 @@ fn main() -> ExitCode {
 }
 
 fn has_mounts(suite: &str, report: &Report) -> bool {
-    matches!(suite, "balancer" | "hosts" | "network" | "production")
+    matches!(suite, "balancer" | "clients" | "hosts" | "network" | "production")
         || suite == "drills" && report.is_selected(drills::ON_PROCESSES)
 }
 
@@ -170,6 +172,7 @@ fn usage() -> ExitCode {
     );
     eprintln!("cargo acceptance mutants [--only PREFIX]…");
     eprintln!("cargo acceptance drills|sim [--only PREFIX]… [--minutes N]");
+    eprintln!("cargo acceptance clients [--only PREFIX]… [--minutes N] [--seed N]");
     eprintln!("cargo acceptance tiered [--only PREFIX]… [--size PERCENT]");
     eprintln!("Every suite also takes [--skip PREFIX]…");
     ExitCode::from(2)

@@ -15,6 +15,9 @@ use anyhow::Result;
 use super::NodeId;
 use crate::process::owner_of_connection;
 
+/// Stands for every process that is not a node, as one end of a link.
+pub const CLIENTS: NodeId = NodeId(0);
+
 #[derive(Default)]
 struct State {
     partitioned: BTreeSet<(NodeId, NodeId)>,
@@ -84,11 +87,10 @@ impl Links {
 
     /// Waits while the link is partitioned or the connection is lost. Returns false after shutdown.
     fn wait_until_open(&self, route: Route) -> bool {
+        let from = route.from.unwrap_or(CLIENTS);
         let is_held = |state: &State| {
             state.losses.get(&route.to).copied() != route.losses
-                || route
-                    .from
-                    .is_some_and(|from| state.partitioned.contains(&link(from, route.to)))
+                || state.partitioned.contains(&link(from, route.to))
         };
         let mut state = self.state();
         while !state.stopped && is_held(&state) {

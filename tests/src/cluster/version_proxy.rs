@@ -118,7 +118,7 @@ fn cap_api_versions(shared: &Shared, version: ApiVersion, response: Vec<u8>) -> 
 }
 
 /// Passes whole frames, their length included, through `change`. Any failure closes both sides.
-fn pump(
+pub fn pump(
     mut source: TcpStream,
     mut sink: TcpStream,
     change: impl Fn(Vec<u8>) -> Result<Vec<u8>> + Send + 'static,
