@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use tests::clients::millrace;
 use tests::cluster::{Cluster, ClusterBuilder, broker};
 use tests::raw::Connection;
@@ -10,12 +11,13 @@ use tests::raw::batch::{Batch, now_ms};
 use tests::raw::requests::{NewTopic, code};
 use tests::{queries, wait};
 use wire::ErrorCode;
+use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPIC: &str = "orders";
 const JAVA: Option<&str> = Some("apache-kafka-java");
 const LIBRDKAFKA: Option<&str> = Some("librdkafka");
-/// KafkaJS and aiokafka name no library.
+/// aiokafka names no library, and uses the same Produce version as the harness.
 const UNNAMED: Option<&str> = None;
 
 /// An idempotent producer with one connection.
@@ -49,6 +51,30 @@ impl Producer {
 
     fn send(&mut self, sequence: i32) -> i16 {
         self.send_batch(sequence, Batch::new(&[b"a"]))
+    }
+
+    /// Sends one value to each of the first partitions in Produce v7, and returns their errors and offsets.
+    fn send_as_kafkajs(&mut self, sequence: i32, values: &[&str]) -> Vec<(i16, i64)> {
+        let partitions = (0..).zip(values).map(|(index, value)| {
+            let batch = Batch::new(&[value.as_bytes()]).with_producer(self.id, 0, sequence);
+            let records = Bytes::from(batch.bytes()).into();
+            PartitionProduceData { index, records }
+        });
+        let request = ProduceRequest {
+            acks: -1,
+            timeout_ms: 30_000,
+            topic_data: vec![TopicProduceData {
+                name: TOPIC.to_owned(),
+                partition_data: partitions.collect(),
+                ..Default::default()
+            }],
+            ..Default::default()
+        };
+        let response = self.connection.call(7, &request).unwrap();
+        let results = response.responses[0].partition_responses.iter();
+        results
+            .map(|result| (result.error_code.0, result.base_offset))
+            .collect()
     }
 }
 
@@ -194,27 +220,32 @@ fn a_batch_does_not_overtake_the_parts_of_one_that_java_splits() {
 
 /// Regression: other records with the sequence of a recent batch were acknowledged, and not stored.
 #[test]
-fn each_library_gets_the_error_from_which_it_recovers_when_it_reuses_a_sequence() {
+fn a_reused_sequence_gets_the_error_after_which_clients_bump_their_epoch() {
     let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
-    let cases = [
-        (JAVA, ErrorCode::UNKNOWN_PRODUCER_ID.0),
-        (Some("sarama"), ErrorCode::UNKNOWN_PRODUCER_ID.0),
-        (LIBRDKAFKA, ErrorCode::UNKNOWN_PRODUCER_ID.0),
-        (UNNAMED, code::NOT_LEADER_OR_FOLLOWER),
-    ];
-    for (library, error) in cases {
+    for library in [JAVA, LIBRDKAFKA, Some("sarama"), Some("kgo")] {
         let mut producer = Producer::new(&cluster, library);
         assert_eq!(producer.send(0), code::NONE);
 
-        assert_eq!(
-            producer.send_batch(0, Batch::new(&[b"other"])),
-            error,
-            "{library:?}"
-        );
+        let error = producer.send_batch(0, Batch::new(&[b"other"]));
 
+        assert_eq!(error, ErrorCode::UNKNOWN_PRODUCER_ID.0, "{library:?}");
         assert_eq!(producer.send(0), code::NONE);
-        assert_eq!(producer.send_batch(1, Batch::new(&[b"other"])), code::NONE);
     }
+}
+
+#[test]
+fn kafkajs_waits_for_the_retry_of_the_batch_whose_sequence_it_reuses() {
+    let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
+    let mut producer = Producer::new(&cluster, UNNAMED);
+    assert_eq!(producer.send_as_kafkajs(0, &["a"]), [(code::NONE, 0)]);
+
+    assert_eq!(
+        producer.send_as_kafkajs(0, &["b"]),
+        [(code::NOT_LEADER_OR_FOLLOWER, -1)]
+    );
+
+    assert_eq!(producer.send_as_kafkajs(0, &["a"]), [(code::NONE, 0)]);
+    assert_eq!(producer.send_as_kafkajs(1, &["b"]), [(code::NONE, 1)]);
 }
 
 /// KafkaJS may retry a keyless record in another partition, so that it keeps the sequence of the written batch for ever.
@@ -222,14 +253,24 @@ fn each_library_gets_the_error_from_which_it_recovers_when_it_reuses_a_sequence(
 fn kafkajs_continues_if_it_never_retries_the_batch_whose_sequence_it_reuses() {
     let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 1, 1));
     let mut producer = Producer::new(&cluster, UNNAMED);
-    assert_eq!(producer.send(0), code::NONE);
-    let other = Batch::new(&[b"other"]).with_producer(producer.id, 0, 0).bytes();
+    assert_eq!(producer.send_as_kafkajs(0, &["a"]), [(code::NONE, 0)]);
 
-    wait::until_equal("the append", TIMEOUT, (code::NONE, 1), || {
-        let produced = producer.connection.produce(TOPIC, 0, -1, &other)?;
-        Ok((produced.error, produced.base_offset))
+    wait::until_equal("the append", TIMEOUT, vec![(code::NONE, 1)], || {
+        Ok(producer.send_as_kafkajs(0, &["b"]))
     })
     .unwrap();
 
-    assert_eq!(producer.send(1), code::NONE);
+    assert_eq!(producer.send_as_kafkajs(1, &["c"]), [(code::NONE, 2)]);
+}
+
+/// Regression: the error for one partition made KafkaJS reuse the sequence of the other, again and again.
+#[test]
+fn kafkajs_gets_no_error_for_a_reused_sequence_in_a_request_with_other_partitions() {
+    let cluster = start(Cluster::builder(), NewTopic::new(TOPIC, 2, 1));
+    let mut producer = Producer::new(&cluster, UNNAMED);
+    assert_eq!(producer.send_as_kafkajs(0, &["a"]), [(code::NONE, 0)]);
+
+    let results = producer.send_as_kafkajs(0, &["b", "c"]);
+
+    assert_eq!(results, [(code::NONE, 1), (code::NONE, 0)]);
 }

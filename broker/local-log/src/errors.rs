@@ -264,8 +264,10 @@ pub enum AppendRefusal {
         producer: ProducerId,
         /// The batch's first sequence number.
         sequence: i32,
-        reuse: SequenceReuse,
     },
+    /// The batch has the first sequence of the producer's last one, whose retry must come first.
+    #[error("producer {producer} has used sequence number {sequence} for other records; retry those first")]
+    RetryAwaited { producer: ProducerId, sequence: i32 },
     /// A batch outside a transaction while the producer has one open here (T-7).
     #[error("producer {producer} cannot write outside a transaction while it has one open")]
     TransactionOpen { producer: ProducerId },
@@ -288,15 +290,6 @@ pub enum AppendRefusal {
         /// The batch's base offset.
         actual: Offset,
     },
-}
-
-/// The stored batch whose sequences another one has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SequenceReuse {
-    /// The producer's last batch, with the same last sequence too.
-    LastBatch,
-    /// An earlier batch, or one of another size.
-    Other,
 }
 
 impl AppendRefusal {

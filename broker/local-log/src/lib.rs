@@ -48,7 +48,7 @@ pub use cleaner::{
 pub use config::{CleanupPolicy, CompactionConfig, LogConfig, RemoteTier, StoredCompression, TimestampKind};
 pub use dir::{DirIdentity, DirOwner, LogDir, LogDirError, PartitionDir, StoredEnd};
 pub use errors::{
-    AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError, SequenceReuse,
+    AppendError, AppendRefusal, CleaningError, InvalidRecord, LogFault, ReadError, RecordError,
 };
 pub use files::LogHost;
 pub use journal::{Journal, JournalEntry};

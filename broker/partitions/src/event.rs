@@ -172,8 +172,15 @@ pub struct AppendOptions {
     pub leader_epoch: Option<LeaderEpoch>,
     /// The batch's role in a transaction.
     pub transaction: Option<TxnAppend>,
-    /// The library of a client.
-    pub library: Option<ProducerLibrary>,
+    /// Set for a client's batch.
+    pub client: Option<ClientRequest>,
+}
+
+/// The facts about a Produce request that decide which errors its client survives.
+#[derive(Clone, Copy, Debug)]
+pub struct ClientRequest {
+    pub library: ProducerLibrary,
+    pub batch_count: usize,
 }
 
 /// A DeleteRecords in progress: the local log start offset has advanced, but the followers' may not have.

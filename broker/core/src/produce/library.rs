@@ -2,7 +2,7 @@
 //!
 //! A client chooses its library's name freely, so nothing must be granted on its account.
 
-/// The only Produce version of KafkaJS. aiokafka uses this one or the next.
+/// The Produce versions of the two clients that send no name.
 const KAFKAJS_VERSION: i16 = 7;
 const AIOKAFKA_VERSION: i16 = 8;
 
@@ -15,8 +15,10 @@ pub enum ProducerLibrary {
     FranzGo,
     /// Before version 1.48, it runs its interceptors again for a retry, and can fail a batch that it should retry.
     Sarama,
-    /// KafkaJS or aiokafka. Neither can bump its epoch, and KafkaJS numbers each attempt anew.
-    WithoutEpochBump,
+    /// It numbers each attempt anew, and cannot bump its epoch.
+    KafkaJs,
+    /// It skips the sequences of a failed batch, and cannot bump its epoch.
+    Aiokafka,
 }
 
 impl ProducerLibrary {
@@ -27,7 +29,8 @@ impl ProducerLibrary {
             (Some("kgo"), _) => ProducerLibrary::FranzGo,
             // Sarama names itself only if it is configured for Kafka 2.4 or newer.
             (Some("sarama"), _) | (None, ..KAFKAJS_VERSION) => ProducerLibrary::Sarama,
-            (None, KAFKAJS_VERSION | AIOKAFKA_VERSION) => ProducerLibrary::WithoutEpochBump,
+            (None, KAFKAJS_VERSION) => ProducerLibrary::KafkaJs,
+            (None, AIOKAFKA_VERSION) => ProducerLibrary::Aiokafka,
             _ => ProducerLibrary::Pipelining,
         }
     }

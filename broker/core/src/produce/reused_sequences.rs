@@ -3,7 +3,7 @@
 //! KafkaJS takes back the sequences of a request that fails, even if its batch was written, and numbers each attempt anew. So
 //! if the leader rejects the other records for a moment, the written batch's retry usually comes first and is a duplicate, and
 //! the other records get the next sequences. But that retry may never come, and KafkaJS cannot bump its epoch. The leader then
-//! appends the other records under the same sequences, which loses nothing.
+//! appends the other records under the same sequences, which can double the written batch but loses nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -75,7 +75,7 @@ impl FirstBatch {
         let is_suspect = match self.library {
             ProducerLibrary::Pipelining => has_skipped || self.leader_age < PREVIOUS_LEADER_WINDOW,
             ProducerLibrary::FranzGo => has_skipped,
-            ProducerLibrary::Sarama | ProducerLibrary::WithoutEpochBump => false,
+            ProducerLibrary::Sarama | ProducerLibrary::KafkaJs | ProducerLibrary::Aiokafka => false,
         };
         self.batch.sequence != 0 && is_suspect
     }
@@ -228,7 +228,7 @@ mod tests {
     #[test]
     fn a_client_that_does_not_pipeline_continues_at_once_at_a_new_leader() {
         let first = FirstBatch {
-            library: ProducerLibrary::WithoutEpochBump,
+            library: ProducerLibrary::Aiokafka,
             ..at_new_leader(70)
         };
 
@@ -294,7 +294,7 @@ mod tests {
         let mut producers = UnknownProducers::default();
         producers.on_failed(batch(0), 1, Some(EPOCH), Moment::START);
         let first = FirstBatch {
-            library: ProducerLibrary::WithoutEpochBump,
+            library: ProducerLibrary::Aiokafka,
             ..at_new_leader(2)
         };
 

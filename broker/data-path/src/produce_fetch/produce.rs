@@ -13,7 +13,7 @@ use broker_node::errors::{self, LogStartVisibility, ProduceError};
 use broker_node::metrics::AppendTimings;
 use broker_node::node::produce_window::WindowPlace;
 use broker_partitions::delayed_produce::{AppendState, DelayedProduce};
-use broker_partitions::event::{AppendOptions, Event};
+use broker_partitions::event::{AppendOptions, ClientRequest, Event};
 use broker_partitions::partition_handle::{PartitionUnavailable, Retry};
 use broker_services::share::dead_letters::is_dead_letter_topic;
 use futures::FutureExt;
@@ -209,7 +209,11 @@ fn dispatch(
 ) {
     validated.dispatched_at = ctx.node.clock.now();
     validated.in_window = enter_window(ctx, &batches, validated.dispatched_at);
-    let library = Some(producer_library(ctx));
+    let software_name = ctx.session.software().map(|software| software.name.as_str());
+    let client = ClientRequest {
+        library: ProducerLibrary::identify(software_name, ctx.version.0),
+        batch_count: batches.len(),
+    };
     for (slot, ((partition, batch), guard)) in batches.into_iter().zip(guards).enumerate() {
         match (ctx.node.partitions.get(partition), validated.acks, guard) {
             (Some(handle), Some(acks), Ok(guard)) if !validated.rejections.contains_key(&slot) => {
@@ -221,7 +225,7 @@ fn dispatch(
                         origin: AppendOrigin::Client,
                         leader_epoch: None,
                         transaction: guard.map(TxnAppend::Records),
-                        library,
+                        client: Some(client),
                     },
                     delayed_produce: (Arc::clone(&validated.delayed_produce), slot),
                 })
@@ -249,11 +253,6 @@ fn dispatch(
             .delayed_produce
             .add_write_time(ctx.node.clock.now().since(validated.dispatched_at));
     }
-}
-
-fn producer_library(ctx: &RequestContext) -> ProducerLibrary {
-    let name = ctx.session.software().map(|software| software.name.as_str());
-    ProducerLibrary::identify(name, ctx.version.0)
 }
 
 fn enter_window(ctx: &RequestContext, batches: &PendingBatches, now: Moment) -> Option<WindowPlace> {
@@ -597,10 +596,13 @@ fn to_result(
                 hint,
             )
         }
-        Some(AppendState::Failed { error, log_start }) => {
-            let error = errors::code_for_client_append(error, producer_library(hints.ctx));
-            error_result(index, error, Some(log_start), hints, None)
-        }
+        Some(AppendState::Failed { error, log_start }) => error_result(
+            index,
+            errors::code_for_append(error),
+            Some(log_start),
+            hints,
+            None,
+        ),
         Some(AppendState::Gone) | None => error_result(
             index,
             ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER),

@@ -7,7 +7,7 @@ use ids::{Offset, ProducerId};
 use wire::batch::{Batch, BatchError};
 
 use super::Log;
-use crate::errors::{AppendError, AppendRefusal, LogFault, SequenceReuse};
+use crate::errors::{AppendError, AppendRefusal, LogFault};
 use crate::producer_state::BatchMetadata;
 use crate::segment::{ReadAhead, ScanError};
 
@@ -18,7 +18,9 @@ pub enum RetryRules {
     Strict,
     /// A retry may have other headers.
     IgnoreHeaders,
-    /// Other records with the sequences of the producer's last batch are appended.
+    /// The client gives the first sequence of its last batch to other records too. Those must be retried later.
+    DelayReused,
+    /// Like `DelayReused`, but those records are appended.
     AppendReused,
 }
 
@@ -26,7 +28,7 @@ pub enum RetryRules {
 pub(super) enum Repetition {
     None,
     RetryOf(BatchMetadata),
-    /// It is to be appended, although it has the sequences of the last one.
+    /// It is to be appended, although it has the first sequence of the last one.
     Reuse,
 }
 
@@ -40,48 +42,51 @@ impl Log {
     /// Compares a valid batch with the recent ones of its producer.
     ///
     /// # Errors
-    /// `SequenceReused` if its sequences belong to other records, or an I/O error.
+    /// `SequenceReused` or `RetryAwaited` if its sequences belong to other records, or an I/O error.
     pub(super) fn check_repetition(
         &self,
         batch: &Batch,
         rules: RetryRules,
     ) -> Result<Repetition, AppendError> {
         let header = &batch.header;
+        let original = self.producers.find_duplicate(header);
+        if let Some(original) = original
+            && self.is_retry(&original, batch, rules)?
+        {
+            return Ok(Repetition::RetryOf(original));
+        }
         let producer = ProducerId(header.producer_id);
-        let is_ended = self.producers.starts_in_ended_transaction(header);
-        let reused = |reuse| {
-            AppendError::Rejected(AppendRefusal::SequenceReused {
-                producer,
-                sequence: header.base_sequence,
-                reuse,
-            })
-        };
-        let Some(original) = self.producers.find_duplicate(header) else {
-            return if is_ended {
-                Err(reused(SequenceReuse::Other))
-            } else {
-                Ok(Repetition::None)
-            };
-        };
-        let is_same = self.has_same_records(&original, batch, rules)?;
-        let is_retry = if is_ended {
-            is_same == Some(true) && !self.is_aborted(producer, original.first_offset)?
-        } else {
-            // Without the original, a retry is far more likely than reuse, and an error would make the client duplicate it.
-            is_same != Some(false)
-        };
-        if is_retry {
-            Ok(Repetition::RetryOf(original))
-        } else if !self.producers.is_last_batch(producer, &original) {
-            Err(reused(SequenceReuse::Other))
-        } else if rules == RetryRules::AppendReused {
-            Ok(Repetition::Reuse)
-        } else {
-            Err(reused(SequenceReuse::LastBatch))
+        let sequence = header.base_sequence;
+        match rules {
+            RetryRules::AppendReused if self.producers.starts_like_last_batch(header) => {
+                Ok(Repetition::Reuse)
+            }
+            RetryRules::DelayReused if self.producers.starts_like_last_batch(header) => {
+                Err(AppendRefusal::RetryAwaited { producer, sequence }.into())
+            }
+            _ if original.is_some() || self.producers.starts_in_ended_transaction(header) => {
+                Err(AppendRefusal::SequenceReused { producer, sequence }.into())
+            }
+            _ => Ok(Repetition::None),
         }
     }
 
-    /// Returns `None` if the original is no longer in a local segment, or is damaged.
+    fn is_retry(&self, original: &BatchMetadata, batch: &Batch, rules: RetryRules) -> Result<bool, LogFault> {
+        let header = &batch.header;
+        let is_same = self.has_same_records(original, batch, rules)?;
+        if self.producers.starts_in_ended_transaction(header) {
+            let producer = ProducerId(header.producer_id);
+            return Ok(is_same == Some(true) && !self.is_aborted(producer, original.first_offset)?);
+        }
+        // Without the original, a wrong guess either doubles a retry or loses new records.
+        let is_likely = match rules {
+            RetryRules::Strict | RetryRules::IgnoreHeaders => true,
+            RetryRules::DelayReused | RetryRules::AppendReused => header.max_timestamp == original.timestamp,
+        };
+        Ok(is_same.unwrap_or(is_likely))
+    }
+
+    /// Returns `None` if no record of the original is in a local segment, or if it is damaged.
     fn has_same_records(
         &self,
         original: &BatchMetadata,
@@ -89,7 +94,11 @@ impl Log {
         rules: RetryRules,
     ) -> Result<Option<bool>, LogFault> {
         let stored = match self.read_batch(original.first_offset) {
-            Ok(Some(stored)) if stored.header.base_offset == original.first_offset.0 => stored,
+            Ok(Some(stored))
+                if stored.header.base_offset == original.first_offset.0 && stored.header.record_count > 0 =>
+            {
+                stored
+            }
             Ok(_) | Err(ScanError::Corrupt { .. }) => return Ok(None),
             Err(ScanError::Fault(fault)) => return Err(fault),
         };

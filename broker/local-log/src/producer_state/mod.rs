@@ -254,10 +254,13 @@ impl ProducerStateTable {
         producer.epoch.0 == header.producer_epoch && latest.is_some_and(is_ended)
     }
 
-    pub(crate) fn is_last_batch(&self, id: ProducerId, batch: &BatchMetadata) -> bool {
-        self.by_id
-            .get(&id)
-            .is_some_and(|producer| producer.batches.back() == Some(batch))
+    /// Returns true if a batch has the epoch and the first sequence of its producer's last one.
+    pub(crate) fn starts_like_last_batch(&self, header: &BatchHeader) -> bool {
+        let producer = self.by_id.get(&ProducerId(header.producer_id));
+        let last = producer
+            .filter(|producer| producer.epoch.0 == header.producer_epoch)
+            .and_then(|producer| producer.batches.back());
+        last.is_some_and(|last| last.first_sequence == header.base_sequence)
     }
 
     /// Validates a client's data batch against the producer's state (T-3, T-4, T-7).

@@ -1,8 +1,7 @@
 //! A batch with the sequences of a recent one is a duplicate only if it is its retry (T-2).
 
 use ids::Offset;
-use local_log::SequenceReuse::{LastBatch, Other};
-use local_log::{AppendOutcome, AppendRefusal, Log, LogConfig, RetryRules, SequenceReuse, TimestampKind};
+use local_log::{AppendOutcome, AppendRefusal, Log, LogConfig, RetryRules, TimestampKind};
 use wire::batch::{Batch, BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
@@ -36,11 +35,9 @@ fn in_transaction(values: &[&str]) -> Batch {
     build_parsed(builder)
 }
 
-fn reuse(log: &mut Log, batch: &Batch) -> SequenceReuse {
-    match refusal(log.append_as_leader(None, batch, leader_params(0))) {
-        AppendRefusal::SequenceReused { reuse, .. } => reuse,
-        other => panic!("rejected for another reason: {other}"),
-    }
+fn is_reused(log: &mut Log, batch: &Batch) -> bool {
+    let appended = log.append_as_leader(None, batch, leader_params(0));
+    matches!(refusal(appended), AppendRefusal::SequenceReused { .. })
 }
 
 /// Regression: KafkaJS gave the sequence of a written batch to its next one, which was acknowledged and not stored.
@@ -52,9 +49,9 @@ fn another_key_value_or_header_is_no_duplicate_even_after_a_restart() {
     let (mut log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
 
     let others = [["K", "v", "h"], ["k", "V", "h"], ["k", "v", "H"]];
-    let reasons = others.map(|parts| reuse(&mut log, &batch(Codec::Zstd, NOW.0, parts)));
+    let rejected = others.map(|parts| is_reused(&mut log, &batch(Codec::Zstd, NOW.0, parts)));
 
-    assert_eq!(reasons, [LastBatch; 3]);
+    assert_eq!(rejected, [true; 3]);
     assert_eq!(log.log_end(), Offset(2));
 }
 
@@ -85,9 +82,10 @@ fn no_batch_is_a_duplicate_of_an_aborted_one() {
     );
     append_marker(&mut log, &marker(PRODUCER.id, ABORT));
 
-    let reasons = [&["a"][..], &["b"], &["a", "b"]].map(|values| reuse(&mut log, &in_transaction(values)));
+    let rejected =
+        [&["a"][..], &["b"], &["a", "b"]].map(|values| is_reused(&mut log, &in_transaction(values)));
 
-    assert_eq!(reasons, [LastBatch, LastBatch, Other]);
+    assert_eq!(rejected, [true; 3]);
 }
 
 #[test]
@@ -97,7 +95,7 @@ fn an_aborted_batch_stays_aborted_while_the_next_transaction_is_open() {
     append_marker(&mut log, &marker(PRODUCER.id, ABORT));
     append(&mut log, &txn_batch(PRODUCER.id, 1));
 
-    assert_eq!(reuse(&mut log, &in_transaction(&["a"])), Other);
+    assert!(is_reused(&mut log, &in_transaction(&["a"])));
     assert_eq!(
         append(&mut log, &txn_batch(PRODUCER.id, 1)).outcome,
         AppendOutcome::Duplicate
@@ -114,7 +112,7 @@ fn only_the_same_records_are_a_duplicate_of_a_committed_batch() {
         append(&mut log, &in_transaction(&["a"])).outcome,
         AppendOutcome::Duplicate
     );
-    assert_eq!(reuse(&mut log, &in_transaction(&["b"])), LastBatch);
+    assert!(is_reused(&mut log, &in_transaction(&["b"])));
 }
 
 #[test]
@@ -131,7 +129,7 @@ fn a_retry_is_compared_with_the_records_that_compaction_has_kept() {
         append(&mut log, &with_last("2")).outcome,
         AppendOutcome::Duplicate
     );
-    assert_eq!(reuse(&mut log, &with_last("other")), LastBatch);
+    assert!(is_reused(&mut log, &with_last("other")));
 }
 
 fn append_with(log: &mut Log, batch: &Batch, rules: RetryRules) -> (AppendOutcome, Offset) {
@@ -171,6 +169,54 @@ fn records_that_are_appended_under_reused_sequences_are_deduplicated_in_turn() {
     );
     assert_eq!(
         append(&mut log, &txn_batch(PRODUCER.id, 1)).outcome,
+        AppendOutcome::Written
+    );
+}
+
+#[test]
+fn a_batch_of_another_size_may_reuse_the_first_sequence_of_the_last_one() {
+    let (_, mut log) = new_log(LogConfig::default());
+    append(&mut log, &idempotent_batch(9, 0, 0, 3));
+    let smaller = idempotent_batch(9, 0, 0, 1);
+
+    let delayed = log.append_with_rules(None, &smaller, leader_params(0), RetryRules::DelayReused);
+
+    assert!(matches!(refusal(delayed), AppendRefusal::RetryAwaited { .. }));
+    assert_eq!(
+        append_with(&mut log, &smaller, RetryRules::AppendReused),
+        (AppendOutcome::Written, Offset(3))
+    );
+    assert_eq!(
+        append(&mut log, &idempotent_batch(9, 0, 1, 1)).first_offset,
+        Offset(4)
+    );
+}
+
+/// Regression: KafkaJS lost a record on a tiered topic, whose local segment with the original had been deleted.
+#[test]
+fn without_the_original_only_its_timestamp_shows_the_retry_of_a_client_that_reuses_sequences() {
+    let (_, mut log) = compacted_log();
+    let at = |timestamp| {
+        let mut builder = producer_builder(9, 0);
+        builder.append(timestamp, Some(b"a"), Some(b"1"), &[]);
+        build_parsed(builder)
+    };
+    append(&mut log, &at(NOW.0));
+    append(&mut log, &plain_batch(&[("a", Some("2"))]));
+    roll_and_sync(&mut log);
+    clean(&mut log, after(0)).unwrap();
+    assert_eq!(batch_summaries(&log)[0], (0, 0, 0));
+
+    assert_eq!(
+        append_with(&mut log, &at(NOW.0 + 1), RetryRules::Strict).0,
+        AppendOutcome::Duplicate
+    );
+    assert_eq!(
+        append_with(&mut log, &at(NOW.0), RetryRules::AppendReused).0,
+        AppendOutcome::Duplicate
+    );
+    assert_eq!(
+        append_with(&mut log, &at(NOW.0 + 1), RetryRules::AppendReused).0,
         AppendOutcome::Written
     );
 }

@@ -297,7 +297,7 @@ impl CoordinatorRuntime {
                     origin: AppendOrigin::Coordinator,
                     leader_epoch: Some(self.context.leader_epoch()),
                     transaction: built.transaction,
-                    library: None,
+                    client: None,
                 },
                 delayed_produce: (Arc::clone(&delayed), 0),
             });

@@ -15,9 +15,8 @@ pub use self::coordinators::{
 };
 pub use self::partitions::{
     LogStartVisibility, NEGATIVE_FETCH_SIZE, ProduceError, REMOTE_UNREADABLE, UNKNOWN_ISOLATION,
-    UNREADABLE_FILE, code_for_append, code_for_client_append, code_for_deletion, code_for_fault,
-    code_for_fetch, code_for_payload, code_for_produce_refusal, code_for_read, code_for_session,
-    code_for_unavailable, code_for_wait,
+    UNREADABLE_FILE, code_for_append, code_for_deletion, code_for_fault, code_for_fetch, code_for_payload,
+    code_for_produce_refusal, code_for_read, code_for_session, code_for_unavailable, code_for_wait,
 };
 use crate::telemetry::TelemetryError;
 

@@ -2,11 +2,11 @@
 
 use broker_core::fetch::FetchRefusal;
 use broker_core::fetch_session::SessionRefusal;
-use broker_core::produce::{FirstBatchRefusal, ProduceRefusal, ProducerLibrary, WaitOutcome};
+use broker_core::produce::{FirstBatchRefusal, ProduceRefusal, WaitOutcome};
 use broker_core::replica::DeleteRecordsRefusal;
 use broker_partitions::event::DeletionFailure;
 use broker_partitions::partition_handle::PartitionUnavailable;
-use local_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError, SequenceReuse};
+use local_log::{AppendError, AppendRefusal, InvalidRecord, LogFault, ReadError, RecordError};
 use wire::ErrorCode;
 
 /// Returns the code for a partition that this broker does not serve. The client then looks up the leader again, or
@@ -82,20 +82,6 @@ pub fn code_for_append(error: AppendError) -> ProduceError {
     }
 }
 
-/// Like [`code_for_append`], for a client with this library.
-pub fn code_for_client_append(error: AppendError, library: ProducerLibrary) -> ProduceError {
-    if library == ProducerLibrary::WithoutEpochBump
-        && let AppendError::Rejected(AppendRefusal::SequenceReused { reuse, .. }) = error
-    {
-        return ProduceError::with_log_start(match reuse {
-            // A retry of the batch succeeds: see `ReusedSequences`.
-            SequenceReuse::LastBatch => ErrorCode::NOT_LEADER_OR_FOLLOWER,
-            SequenceReuse::Other => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
-        });
-    }
-    code_for_append(error)
-}
-
 fn code_for_append_refusal(refusal: AppendRefusal) -> ProduceError {
     use AppendRefusal as R;
     match refusal {
@@ -123,7 +109,9 @@ fn code_for_append_refusal(refusal: AppendRefusal) -> ProduceError {
         R::TransactionOpen { .. } | R::TransactionEnded { .. } => {
             ProduceError::with_log_start(ErrorCode::INVALID_TXN_STATE)
         }
-        R::StaleGuard => ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER),
+        R::StaleGuard | R::RetryAwaited { .. } => {
+            ProduceError::without_log_start(ErrorCode::NOT_LEADER_OR_FOLLOWER)
+        }
         R::StaleCoordinatorEpoch { .. } => {
             ProduceError::with_log_start(ErrorCode::TRANSACTION_COORDINATOR_FENCED)
         }

@@ -162,10 +162,10 @@ impl LocalPartition {
             None => self.replica.validate_append(options.acks, is_duplicate)?,
         };
         // Without a response, a client cannot retry.
-        if let Some(library) = options.library
+        if let Some(client) = options.client
             && options.acks != Acks::None
         {
-            self.check_first_batch(shared, &batch.header, library, leader_epoch)?;
+            self.check_first_batch(shared, &batch.header, client.library, leader_epoch)?;
         }
         Ok(leader_epoch)
     }

@@ -106,7 +106,7 @@ impl LocalPartition {
             origin: AppendOrigin::Coordinator,
             leader_epoch: None,
             transaction: None,
-            library: None,
+            client: None,
         };
         for marker in markers {
             let unobserved = Arc::new(DelayedProduce::new(vec![self.handle.id]));

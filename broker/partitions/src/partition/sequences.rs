@@ -4,7 +4,7 @@
 
 use broker_core::produce::{FirstBatch, ProduceRefusal, ProducerLibrary};
 use ids::LeaderEpoch;
-use local_log::{AppendError, AppendRefusal, RetryRules, SequenceReuse};
+use local_log::{AppendError, AppendRefusal, RetryRules};
 use wire::batch::BatchHeader;
 
 use super::LocalPartition;
@@ -45,13 +45,20 @@ impl LocalPartition {
         header: &BatchHeader,
         options: AppendOptions,
     ) -> RetryRules {
-        let is_overdue = || {
-            self.reused_sequences
-                .is_overdue(convert::batch_sequence(header), shared.now())
+        let Some(client) = options.client else {
+            return RetryRules::Strict;
         };
-        match options.library {
-            Some(ProducerLibrary::Sarama) => RetryRules::IgnoreHeaders,
-            Some(ProducerLibrary::WithoutEpochBump) if is_overdue() => RetryRules::AppendReused,
+        // After an error, KafkaJS would reuse the sequences of the request's other batches too.
+        let may_wait = || {
+            client.batch_count == 1
+                && !self
+                    .reused_sequences
+                    .is_overdue(convert::batch_sequence(header), shared.now())
+        };
+        match client.library {
+            ProducerLibrary::Sarama => RetryRules::IgnoreHeaders,
+            ProducerLibrary::KafkaJs if may_wait() => RetryRules::DelayReused,
+            ProducerLibrary::KafkaJs => RetryRules::AppendReused,
             _ => RetryRules::Strict,
         }
     }
@@ -78,11 +85,7 @@ impl LocalPartition {
         options: AppendOptions,
         error: &AppendError,
     ) {
-        if let AppendError::Rejected(AppendRefusal::SequenceReused {
-            reuse: SequenceReuse::LastBatch,
-            ..
-        }) = error
-        {
+        if let AppendError::Rejected(AppendRefusal::RetryAwaited { .. }) = error {
             self.reused_sequences
                 .on_rejected(convert::batch_sequence(header), shared.now());
         }
@@ -96,10 +99,14 @@ fn retry_after(error: &AppendError, header: &BatchHeader, options: AppendOptions
         return Retry::Expected;
     };
     // Java splits a batch that is too large.
-    let may_be_split = header.record_count > 1 && options.library == Some(ProducerLibrary::Pipelining);
+    let may_be_split = header.record_count > 1
+        && options
+            .client
+            .is_some_and(|client| client.library == ProducerLibrary::Pipelining);
     match refusal {
         AppendRefusal::BatchTooLarge { .. } if may_be_split => Retry::Expected,
         AppendRefusal::Corrupt { .. }
+        | AppendRefusal::RetryAwaited { .. }
         | AppendRefusal::StaleGuard
         | AppendRefusal::OutOfOrderSequence { .. } => Retry::Expected,
         _ => Retry::Never,

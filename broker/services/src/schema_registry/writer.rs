@@ -196,7 +196,7 @@ async fn append(
             origin: AppendOrigin::Coordinator,
             leader_epoch: Some(epoch),
             transaction: None,
-            library: None,
+            client: None,
         },
         delayed_produce: (Arc::clone(&delayed), 0),
     });

@@ -187,7 +187,7 @@ async fn write_one(
             origin: AppendOrigin::Coordinator,
             leader_epoch: None,
             transaction: Some(part),
-            library: None,
+            client: None,
         },
         delayed_produce: (Arc::clone(&delayed), 0),
     });

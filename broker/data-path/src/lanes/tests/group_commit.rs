@@ -43,7 +43,7 @@ fn produce(leader: &Follower) -> Arc<DelayedProduce> {
             origin: AppendOrigin::Client,
             leader_epoch: None,
             transaction: None,
-            library: None,
+            client: None,
         },
         delayed_produce: (Arc::clone(&delayed), 0),
     });

@@ -126,7 +126,7 @@ fn copy_of(mut letter: ConsumerRecord, source: RecordAddress, reason: String) ->
 /// The advice selects one dead letter, because `--to` applies to all that are selected.
 fn skip_untrusted(letter: &ConsumerRecord, source: &RecordAddress, reason: &str) -> Restored {
     Restored::Skipped(format!(
-        "{reason}; if you trust this dead letter, replay it with `--partition {} --offset {} --until {} --to {}`",
+        "{reason}; if you trust this dead letter, write it back to its original topic with `--partition {} --offset {} --until {} --to {}`",
         letter.partition,
         letter.offset,
         letter.offset + 1,
