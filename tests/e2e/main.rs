@@ -34,6 +34,7 @@ mod import;
 mod internal_topics;
 mod journal;
 mod json_output;
+mod leader_hints;
 mod log_lines;
 mod losses;
 mod lost_hosts;

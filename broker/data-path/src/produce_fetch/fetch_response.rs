@@ -159,20 +159,21 @@ fn error_result(
         failure.code,
         ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::FENCED_LEADER_EPOCH
     );
+    // Unlike Kafka, omit the hint that there is no leader. librdkafka counts it but skips it, and then reads uninitialised memory.
     let hint = if needs_leader_hint && ctx.version.0 >= LEADER_HINTS_MIN_VERSION {
-        failure.hint
+        failure.hint.and_then(|hint| Some((hint.leader?, hint.epoch)))
     } else {
         None
     };
-    leaders.extend(hint.and_then(|hint| hint.leader));
+    leaders.extend(hint.map(|(leader, _)| leader));
     PartitionData {
         partition_index: index,
         error_code: failure.code,
         high_watermark: failure.bounds.map_or(-1, |bounds| bounds.high_watermark.0),
         log_start_offset: failure.bounds.map_or(-1, |bounds| bounds.log_start.0),
-        current_leader: hint.map_or_else(LeaderIdAndEpoch::default, |hint| LeaderIdAndEpoch {
-            leader_id: hint.leader.map_or(-1, |leader| leader.0),
-            leader_epoch: hint.epoch.0,
+        current_leader: hint.map_or_else(LeaderIdAndEpoch::default, |(leader, epoch)| LeaderIdAndEpoch {
+            leader_id: leader.0,
+            leader_epoch: epoch.0,
         }),
         aborted_transactions: match failure.resolved {
             Resolved::Yes => None,
