@@ -274,3 +274,22 @@ fn kafkajs_gets_no_error_for_a_reused_sequence_in_a_request_with_other_partition
 
     assert_eq!(results, [(code::NONE, 1), (code::NONE, 0)]);
 }
+
+#[test]
+fn records_under_a_reused_sequence_are_not_appended_below_the_minimum_isr() {
+    let topic = NewTopic::new(TOPIC, 2, 2).assigned(&[(0, &[1, 2]), (1, &[1, 2])]);
+    let builder = Cluster::builder().brokers(2).set("restart.lease.wait.ms", 0);
+    let mut cluster = start(builder, topic.with("min.insync.replicas", "2"));
+    let mut producer = Producer::new(&cluster, UNNAMED);
+    assert_eq!(producer.send_as_kafkajs(0, &["a", "b"]), [(code::NONE, 0); 2]);
+    cluster.terminate(broker(2)).unwrap();
+    wait::until_equal("the smaller ISR", TIMEOUT, vec![1, 1], || {
+        let partitions = queries::partitions(&cluster.address(broker(1))?, TOPIC)?;
+        Ok(partitions.iter().map(|partition| partition.isr.len()).collect())
+    })
+    .unwrap();
+
+    let results = producer.send_as_kafkajs(0, &["c", "d"]);
+
+    assert_eq!(results, [(code::NOT_ENOUGH_REPLICAS, -1); 2]);
+}

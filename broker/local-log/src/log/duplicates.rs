@@ -33,7 +33,8 @@ pub(super) enum Repetition {
 }
 
 impl Log {
-    /// Returns true if a recent batch has the same sequences, so that an append would write nothing.
+    /// Returns true if a recent batch has the same sequences. An append then writes nothing, except with
+    /// [`RetryRules::AppendReused`].
     #[must_use]
     pub fn repeats_sequences(&self, batch: &Batch) -> bool {
         self.producers.find_duplicate(&batch.header).is_some()

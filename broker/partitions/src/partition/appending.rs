@@ -11,7 +11,8 @@ use broker_core::outage::Activity;
 use broker_core::produce::{Acks, ProduceRefusal, WaitOutcome};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
-    AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, SyncAction,
+    AppendError, AppendInfo, AppendOrigin, AppendOutcome, AppendRefusal, LeaderAppendParams, RetryRules,
+    SyncAction,
 };
 use wire::batch::Batch;
 
@@ -35,7 +36,8 @@ impl LocalPartition {
     ) {
         let acks = options.acks;
         let start = shared.clock.now();
-        let leader_epoch = match self.check_append(shared, batch, options) {
+        let rules = self.retry_rules(shared, &batch.header, options);
+        let leader_epoch = match self.check_append(shared, batch, options, rules) {
             Ok(epoch) => epoch,
             Err(refusal) => {
                 self.handle.traffic.produce_rejected();
@@ -56,7 +58,6 @@ impl LocalPartition {
             now: shared.wall(),
             origin: options.origin,
         };
-        let rules = self.retry_rules(shared, &batch.header, options);
         let appended = self
             .prepare_append(shared)
             .map_err(AppendError::Fault)
@@ -143,8 +144,13 @@ impl LocalPartition {
         shared: &LaneContext,
         batch: &Batch,
         options: AppendOptions,
+        rules: RetryRules,
     ) -> Result<LeaderEpoch, ProduceRefusal> {
-        let is_duplicate = || options.origin == AppendOrigin::Client && self.log.repeats_sequences(batch);
+        let is_duplicate = || {
+            options.origin == AppendOrigin::Client
+                && rules != RetryRules::AppendReused
+                && self.log.repeats_sequences(batch)
+        };
         self.replica.check_writable()?;
         // The coordinator rejects a transactional producer that it does not know.
         if batch.header.producer_id >= 0 && !batch.header.attributes.is_transactional() {
