@@ -6,7 +6,7 @@ import sys
 from functools import partial
 from typing import Any, NoReturn
 
-from aiokafka import AIOKafkaConsumer, AIOKafkaProducer
+from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, ConsumerRebalanceListener
 from aiokafka.errors import KafkaError
 
 
@@ -48,9 +48,25 @@ async def produce(settings: dict[str, Any], name: str, transactional: bool) -> N
             delivery.add_done_callback(partial(on_delivery, value))
 
 
+class CommitBarrier(ConsumerRebalanceListener):  # type: ignore[misc]
+    """Delays a rebalance until the running commit has ended, as the manual advises."""
+
+    def __init__(self) -> None:
+        self.committing = asyncio.Lock()
+
+    async def on_partitions_revoked(self, revoked: object) -> None:
+        async with self.committing:
+            pass
+
+    async def on_partitions_assigned(self, assigned: object) -> None:
+        pass
+
+
 async def consume(settings: dict[str, Any], name: str, topics: tuple[str, ...]) -> None:
     settings |= {"group_id": name, "session_timeout_ms": 6000, "heartbeat_interval_ms": 2000, "isolation_level": "read_committed"}
-    consumer = AIOKafkaConsumer(*topics, **settings, auto_offset_reset="earliest", enable_auto_commit=False)
+    consumer = AIOKafkaConsumer(**settings, auto_offset_reset="earliest", enable_auto_commit=False)
+    barrier = CommitBarrier()
+    consumer.subscribe(topics, listener=barrier)
     await consumer.start()
     while True:
         batches = await consumer.getmany(timeout_ms=1000)
@@ -61,7 +77,8 @@ async def consume(settings: dict[str, Any], name: str, topics: tuple[str, ...]) 
         if not ends:
             continue
         try:
-            await consumer.commit(ends)
+            async with barrier.committing:
+                await consumer.commit(ends)
             for partition, end in ends.items():
                 report("committed", partition.topic, partition.partition, end)
         except KafkaError as error:
