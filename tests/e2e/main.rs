@@ -42,6 +42,7 @@ mod membership;
 mod metrics;
 mod metrics_page;
 mod mirrors;
+mod offset_resets;
 mod offsets;
 mod outages;
 mod pki_dir;

@@ -1,6 +1,7 @@
 """The worker of `cargo acceptance clients` for aiokafka. tests/acceptance/src/clients/worker.rs describes its arguments and lines."""
 
 import asyncio
+import logging
 import os
 import sys
 from functools import partial
@@ -95,4 +96,6 @@ async def main(bootstrap: str, role: str, name: str, *topics: str) -> None:
 
 
 if __name__ == "__main__":
+    # A reset of an offset is logged at this level.
+    logging.basicConfig(level=logging.INFO)
     asyncio.run(main(*sys.argv[1:]))

@@ -254,6 +254,13 @@ pub async fn read(
             return Ok(read);
         }
     }
+    if read.log_end.0 < requested.offset
+        && requested.leader_epoch.is_none()
+        && matches!(params.reader, FetchClient::Consumer { .. })
+        && !is_beyond_partition_end(ctx, &handle, requested.offset)?
+    {
+        return Ok(read);
+    }
     fetch::check_offset_range(requested.offset, read.log_start, read.log_end)?;
     let upto = match bound {
         FetchIsolation::LogEnd => read.log_end.0,
@@ -266,6 +273,35 @@ pub async fn read(
     read.aborted = (bound == FetchIsolation::LastStable).then_some(records.aborted);
     read.is_caught_up = upto <= requested.offset && !is_outside_isr(&handle, params.reader);
     Ok(read)
+}
+
+/// Returns true if an offset beyond the local log is beyond the committed records too.
+///
+/// A consumer that sends no leader epoch keeps fetching from a former leader. After OFFSET_OUT_OF_RANGE it would reset its
+/// position, and so skip or repeat records.
+///
+/// # Errors
+/// [`FetchRefusal::NotLeader`] if this replica is not in the ISR.
+fn is_beyond_partition_end(
+    ctx: &RequestContext,
+    handle: &PartitionHandle,
+    offset: Offset,
+) -> Result<bool, FetchRefusal> {
+    let heartbeat_interval = ctx.node.settings.heartbeat_interval;
+    let knows_isr = ctx
+        .node
+        .health
+        .has_steady_responses(ctx.node.now(), heartbeat_interval);
+    let state = &handle.snapshot.load().assignment.state;
+    if !state.isr.contains(&ctx.node.id) {
+        let hint = LeaderHint {
+            leader: state.leader,
+            epoch: state.leader_epoch,
+        };
+        return Err(FetchRefusal::NotLeader { hint });
+    }
+    // The end is read again, because the replica may just have caught up and joined the ISR.
+    Ok(knows_isr && handle.log.bounds().log_end < offset)
 }
 
 fn is_outside_isr(handle: &PartitionHandle, reader: FetchClient) -> bool {

@@ -26,6 +26,8 @@ const BATCHED_MIN_VERSION: i16 = 8;
 const TOPIC_IDS_MIN_VERSION: i16 = 10;
 /// The only version without a top-level error code.
 const NO_TOP_LEVEL_ERROR_VERSION: i16 = 1;
+/// The version of aiokafka, which ignores the top-level error code, and takes a missing partition for one without an offset.
+const AIOKAFKA_VERSION: i16 = 3;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: OffsetFetchRequest) -> OffsetFetchResponse {
@@ -213,17 +215,18 @@ fn error_response(group: &OffsetFetchRequestGroup, error_code: ErrorCode) -> Off
     }
 }
 
-/// Converts to the form of versions up to 7, where the group's code is the top-level code. In version 1 it is set on
-/// each partition.
+/// Converts to the form of versions up to 7, where the group's code is the top-level code. In versions 1 and 3 it is set on
+/// each partition. Later versions leave those out, because librdkafka would give up on a partition with an error.
 fn to_legacy_response(
     ctx: &RequestContext,
     requested: &OffsetFetchRequestGroup,
     mut group_response: OffsetFetchResponseGroup,
 ) -> OffsetFetchResponse {
-    if group_response.error_code.is_error() && ctx.version.0 <= NO_TOP_LEVEL_ERROR_VERSION {
-        let code = std::mem::replace(&mut group_response.error_code, ErrorCode::NONE);
+    let code = group_response.error_code;
+    if code.is_error() && matches!(ctx.version.0, NO_TOP_LEVEL_ERROR_VERSION | AIOKAFKA_VERSION) {
         let topics = requested.topics.iter().flatten();
-        group_response.topics = topics.map(|topic| error_result(topic, code)).collect();
+        let repeated = partition_error(ctx.version.0, code);
+        group_response.topics = topics.map(|topic| error_result(topic, repeated)).collect();
     }
     let partition = |partition: OffsetFetchResponsePartitions| OffsetFetchResponsePartition {
         partition_index: partition.partition_index,
@@ -238,9 +241,17 @@ fn to_legacy_response(
     };
     OffsetFetchResponse {
         topics: group_response.topics.into_iter().map(topic).collect(),
-        error_code: group_response.error_code,
+        error_code: code,
         ..Default::default()
     }
+}
+
+/// Returns the code with which a partition repeats its group's error. aiokafka does not retry COORDINATOR_NOT_AVAILABLE.
+fn partition_error(version: i16, code: ErrorCode) -> ErrorCode {
+    if version == AIOKAFKA_VERSION && code == ErrorCode::COORDINATOR_NOT_AVAILABLE {
+        return ErrorCode::NOT_COORDINATOR;
+    }
+    code
 }
 
 impl ErrorResponse<RequestContext, Local> for OffsetFetchRequest {
@@ -258,5 +269,17 @@ impl ErrorResponse<RequestContext, Local> for OffsetFetchRequest {
         let requested = to_group_request(self);
         let group_response = error_response(&requested, code);
         Some(to_legacy_response(ctx, &requested, group_response))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_aiokafka_is_told_that_an_unavailable_coordinator_has_moved() {
+        let unavailable = ErrorCode::COORDINATOR_NOT_AVAILABLE;
+        assert_eq!(partition_error(3, unavailable), ErrorCode::NOT_COORDINATOR);
+        assert_eq!(partition_error(1, unavailable), unavailable);
     }
 }

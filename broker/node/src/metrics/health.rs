@@ -88,6 +88,8 @@ struct HealthState {
     is_listening: bool,
     /// The time of the last controller response, and the session timeout after which this broker counts as fenced.
     last_response: Option<(Moment, Duration)>,
+    /// The time of the response before that, or of the only one.
+    previous_response: Option<Moment>,
     /// This broker's ID and the latest image. No image is published before it contains this process's registration, so
     /// an earlier process's ISR membership does not count.
     metadata: Option<(BrokerId, Arc<Image>)>,
@@ -105,6 +107,7 @@ impl Default for Health {
                 recovery: None,
                 is_listening: false,
                 last_response: None,
+                previous_response: None,
                 metadata: None,
                 metadata_refusal: None,
                 unstarted: None,
@@ -152,7 +155,16 @@ impl Health {
 
     /// Records a controller response. After `timeout` without another, the controller will have fenced this broker.
     pub fn record_controller_response(&self, now: Moment, timeout: Duration) {
-        self.inner.lock().last_response = Some((now, timeout));
+        let mut inner = self.inner.lock();
+        let previous = inner.last_response.replace((now, timeout));
+        inner.previous_response = Some(previous.map_or(now, |(at, _)| at));
+    }
+
+    /// Returns true if the last two heartbeat responses are recent. The first one after a gap can overtake the metadata that
+    /// the broker has missed.
+    pub fn has_steady_responses(&self, now: Moment, heartbeat_interval: Duration) -> bool {
+        let previous = self.inner.lock().previous_response;
+        previous.is_some_and(|at| now.since(at) <= 3 * heartbeat_interval)
     }
 
     /// Returns true if a controller has responded to a heartbeat within this time.

@@ -311,3 +311,21 @@ fn broker_is_not_ready_when_no_controller_responds() {
         Err("no controller has responded for 11 s, so this broker is probably fenced".into())
     );
 }
+
+#[test]
+fn responses_are_steady_again_with_the_second_one_after_a_gap() {
+    let interval = Duration::from_secs(2);
+    let at = |intervals: u32| Moment::START.after(intervals * interval);
+    let health = super::Health::default();
+    let respond = |now| health.record_controller_response(now, Duration::from_secs(9));
+
+    respond(at(0));
+    respond(at(1));
+    assert!(health.has_steady_responses(at(3), interval));
+    assert!(!health.has_steady_responses(at(4), interval));
+
+    respond(at(10));
+    assert!(!health.has_steady_responses(at(10), interval));
+    respond(at(11));
+    assert!(health.has_steady_responses(at(11), interval));
+}
