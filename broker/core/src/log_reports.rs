@@ -1,6 +1,8 @@
 //! Selects the logs that a broker reports in each heartbeat, so that an unclean election can pick the best log and
 //! count the records it loses.
 
+use std::collections::BTreeSet;
+
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 
@@ -10,11 +12,23 @@ const LEADERLESS_MAX: usize = 100_000;
 /// replicas.
 const SOLE_ISR_MAX: usize = 10_000;
 
-/// Returns the broker's leaderless partitions, and those that it leads as the only ISR member.
-pub fn partitions_to_report(image: &Image, me: BrokerId) -> impl Iterator<Item = PartitionId> + '_ {
+/// Returns the broker's leaderless partitions, those that it leads as the only ISR member, and those of its `incomplete` logs
+/// that the controller still trusts.
+pub fn partitions_to_report(
+    image: &Image,
+    me: BrokerId,
+    incomplete: impl Iterator<Item = PartitionId>,
+) -> BTreeSet<PartitionId> {
+    let is_trusted = |id: &PartitionId| {
+        image
+            .partition(*id)
+            .is_some_and(|state| state.is_in_isr_or_elr(me))
+    };
     leaderless(image, me)
+        .chain(incomplete.filter(is_trusted))
         .take(LEADERLESS_MAX)
         .chain(sole_isr_partitions(image, me).take(SOLE_ISR_MAX))
+        .collect()
 }
 
 /// Returns true if `after` requires a report that the controller may be waiting for, or that would be lost if this

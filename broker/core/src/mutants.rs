@@ -36,4 +36,6 @@ metadata::define_mutants! {
     ShortLogNotReported = "short_log_not_reported",
     /// A follower does not tell the controller that it has truncated committed records.
     TruncationNotReported = "truncation_not_reported",
+    /// A log that did not count in an election does so after a graceful restart.
+    RestartRestoresTrust = "restart_restores_trust",
 }

@@ -130,6 +130,27 @@ fn parse_lines<T, C: FromIterator<T>>(text: &str, entry: impl Fn(&str) -> Option
     (entries.len() == count).then(|| entries.into_iter().collect())
 }
 
+/// Formats `topic partition reason` on each line. Kafka has no such file.
+pub(crate) fn format_untrusted_logs(logs: &BTreeMap<TopicPartition, String>) -> String {
+    format_partitions(logs)
+}
+
+/// Reads what [`format_untrusted_logs`] writes.
+pub(crate) fn parse_untrusted_logs(text: &str) -> Option<BTreeMap<TopicPartition, String>> {
+    parse_partitions(text, |reason| Some(reason.to_owned()))
+}
+
+/// Appends a line with the CRC-32C of `lines`. Only files that Kafka does not have can take one.
+pub(crate) fn with_checksum(lines: &str) -> String {
+    format!("{lines}checksum {}\n", crc32c::crc32c(lines.as_bytes()))
+}
+
+/// Returns the lines that [`with_checksum`] was given, unless the text is damaged.
+pub(crate) fn verified_lines(text: &str) -> Option<&str> {
+    let (lines, checksum) = text.strip_suffix('\n')?.rsplit_once("checksum ")?;
+    (checksum.parse() == Ok(crc32c::crc32c(lines.as_bytes()))).then_some(lines)
+}
+
 /// The contents of `partition.metadata`.
 pub(crate) fn format_partition_metadata(topic: TopicId) -> String {
     format!("version: 0\ntopic_id: {topic}")

@@ -14,7 +14,7 @@
 //! - `cleaner/`: compaction, off the owner's thread;
 //! - `producer_state/`: producer sequences, and open and aborted transactions;
 //! - `segment/`: the files of one segment;
-//! - `leader_epoch_cache`, `checkpoint`, `files`, `config`, `errors`, `types`: shared basics.
+//! - `leader_epoch_cache`, `checkpoint`, `segment_checkpoint`, `files`, `config`, `errors`, `types`: shared basics.
 //!
 //! This crate must never contain replicas, ISRs, requests, error codes, async code, or its own clock or file system.
 #![deny(clippy::unwrap_used)]
@@ -36,6 +36,7 @@ mod producer_state;
 mod recovery;
 mod roll_markers;
 mod segment;
+mod segment_checkpoint;
 mod summary;
 mod truncated;
 mod types;
@@ -64,6 +65,7 @@ pub use log::{
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
 pub use segment::{AbortedTxn, Cached};
+pub use segment_checkpoint::Gap;
 pub use summary::LogSummary;
 pub use truncated::{TRUNCATED_SUFFIX, TruncatedFile};
 pub use types::{CoordinatorEpoch, ProducerEpoch, TopicPartition};

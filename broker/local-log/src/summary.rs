@@ -8,7 +8,7 @@ use host::{OpenMode, WallMs};
 
 use crate::checkpoint;
 use crate::files::{LogHost, PARTITION_METADATA, file_name, parse_file_name, read_text};
-use crate::segment::{FileSizes, Segment, find_end_offset};
+use crate::segment::{FileSizes, Segment};
 use ids::{Offset, TopicId};
 
 /// The facts that distinguish copies of a log. A field is `None` if it cannot be read.
@@ -27,7 +27,9 @@ impl LogSummary {
     pub fn read(host: &LogHost, dir: &Path) -> LogSummary {
         let newest = newest_segment(host, dir);
         let log_end = newest.and_then(|(base, sizes)| {
-            find_end_offset(&Segment::on_disk(&host.disk, dir, base, sizes)).ok()?
+            Segment::on_disk(&host.disk, dir, base, sizes)
+                .find_end_offset()
+                .ok()?
         });
         let modified = newest.and_then(|(base, _)| {
             let file = host.disk.open(&dir.join(file_name(base, ".log")), OpenMode::Read);

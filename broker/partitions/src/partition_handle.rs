@@ -115,8 +115,8 @@ impl PartitionHandle {
         matches!(self.snapshot.load().view.serving, ServingState::Leader { .. })
     }
 
-    /// Returns the log state that an unclean leader election needs.
-    pub fn log_report(&self) -> LogReport {
+    /// Returns the log state that an election needs.
+    pub fn log_report(&self, is_incomplete: bool) -> LogReport {
         // Read the epoch first: once it is visible, the fetcher has stopped and the log no longer changes.
         let view = &self.snapshot.load().view;
         let bounds = self.log.bounds();
@@ -139,6 +139,8 @@ impl PartitionHandle {
                 .map(|entry| position(entry.start)),
             committed_end: missing.map_or(committed_end, |(end, _)| end.0),
             missing_epoch: missing.and_then(|(_, epoch)| epoch),
+            is_incomplete,
+            has_gap: self.log.first_gap().is_some(),
         }
     }
 

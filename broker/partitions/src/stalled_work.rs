@@ -15,6 +15,8 @@ pub enum Work {
     Retention,
     DisklessCompaction,
     DirectoryMove,
+    /// Getting back the records that a log lacks. It is listed from the start, because they have fewer copies meanwhile.
+    MissingRecords,
 }
 
 /// The attempts that have failed in a row.
@@ -51,7 +53,9 @@ impl StalledWork {
     /// Returns the work that is stalled.
     pub fn list(&self) -> BTreeMap<Work, Failures> {
         let mut stalled = self.0.lock().clone();
-        stalled.retain(|_, failures| STALLED_AFTER <= failures.last_at.since(failures.since));
+        stalled.retain(|work, failures| {
+            *work == Work::MissingRecords || STALLED_AFTER <= failures.last_at.since(failures.since)
+        });
         stalled
     }
 }

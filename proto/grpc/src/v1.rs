@@ -125,6 +125,9 @@ pub struct StoredLog {
     pub has_remote_records: bool,
     #[prost(uint64, tag = "11")]
     pub size_bytes: u64,
+    /// The log has not been in the ISR since it was created, or since it may have lost records.
+    #[prost(bool, tag = "12")]
+    pub is_untrusted: bool,
 }
 /// How far a broker has followed a metadata history. Earlier releases know only this part of a lineage.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2528,6 +2531,12 @@ pub struct LogReport {
     /// The leader epoch of the record before `committed_end`, if the log has lost that record.
     #[prost(int32, optional, tag = "9")]
     pub missing_epoch: ::core::option::Option<i32>,
+    /// The log is new or has lost records, and has not been in the ISR since.
+    #[prost(bool, tag = "10")]
+    pub is_incomplete: bool,
+    /// It lacks records below its end.
+    #[prost(bool, tag = "11")]
+    pub has_gap: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeartbeatReply {

@@ -130,7 +130,7 @@ pub struct LogEndPosition {
     pub end_offset: i64,
 }
 
-/// A broker's report on its replica of a partition that has no leader or is about to depend on this replica alone.
+/// A broker's report on its replica of a partition that has no leader, depends on this replica alone, or must not rely on it.
 /// Reports are never written to the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogReport {
@@ -144,4 +144,31 @@ pub struct LogReport {
     pub committed_end: i64,
     /// The leader epoch of the record before `committed_end`, if the log has lost that record.
     pub missing_epoch: Option<LeaderEpoch>,
+    /// The log is new or has lost records, and has not been in the ISR since.
+    pub is_incomplete: bool,
+    /// It lacks records below its end.
+    pub has_gap: bool,
+}
+
+impl LogReport {
+    /// The report on a log that is too damaged to open. Its leader epoch keeps it out of every comparison.
+    pub const UNREADABLE: Self = Self {
+        leader_epoch: LeaderEpoch(-2),
+        log_end: LogEndPosition {
+            last_epoch: None,
+            end_offset: 0,
+        },
+        before_last_epoch: None,
+        committed_end: 0,
+        missing_epoch: None,
+        is_incomplete: true,
+        has_gap: false,
+    };
+
+    /// Returns true if the log may be elected only after a comparison with the others.
+    #[must_use]
+    pub fn lacks_records(&self) -> bool {
+        // An older release reports only the offsets.
+        self.is_incomplete || self.log_end.end_offset < self.committed_end
+    }
 }

@@ -67,6 +67,10 @@ named_enum! {
         StrayFound = "stray_found",
         /// A broker was given a whole new disk.
         DiskWiped = "disk_wiped",
+        /// A broker started with a file missing or damaged.
+        FileDamaged = "file_damaged",
+        /// A follower copied its log again, because a segment was missing or cut short.
+        GapCopied = "gap_copied",
         /// A consumer rejected a batch with a bad checksum.
         CorruptionRejectedByConsumer = "corruption_rejected_by_consumer",
         /// A follower rejected a batch with a bad checksum.

@@ -128,6 +128,9 @@ impl<'a> SegmentReader<'a> {
         &mut self,
         throttler: &mut Throttler<'_>,
     ) -> Result<Option<Batch>, CleaningError> {
+        self.scanner
+            .check_order(self.next_offset)
+            .map_err(ScanError::into_fault)?;
         let Some((position, batch)) = self.scanner.next_batch().map_err(ScanError::into_fault)? else {
             return Ok(None);
         };
@@ -135,7 +138,7 @@ impl<'a> SegmentReader<'a> {
         // The checksum does not cover the base offset.
         let first = batch.header.base_offset;
         let last = batch.header.last_offset();
-        if first < self.next_offset.0 || last < first || self.source.end.0 <= last {
+        if self.source.end.0 <= last {
             return Err(
                 self.corruption_error(format!("a batch has the invalid offset range {first} to {last}"))
             );

@@ -63,7 +63,7 @@ impl CleanedTransactions {
             if segment.base < source.segment.base {
                 continue;
             }
-            for entry in segment.txn_index.entries()? {
+            for entry in segment.txn_index.verified_entries()? {
                 self.loaded_upto = self.loaded_upto.max(entry.last_stable);
                 self.aborted.entry(entry.producer).or_default().push_back(entry);
             }

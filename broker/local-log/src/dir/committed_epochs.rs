@@ -5,19 +5,12 @@
 
 use std::collections::BTreeMap;
 
-use super::LogDir;
+use super::{COMMITTED_EPOCHS, LogDir};
 use crate::checkpoint::{self, CommittedEpoch};
 use crate::errors::LogFault;
 use crate::types::TopicPartition;
 
-const COMMITTED_EPOCHS: &str = "committed-epoch-checkpoint";
-
 impl LogDir {
-    pub(super) fn load_committed_epochs(&mut self) -> Result<(), LogFault> {
-        self.committed_epochs = self.read_checkpoint(COMMITTED_EPOCHS, checkpoint::parse_committed_epochs)?;
-        Ok(())
-    }
-
     /// Returns the checkpointed epoch.
     pub fn committed_epoch(&self, partition: &TopicPartition) -> Option<CommittedEpoch> {
         self.committed_epochs.get(partition).copied()
@@ -44,10 +37,28 @@ impl LogDir {
                 .iter()
                 .map(|(partition, epoch)| ((*partition).clone(), *epoch)),
         );
-        let path = self.path.join(COMMITTED_EPOCHS);
-        let text = checkpoint::format_committed_epochs(&updated);
-        host::replace_file(&*self.host.disk, &path, text.as_bytes()).map_err(LogFault::io("write", &path))?;
-        self.committed_epochs = updated;
+        self.replace_committed_epochs(updated)
+    }
+
+    /// Removes an entry, whose log start offset must not outlive its log.
+    pub(super) fn remove_committed_epoch(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
+        if !self.committed_epochs.contains_key(partition) {
+            return Ok(());
+        }
+        let mut rest = self.committed_epochs.clone();
+        // A recreated topic would otherwise rewrite the file once for each of its partitions.
+        rest.retain(|other, _| {
+            other != partition && self.high_watermarks.contains_key(other) && !self.deleted.contains(other)
+        });
+        self.replace_committed_epochs(rest)
+    }
+
+    fn replace_committed_epochs(
+        &mut self,
+        epochs: BTreeMap<TopicPartition, CommittedEpoch>,
+    ) -> Result<(), LogFault> {
+        self.write_checkpoint(COMMITTED_EPOCHS, &checkpoint::format_committed_epochs(&epochs))?;
+        self.committed_epochs = epochs;
         Ok(())
     }
 }

@@ -7,23 +7,12 @@ use std::collections::BTreeMap;
 
 use ids::TopicId;
 
-use super::LogDir;
+use super::{EMPTY_LOGS, LogDir};
 use crate::checkpoint;
 use crate::errors::LogFault;
-use crate::files::remove_if_exists;
 use crate::types::TopicPartition;
 
-const EMPTY_LOGS: &str = "empty-log-checkpoint";
-
 impl LogDir {
-    /// Reads the list. A missing or invalid file counts as empty.
-    pub(super) fn load_empty_logs(&mut self) -> Result<(), LogFault> {
-        self.empty_logs = self.read_checkpoint(EMPTY_LOGS, checkpoint::parse_empty_logs)?;
-        // The names become paths.
-        self.empty_logs.retain(|log, _| !log.topic.contains(['/', '\0']));
-        Ok(())
-    }
-
     /// Returns the logs without a directory, with their topic IDs.
     pub fn empty_logs(&self) -> &BTreeMap<TopicPartition, TopicId> {
         &self.empty_logs
@@ -50,14 +39,12 @@ impl LogDir {
         if !self.empty_logs_changed {
             return Ok(());
         }
-        let path = self.path.join(EMPTY_LOGS);
-        if self.empty_logs().is_empty() {
-            remove_if_exists(&*self.host.disk, &path)?;
+        let text = if self.empty_logs.is_empty() {
+            String::new()
         } else {
-            let text = checkpoint::format_empty_logs(self.empty_logs());
-            host::replace_file(&*self.host.disk, &path, text.as_bytes())
-                .map_err(LogFault::io("write", &path))?;
-        }
+            checkpoint::format_empty_logs(&self.empty_logs)
+        };
+        self.write_checkpoint(EMPTY_LOGS, &text)?;
         self.empty_logs_changed = false;
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Replays the journal of a log directory before its logs are opened.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use ids::Offset;
 
@@ -17,11 +18,12 @@ impl LogDir {
 
     /// Replays and removes the journal of the previous process, and returns the writer of the next. If a log cannot be
     /// replayed, for example on a full disk, the journal stays until the next start, and the writer accepts nothing.
+    /// `other_dirs` are the broker's other log directories, to which an operator may have moved a log.
     ///
     /// # Errors
     /// The journal cannot be read or removed.
-    pub fn open_journal(&mut self) -> Result<Journal, LogFault> {
-        self.replay = journal::replay_all(&*self.host.disk, &self.path)?;
+    pub fn open_journal(&mut self, other_dirs: &[PathBuf]) -> Result<Journal, LogFault> {
+        self.replay = journal::replay_all(&*self.host.disk, &self.path, other_dirs)?;
         let is_replayed = self.replay.failed.is_empty();
         if is_replayed {
             journal::remove_files(&*self.host.disk, &self.path)?;
@@ -39,14 +41,14 @@ impl LogDir {
         self.replay.ends.get(&partition.to_string()).copied()
     }
 
-    /// Repeats the replay for a log for which it failed. Call it before the log is opened or renamed.
+    /// Repeats the replay for a log for which it failed. Call it before the log is opened, recovered or renamed.
     ///
     /// # Errors
     /// I/O errors. The log may then lack acknowledged records.
     pub fn finish_replay(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
         let name = partition.to_string();
         if self.replay.failed.contains(&name) {
-            journal::replay_log(&*self.host.disk, &self.path, &name)?;
+            journal::replay_log(&*self.host.disk, &self.path, &self.replay.log_dirs, &name)?;
             self.replay.failed.remove(&name);
         }
         Ok(())

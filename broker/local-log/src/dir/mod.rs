@@ -2,11 +2,13 @@
 //!
 //! This module must not open logs itself, or decide what happens to a partition.
 
+mod checksums;
 mod committed_epochs;
 mod empty_logs;
 mod identity;
 mod journal_replay;
 mod stored_logs;
+mod untrusted_logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -14,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use host::{EntryKind, LockGuard};
 
+use self::checksums::Checksums;
 use self::identity::{create_identity, verify_owner};
 use crate::checkpoint::{self, CleanShutdown, CommittedEpoch};
 use crate::errors::LogFault;
@@ -49,8 +52,14 @@ pub struct LogDir {
     empty_logs: BTreeMap<TopicPartition, TopicId>,
     empty_logs_changed: bool,
     replay: Replay,
-    /// The checkpoints that could not be parsed on opening.
+    /// The checkpoints that were damaged on opening.
     damaged_checkpoints: Vec<PathBuf>,
+    checksums: Checksums,
+    /// The checkpoints that have no stored checksum.
+    unverified: BTreeSet<&'static str>,
+    /// True if the log start offsets were found as they were written.
+    has_exact_log_starts: bool,
+    untrusted_logs: BTreeMap<TopicPartition, String>,
     /// These four maps mirror the checkpoints on disk. A recovery point that is not yet written may be higher here, but
     /// never lower.
     recovery_points: BTreeMap<TopicPartition, Offset>,
@@ -65,6 +74,9 @@ const RECOVERY_POINTS: &str = "recovery-point-offset-checkpoint";
 const LOG_STARTS: &str = "log-start-offset-checkpoint";
 const HIGH_WATERMARKS: &str = "replication-offset-checkpoint";
 const CLEANER_OFFSETS: &str = "cleaner-offset-checkpoint";
+const COMMITTED_EPOCHS: &str = "committed-epoch-checkpoint";
+const EMPTY_LOGS: &str = "empty-log-checkpoint";
+const UNTRUSTED_LOGS: &str = "untrusted-log-checkpoint";
 const CLEAN_SHUTDOWN: &str = ".kafka_cleanshutdown";
 const LOCK: &str = ".lock";
 const DELETE_SUFFIX: &str = "-delete";
@@ -148,6 +160,10 @@ impl LogDir {
             empty_logs_changed: false,
             replay: Replay::default(),
             damaged_checkpoints: Vec::new(),
+            checksums: Checksums::new(),
+            unverified: BTreeSet::new(),
+            has_exact_log_starts: false,
+            untrusted_logs: BTreeMap::new(),
             recovery_points: BTreeMap::new(),
             log_starts: BTreeMap::new(),
             high_watermarks: BTreeMap::new(),
@@ -155,33 +171,11 @@ impl LogDir {
             committed_epochs: BTreeMap::new(),
             _lock: guard,
         };
-        dir.recovery_points = dir.read_checkpoint(RECOVERY_POINTS, checkpoint::parse_offsets)?;
-        dir.log_starts = dir.read_checkpoint(LOG_STARTS, checkpoint::parse_offsets)?;
-        dir.high_watermarks = dir.read_checkpoint(HIGH_WATERMARKS, checkpoint::parse_offsets)?;
-        dir.cleaner_offsets = dir.read_checkpoint(CLEANER_OFFSETS, checkpoint::parse_offsets)?;
-        dir.load_empty_logs()?;
-        dir.load_committed_epochs()?;
+        dir.load_checkpoints()?;
         if dir.clean_shutdown.is_some() {
             dir.cleanly_closed = dir.partitions()?.into_iter().map(|log| log.partition).collect();
         }
         Ok(dir)
-    }
-
-    /// Reads a checkpoint. A missing or invalid file counts as empty, and recovery then recomputes its contents (L-17).
-    fn read_checkpoint<T>(
-        &mut self,
-        name: &str,
-        parse: fn(&str) -> Option<BTreeMap<TopicPartition, T>>,
-    ) -> Result<BTreeMap<TopicPartition, T>, LogFault> {
-        let path = self.path.join(name);
-        let Some(bytes) = read_if_exists(&self.host, &path)? else {
-            return Ok(BTreeMap::new());
-        };
-        let entries = str::from_utf8(&bytes).ok().and_then(parse);
-        if entries.is_none() {
-            self.damaged_checkpoints.push(path);
-        }
-        Ok(entries.unwrap_or_default())
     }
 
     /// Returns the checkpoints that count as empty because they are damaged.
@@ -357,16 +351,17 @@ impl LogDir {
     fn open_options(&self, partition: &TopicPartition) -> OpenOptions {
         let offset_in =
             |offsets: &BTreeMap<TopicPartition, Offset>| offsets.get(partition).copied().unwrap_or_default();
-        let recover_from = if self.cleanly_closed.contains(partition) {
-            None
-        } else {
-            Some(offset_in(&self.recovery_points))
-        };
+        let is_closed = self.cleanly_closed.contains(partition);
         OpenOptions {
-            recover_from,
+            recover_from: (!is_closed).then(|| offset_in(&self.recovery_points)),
             log_start: offset_in(&self.log_starts),
             high_watermark: offset_in(&self.high_watermarks),
             first_dirty_offset: offset_in(&self.cleaner_offsets),
+            is_log_start_exact: is_closed
+                && self.has_exact_log_starts
+                && self.log_starts.contains_key(partition),
+            closed_end: self.recovery_point(partition).filter(|_| is_closed),
+            leader_epoch: None,
         }
     }
 
@@ -413,7 +408,7 @@ impl LogDir {
             return Ok(());
         };
         self.recovery_points.insert(partition.clone(), to);
-        let written = self.write_offsets(RECOVERY_POINTS, &self.recovery_points);
+        let written = self.checkpoint_recovery_points();
         if written.is_err() {
             // Restore the old value so that the next call retries the write.
             self.recovery_points.insert(partition.clone(), current);
@@ -432,8 +427,11 @@ impl LogDir {
     ///
     /// # Errors
     /// I/O errors.
-    pub fn checkpoint_recovery_points(&self) -> Result<(), LogFault> {
-        self.write_offsets(RECOVERY_POINTS, &self.recovery_points)
+    pub fn checkpoint_recovery_points(&mut self) -> Result<(), LogFault> {
+        self.write_checkpoint(
+            RECOVERY_POINTS,
+            &checkpoint::format_offsets(&self.recovery_points),
+        )
     }
 
     /// Removes a partition from all checkpoints immediately, if it is in them. Required before a log is created under a
@@ -443,12 +441,27 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn remove_from_checkpoints(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
+        self.remove_file_offsets(partition)?;
+        self.remove_committed_epoch(partition)?;
+        self.remove_from_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, partition)?;
+        self.remove_from_checkpoint(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, partition)
+    }
+
+    /// Like [`LogDir::remove_from_checkpoints`], for a log that replaces a lost one of the same topic. The high watermark
+    /// stays, as the evidence of what the new log lacks.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn remove_offsets_of_lost_log(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
+        self.remove_file_offsets(partition)?;
+        self.remove_from_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, partition)
+    }
+
+    fn remove_file_offsets(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
         self.deleted.remove(partition);
         self.cleanly_closed.remove(partition);
         self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)?;
-        self.remove_from_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)?;
-        self.remove_from_checkpoint(LOG_STARTS, |dir| &mut dir.log_starts, partition)?;
-        self.remove_from_checkpoint(HIGH_WATERMARKS, |dir| &mut dir.high_watermarks, partition)
+        self.remove_from_checkpoint(RECOVERY_POINTS, |dir| &mut dir.recovery_points, partition)
     }
 
     /// Removes one entry. If the write fails, the entry is kept so that the next call retries.
@@ -502,7 +515,10 @@ impl LogDir {
     pub fn update_high_watermarks(&mut self, changed: Vec<(TopicPartition, Offset)>) -> Result<(), LogFault> {
         self.high_watermarks.extend(changed);
         if self.deleted.is_empty() {
-            return self.write_offsets(HIGH_WATERMARKS, &self.high_watermarks);
+            return self.write_checkpoint(
+                HIGH_WATERMARKS,
+                &checkpoint::format_offsets(&self.high_watermarks),
+            );
         }
         // After a crash, the entry of a deleted log would pass for that of a lost one.
         let mut current = self.high_watermarks.clone();
@@ -540,14 +556,12 @@ impl LogDir {
         Ok(())
     }
 
-    fn write_offsets(&self, name: &str, offsets: &BTreeMap<TopicPartition, Offset>) -> Result<(), LogFault> {
-        let path = self.path.join(name);
-        host::replace_file(
-            &*self.host.disk,
-            &path,
-            checkpoint::format_offsets(offsets).as_bytes(),
-        )
-        .map_err(LogFault::io("write", &path))
+    fn write_offsets(
+        &mut self,
+        name: &str,
+        offsets: &BTreeMap<TopicPartition, Offset>,
+    ) -> Result<(), LogFault> {
+        self.write_checkpoint(name, &checkpoint::format_offsets(offsets))
     }
 
     /// Writes the clean shutdown marker (L-24). Call it last, after all logs are closed and synced and the checkpoints
@@ -611,7 +625,6 @@ impl LogDir {
     /// # Errors
     /// I/O errors.
     pub fn rename_to_stray(&mut self, partition: &TopicPartition) -> Result<PathBuf, LogFault> {
-        self.finish_replay(partition)?;
         // The strays of a topic show its partition count, which an operator needs to adopt it.
         if let Some(topic) = self.empty_logs().get(partition) {
             create_log_files(&self.host, &self.partition_path(partition), *topic)?;

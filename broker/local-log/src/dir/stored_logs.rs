@@ -21,6 +21,8 @@ pub struct StoredEnd {
     pub last_epoch_start: Offset,
     pub log_end: Offset,
     pub high_watermark: Offset,
+    /// The log has a gap, or ends below an offset that it had reached.
+    pub lacks_records: bool,
 }
 
 impl StoredEnd {
@@ -31,6 +33,7 @@ impl StoredEnd {
             last_epoch_start: last.map(|entry| entry.start).unwrap_or_default(),
             log_end,
             high_watermark,
+            lacks_records: false,
         }
     }
 }
@@ -72,7 +75,6 @@ impl LogDir {
     /// # Errors
     /// As [`Log::open`].
     pub fn recover_end(&mut self, partition: &TopicPartition, now: WallMs) -> Result<StoredEnd, LogFault> {
-        self.finish_replay(partition)?;
         let config = LogConfig {
             // The log may be tiered, and must then keep the leader epochs of its remote records.
             remote: Some(RemoteTier {
@@ -84,13 +86,14 @@ impl LogDir {
             ..LogConfig::default()
         };
         let path = self.partition_path(partition);
-        let (log, _) = Log::open(&self.host, &path, config, self.open_options(partition), now)?;
+        let options = self.open_options(partition);
+        let (log, _) = Log::open(&self.host, &path, config, options, now)?;
         let bounds = log.bounds();
-        Ok(StoredEnd::new(
-            &log.view().epochs(),
-            bounds.log_end,
-            bounds.high_watermark,
-        ))
+        let earlier_end = options.high_watermark.max(options.closed_end.unwrap_or_default());
+        Ok(StoredEnd {
+            lacks_records: bounds.log_end < earlier_end || log.gaps().iter().any(|gap| gap.is_certain),
+            ..StoredEnd::new(&log.view().epochs(), bounds.log_end, bounds.high_watermark)
+        })
     }
 
     /// Returns the end of a stray log, without changing the log.

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use host::{Disk, OpenMode};
 use ids::Offset;
@@ -18,21 +18,26 @@ use crate::files::{PAGE_BYTES_MAX, check_link_target, file_name};
 /// The result of a replay, by the names of the logs' directories.
 #[derive(Debug, Default)]
 pub(crate) struct Replay {
+    /// The log directories in which a log may be.
+    pub log_dirs: Vec<PathBuf>,
     /// The logs for which it has failed.
     pub failed: BTreeSet<String>,
     /// The end of each log's last entry. A log that recovery finds shorter has lost a damaged entry before that one.
     pub ends: BTreeMap<String, Offset>,
 }
 
-/// Replays every log of a log directory.
+/// Replays every log of a log directory, also those that an operator has since moved to one of `other_dirs`.
 ///
 /// # Errors
 /// A journal file cannot be read.
-pub(crate) fn replay_all(disk: &dyn Disk, dir: &Path) -> Result<Replay, LogFault> {
-    let mut replay = Replay::default();
+pub(crate) fn replay_all(disk: &dyn Disk, dir: &Path, other_dirs: &[PathBuf]) -> Result<Replay, LogFault> {
+    let mut replay = Replay {
+        log_dirs: [&[dir.to_owned()], other_dirs].concat(),
+        ..Replay::default()
+    };
     for_each_segment(disk, dir, |segment, entries| {
         let name = segment.log_name.to_owned();
-        match replay_segment(disk, dir, segment, entries) {
+        match replay_segment(disk, &replay.log_dirs, segment, entries) {
             Ok(replayed_end) => {
                 let end = replay.ends.entry(name).or_default();
                 *end = replayed_end.max(*end);
@@ -50,10 +55,15 @@ pub(crate) fn replay_all(disk: &dyn Disk, dir: &Path) -> Result<Replay, LogFault
 ///
 /// # Errors
 /// I/O errors.
-pub(crate) fn replay_log(disk: &dyn Disk, dir: &Path, log_name: &str) -> Result<(), LogFault> {
+pub(crate) fn replay_log(
+    disk: &dyn Disk,
+    dir: &Path,
+    log_dirs: &[PathBuf],
+    log_name: &str,
+) -> Result<(), LogFault> {
     for_each_segment(disk, dir, |segment, entries| {
         if segment.log_name == log_name {
-            replay_segment(disk, dir, segment, entries)?;
+            replay_segment(disk, log_dirs, segment, entries)?;
         }
         Ok(())
     })
@@ -82,18 +92,33 @@ fn for_each_segment(
     Ok(())
 }
 
+/// Returns the directory of the log that has the segment's marker.
+fn find_marked_log(
+    disk: &dyn Disk,
+    log_dirs: &[PathBuf],
+    segment: SegmentKey<'_>,
+) -> Result<Option<PathBuf>, LogFault> {
+    for log_dir in log_dirs {
+        let log_path = log_dir.join(segment.log_name);
+        let marker = marker_path(&log_path, segment.base, segment.marker_id);
+        if disk.exists(&marker).map_err(LogFault::io("look for", &marker))? {
+            return Ok(Some(log_path));
+        }
+        check_link_target(disk, &log_path)?;
+    }
+    Ok(None)
+}
+
 /// Returns the end of the entries, or zero if they no longer apply.
 fn replay_segment(
     disk: &dyn Disk,
-    dir: &Path,
+    log_dirs: &[PathBuf],
     segment: SegmentKey<'_>,
     entries: &[StoredEntry<'_>],
 ) -> Result<Offset, LogFault> {
-    let log_path = dir.join(segment.log_name);
-    let marker = marker_path(&log_path, segment.base, segment.marker_id);
-    if !disk.exists(&marker).map_err(LogFault::io("look for", &marker))? {
-        return check_link_target(disk, &log_path).map(|()| Offset::ZERO);
-    }
+    let Some(log_path) = find_marked_log(disk, log_dirs, segment)? else {
+        return Ok(Offset::ZERO);
+    };
     let path = log_path.join(file_name(segment.base, ".log"));
     let file = match disk.open(&path, OpenMode::Write) {
         // Retention has deleted the segment.

@@ -216,8 +216,8 @@ impl Log {
     }
 
     /// Appends batches fetched from a leader, keeping their offsets and epochs. Skips an incomplete last
-    /// batch, and everything from the first batch with an epoch above `leader_epoch`. An empty log whose end offset is
-    /// inside the first batch restarts at that batch.
+    /// batch, a last one that follows a gap, and everything from the first batch with an epoch above `leader_epoch`. An
+    /// empty log whose end offset is inside the first batch restarts at that batch.
     ///
     /// # Errors
     /// `NotAtLogEnd`, `Corrupt`, or an I/O error. The log is then unchanged. An I/O error after some batches were
@@ -228,7 +228,13 @@ impl Log {
         leader_epoch: LeaderEpoch,
         now: WallMs,
     ) -> Result<FollowerAppendInfo, AppendError> {
-        let (stored, markers) = check_fetched(batches, leader_epoch)?;
+        let (mut stored, markers) = check_fetched(batches, leader_epoch)?;
+        // No later batch confirms the offset of a last one that follows a gap. The leader does, when a fetch starts there.
+        if let [.., (before, _), (last, _)] = &stored[..]
+            && before.last_offset() + 1 < last.base_offset
+        {
+            stored.pop();
+        }
         let mut rolled = Rolled::No;
         let mut size_bytes = 0;
         if let Some((first, _)) = stored.first() {
@@ -311,6 +317,10 @@ impl Log {
             .map(|(header, _)| header.max_timestamp)
             .max()
             .unwrap_or(-1);
+        assert!(
+            self.bounds.log_end.0 <= first.base_offset,
+            "an append must not reuse an offset"
+        );
         self.create_directory()?;
         self.sync_earlier_truncation()?;
         let rolled = self.maybe_roll(Offset(first.base_offset), last, size, max_timestamp, now)?;

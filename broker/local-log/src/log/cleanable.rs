@@ -88,7 +88,7 @@ impl Log {
         })
     }
 
-    /// Returns the cleanable range, or `None` if `cleanup.policy` does not compact.
+    /// Returns the cleanable range, or `None` if `cleanup.policy` does not compact or the log has a gap.
     ///
     /// # Errors
     /// I/O errors.
@@ -97,7 +97,7 @@ impl Log {
         now: WallMs,
         tombstones: TombstonePolicy,
     ) -> Result<Option<CleanableRange>, LogFault> {
-        if !self.config.cleanup.compacts() || self.config.is_diskless() {
+        if !self.config.cleanup.compacts() || self.config.is_diskless() || self.gaps.is_some() {
             return Ok(None);
         }
         let from = self.cleaner_state.first_dirty_offset.max(self.bounds.log_start);

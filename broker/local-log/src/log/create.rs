@@ -71,6 +71,8 @@ impl Log {
             epoch_checkpoint: EpochCheckpointState::Current,
             producers: ProducerStateTable::default(),
             txn_checksums: TxnIndexChecksums::new(),
+            gaps: Vec::new(),
+            segment_checkpoint: Vec::new(),
             snapshot_offset: None,
             dir_state: DirState::Unchanged,
         });

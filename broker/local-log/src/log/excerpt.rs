@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use ids::Offset;
-use wire::batch::{BatchHeader, checksum};
+use wire::batch::{BatchHeader, Batches, checksum};
 
 use super::sidecar_files::read_snapshot;
 use super::view::{LogSnapshot, ReadView};
@@ -132,7 +132,7 @@ impl LogSnapshot {
         } else {
             stable
         };
-        (self.segments[0].base <= from && end <= stable).then_some(end)
+        (self.segments[0].base <= from && end <= stable && self.gaps.is_none()).then_some(end)
     }
 
     fn excerpt(&self, offsets: Range<Offset>, max_bytes: u32) -> Result<LogExcerpt, ScanError> {
@@ -140,6 +140,10 @@ impl LogSnapshot {
         let (batches, end) = read_checked(&self.segments[index], &offsets, max_bytes, |header| {
             header.record_count > 0
         })?;
+        self.check_epochs(index, &batches)?;
+        if !self.is_diskless {
+            self.verify_txn_indexes(index, end)?;
+        }
         let mut epochs = (*self.epochs).clone();
         let _ = (
             epochs.truncate_from_end(end),
@@ -165,6 +169,36 @@ impl LogSnapshot {
                 Bytes::new()
             },
         })
+    }
+
+    /// No checksum covers the leader epoch of a batch.
+    fn check_epochs(&self, index: usize, batches: &Bytes) -> Result<(), ScanError> {
+        for batch in Batches::new(batches.clone()).map_while(Result::ok) {
+            let epoch = batch.header.partition_leader_epoch;
+            let last = Offset(batch.header.last_offset());
+            let known = self.epochs.epoch_for_offset(last);
+            if epoch != -1 && known.is_some_and(|known| known.0 != epoch) {
+                let segment = &self.segments[index];
+                let location = segment.find(last, segment.size())?;
+                return Err(ScanError::Corrupt {
+                    path: segment.log.path().to_owned(),
+                    position: location.map_or(0, |location| location.position.into()),
+                    reason: format!("the batch has the wrong leader epoch {epoch}"),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Verifies the transaction indexes from which the aborts of the offsets below `end` are read.
+    fn verify_txn_indexes(&self, first: usize, end: Offset) -> Result<(), LogFault> {
+        for segment in &self.segments[first..] {
+            let entries = segment.txn_index.verified_entries()?;
+            if entries.iter().any(|entry| end <= entry.last_stable) {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// A marker above the high watermark may still be lost, and then written again at another offset.
@@ -222,6 +256,9 @@ pub(super) fn read_checked(
         // The checksum does not cover the offset.
         && (next.0..offsets.end.0).contains(&header.base_offset)
         && header.last_offset() < offsets.end.0
+        && (header.base_offset == next.0
+            || position + header.size() == rest as usize
+            || is_followed_in_order(&header, &bytes[position + header.size()..]))
     {
         if is_kept(&header) {
             if kept < position {
@@ -249,4 +286,9 @@ pub(super) fn read_checked(
             next
         },
     ))
+}
+
+/// Returns true if the next batch confirms the base offset of one that follows a gap.
+fn is_followed_in_order(header: &BatchHeader, following: &[u8]) -> bool {
+    BatchHeader::parse(following).is_ok_and(|next| header.last_offset() < next.base_offset)
 }

@@ -12,7 +12,7 @@ use wire::batch::{Batch, BatchHeader};
 
 use super::view::{LogBounds, ReadView};
 use crate::errors::LogFault;
-use crate::segment::{BatchScanner, ReadAhead, ScanError, Segment};
+use crate::segment::{BatchScanner, ReadAhead, ScanError, Segment, none_if_corrupt};
 
 /// An iterator over all batches of a log, which verifies their checksums and offsets. It holds the segment files open, so
 /// compaction and retention do not affect it. After an error it stays where it is.
@@ -127,12 +127,4 @@ fn intact_batch_at(
     scanner.seek(position);
     let intact = found.filter(|(_, batch)| batch.check().is_ok());
     Ok(intact.map(|(_, batch)| batch.header))
-}
-
-fn none_if_corrupt<T>(read: Result<Option<T>, ScanError>) -> Result<Option<T>, LogFault> {
-    match read {
-        Ok(found) => Ok(found),
-        Err(ScanError::Corrupt { .. }) => Ok(None),
-        Err(ScanError::Fault(fault)) => Err(fault),
-    }
 }

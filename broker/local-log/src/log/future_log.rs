@@ -19,8 +19,9 @@ use crate::files::{
     EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, file_name, read_if_exists, remove_if_exists,
 };
 use crate::producer_state::snapshot;
-use crate::segment::Segment;
 use crate::segment::txn_index_checkpoint::{self, TXN_INDEX_CHECKPOINT, TxnIndexChecksums};
+use crate::segment::{BatchScanner, ReadAhead, ScanError, Segment};
+use crate::segment_checkpoint::SEGMENT_CHECKPOINT;
 use ids::{Offset, TopicId};
 
 /// The most that the owner copies itself. Its other logs wait meanwhile.
@@ -41,6 +42,8 @@ struct CopiedSegment {
     /// Truncation or compaction replaces this `Segment`, which makes the copy stale.
     original: Arc<Segment>,
     size: u32,
+    /// The position and the lowest offset of the first copied batch that is not verified yet.
+    unverified: (u64, Offset),
     /// True if the segment is inactive and all its files are durable in the copy.
     is_complete: bool,
 }
@@ -71,7 +74,7 @@ impl FutureLog {
     /// Copies up to `max_bytes` more. Blocks on the disks, and may run on any thread.
     ///
     /// # Errors
-    /// I/O errors of either disk. The copy is then unusable.
+    /// I/O errors of either disk, or `Corrupt` at a damaged batch. The copy is then unusable.
     pub fn advance(&mut self, log: &ReadView, max_bytes: u32) -> Result<CopyProgress, LogFault> {
         let current = log.current.load_full();
         match self.step(&current, max_bytes) {
@@ -100,11 +103,25 @@ impl FutureLog {
             .or_insert_with(|| CopiedSegment {
                 original: segment.clone(),
                 size: 0,
+                unverified: (0, segment.base),
                 is_complete: false,
             });
         let from = copied.size;
         let to = end.min(copied.size.saturating_add(max_bytes));
+        let unverified = copied.unverified;
         let file = self.copy_records(segment, from, to)?;
+        let unverified = verify_batches(segment, unverified, to, end)?;
+        let end_offset = log
+            .segments
+            .get(index + 1)
+            .map_or(log.bounds.log_end, |next| next.base);
+        if end_offset < unverified.1 {
+            return Err(LogFault::Corrupt {
+                path: segment.log.path().to_owned(),
+                position: unverified.0,
+                reason: format!("the batch before it ends beyond offset {end_offset}"),
+            });
+        }
         let is_last = index + 1 == log.segments.len();
         if to == end {
             self.sync_records(segment, &*file)?;
@@ -117,6 +134,7 @@ impl FutureLog {
             .get_mut(&segment.base)
             .expect("the segment must exist, because it was inserted above");
         copied.size = to;
+        copied.unverified = unverified;
         copied.is_complete = to == end && !is_last;
         Ok(CopyProgress {
             has_caught_up: to == end && is_last,
@@ -202,6 +220,31 @@ impl FutureLog {
     }
 }
 
+/// Verifies the batches that start before the position `to`, in a segment of `size` bytes. Returns where to continue.
+fn verify_batches(
+    segment: &Segment,
+    (position, mut expected): (u64, Offset),
+    to: u32,
+    size: u32,
+) -> Result<(u64, Offset), LogFault> {
+    let path = segment.log.path();
+    let file = segment.log.get_uncached()?;
+    let mut scanner = BatchScanner::new(file, path.to_owned(), position, size.into(), ReadAhead::Large);
+    while scanner.position() < u64::from(to) {
+        scanner.check_order(expected).map_err(ScanError::into_fault)?;
+        let Some((position, batch)) = scanner.next_batch().map_err(ScanError::into_fault)? else {
+            break;
+        };
+        batch.check().map_err(|error| LogFault::Corrupt {
+            path: path.to_owned(),
+            position,
+            reason: error.to_string(),
+        })?;
+        expected = Offset(batch.header.last_offset()).next();
+    }
+    Ok((scanner.position(), expected))
+}
+
 /// Proof that a copy is complete and durable. It is valid until the log changes. Pass it to [`Log::switch_to_future`].
 #[derive(Debug)]
 #[must_use = "the log moves only in Log::switch_to_future"]
@@ -241,6 +284,10 @@ impl Log {
             TXN_INDEX_CHECKPOINT,
             txn_index_checkpoint::format(&txn_checksums).as_bytes(),
         )?;
+        let listed = self.segment_checkpoint(0..0).format();
+        if !listed.is_empty() {
+            copy.write_synced(SEGMENT_CHECKPOINT, listed.as_bytes())?;
+        }
         let metadata = checkpoint::format_partition_metadata(topic);
         let path = copy.dir.join(PARTITION_METADATA);
         let disk = &*copy.host.disk;
@@ -271,6 +318,7 @@ impl Log {
             }
             self.dir = dir.to_owned();
             self.txn_checksums = copy.txn_checksums;
+            self.segment_checkpoint_crc = None;
             self.mark_all_durable();
         }
         // A reader that missed a file retries, even if the rename was undone.

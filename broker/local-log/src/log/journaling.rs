@@ -109,6 +109,14 @@ impl Log {
         self.sync_marker_removal()
     }
 
+    /// A replay would otherwise bring back the records that are about to be removed.
+    pub(super) fn assert_independent_of_journal(&self) {
+        assert!(
+            self.journal.marker().is_none() && !self.has_unsynced_marker_removal,
+            "a log must durably leave the journal before it is truncated"
+        );
+    }
+
     /// Like [`Log::leave_journal`], for a change of closed segments only.
     pub(super) fn leave_journal_before_compaction(&mut self) -> Result<(), LogFault> {
         match self.journal.marker() {

@@ -19,6 +19,7 @@ mod excerpt;
 mod file_slice;
 mod full_scan;
 mod future_log;
+mod gaps;
 mod journal_state;
 mod journaling;
 mod keep_truncated;
@@ -58,6 +59,7 @@ use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::{ProducerStateTable, VerificationGuards};
 use crate::segment::Segment;
 use crate::segment::txn_index_checkpoint::TxnIndexChecksums;
+use crate::segment_checkpoint::Gap;
 use ids::{LeaderEpoch, Offset, TopicId};
 
 pub(crate) use self::active::{ActiveSegment, RollTimestamp};
@@ -116,6 +118,10 @@ pub struct Log {
     guards: VerificationGuards,
     /// The contents of `txnindex-checkpoint`.
     txn_checksums: TxnIndexChecksums,
+    /// Lowest first. `None` if there is no gap.
+    gaps: Option<Arc<[Gap]>>,
+    /// The CRC-32C of the segment checkpoint's text, which is empty without a file. `None` if it is unknown.
+    segment_checkpoint_crc: Option<u32>,
     /// The offset of the newest producer snapshot.
     snapshot_offset: Option<Offset>,
     unsynced: UnsyncedFiles,
@@ -198,6 +204,7 @@ impl Log {
             batch_bytes_max: parts.config.batch_bytes_max(),
             is_diskless: parts.config.is_diskless(),
             empty_batches_below: Offset::ZERO,
+            gaps: None,
         };
         Log {
             host: parts.host,
@@ -217,6 +224,8 @@ impl Log {
             producers: parts.producers,
             guards: VerificationGuards::default(),
             txn_checksums: parts.txn_checksums,
+            gaps: (!parts.gaps.is_empty()).then(|| parts.gaps.into()),
+            segment_checkpoint_crc: Some(crc32c::crc32c(&parts.segment_checkpoint)),
             unsynced: UnsyncedFiles {
                 dir_state: parts.dir_state,
                 ..UnsyncedFiles::default()
@@ -364,6 +373,7 @@ impl Log {
             batch_bytes_max: self.config.batch_bytes_max(),
             is_diskless: self.config.is_diskless(),
             empty_batches_below: self.empty_batches_below,
+            gaps: self.gaps.clone(),
         }));
     }
 
@@ -430,6 +440,9 @@ pub(crate) struct LogParts {
     pub epoch_checkpoint: EpochCheckpointState,
     pub producers: ProducerStateTable,
     pub txn_checksums: TxnIndexChecksums,
+    pub gaps: Vec<Gap>,
+    /// The contents of the segment checkpoint.
+    pub segment_checkpoint: Vec<u8>,
     pub snapshot_offset: Option<Offset>,
     pub dir_state: DirState,
 }

@@ -73,6 +73,11 @@ impl Log {
             self.segments[indexes.clone()].iter().zip(&*old).all(is_present),
             "source segments must stay in the log until they are replaced"
         );
+        assert!(
+            old[old.len() - 1].end <= self.recovery_point.min(self.bounds.high_watermark),
+            "only durable and committed segments may be compacted"
+        );
+        self.checkpoint_segments_except(indexes.clone())?;
         // The segments are durable. A leftover roll marker would make compaction gaps look like lost records.
         for source in &*old {
             remove_if_exists(
@@ -89,6 +94,7 @@ impl Log {
         let paths = self.queue_renames(old, new);
         self.apply_pending_renames()?;
         self.checkpoint_txn_indexes()?;
+        self.checkpoint_segments()?;
         new.iter().for_each(|segment| segment.release());
         Ok(ReplacedFiles {
             host: self.host.clone(),

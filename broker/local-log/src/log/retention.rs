@@ -42,7 +42,7 @@ impl Log {
         }
         self.apply_pending_renames()?;
         self.align_log_start()?;
-        let limits = if self.config.cleanup.deletes() {
+        let limits = if self.config.cleanup.deletes() && self.gaps.is_none() {
             RetentionLimits {
                 bytes: self.config.retention_bytes,
                 ms: self
@@ -66,7 +66,11 @@ impl Log {
         if !reasons.is_empty() {
             self.raise_log_start(self.segments[reasons.len()].base)?;
         }
-        let copied = self.apply_local_retention(reasons.len(), now)?;
+        let copied = if self.gaps.is_none() {
+            self.apply_local_retention(reasons.len(), now)?
+        } else {
+            self.segments_up_to_remote_gap().saturating_sub(reasons.len())
+        };
         reasons.extend(std::iter::repeat_n(DeletionReason::LocalRetention, copied));
         self.delete_first_segments(reasons)
     }
@@ -104,7 +108,15 @@ impl Log {
         if reasons.is_empty() {
             return Ok(Vec::new());
         }
+        let end = self.segments[reasons.len()].base;
+        let remote_end = self.config.remote.map_or(Offset::ZERO, |remote| remote.end);
+        assert!(
+            end <= self.bounds.high_watermark && end <= self.bounds.log_start.max(remote_end),
+            "a deleted segment must be committed, and below the log start offset or in the object store"
+        );
+        self.checkpoint_segments_except(0..reasons.len())?;
         let removed: Vec<_> = self.segments.drain(..reasons.len()).collect();
+        self.trim_gaps();
         self.publish_snapshot();
         let mut deleted = Vec::new();
         for (segment, reason) in removed.iter().zip(reasons) {

@@ -60,7 +60,7 @@ impl Log {
         for path in Segment::paths(&self.dir, replaced.base) {
             remove_if_exists(&*self.host.disk, &path)?;
         }
-        Ok(())
+        self.checkpoint_segments()
     }
 
     fn indexes_full(&self, segment: &Segment) -> bool {
@@ -102,6 +102,10 @@ impl Log {
 
     /// Ends the active segment and starts a new one at `base`.
     pub(super) fn roll(&mut self, base: Offset, now: WallMs) -> Result<(), LogFault> {
+        assert!(
+            self.bounds.log_end <= base,
+            "a new segment must not start below the log end offset"
+        );
         if self.active.has_partial_write {
             self.remove_partial_write_durably()?;
         }
@@ -143,7 +147,7 @@ impl Log {
         self.sync_earlier_truncation()?;
         let created = Segment::create(&self.host.disk, &self.dir, base)?;
         self.activate_segment(created, now);
-        Ok(())
+        self.checkpoint_segments_after_roll()
     }
 
     fn activate_segment(&mut self, created: Segment, now: WallMs) {

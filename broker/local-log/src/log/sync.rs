@@ -12,7 +12,7 @@ use std::sync::Arc;
 use host::{Disk, File};
 
 use super::sync_state::{SyncState, UnsyncedFiles};
-use super::{Log, SidecarState};
+use super::{DirState, Log, SidecarState};
 use crate::errors::LogFault;
 use crate::journal::{Journal, JournalEntry, JournalMarker};
 use crate::roll_markers;
@@ -240,6 +240,10 @@ impl Log {
             receipt.records_end <= self.bounds.log_end,
             "a sync must not exceed the log end offset"
         );
+        assert!(
+            receipt.recovery_point <= self.bounds.log_end,
+            "the recovery point must not exceed the log end offset"
+        );
         self.synced_records_end = self.synced_records_end.max(receipt.records_end);
         if self.recovery_point < receipt.recovery_point {
             roll_markers::remove_synced(
@@ -276,6 +280,12 @@ impl Log {
             self.take_producer_snapshot()?;
         }
         self.checkpoint_txn_indexes()?;
+        self.checkpoint_segments()?;
+        // The next start takes the files as they are, so it would not know that a power loss can still change them.
+        if self.may_have_unsynced_truncation {
+            self.unsynced.handles.push(self.active_segment().log.get()?);
+            self.unsynced.dir_state = DirState::Changed;
+        }
         for segment in &self.segments {
             segment.unload()?;
         }

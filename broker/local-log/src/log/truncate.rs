@@ -12,7 +12,7 @@ use crate::errors::{LogFault, ReadError};
 use crate::files::{EPOCH_CHECKPOINT, file_name, parse_file_name, remove_if_exists};
 use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
 use crate::producer_state::{ProducerStateTable, replay_from};
-use crate::segment::{Segment, find_max_timestamp};
+use crate::segment::{BatchLocation, Segment};
 use ids::Offset;
 
 impl Log {
@@ -48,11 +48,11 @@ impl Log {
         self.generation += 1;
         let kept = self.segments.partition_point(|segment| segment.base <= end);
         let target = self.segments[kept - 1].clone();
-        let found = target
-            .find(end, target.size())
-            .map_err(|error| error.into_fault())?;
+        let found = first_removed_batch(&target, end)?;
         let truncated = Arc::new(target.truncated(found)?);
-        truncated.set_max_timestamp(find_max_timestamp(&truncated)?);
+        truncated.max_timestamp()?;
+        self.assert_independent_of_journal();
+        self.checkpoint_segments_except(kept - 1..self.segments.len())?;
         let removed = self.segments.split_off(kept);
         self.segments[kept - 1] = truncated.clone();
         let roll_timestamp = if truncated.size() == 0 {
@@ -69,6 +69,7 @@ impl Log {
         self.rebuild_state_after_truncation()?;
         self.remove_segment_files(&removed)?;
         truncated.truncate_files()?;
+        self.checkpoint_segments()?;
         Ok(SyncAction::BeforeResponse)
     }
 
@@ -109,6 +110,9 @@ impl Log {
         }
         self.apply_pending_renames()?;
         self.leave_journal()?;
+        self.assert_independent_of_journal();
+        self.gaps = None;
+        self.checkpoint_segments_except(0..self.segments.len())?;
         self.cleaner_state.truncate_to(Offset::ZERO);
         self.generation += 1;
         // This segment stays if a step below fails, for example on a full disk.
@@ -161,6 +165,7 @@ impl Log {
         if log_start < to {
             self.bounds.log_start = to;
             self.bounds.last_stable = self.bounds.last_stable.max(to);
+            self.trim_gaps();
             let mut epochs = (*self.epochs).clone();
             if epochs.truncate_from_start(to) == EpochChange::Changed {
                 self.truncate_epochs(epochs)?;
@@ -179,6 +184,7 @@ impl Log {
         self.recovery_point = self.recovery_point.min(end);
         self.synced_records_end = self.synced_records_end.min(end);
         self.cleaner_state.truncate_to(end);
+        self.trim_gaps();
     }
 
     /// Rebuilds the producer state and the leader epochs from the remaining records.
@@ -236,4 +242,19 @@ impl Log {
         }
         Ok(())
     }
+}
+
+/// Finds the batch with which a truncation to `end` starts. A segment that goes completely is not read, so it may be damaged.
+fn first_removed_batch(segment: &Segment, end: Offset) -> Result<Option<BatchLocation>, LogFault> {
+    if end == segment.base {
+        return Ok(Some(BatchLocation {
+            base: end,
+            last: end,
+            position: 0,
+            size: 0,
+        }));
+    }
+    segment
+        .find(end, segment.size())
+        .map_err(|error| error.into_fault())
 }

@@ -15,6 +15,7 @@ use super::validate::record_timestamp;
 use crate::errors::{LogFault, ReadError};
 use crate::leader_epoch_cache::{EpochEnd, LeaderEpochCache};
 use crate::segment::{AbortedTxn, BatchLocation, ReadAhead, ScanError, Segment};
+use crate::segment_checkpoint::Gap;
 use ids::{LeaderEpoch, Offset, ProducerId};
 
 /// The offsets that bound a log, as of one moment: `log_start ≤ last_stable ≤ high_watermark ≤ log_end`.
@@ -70,6 +71,8 @@ pub(super) struct LogSnapshot {
     pub is_diskless: bool,
     /// No empty batch is at or above this offset.
     pub empty_batches_below: Offset,
+    /// Lowest first. `None` if there is no gap.
+    pub gaps: Option<Arc<[Gap]>>,
 }
 
 /// The reading side of a log. Clones show the same log.
@@ -256,9 +259,26 @@ impl LogSnapshot {
     /// Finds the first batch in any segment that ends at or after `offset`.
     pub(super) fn find(&self, offset: Offset) -> Result<Option<(usize, BatchLocation)>, ScanError> {
         for index in self.segment_index(offset)..self.segments.len() {
-            if let Some(found) = self.segments[index].find(offset, self.segment_size(index))? {
-                return Ok(Some((index, found)));
+            let segment = &self.segments[index];
+            let Some(found) = segment.find(offset, self.segment_size(index))? else {
+                continue;
+            };
+            // No later batch shows that the base offset of a segment's last batch is too high.
+            let end = self
+                .segments
+                .get(index + 1)
+                .map_or(self.bounds.log_end, |next| next.base);
+            if end <= found.last {
+                return Err(ScanError::Corrupt {
+                    path: segment.log.path().to_owned(),
+                    position: found.position.into(),
+                    reason: format!(
+                        "a batch has offset {}, but its segment ends before offset {end}",
+                        found.last
+                    ),
+                });
             }
+            return Ok(Some((index, found)));
         }
         Ok(None)
     }
@@ -325,7 +345,8 @@ impl LogSnapshot {
                 |index| index.last_where(|entry| entry.timestamp < timestamp),
             );
             let relative = entry.map_err(ScanError::Fault)?.map_or(0, |entry| entry.relative);
-            let start_offset = Offset(segment.base.0 + i64::from(relative)).max(self.bounds.log_start);
+            let start_offset =
+                Offset(segment.base.0.saturating_add(relative.into())).max(self.bounds.log_start);
             let found = self.search(index, start_offset, self.bounds.log_start, |time| {
                 timestamp <= time
             })?;

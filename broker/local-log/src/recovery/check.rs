@@ -1,5 +1,6 @@
 //! Recovers a segment batch by batch, truncating it at the first invalid batch.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use host::File;
@@ -9,6 +10,7 @@ use super::segments::{LogLoader, SegmentRole};
 use crate::errors::LogFault;
 use crate::files::remove_if_exists;
 use crate::segment::{FileSizes, ReadAhead, ScanError, Segment};
+use crate::segment_checkpoint::Gap;
 use crate::truncated::{FilePart, TruncatedFile, write_durably};
 use ids::Offset;
 
@@ -24,6 +26,8 @@ struct ScanResult {
     /// The position of the first invalid batch, and the reason.
     corruption: Option<(u64, String)>,
     has_aborts: bool,
+    /// The offsets that are skipped before the last valid batch.
+    last_gap: Range<Offset>,
 }
 
 impl LogLoader<'_> {
@@ -51,7 +55,17 @@ impl LogLoader<'_> {
         let ScanResult {
             corruption,
             has_aborts,
+            last_gap,
         } = self.scan(start, sizes.log)?;
+        // No later batch confirms the base offset of the last one.
+        let is_last = role == SegmentRole::Active || corruption.is_some();
+        let has_grown = self.options.closed_end.is_some_and(|end| end < self.log_end);
+        if is_last && !last_gap.is_empty() && (has_grown || !self.config.cleanup.compacts()) {
+            self.gaps.push(Gap {
+                offsets: last_gap,
+                is_certain: false,
+            });
+        }
         if let Some((position, reason)) = &corruption {
             if role == SegmentRole::Durable {
                 // No crash explains this damage, and a truncation would remove every later segment.
@@ -111,14 +125,15 @@ impl LogLoader<'_> {
         let mut bytes_since_index = 0;
         let mut newest_epoch = -1;
         let mut has_aborts = false;
+        let mut last_gap = expected..expected;
         let corruption = loop {
-            let (pos, batch) = match scanner.next_batch() {
+            let (pos, batch) = match scanner.check_order(expected).and_then(|()| scanner.next_batch()) {
                 Ok(Some(found)) => found,
                 Ok(None) => break None,
                 Err(ScanError::Corrupt { position, reason, .. }) => break Some((position, reason)),
                 Err(ScanError::Fault(fault)) => return Err(fault),
             };
-            if let Some(reason) = invalid_batch_reason(&batch, segment.base, expected) {
+            if let Some(reason) = invalid_batch_reason(&batch, segment.base) {
                 break Some((pos, reason));
             }
             let header = &batch.header;
@@ -141,12 +156,14 @@ impl LogLoader<'_> {
             )?;
             has_aborts |= EndTxnMarker::from_batch(&batch).is_some_and(|marker| !marker.committed);
             self.report.scanned_bytes += header.size() as u64;
+            last_gap = expected..Offset(header.base_offset);
             expected = Offset(header.last_offset()).next();
         };
         self.log_end = expected;
         Ok(ScanResult {
             corruption,
             has_aborts,
+            last_gap,
         })
     }
 
@@ -199,10 +216,11 @@ impl LogLoader<'_> {
             },
         );
         segment.txn_index.truncate_file()?;
-        segment.load()?;
         let relative = u32::try_from(recovery_point.0 - base.0).unwrap_or(u32::MAX);
         let entry = {
             let mut indexes = segment.indexes_mut();
+            indexes.offsets.load()?;
+            indexes.times.load()?;
             let kept = indexes
                 .offsets
                 .monotonic_prefix_len(|e| (e.relative, e.position), |e| e.relative < relative);
@@ -217,8 +235,6 @@ impl LogLoader<'_> {
             indexes.times.truncate(times)?;
             entry
         };
-        // Load the max timestamp from the index that was just truncated.
-        segment.max_timestamp()?;
         let found = segment
             .scan(entry.position, sizes.log, ReadAhead::Small)?
             .next_batch();
@@ -230,6 +246,9 @@ impl LogLoader<'_> {
         if batch.check().is_err() || batch.header.last_offset() != base.0 + i64::from(entry.relative) {
             return Ok(None);
         }
+        // The max timestamp must not come from batches that are not checked yet.
+        segment.set_size(entry.position + batch.bytes.len() as u32);
+        segment.max_timestamp()?;
         let expected = Offset(batch.header.base_offset);
         Ok(Some(ScanStart {
             segment: Arc::new(segment),
@@ -252,19 +271,14 @@ fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault>
     }
 }
 
-/// Returns why a complete batch cannot be the next one in the segment, if it cannot.
-fn invalid_batch_reason(batch: &Batch, base: Offset, expected: Offset) -> Option<String> {
+/// Returns why a complete batch cannot be in the segment, if it cannot.
+fn invalid_batch_reason(batch: &Batch, base: Offset) -> Option<String> {
     let first = batch.header.base_offset;
     let last = batch.header.last_offset();
     if let Err(e) = batch.check() {
         return Some(e.to_string());
     }
-    if first < expected.0 {
-        return Some(format!(
-            "a batch starts at offset {first}, but offset {expected} was expected"
-        ));
-    }
-    if last < first || last - base.0 > i64::from(u32::MAX) {
+    if last - base.0 > i64::from(u32::MAX) {
         return Some(format!("a batch has the invalid offset range {first} to {last}"));
     }
     None

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 
 use super::swap;
 use crate::errors::LogFault;
-use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, remove_if_exists};
+use crate::files::{CLEANED, DELETED, LogHost, file_name, parse_file_name, read_if_exists, remove_if_exists};
 use crate::roll_markers::ROLL_MARKER;
 use crate::segment::FileSizes;
 use crate::segment::txn_index_checkpoint::{self, TXN_INDEX_CHECKPOINT, TxnIndexChecksums};
+use crate::segment_checkpoint::{SEGMENT_CHECKPOINT, SegmentCheckpoint};
 use ids::Offset;
 
 /// The contents of a partition's directory after cleanup.
@@ -19,11 +20,19 @@ pub(super) struct DirListing {
     pub roll_markers: BTreeSet<Offset>,
     /// The new paths of files that were renamed as strays.
     pub stray_files: Vec<PathBuf>,
+    /// The contents of the segment checkpoint. Empty if there is none.
+    pub segment_checkpoint: Vec<u8>,
     /// True if `txnindex-checkpoint` exists.
     has_txn_checkpoint: bool,
 }
 
 impl DirListing {
+    /// A checkpoint that is missing or damaged lists nothing.
+    pub(super) fn parse_segment_checkpoint(&self) -> SegmentCheckpoint {
+        let text = str::from_utf8(&self.segment_checkpoint).ok();
+        text.and_then(SegmentCheckpoint::parse).unwrap_or_default()
+    }
+
     pub(super) fn read_txn_checksums(
         &self,
         host: &LogHost,
@@ -51,6 +60,7 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
         snapshots: Vec::new(),
         roll_markers: BTreeSet::new(),
         stray_files: Vec::new(),
+        segment_checkpoint: Vec::new(),
         has_txn_checkpoint: false,
     };
     let mut by_suffix: BTreeMap<(Offset, &str), u64> = BTreeMap::new();
@@ -65,6 +75,8 @@ pub(super) fn list_and_clean_up(host: &LogHost, dir: &Path) -> Result<DirListing
         listing.has_txn_checkpoint |= name == TXN_INDEX_CHECKPOINT;
         if let Some(base) = parse_file_name(name, ROLL_MARKER) {
             listing.roll_markers.insert(base);
+        } else if name == SEGMENT_CHECKPOINT {
+            listing.segment_checkpoint = read_if_exists(host, &dir.join(name))?.unwrap_or_default();
         } else if [DELETED, CLEANED, ".tmp"]
             .iter()
             .any(|suffix| name.ends_with(suffix))

@@ -5,6 +5,8 @@
 //! reached the disk. This module must not fail because of damage, or serve damaged data.
 
 mod check;
+mod confirm_epochs;
+mod gaps;
 mod listing;
 mod rebuild_state;
 mod report;
@@ -58,12 +60,17 @@ impl Log {
             epochs: LeaderEpochCache::from_entries(epochs.unwrap_or_default()),
             segments: Vec::new(),
             log_end: Offset::ZERO,
+            gaps: Vec::new(),
+            options,
             report: OpenReport::default(),
             now,
         };
-        let checked_from = recovery.load_segments(&listing, options)?;
-        let log_start = recovery.recover_log_start(options)?;
-        let epoch_checkpoint = recovery.recover_epochs(log_start)?;
+        let stored_epoch = recovery.epochs.latest();
+        let listed = listing.parse_segment_checkpoint();
+        let checked_from = recovery.load_segments(&listing)?;
+        recovery.find_gaps(&listed)?;
+        let log_start = recovery.recover_log_start()?;
+        let epoch_checkpoint = recovery.recover_epochs(log_start, stored_epoch, &listed)?;
         let (producers, snapshot_offset) =
             recovery.rebuild_producer_state(&listing.snapshots, log_start, checked_from, now)?;
 
@@ -71,6 +78,7 @@ impl Log {
         let log_end = recovery.log_end;
         let epochs = recovery.epochs;
         let report = recovery.report;
+        let gaps = recovery.gaps;
         let high_watermark = options
             .high_watermark
             .clamp(log_start.max(segments[0].base), log_end);
@@ -96,14 +104,25 @@ impl Log {
             epoch_checkpoint,
             producers,
             txn_checksums: checksums,
+            gaps,
+            segment_checkpoint: listing.segment_checkpoint,
             snapshot_offset,
             dir_state,
         });
-        log.restore_cleaner_state(options.first_dirty_offset);
-        log.checkpoint_txn_indexes()?;
-        log.rewrite_recovered(options.recover_from, report.truncated_tail.is_some())?;
-        log.publish(high_watermark, log.last_stable_offset(high_watermark));
+        log.finish_open(options, &report)?;
         Ok((log, report))
+    }
+
+    /// Brings the sidecar files up to date, and shows the log to readers.
+    fn finish_open(&mut self, options: OpenOptions, report: &OpenReport) -> Result<(), LogFault> {
+        self.restore_cleaner_state(options.first_dirty_offset);
+        self.trim_gaps();
+        self.checkpoint_txn_indexes()?;
+        self.checkpoint_segments()?;
+        self.rewrite_recovered(options.recover_from, report.truncated_tail.is_some())?;
+        let high_watermark = self.bounds().high_watermark;
+        self.publish(high_watermark, self.last_stable_offset(high_watermark));
+        Ok(())
     }
 }
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use host::WallMs;
 
 use super::check::save_and_unload;
-use super::report::OpenOptions;
 use super::segments::LogLoader;
 use crate::errors::LogFault;
 use crate::files::{file_name, remove_if_exists};
@@ -13,11 +12,13 @@ use crate::leader_epoch_cache::EpochChange;
 use crate::log::{EpochCheckpointState, read_snapshot, write_epochs};
 use crate::producer_state::{ProducerStateTable, replay_from};
 use crate::segment::Segment;
-use ids::Offset;
+use crate::segment_checkpoint::SegmentCheckpoint;
+use ids::{LeaderEpoch, Offset};
 
 impl LogLoader<'_> {
     /// Returns the log start offset. A log that ends below its start offset restarts there (L-19, L-20).
-    pub(super) fn recover_log_start(&mut self, options: OpenOptions) -> Result<Offset, LogFault> {
+    pub(super) fn recover_log_start(&mut self) -> Result<Offset, LogFault> {
+        let options = self.options;
         let never_written = self.segments.is_empty();
         if never_written || self.log_end < options.log_start {
             for segment in self.segments.drain(..) {
@@ -40,12 +41,22 @@ impl LogLoader<'_> {
 
     /// Trims and writes the leader epochs. On a full disk the file is written with the next record, and the next
     /// startup repeats this.
-    pub(super) fn recover_epochs(&mut self, log_start: Offset) -> Result<EpochCheckpointState, LogFault> {
+    pub(super) fn recover_epochs(
+        &mut self,
+        log_start: Offset,
+        stored: Option<LeaderEpoch>,
+        listed: &SegmentCheckpoint,
+    ) -> Result<EpochCheckpointState, LogFault> {
+        let is_confirmed = listed
+            .epochs_crc
+            .is_some_and(|crc| crc == SegmentCheckpoint::crc_of(&self.epochs));
         let restored = self.restore_earlier_epochs(log_start)?;
         let end_change = self.epochs.remove_unwritten(self.log_end);
+        let corrected = !is_confirmed && self.confirm_epochs(stored)? == EpochChange::Changed;
         let start_change = self.epochs.truncate_from_start(log_start);
         let rebuilt = self.rebuild_epochs && !self.epochs.entries().is_empty();
-        if rebuilt || restored || end_change == EpochChange::Changed || start_change == EpochChange::Changed {
+        let is_trimmed = end_change == EpochChange::Changed || start_change == EpochChange::Changed;
+        if rebuilt || restored || corrected || is_trimmed {
             match write_epochs(&*self.host.disk, self.dir, &self.epochs) {
                 Err(fault) if fault.is_retriable() => return Ok(EpochCheckpointState::Stale),
                 written => {

@@ -2,10 +2,10 @@
 
 use std::path::PathBuf;
 
-use ids::Offset;
+use ids::{LeaderEpoch, Offset};
 
 /// The checkpointed state of a log, from [`crate::LogDir::open_options`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct OpenOptions {
     /// Data below this offset is trusted, and data above it is checked. `None` after a clean shutdown, when nothing is
     /// checked (L-16, L-17).
@@ -16,6 +16,12 @@ pub struct OpenOptions {
     pub high_watermark: Offset,
     /// The checkpointed first dirty offset (L-35).
     pub first_dirty_offset: Offset,
+    /// True if the log had exactly `log_start` when it was closed cleanly. After a crash it may have been higher.
+    pub is_log_start_exact: bool,
+    /// The log end offset at a clean shutdown.
+    pub closed_end: Option<Offset>,
+    /// The partition's current leader epoch, if it is known. No batch can have a later one.
+    pub leader_epoch: Option<LeaderEpoch>,
 }
 
 /// The recovery work done while opening a log.
@@ -27,6 +33,8 @@ pub struct OpenReport {
     pub rebuilt_segments: u32,
     /// Segments of which only the transaction index was rebuilt.
     pub rebuilt_txn_indexes: u32,
+    /// True if `leader-epoch-checkpoint` disagreed with the batches.
+    pub rebuilt_epochs: bool,
     /// Set if a damaged tail was truncated.
     pub truncated_tail: Option<TruncatedTail>,
     /// The files that keep the parts of that tail which may have intact batches.

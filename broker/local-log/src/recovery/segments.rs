@@ -12,7 +12,8 @@ use crate::files::{LogHost, file_name, remove_if_exists, with_suffix};
 use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
 use crate::roll_markers::ROLL_MARKER;
 use crate::segment::txn_index_checkpoint::TxnIndexChecksums;
-use crate::segment::{FileSizes, ReadAhead, ScanError, Segment, find_end_offset, find_max_timestamp};
+use crate::segment::{FileSizes, ReadAhead, ScanError, Segment};
+use crate::segment_checkpoint::Gap;
 use crate::truncated::TruncatedFile;
 use host::WallMs;
 use ids::{LeaderEpoch, Offset};
@@ -29,6 +30,8 @@ pub(super) struct LogLoader<'a> {
     pub stale_txn_indexes: Vec<Arc<Segment>>,
     pub segments: Vec<Arc<Segment>>,
     pub log_end: Offset,
+    pub gaps: Vec<Gap>,
+    pub options: OpenOptions,
     pub report: OpenReport,
     pub now: WallMs,
 }
@@ -81,11 +84,8 @@ impl Candidate {
 impl LogLoader<'_> {
     /// Loads all segments, checking those above the recovery point and those that are otherwise unusable. Returns the
     /// first checked offset, or the log end offset.
-    pub(super) fn load_segments(
-        &mut self,
-        listing: &DirListing,
-        options: OpenOptions,
-    ) -> Result<Offset, LogFault> {
+    pub(super) fn load_segments(&mut self, listing: &DirListing) -> Result<Offset, LogFault> {
+        let options = self.options;
         self.report.stray_files.clone_from(&listing.stray_files);
         let bases: Vec<Offset> = listing.segments.keys().copied().collect();
         let unsynced_from = options
@@ -94,17 +94,6 @@ impl LogLoader<'_> {
         let mut checked_from = None;
         for (index, (&base, &(sizes, indexes))) in listing.segments.iter().enumerate() {
             let position = unsynced_from.map_or(Ordering::Less, |from| index.cmp(&from));
-            let ends_at_recovery_point = options
-                .recover_from
-                .is_some_and(|point| bases.get(index + 1) == Some(&point));
-            let indexes = match indexes {
-                IndexPresence::Present
-                    if ends_at_recovery_point && self.lacks_max_timestamp(base, sizes)? =>
-                {
-                    IndexPresence::Missing
-                }
-                indexes => indexes,
-            };
             let candidate = Candidate {
                 base,
                 sizes,
@@ -145,16 +134,6 @@ impl LogLoader<'_> {
             .chain(first_stale)
             .min()
             .unwrap_or(self.log_end))
-    }
-
-    /// Returns true if a power loss has destroyed the time index entry that was written when the segment was closed.
-    fn lacks_max_timestamp(&self, base: Offset, sizes: FileSizes) -> Result<bool, LogFault> {
-        let segment = Segment::on_disk(&self.host.disk, self.dir, base, sizes);
-        match find_max_timestamp(&segment) {
-            // A rebuild would truncate durable records at the damage.
-            Err(LogFault::Corrupt { .. }) => Ok(false),
-            found => Ok(segment.max_timestamp()?.timestamp < found?.timestamp),
-        }
     }
 
     /// Renames a file that has the name of a segment but cannot be one. Returns true if it did.
@@ -201,7 +180,7 @@ impl LogLoader<'_> {
             return Ok(None);
         }
         match self.segments.last() {
-            Some(previous) => Ok(find_end_offset(previous)?.filter(|end| *end != base)),
+            Some(previous) => Ok(previous.find_end_offset()?.filter(|end| *end != base)),
             // The file is the oldest, and the segments after it must not be deleted because of it.
             None => Ok(Some(self.log_end)),
         }
@@ -237,9 +216,12 @@ impl LogLoader<'_> {
             return Ok(false);
         }
         if last {
-            let Some(end) = find_end_offset(&segment)? else {
+            let Some(end) = segment.find_end_offset()? else {
                 return Ok(false);
             };
+            if self.options.closed_end.is_some_and(|closed_end| closed_end < end) {
+                return Ok(false);
+            }
             self.log_end = end.max(self.log_end);
         } else {
             self.log_end = base;

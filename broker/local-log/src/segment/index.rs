@@ -243,6 +243,12 @@ impl<E: IndexEntry> SparseIndex<E> {
         Ok(())
     }
 
+    /// Replaces all entries. The file is rewritten on the next flush.
+    pub(super) fn replace(&mut self, entries: Vec<E>) {
+        self.state = IndexState::Loaded { entries, written: 0 };
+        self.file_is_exact = false;
+    }
+
     /// Returns an index of the same file with only the first `count` entries; see [`SparseIndex::truncate`].
     pub(crate) fn prefix(&mut self, count: usize) -> Result<SparseIndex<E>, LogFault> {
         let entries = self.load()?[..count].to_vec();

@@ -6,10 +6,11 @@
 
 mod age;
 mod index;
+mod lookup;
+mod max_timestamp;
 mod recent;
 mod relocate;
 mod scan;
-mod tail;
 mod txn_index;
 pub(crate) mod txn_index_checkpoint;
 
@@ -24,15 +25,13 @@ use wire::batch::BatchHeader;
 
 use self::index::{IndexEntry, OffsetEntry, SparseIndex, TimeEntry};
 use self::recent::RecentAppends;
-use self::scan::LocatedHeader;
 use self::txn_index::TxnIndex;
 use crate::errors::LogFault;
 use crate::files::{Existence, LazyFile, clear, file_name, remove_if_exists, with_suffix};
 use ids::Offset;
 
 pub use self::recent::Cached;
-pub(crate) use self::scan::{BatchScanner, ReadAhead, ScanError};
-pub(crate) use self::tail::{find_end_offset, find_max_timestamp};
+pub(crate) use self::scan::{BatchScanner, LocatedHeader, ReadAhead, ScanError, none_if_corrupt};
 pub use self::txn_index::AbortedTxn;
 
 /// The number of newest batches whose exact location is cached, so that readers at the tail need no disk lookup.
@@ -66,20 +65,15 @@ pub(crate) struct Segment {
 pub(crate) struct SegmentIndexes {
     pub offsets: SparseIndex<OffsetEntry>,
     pub times: SparseIndex<TimeEntry>,
-    tail: VecDeque<TailBatch>,
+    tail: VecDeque<BatchLocation>,
     recent: Option<RecentAppends>,
-}
-
-#[derive(Clone, Copy, Debug)]
-struct TailBatch {
-    last: Offset,
-    location: BatchLocation,
 }
 
 /// The location of a batch in its segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct BatchLocation {
     pub base: Offset,
+    pub last: Offset,
     pub position: u32,
     pub size: u32,
 }
@@ -263,7 +257,7 @@ impl Segment {
     }
 
     pub(crate) fn relative(&self, offset: Offset) -> u32 {
-        u32::try_from(offset.0 - self.base.0).unwrap_or(0)
+        u32::try_from(offset.0.saturating_sub(self.base.0)).unwrap_or(0)
     }
 
     /// Returns a scanner over the batches from `position` to `end`.
@@ -281,32 +275,6 @@ impl Segment {
             u64::from(end),
             read_ahead,
         ))
-    }
-
-    /// Finds the first batch in the first `size` bytes that ends at or after `offset`. Returns `None` if there is none.
-    pub(crate) fn find(&self, offset: Offset, size: u32) -> Result<Option<BatchLocation>, ScanError> {
-        let relative = self.relative(offset);
-        let in_tail = self
-            .indexes_for_reader()
-            .map_err(ScanError::Fault)?
-            .find_in_tail(offset);
-        if let Some(location) = in_tail {
-            return Ok(location.filter(|location| location.position < size));
-        }
-        let entry = self.search_index(
-            |all| &all.offsets,
-            |index| index.last_where(|entry| entry.relative <= relative),
-        );
-        let start = entry.map_err(ScanError::Fault)?.map_or(0, |entry| entry.position);
-        let mut scanner = self
-            .scan(start.min(size), size, ReadAhead::Small)
-            .map_err(ScanError::Fault)?;
-        while let Some(found) = scanner.next_header()? {
-            if offset.0 <= found.header.last_offset() {
-                return Ok(Some(BatchLocation::from_header(&found)));
-            }
-        }
-        Ok(None)
     }
 
     /// Records that `parts` have just been appended as one batch.
@@ -334,25 +302,6 @@ impl Segment {
             .recent
             .as_ref()
             .map_or(Cached::Unknown, |recent| recent.find(position, size))
-    }
-
-    /// Returns the segment's max timestamp.
-    pub(crate) fn max_timestamp(&self) -> Result<MaxTimestamp, LogFault> {
-        if let Some(max_time) = *self.cached_max_timestamp() {
-            return Ok(max_time);
-        }
-        let last = self.search_index(|all| &all.times, SparseIndex::last)?;
-        let found = match last {
-            None => MaxTimestamp {
-                timestamp: -1,
-                offset: self.base,
-            },
-            Some(last) => MaxTimestamp {
-                timestamp: last.timestamp,
-                offset: Offset(self.base.0 + i64::from(last.relative)),
-            },
-        };
-        Ok(*self.cached_max_timestamp().get_or_insert(found))
     }
 
     pub(crate) fn set_max_timestamp(&self, found: MaxTimestamp) {
@@ -391,14 +340,8 @@ impl Segment {
         interval: u32,
     ) -> Result<(), LogFault> {
         let last = Offset(header.last_offset());
-        let mut max_time = self.max_timestamp()?;
-        if max_time.timestamp < header.max_timestamp {
-            max_time = MaxTimestamp {
-                timestamp: header.max_timestamp,
-                offset: last,
-            };
-            self.set_max_timestamp(max_time);
-        }
+        let max_time = self.max_timestamp()?.with_batch(header);
+        self.set_max_timestamp(max_time);
         let size = u32::try_from(header.size()).expect("a batch must fit into its segment");
         let mut indexes = self.indexes_mut();
         if *bytes_since_index > interval {
@@ -413,12 +356,12 @@ impl Segment {
         if indexes.tail.len() == TAIL_BATCHES {
             indexes.tail.pop_front();
         }
-        let location = BatchLocation {
+        indexes.tail.push_back(BatchLocation {
             base: Offset(header.base_offset),
+            last,
             position,
             size,
-        };
-        indexes.tail.push_back(TailBatch { last, location });
+        });
         drop(indexes);
         self.set_size(position + size);
         Ok(())
@@ -535,11 +478,11 @@ impl SegmentIndexes {
     /// that far, and `Some(None)` if all batches end before it.
     fn find_in_tail(&self, offset: Offset) -> Option<Option<BatchLocation>> {
         let oldest = self.tail.front()?;
-        if offset < oldest.location.base {
+        if offset < oldest.base {
             return None;
         }
         let found = self.tail.partition_point(|batch| batch.last < offset);
-        Some(self.tail.get(found).map(|batch| batch.location))
+        Some(self.tail.get(found).copied())
     }
 }
 
@@ -547,6 +490,7 @@ impl BatchLocation {
     pub(crate) fn from_header(found: &LocatedHeader) -> BatchLocation {
         BatchLocation {
             base: Offset(found.header.base_offset),
+            last: Offset(found.header.last_offset()),
             position: u32::try_from(found.position).expect("a segment must be smaller than 4 GiB"),
             size: u32::try_from(found.header.size()).expect("a batch must fit into its segment"),
         }

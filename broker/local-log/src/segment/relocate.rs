@@ -65,7 +65,7 @@ impl Segment {
             (".index", lookups.offsets.bytes()?),
             (".timeindex", lookups.times.bytes()?),
         ];
-        let txn_index = self.txn_index.bytes()?;
+        let txn_index = self.txn_index.verified_bytes()?;
         contents.extend((!txn_index.is_empty()).then_some((".txnindex", txn_index)));
         Ok(contents)
     }

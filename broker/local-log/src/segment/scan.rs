@@ -66,6 +66,21 @@ impl ScanError {
     }
 }
 
+/// Treats damage as the end of what can be read.
+pub(crate) fn none_if_corrupt<T>(read: Result<Option<T>, ScanError>) -> Result<Option<T>, LogFault> {
+    match read {
+        Ok(found) => Ok(found),
+        Err(ScanError::Corrupt { .. }) => Ok(None),
+        Err(ScanError::Fault(fault)) => Err(fault),
+    }
+}
+
+impl From<LogFault> for ScanError {
+    fn from(fault: LogFault) -> Self {
+        ScanError::Fault(fault)
+    }
+}
+
 /// A batch header and the file position of the batch.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LocatedHeader {
@@ -124,6 +139,37 @@ impl BatchScanner {
         Ok(found)
     }
 
+    /// Fails unless the next batch fits between `expected` and the batch after it. No checksum covers a base offset, and
+    /// only the next batch tells one that is too high from a gap that compaction has left.
+    pub(crate) fn check_order(&mut self, expected: Offset) -> Result<(), ScanError> {
+        let Some(found) = self.peek()? else {
+            return Ok(());
+        };
+        let first = found.header.base_offset;
+        let last = found.header.last_offset();
+        if first < expected.0 {
+            return Err(self.corrupt(format!(
+                "a batch starts at offset {first}, but offset {expected} was expected"
+            )));
+        }
+        if last < first {
+            return Err(self.corrupt(format!("a batch has the invalid offset range {first} to {last}")));
+        }
+        if first == expected.0 {
+            return Ok(());
+        }
+        self.position += found.header.size() as u64;
+        let next = none_if_corrupt(self.peek());
+        self.position = found.position;
+        match next.map_err(ScanError::Fault)? {
+            Some(next) if next.header.base_offset <= last => Err(self.corrupt(format!(
+                "a batch has the offsets {first} to {last}, but the next one starts at offset {}",
+                next.header.base_offset
+            ))),
+            _ => Ok(()),
+        }
+    }
+
     /// Returns the offset after the last batch, or `base` if there is no batch. Returns `None` if a batch is corrupt or
     /// its offset goes backwards.
     pub(crate) fn end(mut self, base: Offset) -> Result<Option<Offset>, LogFault> {
@@ -156,7 +202,20 @@ impl BatchScanner {
         )))
     }
 
-    fn peek(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
+    /// Returns true if the file ends within the next batch.
+    pub(crate) fn is_at_partial_batch(&mut self) -> Result<bool, LogFault> {
+        let remaining = self.end.saturating_sub(self.position);
+        if remaining < HEADER_SIZE as u64 {
+            return Ok(true);
+        }
+        let bytes = self
+            .bytes(self.position, HEADER_SIZE)
+            .map_err(ScanError::into_fault)?;
+        Ok(BatchHeader::parse(&bytes).is_ok_and(|header| remaining < header.size() as u64))
+    }
+
+    /// Returns the next header without moving on.
+    pub(super) fn peek(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
         let position = self.position;
         let remaining = self.end.saturating_sub(self.position);
         if remaining == 0 {

@@ -164,6 +164,28 @@ impl TxnIndex {
         Ok(checksum)
     }
 
+    /// Like [`TxnIndex::entries`], but fails if the file has changed since its checksum was taken.
+    pub(crate) fn verified_entries(&self) -> Result<Vec<AbortedTxn>, LogFault> {
+        let bytes = self.verified_bytes()?;
+        Ok(bytes
+            .chunks_exact(ENTRY_BYTES)
+            .filter_map(AbortedTxn::parse)
+            .collect())
+    }
+
+    pub(super) fn verified_bytes(&self) -> Result<Vec<u8>, LogFault> {
+        let expected = self.state().checksum;
+        let bytes = self.bytes()?;
+        if crc32c::crc32c(&bytes[..expected.size_bytes as usize]) != expected.crc {
+            return Err(LogFault::Corrupt {
+                path: self.file.path().to_owned(),
+                position: 0,
+                reason: "the checksum differs; a restart of the broker rebuilds the file".to_owned(),
+            });
+        }
+        Ok(bytes)
+    }
+
     fn count(&self) -> u64 {
         self.size_bytes() / ENTRY_BYTES as u64
     }

@@ -107,7 +107,7 @@ fn checkpoints_use_kafkas_names_and_format_and_round_trip() {
         recover_from: Some(Offset(7)),
         log_start: Offset(2),
         high_watermark: Offset(6),
-        first_dirty_offset: Offset::ZERO,
+        ..OpenOptions::default()
     };
     assert_eq!(open(&host).take_open_options(&orders()), expected);
     let unknown = TopicPartition {

@@ -58,7 +58,7 @@ impl Broker {
         };
         let mut log_dir = LogDir::open(&host, Path::new("/logs"), &owner).unwrap();
         Broker {
-            journal: log_dir.open_journal().unwrap(),
+            journal: log_dir.open_journal(&[]).unwrap(),
             disk,
             host,
             log_dir,

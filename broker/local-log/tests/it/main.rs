@@ -3,6 +3,7 @@
 
 mod append;
 mod compaction;
+mod damage;
 mod dir;
 mod duplicates;
 mod empty_logs;

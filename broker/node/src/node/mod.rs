@@ -19,6 +19,7 @@ use std::sync::{Arc, OnceLock};
 
 use arc_swap::ArcSwap;
 use audit::AuditLog;
+use broker_core::log_reports;
 use broker_core::outage::Activity;
 use broker_core::quota::QuotaWindows;
 use broker_core::replica_changes::{self, StrayReason};
@@ -35,8 +36,9 @@ use broker_partitions::sync::SyncQueues;
 use broker_partitions::wal_inbox::WalInbox;
 use config::{BrokerSettings, FromValue, NodeConfig, NodeKey, broker_value, keys};
 use host::{Clock, Entropy};
-use ids::{BrokerEpoch, BrokerId, IncarnationId, MetadataOffset, Moment, PartitionId};
-use metadata::image::Image;
+use ids::{BrokerEpoch, BrokerId, IncarnationId, MetadataOffset, Moment, PartitionId, PartitionIndex};
+use local_log::TopicPartition;
+use metadata::image::{Image, LogReport};
 use metadata::reassignment_keys;
 use metadata::record::ConfigResource;
 use metadata::record::Endpoint;
@@ -286,6 +288,33 @@ impl Node {
     /// Returns the place to report failed work.
     pub fn outages(&self) -> &Outages {
         &self.metrics.storage.outages
+    }
+
+    /// Returns the reports on this broker's logs for a heartbeat.
+    pub fn log_reports(&self) -> Vec<(PartitionId, LogReport)> {
+        let image = &self.published.load().image;
+        let to_id = |name: TopicPartition| {
+            Some(PartitionId {
+                topic: *image.topic_names.get(&name.topic)?,
+                index: PartitionIndex(name.partition),
+            })
+        };
+        let incomplete: BTreeSet<PartitionId> = self
+            .dirs
+            .incomplete_logs()
+            .into_iter()
+            .filter_map(to_id)
+            .collect();
+        let requested = log_reports::partitions_to_report(image, self.id, incomplete.iter().copied());
+        let reports = requested.into_iter().filter_map(|id| {
+            let is_incomplete = incomplete.contains(&id);
+            let report = self
+                .partitions
+                .get(id)
+                .map(|handle| handle.log_report(is_incomplete));
+            Some((id, report.or(is_incomplete.then_some(LogReport::UNREADABLE))?))
+        });
+        reports.collect()
     }
 
     /// Returns the replicas for which a restart of this broker makes nothing worse.

@@ -337,7 +337,10 @@ impl LogDirs {
                 .all(|(incomplete_dir, _)| incomplete_dir.0 != index);
             let is_clean = (all_opened || dir.was_clean) && is_complete;
             if is_clean && !failed.contains(&DirIndex(index)) {
-                result = result.and(dir.log_dir.lock().write_clean_shutdown(&clean_shutdown));
+                let untrusted = self.untrusted_logs_in(DirIndex(index));
+                let mut log_dir = dir.log_dir.lock();
+                let written = log_dir.write_untrusted_logs(&untrusted);
+                result = result.and(written.and_then(|()| log_dir.write_clean_shutdown(&clean_shutdown)));
             }
         }
         result

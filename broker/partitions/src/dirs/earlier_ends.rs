@@ -15,8 +15,13 @@ impl LogDirs {
         let ends = self.earlier_ends.get_mut();
         let locations = self.locations.get_mut();
         for (partition, dir) in &*locations {
-            let log_dir = self.dirs[dir.0].log_dir.get_mut();
-            let found = stored_ends(log_dir, partition);
+            let mut found = stored_ends(self.dirs[dir.0].log_dir.get_mut(), partition);
+            // An operator may have moved the log away from its journal.
+            let journaled = self
+                .dirs
+                .iter()
+                .map(|dir| dir.log_dir.lock().journaled_end(partition));
+            found.journaled = journaled.max().flatten().unwrap_or_default();
             if Offset::ZERO < found.committed.max(found.journaled) {
                 ends.insert(partition.clone(), found);
             }
@@ -31,7 +36,7 @@ impl LogDirs {
             for (partition, committed) in log_dir.high_watermarks() {
                 if *committed == Offset::ZERO
                     || locations.contains_key(partition)
-                    || renamed.contains(partition)
+                    || (!dir.was_clean && renamed.contains(partition))
                 {
                     continue;
                 }
@@ -62,6 +67,12 @@ impl LogDirs {
         self.earlier_ends
             .lock()
             .retain(|partition, _| is_assigned(partition));
+    }
+
+    /// Returns true if an earlier process had committed records of this topic under the name.
+    pub(super) fn has_earlier_ends(&self, partition: &TopicPartition, topic: TopicId) -> bool {
+        let ends = self.earlier_ends.lock();
+        ends.get(partition).is_some_and(|ends| ends.topic == Some(topic))
     }
 
     /// Returns the ends of a log that has just been opened, unless they are those of another topic. They apply only once.

@@ -45,13 +45,16 @@ impl LogDirs {
     }
 
     /// Frees the name of an empty log that an earlier process listed. It has no files, so it is simply created again.
-    pub(super) fn forget_empty_log(&self, partition: &TopicPartition) {
+    /// Returns true if it was listed.
+    pub(super) fn forget_empty_log(&self, partition: &TopicPartition) -> bool {
         let Some(dir) = self.locations.lock().get(partition).copied() else {
-            return;
+            return false;
         };
-        if self.dirs[dir.0].log_dir.lock().remove_empty_log(partition) {
+        let was_listed = self.dirs[dir.0].log_dir.lock().remove_empty_log(partition);
+        if was_listed {
             self.locations.lock().remove(partition);
         }
+        was_listed
     }
 }
 

@@ -7,6 +7,7 @@
 
 use std::path::PathBuf;
 
+use broker_core::log_trust::Distrust;
 use ids::{DirectoryId, PartitionId, TopicId};
 use local_log::{LogFault, LogSummary, PartitionDir, TopicPartition};
 use tracing::{info, warn};
@@ -109,6 +110,7 @@ impl LogDirs {
             copies.retain(|other| !is_promoted(other));
         }
         self.locations.lock().insert(partition.clone(), dir);
+        self.distrust(partition, Distrust::Crashed);
         Ok(())
     }
 

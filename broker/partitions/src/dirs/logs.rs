@@ -6,8 +6,9 @@
 use std::path::{Path, PathBuf};
 
 use broker_core::log_ownership::{self, ExistingLog, LogOwners};
+use broker_core::log_trust::Distrust;
 use ids::{DirectoryId, Offset, PartitionId, PartitionIndex, TopicId};
-use local_log::{Log, LogConfig, LogDir, LogFault, OpenReport, TopicPartition};
+use local_log::{Log, LogConfig, LogDir, LogFault, OpenOptions, OpenReport, TopicPartition};
 use tracing::{debug, warn};
 
 use super::LogDirs;
@@ -45,8 +46,9 @@ impl LogDirs {
     ) -> Result<(Log, DirIndex, OpenReport), LogFault> {
         let mut owners = self.owners.lock();
         self.check_name_is_not_reused(partition, topic)?;
+        let mut is_known_empty = false;
         if !owners.contains(partition) {
-            self.forget_empty_log(partition);
+            is_known_empty = self.forget_empty_log(partition);
             self.promote_future_log(partition, topic, assigned)?;
         }
         let known = self.locations.lock().get(partition).copied();
@@ -58,13 +60,19 @@ impl LogDirs {
                 return Err(self.offline_fault(dir));
             }
             drop(owners);
-            let (log, report) = self.open_existing_log(partition, dir, &config, now)?;
+            let (log, report) = self.open_existing_log(partition, topic, dir, &config, now)?;
             owners = self.owners.lock();
             self.check_name_is_not_reused(partition, topic)?;
             let found = log.topic_id();
-            match log_ownership::classify_existing_log(found, log.log_end() == Offset::ZERO, topic) {
+            // The log of a diskless partition starts at any offset before its topic ID is durable.
+            let is_empty =
+                log.log_end() == Offset::ZERO || (config.is_diskless() && log.view().size_bytes() == 0);
+            match log_ownership::classify_existing_log(found, is_empty, topic) {
                 ExistingLog::SameTopic => {
                     owners.claim(partition.clone(), topic);
+                    if log.log_end() < self.checkpointed_recovery_point(partition, dir) {
+                        self.distrust(partition, Distrust::Incomplete);
+                    }
                     // A log that lost its tail needs a lower recovery point, because new appends are not durable. If
                     // the disk is too full to write it now, it is written before the next append.
                     match self.lower_recovery_point(partition, dir, log.recovery_point()) {
@@ -90,9 +98,24 @@ impl LogDirs {
                     drop(log);
                     warn!(%partition, %topic, "the existing log belongs to another topic ID; renaming and keeping it as a stray \
                      log");
+                    // Its topic ID may be damaged, and the new log then lacks what this one had.
+                    let earlier_ends = self.take_earlier_ends(partition, topic);
                     self.release_as_stray(partition)?;
+                    if found.is_none() || earlier_ends.topic.is_some() {
+                        self.earlier_ends.lock().insert(partition.clone(), earlier_ends);
+                    }
                 }
             }
+        }
+        if !is_known_empty {
+            // A power loss can take a new log that never had a record.
+            let was_clean = self.dirs.iter().all(|dir| dir.was_clean);
+            let reason = if was_clean {
+                Distrust::Incomplete
+            } else {
+                Distrust::Crashed
+            };
+            self.distrust(partition, reason);
         }
         self.create_log(&mut owners, partition, topic, assigned, config, now)
     }
@@ -100,14 +123,21 @@ impl LogDirs {
     fn open_existing_log(
         &self,
         partition: &TopicPartition,
+        topic: TopicId,
         dir: DirIndex,
         config: &LogConfig,
         now: host::WallMs,
     ) -> Result<(Log, OpenReport), LogFault> {
+        self.finish_replay(partition)?;
+        let index = PartitionIndex(partition.partition);
+        let image = self.newest_image.load_full();
+        let state = image.partition(PartitionId { topic, index });
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
-        log_dir.finish_replay(partition)?;
         let path = log_dir.partition_path(partition);
-        let options = log_dir.take_open_options(partition);
+        let options = OpenOptions {
+            leader_epoch: state.map(|state| state.leader_epoch),
+            ..log_dir.take_open_options(partition)
+        };
         drop(log_dir);
         let unclean = !self.dirs[dir.0].was_clean;
         if unclean {
@@ -137,13 +167,22 @@ impl LogDirs {
             return Err(self.offline_fault(dir));
         }
         self.dirs[dir.0].log_dir.lock().check_link_target(partition)?;
-        self.forget_offsets(partition, dir)?;
+        let replaces_lost_log = self.has_earlier_ends(partition, topic) && !config.is_diskless();
+        if replaces_lost_log {
+            self.dirs[dir.0]
+                .log_dir
+                .lock()
+                .remove_offsets_of_lost_log(partition)?;
+        } else {
+            self.forget_offsets(partition, dir)?;
+        }
         let path = self.dirs[dir.0].log_dir.lock().partition_path(partition);
         let count = self.locations.lock().len();
-        let log = if config
+        let is_lazy = config
             .lazy_creation_threshold
-            .is_some_and(|threshold| count >= threshold)
-        {
+            .is_some_and(|threshold| count >= threshold);
+        // A log without a directory has no checkpoint entries, which must keep what it lacks.
+        let log = if is_lazy && !replaces_lost_log {
             self.dirs[dir.0].log_dir.lock().add_empty_log(partition, topic);
             Log::create_lazily(&self.host, &path, config, topic, now)
         } else {
@@ -169,6 +208,9 @@ impl LogDirs {
         if report.rebuilt_txn_indexes > 0 {
             warn!(%partition, segments = report.rebuilt_txn_indexes,
                 "rebuilt transaction indexes that were missing, modified or not checkpointed");
+        }
+        if report.rebuilt_epochs {
+            warn!(%partition, "rebuilt the leader epochs, because their checkpoint disagreed with the batches");
         }
         if let Some(truncation) = &report.truncated_tail {
             warn!(%partition, log_end = truncation.log_end.0, removed_bytes = truncation.removed_bytes, why = %truncation.reason,
@@ -268,6 +310,7 @@ impl LogDirs {
     }
 
     fn release_as_stray(&self, partition: &TopicPartition) -> Result<(), LogFault> {
+        self.finish_replay(partition)?;
         if let Some((dir, path)) = self.release_name(partition, LogDir::rename_to_stray)? {
             self.count_stray(dir, partition.clone(), path);
         }
@@ -304,6 +347,8 @@ impl LogDirs {
         if renamed.is_err() {
             // The log is still in place, so its name stays taken.
             self.locations.lock().insert(partition.clone(), dir);
+        } else {
+            self.end_distrust(partition);
         }
         Ok(Some((dir, renamed?)))
     }

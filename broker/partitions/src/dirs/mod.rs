@@ -19,6 +19,7 @@ mod removals;
 mod reused_names;
 mod stored_logs;
 mod strays;
+mod untrusted_logs;
 mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,6 +30,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64};
 
 use arc_swap::ArcSwap;
 use broker_core::log_ownership::LogOwners;
+use broker_core::log_trust::Distrust;
 use broker_core::short_log::EarlierEnds;
 use host::Clock;
 use ids::{DirectoryId, Moment, PartitionId};
@@ -58,7 +60,7 @@ struct OpenDir {
 
 impl OpenDir {
     /// Makes the directory ready for its logs to be opened, and returns its journal.
-    fn prepare(&self) -> Result<Journal, LogFault> {
+    fn prepare(&self, log_dirs: &[PathBuf]) -> Result<Journal, LogFault> {
         let directory = self.path.display();
         let mut log_dir = self.log_dir.lock();
         for path in log_dir.damaged_checkpoints() {
@@ -68,7 +70,12 @@ impl OpenDir {
         if log_dir.has_journal() {
             info!(%directory, "replaying the journal");
         }
-        let journal = log_dir.open_journal()?;
+        let others: Vec<PathBuf> = log_dirs
+            .iter()
+            .filter(|path| **path != self.path)
+            .cloned()
+            .collect();
+        let journal = log_dir.open_journal(&others)?;
         if !log_dir.unreplayed_logs().is_empty() {
             warn!(%directory, logs = ?log_dir.unreplayed_logs(),
                 "cannot replay the journal for these logs; it is kept, and they stay offline until it can be replayed");
@@ -89,6 +96,8 @@ pub struct LogDirs {
     locations: Mutex<BTreeMap<TopicPartition, DirIndex>>,
     /// The ends of the logs that this process has not opened yet.
     earlier_ends: Mutex<BTreeMap<TopicPartition, EarlierEnds>>,
+    /// The logs that do not count in an election. Take no other lock while holding this one.
+    untrusted: Mutex<BTreeMap<TopicPartition, Distrust>>,
     /// Future logs that an earlier process left unfinished.
     future_logs: Mutex<FutureLogs>,
     /// The directory and the size of each stray log.
@@ -164,7 +173,7 @@ impl LogDirs {
         // All directories are usable, so it is now safe to modify them.
         let mut journals = Vec::new();
         for dir in &dirs {
-            journals.push(Mutex::new(dir.prepare().map_err(LogDirError::Fault)?));
+            journals.push(Mutex::new(dir.prepare(&paths).map_err(LogDirError::Fault)?));
         }
         let is_unclean = |dir: &DirIndex| !dirs[dir.0].was_clean;
         let to_recover = locations.values().filter(|dir| is_unclean(dir)).count();
@@ -183,6 +192,7 @@ impl LogDirs {
             journals,
             locations: Mutex::new(locations),
             earlier_ends: Mutex::default(),
+            untrusted: Mutex::default(),
             future_logs: Mutex::new(future_logs),
             strays: Mutex::default(),
             owners: Mutex::default(),
@@ -196,6 +206,7 @@ impl LogDirs {
         opened.load_earlier_ends().map_err(LogDirError::Fault)?;
         opened.find_strays().map_err(LogDirError::Fault)?;
         opened.locate_empty_logs();
+        opened.load_untrusted_logs();
         Ok(opened)
     }
 
@@ -217,6 +228,12 @@ impl LogDirs {
     /// Returns a directory's journal. Its lock is held while it is synced.
     pub fn journal(&self, dir: DirIndex) -> &Mutex<Journal> {
         &self.journals[dir.0]
+    }
+
+    /// Repeats a replay that has failed for a log. Its journal is in another directory if an operator has moved the log.
+    fn finish_replay(&self, partition: &TopicPartition) -> Result<(), LogFault> {
+        let mut dirs = self.dirs.iter();
+        dirs.try_for_each(|dir| dir.log_dir.lock().finish_replay(partition))
     }
 
     /// Removes the journals after the logs are closed. One that stays is replayed at the next start.

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use broker_core::log_trust::Distrust;
 use ids::{PartitionId, PartitionIndex};
-use local_log::{LogDir, LogFault, PartitionDir, StoredEnd};
+use local_log::{LogDir, LogFault, PartitionDir, StoredEnd, TopicPartition};
 use metadata::rollback::{ReplicaLog, StoredLog, StoredLogs};
 use tracing::{info, warn};
 
@@ -18,19 +19,29 @@ impl LogDirs {
 
     /// Recovers every log, none of which may be open, and lists them with their ends. Blocks on the disks.
     pub fn recover_stored_logs(&self) -> StoredLogs {
-        self.stored_logs(|log_dir, log| log_dir.recover_end(&log.partition, self.clock.wall()))
+        self.stored_logs(|dir, partition| {
+            self.finish_replay(partition)?;
+            let end = self.dirs[dir.0]
+                .log_dir
+                .lock()
+                .recover_end(partition, self.clock.wall())?;
+            if end.lacks_records {
+                self.distrust(partition, Distrust::Incomplete);
+            }
+            Ok(end)
+        })
     }
 
     fn stored_logs(
         &self,
-        end_of: impl Fn(&mut LogDir, &PartitionDir) -> Result<StoredEnd, LogFault>,
+        end_of: impl Fn(DirIndex, &TopicPartition) -> Result<StoredEnd, LogFault>,
     ) -> StoredLogs {
         // First, so that a log that gets its directory meanwhile is not missed.
         let mut found = self.empty_stored_logs();
         let (listed, mut is_incomplete) = self.partition_dirs();
         for (dir, log, is_stray) in listed {
             // The lock is taken for each log, because lanes need it to open and checkpoint logs.
-            let mut log_dir = self.dirs[dir.0].log_dir.lock();
+            let log_dir = self.dirs[dir.0].log_dir.lock();
             let Some(partition) = partition_id(&log_dir, &log) else {
                 // A crash while a log is created leaves a directory without a topic ID. That of a diskless log can have
                 // an empty segment at any offset.
@@ -41,20 +52,23 @@ impl LogDirs {
                 }
                 continue;
             };
-            match if is_stray {
-                Ok(log_dir.stray_end(&log))
-            } else {
-                end_of(&mut log_dir, &log)
-            } {
-                Ok(end) => found.push(StoredLog {
-                    has_remote_records: log_dir.has_remote_records(&log),
-                    size_bytes: log_dir.segment_bytes(&log),
-                    topic_name: log.partition.topic,
-                    partition,
-                    directory: self.id(dir),
-                    is_stray,
-                    log: replica_log(end),
-                }),
+            let stray_end = is_stray.then(|| log_dir.stray_end(&log));
+            drop(log_dir);
+            match stray_end.map_or_else(|| end_of(dir, &log.partition), Ok) {
+                Ok(end) => {
+                    // Nothing has kept track of a stray.
+                    let is_untrusted = is_stray || self.distrust_of(&log.partition).is_some();
+                    let log_dir = self.dirs[dir.0].log_dir.lock();
+                    found.push(StoredLog {
+                        has_remote_records: log_dir.has_remote_records(&log),
+                        size_bytes: log_dir.segment_bytes(&log),
+                        topic_name: log.partition.topic,
+                        partition,
+                        directory: self.id(dir),
+                        is_stray,
+                        log: replica_log(end, is_untrusted),
+                    });
+                }
                 Err(fault) => {
                     warn!(partition = %log.partition, %fault, "cannot read a log for the report to the controller");
                     is_incomplete = true;
@@ -81,7 +95,7 @@ impl LogDirs {
                     },
                     directory: self.id(dir),
                     is_stray: false,
-                    log: replica_log(StoredEnd::default()),
+                    log: replica_log(StoredEnd::default(), self.distrust_of(name).is_some()),
                 });
             }
         }
@@ -132,6 +146,7 @@ impl LogDirs {
                 let _owners = self.owners.lock();
                 self.dirs[dir.0].log_dir.lock().restore_stray(&stray)?;
                 self.locations.lock().insert(stray.partition.clone(), dir);
+                self.distrust(&stray.partition, Distrust::Crashed);
                 info!(partition = %stray.partition, "restored a stray log, because its topic was adopted");
             }
         }
@@ -167,12 +182,12 @@ fn partition_id(log_dir: &LogDir, log: &PartitionDir) -> Option<PartitionId> {
     })
 }
 
-fn replica_log(end: StoredEnd) -> ReplicaLog {
+fn replica_log(end: StoredEnd, is_untrusted: bool) -> ReplicaLog {
     ReplicaLog {
         last_epoch: end.last_epoch,
         last_epoch_start: end.last_epoch_start,
         log_end: end.log_end,
         high_watermark: end.high_watermark,
-        is_after_crash: false,
+        is_untrusted,
     }
 }

@@ -5,6 +5,7 @@
 use std::sync::atomic::Ordering;
 
 use broker_core::fetch::WakeReason;
+use broker_core::log_trust::Distrust;
 use broker_core::offsets::{HighWatermark, LogEnd, LogStart};
 use broker_core::replica::AppendedFetch;
 use broker_core::replica_fetcher::LogWriteOutcome;
@@ -63,6 +64,9 @@ impl LocalPartition {
     ) -> Result<LogWriteOutcome, LogFault> {
         // The leader treats the next fetch offset as confirmation that earlier records are safe here.
         self.ensure_synced(shared)?;
+        if let Some(outcome) = self.on_fetched_at_gap(shared, &op)? {
+            return Ok(outcome);
+        }
         match op {
             FollowerOp::Append {
                 from,
@@ -113,7 +117,7 @@ impl LocalPartition {
                 let effects = self.replica.apply_leader_offsets(high_watermark, log_start);
                 self.apply_effects(shared, effects);
             }
-            FollowerOp::Truncate(end) => self.truncate(shared, end)?,
+            FollowerOp::Truncate(end) => self.truncate_diverging(shared, end)?,
             FollowerOp::Restart(start) => self.restart(shared, start)?,
             FollowerOp::RestartFromRemote(point) => return self.restart_from_remote(shared, &point),
         }
@@ -123,7 +127,9 @@ impl LocalPartition {
     /// Empties the log. The leader has reported that all of it is below the log start offset, or still has the records and
     /// sends them again.
     fn restart(&mut self, shared: &LaneContext, start: LogStart) -> Result<(), LogFault> {
+        self.assert_may_truncate();
         self.checkpoint_truncation(shared, start.0)?;
+        shared.dirs.distrust(&self.handle.name, Distrust::Incomplete);
         let truncated = self.log.truncate_fully_and_start_at(start.0);
         // A failure may come before or after the log is emptied.
         if self.log.log_end() == start.0 {
@@ -139,9 +145,21 @@ impl LocalPartition {
 
     /// Removes the records that the leader of the current epoch has reported as diverging. After a clean election, they
     /// were never committed. Otherwise they are copied first.
-    fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
-        self.checkpoint_truncation(shared, end)?;
+    fn truncate_diverging(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
         let before = self.before_truncation(shared);
+        let truncated = self.truncate(shared, end);
+        self.report_truncation(shared, &before, self.log.log_end());
+        truncated
+    }
+
+    /// Its followers would not notice that a leader has truncated its log, and would keep other records at those offsets.
+    pub(super) fn assert_may_truncate(&self) {
+        assert!(!self.handle.is_leader(), "a leader must not truncate its log");
+    }
+
+    pub(super) fn truncate(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
+        self.assert_may_truncate();
+        self.checkpoint_truncation(shared, end)?;
         let is_kept = self.keep_committed(shared, end);
         self.observe(shared, Change::Truncating { from: end, is_kept });
         let truncated = self.log.truncate_to(end);
@@ -149,7 +167,6 @@ impl LocalPartition {
         let new_end = self.log.log_end();
         self.replica.on_truncated(LogEnd(new_end));
         self.observe(shared, Change::Truncated);
-        self.report_truncation(shared, &before, new_end);
         let sync = truncated?;
         // Truncation removes whole batches, so the new end may be below `end`.
         self.checkpoint_truncation(shared, new_end)?;
@@ -210,8 +227,7 @@ impl LocalPartition {
         leader_epoch: LeaderEpoch,
     ) -> Result<FollowerAppendInfo, AppendError> {
         self.prepare_append(shared).map_err(AppendError::Fault)?;
-        let epoch = leader_epoch;
-        self.log.append_as_follower(batches, epoch, shared.wall())
+        self.log.append_as_follower(batches, leader_epoch, shared.wall())
     }
 
     pub(super) fn sync_as_needed(&mut self, need: SyncAction, shared: &LaneContext) -> Result<(), LogFault> {

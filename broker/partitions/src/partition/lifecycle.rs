@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU64;
 
 use arc_swap::ArcSwap;
 use broker_core::fetch::WakeReason;
+use broker_core::log_trust::Distrust;
 use broker_core::replica::{Replica, ReplicaAssignment};
 use ids::{DirectoryId, PartitionId};
 use local_log::{Log, LogConfig, LogFault, OpenReport, SyncJob, SyncReceipt, TopicPartition};
@@ -98,7 +99,7 @@ impl LocalPartition {
         local.publish_high_watermark(offsets.high_watermark);
         local.observe(shared, Change::Opened(&report));
         local.apply_effects(shared, effects);
-        local.resolve_short_log(shared);
+        local.resolve_missing_records(shared);
         local.sync_if_it_defines_partition_count(shared, configs.image);
         // Release the files: thousands of logs may be opened together, and few are written soon.
         local.checkpoint_recovery(shared, &report);
@@ -110,6 +111,7 @@ impl LocalPartition {
     /// Makes the partition visible, once its report for an election has what the checkpoints know.
     fn register(&mut self, shared: &LaneContext) {
         self.notice_short_log(shared);
+        self.notice_gaps(shared);
         if shared.partitions.insert(Arc::clone(&self.handle)) {
             info!(partition = %self.handle.name, "the log is now open; this broker serves the partition again");
         }
@@ -273,6 +275,9 @@ fn report_open_failure(
 ) -> OpenFailure {
     let dir = shared.dirs.dir_for(name, assigned);
     shared.dirs.report_fault(dir, "cannot open a log", name, fault);
+    if matches!(fault, LogFault::Corrupt { .. }) {
+        shared.dirs.distrust(name, Distrust::Incomplete);
+    }
     let is_new = shared.partitions.mark_offline(id);
     let next = match fault {
         LogFault::DiskFull { .. } => {

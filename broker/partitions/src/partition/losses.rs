@@ -4,9 +4,10 @@
 
 use std::ops::Range;
 
-use broker_core::short_log::{MissingRecords, ShortLog};
+use broker_core::log_trust::Distrust;
+use broker_core::short_log::{EarlierEnds, MissingRecords, ShortLog};
 use broker_core::truncation_loss::{LogBeforeTruncation, TruncationLoss};
-use ids::Offset;
+use ids::{LeaderEpoch, Offset};
 use metadata::loss::{LossEvidence, LossReport};
 use tracing::{info, warn};
 
@@ -20,25 +21,44 @@ impl LocalPartition {
         let earlier = shared
             .dirs
             .take_earlier_ends(&self.handle.name, self.handle.id.topic);
-        let assignment = self.replica.assignment();
-        if assignment.is_diskless() {
+        if self.replica.assignment().is_diskless() {
             return;
         }
         let log_end = self.log.log_end();
-        let Some(short_log) = ShortLog::new(earlier, log_end, assignment.state.leader_epoch) else {
-            return;
-        };
         let partition = &self.handle.name;
         if log_end < earlier.committed {
             warn!(%partition, log_end = log_end.0, high_watermark = earlier.committed.0,
                 "the log ends below its checkpointed high watermark; the records between are lost unless another replica has them");
-            *self.handle.missing_end.lock() = Some((earlier.committed, earlier.committed_epoch));
         }
         if log_end < earlier.journaled {
             warn!(%partition, log_end = log_end.0, journal_end = earlier.journaled.0,
                 "the log ends below its journal, so one of them is damaged; the records between are lost unless another replica has them");
         }
+        self.await_records(shared, earlier);
+    }
+
+    /// Remembers the records that the log lacks at its end, if it lacks any.
+    pub(super) fn await_records(&mut self, shared: &LaneContext, earlier: EarlierEnds) {
+        let log_end = self.log.log_end();
+        let leader_epoch = self.replica.assignment().state.leader_epoch;
+        let Some(short_log) = ShortLog::new(earlier, log_end, leader_epoch) else {
+            return;
+        };
+        if log_end < earlier.committed {
+            *self.handle.missing_end.lock() = Some((earlier.committed, earlier.committed_epoch));
+        }
+        shared.dirs.distrust(&self.handle.name, Distrust::Incomplete);
         self.short_log = Some(Box::new(short_log));
+    }
+
+    /// Returns the end of the committed records, also of those that the log lacks, and the leader epoch of the last one.
+    pub(super) fn committed_end(&self) -> (Offset, Option<LeaderEpoch>) {
+        let missing_end = *self.handle.missing_end.lock();
+        missing_end.unwrap_or_else(|| {
+            let high_watermark = self.log.bounds().high_watermark;
+            let last_committed = self.handle.log.epochs().last_written(high_watermark);
+            (high_watermark, last_committed.map(|entry| entry.epoch))
+        })
     }
 
     /// Ends the wait for the records that the log lacked at startup. Call it after the log or the assignment has changed.
@@ -77,6 +97,7 @@ impl LocalPartition {
         }
         self.short_log = None;
         *self.handle.missing_end.lock() = None;
+        self.publish_completeness(shared);
     }
 
     /// Counts and reports the committed records that a truncation to `new_end` has removed.
@@ -105,7 +126,7 @@ impl LocalPartition {
         }
     }
 
-    fn report_loss(&self, shared: &LaneContext, evidence: LossEvidence, offsets: Range<Offset>) {
+    pub(super) fn report_loss(&self, shared: &LaneContext, evidence: LossEvidence, offsets: Range<Offset>) {
         let offsets = offsets.start.0..offsets.end.0;
         let report = LossReport { evidence, offsets };
         shared.partitions.reports.add_loss(self.handle.id, report);

@@ -9,10 +9,12 @@ mod append_cost;
 mod appending;
 mod awaited_sync;
 mod cleaning;
+mod completeness;
 mod diskless;
 mod dispatch;
 mod flushing;
 mod following;
+mod gaps;
 mod lifecycle;
 mod losses;
 mod mirror;
@@ -112,13 +114,23 @@ impl LocalPartition {
         self.files_are_open = false;
     }
 
-    /// Returns the log state that a fetcher needs.
+    /// Returns the log state that a fetcher needs. For it, a log ends at its first gap.
     fn local_log(&self) -> LocalLog {
         let bounds = self.log.bounds();
+        let (end, last_epoch) = match self.log.gaps().first() {
+            Some(gap) => {
+                let end = gap.offsets.start;
+                (
+                    end,
+                    self.handle.log.epochs().epoch_for_offset(ids::Offset(end.0 - 1)),
+                )
+            }
+            None => (bounds.log_end, self.log.latest_epoch()),
+        };
         LocalLog {
             start: LogStart(bounds.log_start),
-            end: LogEnd(bounds.log_end),
-            last_epoch: self.log.latest_epoch(),
+            end: LogEnd(end),
+            last_epoch,
         }
     }
 

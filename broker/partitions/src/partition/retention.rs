@@ -91,6 +91,8 @@ impl LocalPartition {
         }
         let start = self.log.log_start();
         let deleted = self.log.delete_old_segments(shared.wall());
+        self.accept_gaps_if_alone(shared);
+        self.publish_completeness(shared);
         if start < self.log.log_start() {
             self.on_log_start_moved(shared, LogStart(self.log.log_start()));
         }

@@ -58,7 +58,7 @@ impl LocalPartition {
         if !self.handle.is_leader() {
             self.report_failed_appends(shared);
         }
-        self.resolve_short_log(shared);
+        self.resolve_missing_records(shared);
         self.abort_mirrored_transactions(shared);
     }
 

@@ -260,6 +260,10 @@ impl LocalPartition {
         if point < self.checkpointed_point {
             self.checkpoint_truncation(shared, point)?;
         }
+        assert!(
+            !self.needs_sync,
+            "a truncation or a failed sync must be made durable before the next append"
+        );
         Ok(())
     }
 
@@ -274,14 +278,13 @@ impl LocalPartition {
         if !shared.dirs.owns_name(&self.handle.name, self.handle.id.topic) {
             return None;
         }
+        assert!(
+            self.log.recovery_point() <= self.log.log_end(),
+            "a checkpoint must not claim that records beyond the log end offset are durable"
+        );
         self.checkpointed_point = self.checkpointed_point.max(self.log.recovery_point());
         // The next process must also know of the records that the log lacks.
-        let missing_end = *self.handle.missing_end.lock();
-        let (high_watermark, committed_epoch) = missing_end.unwrap_or_else(|| {
-            let high_watermark = self.log.bounds().high_watermark;
-            let last_committed = self.handle.log.epochs().last_written(high_watermark);
-            (high_watermark, last_committed.map(|entry| entry.epoch))
-        });
+        let (high_watermark, committed_epoch) = self.committed_end();
         Some(CheckpointOffsets {
             partition: self.handle.name.clone(),
             dir: self.dir,

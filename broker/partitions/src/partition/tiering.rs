@@ -48,13 +48,14 @@ impl LocalPartition {
         shared: &LaneContext,
         point: &RestartPoint,
     ) -> Result<LogWriteOutcome, LogFault> {
-        if point.offset < self.log.log_end() && self.deferred_leadership.is_none() {
+        if point.offset < self.local_log().end.0 && self.deferred_leadership.is_none() {
             // That would lose records. The fetcher may not know of an earlier restart, whose sync has failed.
             return Ok(LogWriteOutcome::OffsetMismatch(self.local_log()));
         }
         if !self.log.can_restart_at(point) {
             return Ok(LogWriteOutcome::RemoteUnavailable);
         }
+        self.assert_may_truncate();
         self.checkpoint_truncation(shared, self.log.log_start().min(point.offset))?;
         if self.deferred_leadership.is_some() {
             // The remote log wins against a local one that has diverged from it.

@@ -389,17 +389,13 @@ impl LifecycleManager {
         };
         // A broker that is not ready may have an old image, and sends 100 heartbeats a second.
         let is_ready = heartbeat.desired_state != DesiredState::StayFenced;
-        let requested = is_ready.then(|| log_reports::partitions_to_report(image, node.id));
-        let logs = requested
-            .into_iter()
-            .flatten()
-            .filter_map(|id| Some((id, node.partitions.get(id)?.log_report()).into()));
+        let logs = if is_ready { node.log_reports() } else { Vec::new() };
         let reports = &node.partitions.reports;
         v1::Heartbeat {
             synced_replicas: reports.synced().into_iter().map(Into::into).collect(),
             losses: reports.losses_to_send().into_iter().map(Into::into).collect(),
             cordoned: is_ready.then(|| texts(node.cordoned_dirs_to_report(image))),
-            logs: logs.collect(),
+            logs: logs.into_iter().map(Into::into).collect(),
             topic_defaults: is_ready.then(|| node.topic_defaults()),
             unusable_replicas: node.unusable_replicas().into_iter().map(Into::into).collect(),
             lineage: Some(node.lineage()),

@@ -108,6 +108,7 @@ fn add_replica_stalls(node: &Node, handle: &PartitionHandle, stalls: &mut Vec<St
                 "the move of {name} to another log directory of broker {}",
                 node.id
             ),
+            Work::MissingRecords => format!("the repair of {name} on broker {}", node.id),
             Work::Retention => format!("the retention of {name} on broker {}", node.id),
             Work::DisklessCompaction => format!("the compaction of {name} on broker {}", node.id),
         };

@@ -62,11 +62,18 @@ pub fn heartbeat(
     };
     let losses = losses::record_reports(context, command);
     add(&mut records, losses, "a replica has reported lost records");
-    add(
-        &mut records,
-        transition_records(context, command, broker, current, next),
-        next.reason(),
-    );
+    if next == BrokerControlState::Unfenced {
+        // Before the elections that an unfencing starts.
+        let incomplete = broker_changes::distrust_incomplete_logs(
+            context.image,
+            context.settings,
+            command.broker,
+            &command.log_reports,
+        );
+        add(&mut records, incomplete, "a replica lacks committed records");
+    }
+    let transition = transition_records(context, command, broker, (current, next), &records);
+    add(&mut records, transition, next.reason());
     let offline = offline_directory_records(context, command, &records);
     add(&mut records, offline, "a log directory failed");
     if next == BrokerControlState::Unfenced {
@@ -143,25 +150,24 @@ fn transition_records(
     context: &DecisionContext<'_>,
     command: &Heartbeat,
     broker: &Broker,
-    current: BrokerControlState,
-    next: BrokerControlState,
+    transition: (BrokerControlState, BrokerControlState),
+    pending_records: &[Record],
 ) -> Vec<Record> {
     let image = context.image;
     let settings = context.settings;
     let id = command.broker;
     let epoch = command.epoch;
-    match (current, next) {
+    match transition {
         (BrokerControlState::Fenced, BrokerControlState::Unfenced) => {
             // Unfence before electing, so that every prefix of the records has only active leaders. Unfencing also clears a
             // controlled shutdown that was interrupted by fencing: the broker is back and wants to serve.
             let was_shutting_down = broker.in_controlled_shutdown;
-            let mut records = broker_changes::distrust_short_logs(image, settings, id, &command.log_reports);
             let elections =
-                broker_changes::handle_broker_unfenced(&image_after(image, &records), settings, id);
-            records.push(broker_changes::registration_change(id, epoch, |change| {
+                broker_changes::handle_broker_unfenced(&image_after(image, pending_records), settings, id);
+            let mut records = vec![broker_changes::registration_change(id, epoch, |change| {
                 change.fenced = Some(false);
                 change.in_controlled_shutdown = was_shutting_down.then_some(false);
-            }));
+            })];
             records.extend(elections);
             records
         }

@@ -109,6 +109,10 @@ pub struct Candidate {
     pub high_watermark: Option<i64>,
     /// The leader epoch of the record before the high watermark, if the log has lost that record.
     pub missing_epoch: Option<LeaderEpoch>,
+    /// The log is new or has lost records, and has not been in the ISR since.
+    pub is_incomplete: bool,
+    /// It lacks records below its end.
+    pub has_gap: bool,
 }
 
 impl UncleanElection {

@@ -87,28 +87,29 @@ pub fn handle_broker_restart(
     })
 }
 
-/// Removes a broker from the ELR of each partition whose log lacks committed records although it was closed cleanly.
+/// Stops relying on a broker's logs that lack records, although it may have shut down cleanly.
+///
+/// They leave the ELR. A log with a gap leads only because no other could, and leaves the ISR once another has joined.
 #[must_use]
-pub fn distrust_short_logs(
+pub fn distrust_incomplete_logs(
     image: &Image,
     settings: &Settings,
     broker: BrokerId,
     reports: &[(PartitionId, LogReport)],
 ) -> Vec<Record> {
-    let short = reports
-        .iter()
-        .filter(|(_, report)| report.log_end.end_offset < report.committed_end);
-    let is_eligible = |id: &PartitionId| {
-        image
-            .partition(*id)
-            .is_some_and(|state| state.elr.contains(&broker))
+    let is_relied_on = |(id, report): &&(PartitionId, LogReport)| {
+        image.partition(*id).is_some_and(|state| {
+            // Without the ELR, the last ISR member stays listed in its place (R3.17).
+            let is_eligible =
+                state.elr.contains(&broker) || (state.leader.is_none() && state.isr == [broker]);
+            let is_replaceable = state.isr.contains(&broker) && state.isr.len() > 1;
+            (report.lacks_records() && is_eligible) || (report.has_gap && is_replaceable)
+        })
     };
-    let partitions: BTreeSet<PartitionId> = short.map(|(id, _)| *id).filter(is_eligible).collect();
-    let overrides = BrokerOverrides {
-        unclean_shutdown: Some(broker),
-        ..BrokerOverrides::default()
-    };
-    partition_changes(image, settings, overrides, partitions.into_iter())
+    let partitions: BTreeSet<PartitionId> = reports.iter().filter(is_relied_on).map(|(id, _)| *id).collect();
+    build_changes(image, settings, partitions.into_iter(), |change, _| {
+        change.with_incomplete_log(broker)
+    })
 }
 
 /// Elects leaders for the leaderless partitions that a newly unfenced broker can lead.

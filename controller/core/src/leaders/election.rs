@@ -47,6 +47,8 @@ pub struct PartitionChangeBuilder<'a> {
     /// Replicas that get a directory with this change.
     new_directories: Vec<(BrokerId, DirectoryId)>,
     emptied: Option<BrokerId>,
+    /// The log of [`BrokerOverrides::unclean_shutdown`] is known to lack records.
+    lacks_records: bool,
     isr: Vec<BrokerId>,
     elr: Vec<BrokerId>,
     adding_replicas: Vec<BrokerId>,
@@ -82,6 +84,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             replicas: before.replicas.clone(),
             new_directories: Vec::new(),
             emptied: None,
+            lacks_records: false,
             isr: before.isr.clone(),
             elr: before.elr.clone(),
             adding_replicas: before.adding_replicas.clone(),
@@ -98,6 +101,16 @@ impl<'a> PartitionChangeBuilder<'a> {
         let gone = [overrides.leaving, overrides.unclean_shutdown];
         self.isr.retain(|id| !gone.contains(&Some(*id)));
         self
+    }
+
+    /// Removes a replica that lacks records from the ISR and the ELR.
+    #[must_use]
+    pub fn with_incomplete_log(mut self, broker: BrokerId) -> Self {
+        self.lacks_records = true;
+        self.with_overrides(BrokerOverrides {
+            unclean_shutdown: Some(broker),
+            ..BrokerOverrides::default()
+        })
     }
 
     /// Moves a replica, with its data, to another directory.
@@ -433,7 +446,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             && self.before.isr == [crashed]
             && self.isr.is_empty()
             && self.replicas.len() > 1
-            && (self.emptied.is_some() || has_committed_copies())
+            && (self.emptied.is_some() || self.lacks_records || has_committed_copies())
     }
 
     /// Returns the last known ELR after the election.

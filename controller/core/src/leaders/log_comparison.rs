@@ -39,7 +39,7 @@ impl LogComparison<'_> {
         }
         let best = self.best()?;
         let is_short = self.lacks_committed_records(best);
-        if is_short && self.candidates.iter().any(|candidate| !candidate.can_lead) {
+        if (is_short || best.is_incomplete) && self.candidates.iter().any(|candidate| !candidate.can_lead) {
             // More brokers lost power than the quorum allows for. The missing replica may still have the records.
             return None;
         }
@@ -60,8 +60,31 @@ impl LogComparison<'_> {
         candidates.any(|candidate| candidate.can_lead && condition(candidate))
     }
 
+    /// Returns the longest log, unless it lacks records and another has all that were committed.
     fn best(&self) -> Option<Candidate> {
-        let ranked = self.ranked();
+        let mut ranked = self.ranked();
+        let longest = self.longest(&ranked)?;
+        if !longest.is_incomplete {
+            return Some(longest);
+        }
+        ranked.retain(|candidate| !candidate.is_incomplete);
+        let intact = self
+            .longest(&ranked)
+            .filter(|other| self.can_replace(other, &longest));
+        Some(intact.unwrap_or(longest))
+    }
+
+    fn can_replace(&self, other: &Candidate, longest: &Candidate) -> bool {
+        // A gap is one of the losses that the quorum allows for, so another member has not lost power.
+        let allows_for_gap = self.quorum.as_ref().is_some_and(|quorum| quorum.needed > 1);
+        let is_complete = allows_for_gap
+            && other.log_end.is_some()
+            && self.state.last_known_elr.contains(&other.broker)
+            && !self.lacks_committed_records(*other);
+        other.log_end == longest.log_end || (longest.has_gap && is_complete)
+    }
+
+    fn longest(&self, ranked: &[Candidate]) -> Option<Candidate> {
         let was_complete: Vec<BrokerId> = complete_before_crash(self.state).collect();
         let longest = ranked
             .iter()

@@ -181,6 +181,8 @@ fn candidates<'a>(
             before_last_epoch: report.and_then(|report| report.before_last_epoch),
             high_watermark: report.map(|report| report.committed_end),
             missing_epoch: report.and_then(|report| report.missing_epoch),
+            is_incomplete: report.is_some_and(|report| report.is_incomplete),
+            has_gap: report.is_some_and(|report| report.has_gap),
         }
     })
 }

@@ -2,11 +2,12 @@
 //! committed since, so the best reported log leads instead.
 //!
 //! Every committed record is on at least `min.insync.replicas` replicas. Of `n` replicas, any `n − min.insync.replicas + 1`
-//! therefore include one that has them all. A broker that crashed does not count, because it may have lost power. The
-//! rule is void once `min.insync.replicas` has changed, because the records were committed under the earlier value.
+//! therefore include one that has them all. Only a log counts that has been in the ISR since it was created, and since
+//! it may last have lost records. The rule is void once `min.insync.replicas` has changed, because the records were committed under the earlier value.
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, LogEndPosition, Partition};
+use metadata::min_isr;
 use metadata::record::{PartitionChanged, Record};
 use metadata::rollback::{LogReport, ReplicaLog, ReportedLogs};
 
@@ -51,7 +52,7 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
         let min_isr = if min_isr_changed {
             1
         } else {
-            config.for_topic(image.topics.get(&id.topic)?).min_isr
+            min_isr::effective(config.for_topic(image.topics.get(&id.topic)?).min_isr, state)
         };
         let logs = reported_logs(state, reported);
         // A replica without a log suggests that the lost history moved the partition to another broker.
@@ -61,7 +62,7 @@ fn elect_in(settings: &Settings, draft: &mut Draft) {
                 .is_some_and(|report| *report != LogReport::Unreadable)
         };
         let is_complete = all_rejoined && state.replicas.iter().all(has_reported);
-        let intact = logs.iter().filter(|(_, log)| !log.is_after_crash).count();
+        let intact = logs.iter().filter(|(_, log)| !log.is_untrusted).count();
         let has_committed_records =
             logs.len() == state.replicas.len() || state.replicas.len().saturating_sub(min_isr) < intact;
         (is_complete || has_committed_records)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ids::{BrokerId, PartitionId};
+use ids::{BrokerId, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::record::{PartitionChanged, Record};
 use metadata::recovery_quorum::complete_before_crash;
@@ -119,12 +119,16 @@ fn add_moved_replicas(image: &Image, broker: BrokerId, logs: &LogsByPartition<'_
 fn log_records(image: &Image, command: &RejoinBroker, logs: &LogsByPartition<'_>) -> Vec<Record> {
     let registration = &command.registration;
     let broker = registration.broker;
+    // An older release does not report which logs it distrusts.
     let is_after_crash = registration.previous_epoch.is_none();
     let records = image.lookup().assigned_to(broker).filter_map(|partition| {
         let mut reported = image.rollback.deferred.get(&partition)?.clone();
+        let was_missing = reported.get(&broker) == Some(&LogReport::Missing);
         let report = match logs.get(&partition) {
+            // The broker has created this log since its last report.
+            Some(stored) if was_missing && stored.log.log_end == Offset::ZERO => LogReport::Missing,
             Some(stored) => LogReport::Found(ReplicaLog {
-                is_after_crash,
+                is_untrusted: stored.log.is_untrusted || is_after_crash,
                 ..stored.log
             }),
             None => command.logs.report_for_unlisted(),

@@ -167,7 +167,7 @@ fn ending(epoch: i32, start: i64, end: i64) -> ReplicaLog {
         last_epoch_start: Offset(start),
         log_end: Offset(end),
         high_watermark: Offset(end),
-        is_after_crash: false,
+        is_untrusted: false,
     }
 }
 

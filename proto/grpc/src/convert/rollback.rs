@@ -91,6 +91,7 @@ impl From<&StoredLog> for v1::StoredLog {
             last_epoch_start: stored.log.last_epoch_start.0,
             log_end: stored.log.log_end.0,
             high_watermark: stored.log.high_watermark.0,
+            is_untrusted: stored.log.is_untrusted,
         }
     }
 }
@@ -111,7 +112,7 @@ impl TryFrom<v1::StoredLog> for StoredLog {
                 last_epoch_start: Offset(message.last_epoch_start),
                 log_end: Offset(message.log_end),
                 high_watermark: Offset(message.high_watermark),
-                is_after_crash: false,
+                is_untrusted: message.is_untrusted,
             },
         })
     }

@@ -51,8 +51,8 @@ fn describe_report(id: BrokerId, reported: &ReportedLogs) -> String {
             format!("broker {id} could not read all of its logs, and may have this one")
         }
         Some(LogReport::Missing) => format!("broker {id} has no log of the partition"),
-        Some(LogReport::Found(log)) if log.is_after_crash => format!(
-            "broker {id} has a log up to offset {}, but may have lost records in an unclean shutdown",
+        Some(LogReport::Found(log)) if log.is_untrusted => format!(
+            "broker {id} has a log up to offset {}, but is new or may have lost records, as in an unclean shutdown",
             log.log_end
         ),
         Some(LogReport::Found(log)) => format!("broker {id} has a log up to offset {}", log.log_end),

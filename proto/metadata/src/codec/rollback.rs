@@ -95,7 +95,7 @@ struct StoredReport {
     #[prost(int64, tag = "5")]
     high_watermark: i64,
     #[prost(bool, tag = "6")]
-    is_after_crash: bool,
+    is_untrusted: bool,
     #[prost(bool, tag = "7")]
     is_unreadable: bool,
 }
@@ -213,7 +213,7 @@ pub(super) fn encode_deferred(partition: PartitionId, logs: &ReportedLogs) -> El
             last_epoch: known.last_epoch.map(|epoch| epoch.0),
             last_epoch_start: known.last_epoch_start.0,
             high_watermark: known.high_watermark.0,
-            is_after_crash: known.is_after_crash,
+            is_untrusted: known.is_untrusted,
             is_unreadable: *report == LogReport::Unreadable,
         }
     });
@@ -231,7 +231,7 @@ pub(super) fn decode_deferred(fields: FieldReader, it: &ElectionDeferred) -> Res
             last_epoch_start: Offset(stored.last_epoch_start),
             log_end: Offset(log_end),
             high_watermark: Offset(stored.high_watermark),
-            is_after_crash: stored.is_after_crash,
+            is_untrusted: stored.is_untrusted,
         });
         let report = match log {
             Some(log) => LogReport::Found(log),

@@ -71,8 +71,8 @@ pub struct ReplicaLog {
     pub log_end: Offset,
     /// The checkpointed high watermark, which lags after a crash.
     pub high_watermark: Offset,
-    /// The broker did not shut down cleanly, so the log may have lost records. The controller sets this.
-    pub is_after_crash: bool,
+    /// The log has not been in the ISR since it was created, or since it may have lost records, as in a crash.
+    pub is_untrusted: bool,
 }
 
 impl RollbackImage {

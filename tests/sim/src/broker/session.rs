@@ -5,7 +5,6 @@ use std::sync::Arc;
 use broker_core::lifecycle::{
     BrokerHeartbeat, DesiredState, Effect, Event, Fencing, HeartbeatResult, LifecycleRefusal, StopCause,
 };
-use broker_core::log_reports;
 use broker_services::lifecycle::events::LifecycleInput;
 use controller_core::command::{Command, Heartbeat, RegisterBroker, RejoinBroker};
 use controller_core::refusal::Refusal;
@@ -176,11 +175,7 @@ impl Broker {
         }
         let mut log_reports = Default::default();
         if state != DesiredState::StayFenced {
-            let image = &self.node.published.load().image;
-            let requested = log_reports::partitions_to_report(image, self.node.id);
-            log_reports = requested
-                .filter_map(|id| Some((id, self.node.partitions.get(id)?.log_report())))
-                .collect();
+            log_reports = self.node.log_reports();
         }
         let unusable_replicas = self.node.unusable_replicas();
         if !unusable_replicas.is_empty() {

@@ -75,5 +75,7 @@ named_enum! {
         Librdkafka = "librdkafka",
         /// A power loss beyond the guarantee of `acks=all`.
         ExcessPowerLoss = "excess-power-loss",
+        /// Files that are missing or damaged.
+        FileDamage = "file-damage",
     }
 }

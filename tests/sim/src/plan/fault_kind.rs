@@ -113,6 +113,10 @@ named_enum! {
         CancelStuckMove = "cancel-stuck-move",
         /// More brokers lose power than the guarantee of `acks=all` allows.
         ExcessPowerLoss = "excess-power-loss",
+        /// A broker stops or is killed, and starts again with one file missing or damaged.
+        DamageFile = "damage-file",
+        /// The quorum is recovered while one broker is behind, one is down, and one has lost its power or its disk.
+        LossyRecovery = "lossy-recovery",
     }
 }
 
@@ -150,7 +154,8 @@ impl FaultKind {
             Self::Reassign | Self::CancelStuckMove => Some(Extension::Reassign),
             Self::CleanerCrash => Some(Extension::Compaction),
             Self::Upgrade => Some(Extension::Upgrades),
-            Self::Rollback => Some(Extension::Rollback),
+            Self::DamageFile => Some(Extension::FileDamage),
+            Self::Rollback | Self::LossyRecovery => Some(Extension::Rollback),
             Self::LoseCheckpoints => Some(Extension::Retention),
             Self::MoveLogs => Some(Extension::Moves),
             Self::MemberCrash => Some(Extension::ConsumerProtocol),

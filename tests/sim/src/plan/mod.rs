@@ -62,6 +62,8 @@ const FIRST_LAZY_LOGS_SEED: u64 = 20_207_100;
 const FIRST_BALANCER_SEED: u64 = 20_226_000;
 /// The first seed that may have a producer like librdkafka's, cancel a stuck move, or exceed the guarantee.
 const FIRST_LIBRDKAFKA_SEED: u64 = 20_300_000;
+/// The first seed with damaged files, and with losses during a recovery of the quorum.
+const FIRST_FILE_DAMAGE_SEED: u64 = 20_400_000;
 
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -530,6 +532,8 @@ impl Plan {
                 FaultKind::RestoreTiered => restores_tiered_topics(seed, limits),
                 FaultKind::CancelStuckMove => seed >= FIRST_LIBRDKAFKA_SEED && rng.per_mille(300),
                 FaultKind::ExcessPowerLoss => false,
+                FaultKind::DamageFile => seed >= FIRST_FILE_DAMAGE_SEED && rng.per_mille(600),
+                FaultKind::LossyRecovery => seed >= FIRST_FILE_DAMAGE_SEED && rng.per_mille(100),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),

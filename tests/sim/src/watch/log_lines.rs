@@ -24,6 +24,7 @@ const MARKS: &[(&str, Mark)] = &[
         Mark::CorruptionRejectedByFollower,
     ),
     ("cannot read remote records", Mark::ObjectUnreadable),
+    ("copying the log again, to get its missing", Mark::GapCopied),
     ("deleting old segments", Mark::SegmentsExpired),
     (
         "kept a copy of the records to truncate",

@@ -78,6 +78,8 @@ impl World {
             FaultKind::PowerLossAll => self.cut_all_power(fault),
             FaultKind::CancelStuckMove => self.start_stuck_move(fault),
             FaultKind::ExcessPowerLoss => self.cut_excess_power(fault),
+            FaultKind::DamageFile => self.plan_file_damage(broker, fault),
+            FaultKind::LossyRecovery => self.start_lossy_recovery(fault),
             FaultKind::CrashAll => self.crash_all(broker, fault),
             FaultKind::Reassign => self.reassign(fault.entropy, |_| true),
             FaultKind::CleanerCrash => self.pause_cleaner(broker),

@@ -17,12 +17,14 @@ mod excess_power_loss;
 pub mod experiment;
 mod facts;
 mod faults;
+mod file_damage;
 mod final_checks;
 mod group_members;
 mod guarantee;
 mod isr_loss;
 mod log_moves;
 mod loss_witnesses;
+mod lossy_recovery;
 mod mirror;
 mod node_slot;
 mod object_store;
@@ -118,6 +120,7 @@ enum WorldEvent {
     Upgrade(steps::UpgradeStep),
     IsrLoss(steps::IsrLossStep),
     StuckMove(steps::StuckMoveStep),
+    LossyRecovery(steps::LossyRecoveryStep),
     /// An operator tries to accept a metadata rollback.
     AcceptRollback,
     ResumeRetention,
@@ -193,6 +196,8 @@ pub struct World {
     min_isr: usize,
     /// Brokers whose disk has corrupted a record and has not been replaced.
     corrupted: BTreeSet<i32>,
+    /// The brokers that start with a damaged file next time.
+    pending_damage: BTreeMap<i32, Fault>,
     stopping: BTreeSet<i32>,
     topics_created: BTreeSet<usize>,
     /// The broker that wrote each offset commit.
@@ -262,6 +267,7 @@ impl World {
             power_cuts: BTreeMap::new(),
             restarted: BTreeMap::new(),
             corrupted: BTreeSet::new(),
+            pending_damage: BTreeMap::new(),
             min_isr: plan.min_isr,
             stopping: BTreeSet::new(),
             topics_created: BTreeSet::new(),
@@ -500,6 +506,7 @@ impl World {
             WorldEvent::FreeSpace(fault) => self.free_space(fault),
             WorldEvent::Upgrade(step) => self.step_upgrade(step),
             WorldEvent::IsrLoss(step) => self.step_isr_loss(step),
+            WorldEvent::LossyRecovery(step) => self.continue_lossy_recovery(step),
             WorldEvent::StuckMove(step) => self.step_stuck_move(step),
             WorldEvent::AcceptRollback => self.accept_rollback(),
             WorldEvent::ResumeRetention => self.resume_retention(),
@@ -639,6 +646,9 @@ impl World {
     }
 
     fn start_broker(&mut self, id: i32) {
+        if self.brokers.get(&id).is_some_and(|slot| slot.process.is_none()) {
+            self.apply_file_damage(id);
+        }
         let levels = self.supported_features(id);
         let at = self.sim_time(self.brokers.get(&id).map_or(0, |slot| slot.wall_offset_ms));
         let disks = self.disks[&id].clone();

@@ -39,8 +39,15 @@ pub(super) struct Point {
 
 impl World {
     pub(super) fn roll_back(&mut self, fault: Fault) -> Option<String> {
-        // With a replica that has lost data, no set of logs is known to be complete.
-        if self.unaccepted_rollback.is_some() || !(self.lost_data.is_empty() || self.needs_no_disks()) {
+        // A `LossyRecovery` combines the two.
+        if !self.lost_data.is_empty() && !self.needs_no_disks() {
+            return None;
+        }
+        self.roll_back_despite_losses(fault)
+    }
+
+    pub(super) fn roll_back_despite_losses(&mut self, fault: Fault) -> Option<String> {
+        if self.unaccepted_rollback.is_some() {
             return None;
         }
         let mut rng = Rng::new(fault.entropy, "rollback");

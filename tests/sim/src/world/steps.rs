@@ -38,3 +38,13 @@ pub(super) enum StuckMoveStep {
     /// Cuts the power of this broker, if the guarantee allows it.
     LosePower(i32, Fault),
 }
+
+/// One step of a recovery of the quorum during which a broker lacks records.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum LossyRecoveryStep {
+    Kill(i32),
+    /// Cuts the power of this broker or replaces its disk, if the guarantee allows it.
+    LoseData(i32, Fault),
+    RollBack(Fault),
+    Stop(i32),
+}

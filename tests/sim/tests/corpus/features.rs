@@ -107,6 +107,7 @@ fn is_exercised(extension: Extension, plan: &Plan, outcome: &RunOutcome) -> bool
         Extension::Balancer => reached(Mark::BalancerMoveEnded),
         Extension::FastFencing => plan.has_fast_fencing && reached(Mark::FencedForClosedPort),
         Extension::Librdkafka => plan.has_librdkafka && plan.idempotent > 0 && has_records,
+        Extension::FileDamage => reached(Mark::FileDamaged),
         Extension::ExcessPowerLoss => injected(FaultKind::ExcessPowerLoss),
     }
 }

@@ -88,7 +88,7 @@ fn an_election_learns_of_the_missing_records_also_after_another_restart() {
 
     let follower = follower_on(disk, &[2]);
 
-    let report = follower.partitions.get(ORDERS).unwrap().log_report();
+    let report = follower.partitions.get(ORDERS).unwrap().log_report(false);
     assert_eq!((report.log_end.end_offset, report.committed_end), (0, 9));
 }
 

@@ -53,19 +53,12 @@ pub fn new_log(config: LogConfig) -> (SimDisk, Log) {
 pub fn unclean_options(from: i64) -> OpenOptions {
     OpenOptions {
         recover_from: Some(Offset(from)),
-        log_start: Offset::ZERO,
-        high_watermark: Offset::ZERO,
-        first_dirty_offset: Offset::ZERO,
+        ..OpenOptions::default()
     }
 }
 
 pub fn clean_options() -> OpenOptions {
-    OpenOptions {
-        recover_from: None,
-        log_start: Offset::ZERO,
-        high_watermark: Offset::ZERO,
-        first_dirty_offset: Offset::ZERO,
-    }
+    OpenOptions::default()
 }
 
 pub fn reopen(disk: &SimDisk, config: LogConfig, options: OpenOptions) -> (Log, OpenReport) {

@@ -102,12 +102,7 @@ fn log_of(disk: &SimDisk, segments: &[(i64, Vec<u8>)]) -> Log {
         disk: Arc::new(disk),
         entropy: Arc::new(SeededEntropy::new(1)),
     };
-    let opening = OpenOptions {
-        first_dirty_offset: Offset(0),
-        recover_from: None,
-        log_start: Offset(0),
-        high_watermark: Offset(0),
-    };
+    let opening = OpenOptions::default();
     Log::open(&host, dir, LogConfig::default(), opening, WallMs(0))
         .unwrap()
         .0

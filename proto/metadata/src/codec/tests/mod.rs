@@ -140,7 +140,7 @@ fn golden_rollback() -> Vec<(Record, &'static str)> {
         last_epoch_start: Offset(7),
         log_end: Offset(9),
         high_watermark: Offset(8),
-        is_after_crash: true,
+        is_untrusted: true,
     };
     let logs = [
         (BrokerId(1), LogReport::Found(log)),

@@ -1,0 +1,73 @@
+//! A follower whose log lacks records below its end.
+//!
+//! It fetches at the start of the gap, as if its log ended there, and so stays out of the ISR. It gives up its later records
+//! only when the response shows that the leader has the missing ones.
+
+use std::ops::Range;
+
+use ids::Offset;
+
+use crate::offsets::HighWatermark;
+
+/// The leader's response to a fetch at the start of a gap.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GapResponse {
+    pub gap: Range<Offset>,
+    /// The base offset of the first batch, if there is one.
+    pub first_batch: Option<Offset>,
+    pub leader_high_watermark: HighWatermark,
+    /// The log is compacted, and is certain to have had records in the gap.
+    pub lost_compacted_records: bool,
+}
+
+/// What the follower does about a gap.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GapAction {
+    /// Fetch again. The response may have had no room for this partition.
+    Wait,
+    /// Truncate at the gap, and copy the rest again.
+    CopyFromGap,
+    /// Copy the whole log again. The leader may have removed a tombstone from the gap, whose key this log has before it.
+    CopyAll,
+    /// The leader has no records there either.
+    Accept,
+}
+
+impl GapResponse {
+    /// Decides what the response means.
+    #[must_use]
+    pub fn action(&self) -> GapAction {
+        // A fetch at the high watermark may put the follower into the ISR, so it must then keep what precedes the gap.
+        let is_committed = self.gap.start < self.leader_high_watermark.0;
+        match self.first_batch {
+            None if is_committed => GapAction::Wait,
+            Some(_) if is_committed && self.lost_compacted_records => GapAction::CopyAll,
+            Some(first) if self.gap.end <= first => GapAction::Accept,
+            _ => GapAction::CopyFromGap,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn later_records_are_given_up_only_for_a_leader_that_has_the_missing_ones_or_differs() {
+        let action = |first_batch: Option<i64>, high_watermark, lost_compacted_records| {
+            let response = GapResponse {
+                gap: Offset(10)..Offset(20),
+                first_batch: first_batch.map(Offset),
+                leader_high_watermark: HighWatermark(Offset(high_watermark)),
+                lost_compacted_records,
+            };
+            response.action()
+        };
+        assert_eq!(action(Some(19), 50, false), GapAction::CopyFromGap);
+        assert_eq!(action(Some(20), 50, false), GapAction::Accept);
+        assert_eq!(action(None, 50, false), GapAction::Wait);
+        assert_eq!(action(None, 10, false), GapAction::CopyFromGap);
+        assert_eq!(action(Some(20), 50, true), GapAction::CopyAll);
+        assert_eq!(action(Some(10), 10, true), GapAction::CopyFromGap);
+    }
+}

@@ -1,0 +1,136 @@
+//! The gaps that a start has found in a log, and the segment checkpoint by which the next start finds them.
+//!
+//! While a log has a gap, nothing is compacted, copied to the object store or deleted by retention, because each would
+//! make the gap look intended. This module must not decide whether another replica fills it.
+
+use std::ops::Range;
+
+use ids::Offset;
+
+use super::view::ReadView;
+use super::{DirState, Log};
+use crate::errors::LogFault;
+use crate::files::{remove_if_exists, replace_unsynced};
+use crate::segment_checkpoint::{Gap, ListedSegment, SEGMENT_CHECKPOINT, SegmentCheckpoint};
+
+/// A log with more segments than this lists new ones only at every so many rolls, because the list grows with it.
+const ROLLS_PER_CHECKPOINT: usize = 64;
+
+impl ReadView {
+    /// Returns the lowest gap.
+    pub fn first_gap(&self) -> Option<Gap> {
+        self.current.load().gaps.as_ref()?.first().cloned()
+    }
+}
+
+impl Log {
+    /// Returns the gaps, lowest first.
+    pub fn gaps(&self) -> &[Gap] {
+        self.gaps.as_deref().unwrap_or_default()
+    }
+
+    /// Stops treating the offsets below `end` as gaps, because no replica has records there that are still wanted.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn accept_gaps_below(&mut self, end: Offset) -> Result<(), LogFault> {
+        self.clip_gaps(end..self.bounds.log_end);
+        self.publish_snapshot();
+        self.checkpoint_segments()
+    }
+
+    /// Forgets the gaps outside the local log. Call it when that has shrunk.
+    pub(crate) fn trim_gaps(&mut self) {
+        self.clip_gaps(self.bounds.log_start.max(self.segments[0].base)..self.bounds.log_end);
+    }
+
+    fn clip_gaps(&mut self, kept: Range<Offset>) {
+        let clipped = self.gaps().iter().map(|gap| Gap {
+            offsets: gap.offsets.start.max(kept.start)..gap.offsets.end.min(kept.end),
+            is_certain: gap.is_certain,
+        });
+        let gaps: Vec<Gap> = clipped.filter(|gap| !gap.offsets.is_empty()).collect();
+        self.gaps = (!gaps.is_empty()).then(|| gaps.into());
+    }
+
+    /// Lists every closed segment.
+    pub(crate) fn checkpoint_segments(&mut self) -> Result<(), LogFault> {
+        self.checkpoint_segments_except(0..0)
+    }
+
+    pub(super) fn checkpoint_segments_after_roll(&mut self) -> Result<(), LogFault> {
+        let count = self.segments.len();
+        if count <= ROLLS_PER_CHECKPOINT || count.is_multiple_of(ROLLS_PER_CHECKPOINT) {
+            self.checkpoint_segments()?;
+        }
+        Ok(())
+    }
+
+    /// Lists the closed segments but those with these indexes, which are about to change. On a full disk the file is
+    /// removed instead.
+    pub(super) fn checkpoint_segments_except(&mut self, changing: Range<usize>) -> Result<(), LogFault> {
+        let text = self.segment_checkpoint(changing).format();
+        let crc = crc32c::crc32c(text.as_bytes());
+        if self.segment_checkpoint_crc == Some(crc) {
+            return Ok(());
+        }
+        let path = self.dir.join(SEGMENT_CHECKPOINT);
+        self.segment_checkpoint_crc = None;
+        if !text.is_empty() {
+            match replace_unsynced(&*self.host.disk, &path, text.as_bytes()) {
+                Ok(()) => {
+                    self.mark_unsynced(path);
+                    self.segment_checkpoint_crc = Some(crc);
+                    return Ok(());
+                }
+                Err(fault) if fault.is_retriable() => {}
+                Err(fault) => return Err(fault),
+            }
+        }
+        remove_if_exists(&*self.host.disk, &path)?;
+        self.unsynced.dir_state = DirState::Changed;
+        self.segment_checkpoint_crc = Some(crc32c::crc32c(b""));
+        Ok(())
+    }
+
+    pub(super) fn segment_checkpoint(&self, changing: Range<usize>) -> SegmentCheckpoint {
+        let mut checkpoint = SegmentCheckpoint::default();
+        // The log of a diskless partition is only a cache.
+        if self.config.is_diskless() {
+            return checkpoint;
+        }
+        let (certain, uncertain): (Vec<&Gap>, Vec<&Gap>) = self.gaps().iter().partition(|gap| gap.is_certain);
+        for (index, pair) in self.segments.windows(2).enumerate() {
+            let offsets = pair[0].base..pair[1].base;
+            // The next start must examine such a segment again.
+            let is_uncertain = uncertain.iter().any(|gap| offsets.contains(&gap.offsets.start));
+            if !is_uncertain && !changing.contains(&index) {
+                let listed = ListedSegment {
+                    end: offsets.end,
+                    size_bytes: pair[0].size(),
+                };
+                checkpoint.segments.insert(offsets.start, listed);
+            }
+        }
+        checkpoint.gaps = certain.iter().map(|gap| gap.offsets.clone()).collect();
+        if uncertain.is_empty() && !checkpoint.segments.is_empty() {
+            checkpoint.epochs_crc = Some(SegmentCheckpoint::crc_of(&self.epochs));
+        }
+        checkpoint
+    }
+
+    /// Returns the number of oldest segments that must go so that the object store serves the offsets of a gap.
+    pub(super) fn segments_up_to_remote_gap(&self) -> usize {
+        let Some(remote) = self.config.remote.filter(|remote| !remote.is_stale) else {
+            return 0;
+        };
+        let copied_end = remote.end.min(self.bounds.high_watermark);
+        let copied = self.segments[1..].partition_point(|next| next.base <= copied_end);
+        let local_start = self.segments[copied].base;
+        let last_copied = self.gaps().iter().rfind(|gap| gap.offsets.end <= local_start);
+        last_copied.map_or(0, |gap| {
+            self.segments
+                .partition_point(|segment| segment.base < gap.offsets.end)
+        })
+    }
+}

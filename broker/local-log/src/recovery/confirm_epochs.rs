@@ -1,0 +1,123 @@
+//! Confirms the leader epochs from the batches, because followers truncate their logs by the leader's epochs.
+//!
+//! No checksum covers `leader-epoch-checkpoint` or the epoch of a batch, so either may be the damaged one. The batches
+//! count if their epochs could be real: in order, and not later than the partition's.
+
+use ids::{LeaderEpoch, Offset};
+use wire::batch::BatchHeader;
+
+use super::segments::LogLoader;
+use crate::errors::LogFault;
+use crate::leader_epoch_cache::{EpochChange, LeaderEpochCache};
+use crate::segment::{LocatedHeader, ReadAhead, ScanError, none_if_corrupt};
+use crate::segment_checkpoint::Gap;
+
+impl LogLoader<'_> {
+    /// Compares the epochs with the batches on both sides of each change, and with the last batch. `stored` is the latest
+    /// epoch that the file had.
+    pub(super) fn confirm_epochs(&mut self, stored: Option<LeaderEpoch>) -> Result<EpochChange, LogFault> {
+        #[cfg(feature = "mutants")]
+        if crate::mutants::epochs_not_confirmed() {
+            return Ok(EpochChange::None);
+        }
+        // A log that was adopted from another cluster may really have later epochs.
+        let current = self
+            .options
+            .leader_epoch
+            .filter(|current| stored <= Some(*current));
+        let future = self
+            .epochs
+            .entries()
+            .iter()
+            .find(|entry| current.is_some_and(|current| current < entry.epoch));
+        let change = match future.filter(|_| stored.is_some()) {
+            Some(entry) => self.epochs.truncate_from_end(entry.start),
+            None => EpochChange::None,
+        };
+        let Some(disagreeing) = self.first_disagreeing_batch()? else {
+            return Ok(change);
+        };
+        let Some(rebuilt) = self.epochs_of_batches(self.options.leader_epoch)? else {
+            self.gaps.push(Gap {
+                offsets: Offset(disagreeing.base_offset)..Offset(disagreeing.last_offset()).next(),
+                is_certain: false,
+            });
+            self.gaps.sort_by_key(|gap| gap.offsets.start);
+            return Ok(change);
+        };
+        self.epochs = rebuilt;
+        self.report.rebuilt_epochs = true;
+        Ok(EpochChange::Changed)
+    }
+
+    fn first_disagreeing_batch(&self) -> Result<Option<BatchHeader>, LogFault> {
+        let starts = self.epochs.entries().iter().skip(1).map(|entry| entry.start);
+        let boundaries = starts.flat_map(|start| [start, start.next()]);
+        for offset in boundaries.chain([self.log_end]) {
+            if let Some(found) = self.last_batch_before(offset)?
+                && !self.agrees_with(&found.header)
+            {
+                return Ok(Some(found.header));
+            }
+        }
+        Ok(None)
+    }
+
+    fn last_batch_before(&self, offset: Offset) -> Result<Option<LocatedHeader>, LogFault> {
+        let count = self.segments.partition_point(|segment| segment.base < offset);
+        for segment in self.segments[..count].iter().rev() {
+            let found = segment.last_batch_before(offset);
+            if count < self.segments.len() {
+                segment.release();
+            }
+            if !matches!(found, Ok(None)) {
+                return none_if_corrupt(found);
+            }
+        }
+        Ok(None)
+    }
+
+    /// A batch below the first epoch was deleted, and one without an epoch is from an old version of Kafka.
+    fn agrees_with(&self, header: &BatchHeader) -> bool {
+        let epoch = header.partition_leader_epoch;
+        let ends = [header.base_offset, header.last_offset()];
+        let mut known = ends
+            .into_iter()
+            .filter_map(|offset| self.epochs.epoch_for_offset(Offset(offset)));
+        epoch == -1 || known.all(|known| known.0 == epoch)
+    }
+
+    /// Returns the epochs that the batches have, or `None` if they cannot be real. Remote records keep theirs.
+    fn epochs_of_batches(&self, current: Option<LeaderEpoch>) -> Result<Option<LeaderEpochCache>, LogFault> {
+        let first_batch = self.segments.iter().find(|segment| segment.size() > 0);
+        let local_start = first_batch.map_or(self.log_end, |segment| segment.base);
+        let earlier = self
+            .epochs
+            .entries()
+            .iter()
+            .filter(|entry| entry.start < local_start);
+        let mut epochs = LeaderEpochCache::from_entries(earlier.copied());
+        let mut previous = -1;
+        for segment in &self.segments {
+            let mut scanner = segment.scan(0, segment.size(), ReadAhead::Small)?;
+            segment.release();
+            loop {
+                let header = match scanner.next_header() {
+                    Ok(Some(found)) => found.header,
+                    Ok(None) => break,
+                    Err(ScanError::Corrupt { .. }) => return Ok(None),
+                    Err(ScanError::Fault(fault)) => return Err(fault),
+                };
+                let epoch = header.partition_leader_epoch;
+                if epoch < previous || current.is_some_and(|current| current.0 < epoch) {
+                    return Ok(None);
+                }
+                if previous < epoch {
+                    let _: EpochChange = epochs.assign(LeaderEpoch(epoch), Offset(header.base_offset));
+                }
+                previous = epoch;
+            }
+        }
+        Ok(Some(epochs))
+    }
+}
