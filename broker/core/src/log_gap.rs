@@ -1,13 +1,15 @@
-//! A follower whose log lacks records below its end.
+//! A replica whose log lacks records below its end.
 //!
-//! It fetches at the start of the gap, as if its log ended there, and so stays out of the ISR. It gives up its later records
-//! only when the response shows that the leader has the missing ones.
+//! A follower fetches at the start of the gap, as if its log ended there, and so stays out of the ISR. It gives up its later
+//! records only when the response shows that the leader has the missing ones. A leader serves nothing past the gap until it
+//! knows that no follower has them.
 
 use std::ops::Range;
 
 use ids::Offset;
 
 use crate::offsets::HighWatermark;
+use crate::replica::{Replica, Role};
 
 /// The leader's response to a fetch at the start of a gap.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +48,26 @@ impl GapResponse {
             _ => GapAction::CopyFromGap,
         }
     }
+}
+
+/// Returns the offset after which a leader's gaps are lost, because no follower's log goes further. Returns `None` on a
+/// follower, and while a follower has not fetched yet. After an unclean election, such a follower has been given up.
+#[must_use]
+pub fn end_of_other_copies(replica: &Replica) -> Option<Offset> {
+    let Role::Leader(leader) = replica.role() else {
+        return None;
+    };
+    let state = &replica.assignment().state;
+    let is_unclean = state.last_unclean_epoch == Some(state.leader_epoch);
+    let mut furthest = Offset::ZERO;
+    for progress in leader.followers().values() {
+        match progress.log_end {
+            Some(end) => furthest = furthest.max(end.0),
+            None if is_unclean => {}
+            None => return None,
+        }
+    }
+    Some(furthest)
 }
 
 #[cfg(test)]

@@ -12,8 +12,8 @@ use crate::mutants::{self, Mutant};
 /// The reason why a log does not count, in ascending order of certainty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Distrust {
-    /// The broker has crashed, and may have lost power.
-    Crashed,
+    /// The log may be complete. Its broker has crashed, or it is in the ISR but still being added.
+    Unproven,
     /// The log is new, is being copied, or has lost records.
     Incomplete,
 }
@@ -23,7 +23,7 @@ impl Distrust {
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Self::Crashed => "crashed",
+            Self::Unproven => "unproven",
             Self::Incomplete => "incomplete",
         }
     }
@@ -33,20 +33,23 @@ impl Distrust {
     #[must_use]
     pub fn at_start(stored: Option<Option<&str>>) -> Option<Self> {
         match stored {
-            None => Some(Self::Crashed),
+            None => Some(Self::Unproven),
             Some(_) if mutants::is_selected(Mutant::RestartRestoresTrust) => None,
             Some(None) => None,
-            Some(Some(name)) if name == Self::Crashed.name() => Some(Self::Crashed),
+            Some(Some(name)) if name == Self::Unproven.name() => Some(Self::Unproven),
             Some(Some(_)) => Some(Self::Incomplete),
         }
     }
-}
 
-/// Returns true if the partition's state proves that the log on `me` has every committed record.
-///
-/// Without a leader, the ISR may only name its last member. A replica that is being added does not count yet, because it
-/// does not count towards the number of copies that a record must have.
-#[must_use]
-pub fn is_proven_complete(state: &Partition, me: BrokerId, has_gap: bool) -> bool {
-    state.leader.is_some() && state.isr.contains(&me) && !state.adding_replicas.contains(&me) && !has_gap
+    /// Returns what remains once the partition has this state.
+    ///
+    /// Without a leader, the ISR may only name its last member. A replica that is being added does not count towards the
+    /// number of copies that a record must have, so after a rollback it proves nothing about later records.
+    #[must_use]
+    pub fn in_state(self, state: &Partition, me: BrokerId, has_gap: bool) -> Option<Self> {
+        if state.leader.is_none() || !state.isr.contains(&me) || has_gap {
+            return Some(self);
+        }
+        state.adding_replicas.contains(&me).then_some(Self::Unproven)
+    }
 }

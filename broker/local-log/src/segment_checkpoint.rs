@@ -51,7 +51,7 @@ impl SegmentCheckpoint {
         crc32c::crc32c(format_epochs(epochs.entries()).as_bytes())
     }
 
-    /// Returns the text of the file, which is empty if a log with a single segment needs none.
+    /// Returns the text of the file, which is empty if there is nothing to list.
     pub fn format(&self) -> String {
         let mut text = String::new();
         // Writing to a string cannot fail.
@@ -61,11 +61,11 @@ impl SegmentCheckpoint {
         for gap in &self.gaps {
             let _ = writeln!(text, "gap {} {}", gap.start, gap.end);
         }
-        if text.is_empty() {
-            return text;
-        }
         if let Some(crc) = self.epochs_crc {
             let _ = writeln!(text, "epochs {crc}");
+        }
+        if text.is_empty() {
+            return text;
         }
         with_checksum(&text)
     }

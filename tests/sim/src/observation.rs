@@ -273,6 +273,10 @@ pub enum Observation {
     BitRot {
         broker: BrokerId,
     },
+    /// A stopped broker lost a file with records, or one that says whose they are.
+    FileLost {
+        broker: BrokerId,
+    },
     /// A broker got an empty disk.
     DiskReplaced {
         broker: BrokerId,

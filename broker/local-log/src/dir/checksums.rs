@@ -5,12 +5,12 @@
 //! checksum CRC       the CRC-32C of the lines before
 //! ```
 //! The file is written before a checkpoint, with the old and the new checksum, so a crash leaves no mismatch. One mismatch
-//! is damage, and that checkpoint counts as empty. Several show that an older release has run since. Its checkpoints are
-//! compared with each other instead, like those for which there is no checksum.
+//! is damage, and that checkpoint counts as empty. Several, or a clean shutdown marker that is not listed, show that an older
+//! release has run since. Its checkpoints are compared with each other instead, like those for which there is no checksum.
 
 use std::collections::BTreeMap;
 
-use super::{CLEANER_OFFSETS, HIGH_WATERMARKS, LOG_STARTS, LogDir, RECOVERY_POINTS};
+use super::{CLEAN_SHUTDOWN, CLEANER_OFFSETS, HIGH_WATERMARKS, LOG_STARTS, LogDir, RECOVERY_POINTS};
 use super::{COMMITTED_EPOCHS, EMPTY_LOGS, UNTRUSTED_LOGS};
 use crate::checkpoint::{self, verified_lines, with_checksum};
 use crate::errors::LogFault;
@@ -80,18 +80,17 @@ impl LogDir {
             self.checksums.insert(name.to_owned(), vec![crc]);
             stored.insert(name, StoredCheckpoint { bytes, is_intact });
         }
-        let mut mismatching = CHECKPOINTS
-            .iter()
-            .filter(|name| stored[*name].is_intact == Some(false));
-        match (mismatching.next(), mismatching.next()) {
-            (Some(damaged), None) => {
-                self.checksums
-                    .insert((*damaged).to_owned(), listed[*damaged].clone());
+        let marker = read_if_exists(&self.host, &self.path.join(CLEAN_SHUTDOWN))?;
+        let is_own_marker =
+            marker.is_none_or(|bytes| listed.get(CLEAN_SHUTDOWN) == Some(&vec![crc32c::crc32c(&bytes)]));
+        let mut mismatching = CHECKPOINTS.to_vec();
+        mismatching.retain(|name| stored[name].is_intact == Some(false));
+        match mismatching[..] {
+            [] if is_own_marker => {}
+            [damaged] if is_own_marker => {
+                self.checksums.insert(damaged.to_owned(), listed[damaged].clone());
             }
-            (Some(_), Some(_)) => stored
-                .values_mut()
-                .for_each(|checkpoint| checkpoint.is_intact = None),
-            (None, _) => {}
+            _ => adopt(&mut stored),
         }
         // Contents that nothing has verified get no checksum, until this process writes the checkpoint.
         self.unverified = CHECKPOINTS
@@ -173,15 +172,33 @@ impl LogDir {
             known.remove(1);
         }
         known.push(crc);
-        let mut listed = self.checksums.clone();
-        listed.retain(|other, _| !self.unverified.contains(other.as_str()));
-        listed.insert(name.to_owned(), known.clone());
-        let path = self.path.join(CHECKSUMS);
-        host::replace_file(&*self.host.disk, &path, format_checksums(&listed).as_bytes())
-            .map_err(LogFault::io("write", &path))?;
+        self.write_checksums(name, known.clone())?;
         self.checksums.insert(name.to_owned(), known);
         self.unverified.remove(name);
         Ok(())
+    }
+
+    /// Writes the checksums of the verified checkpoints, and those of one more file.
+    pub(super) fn write_checksums(&self, name: &str, known: Vec<u32>) -> Result<(), LogFault> {
+        let mut listed = self.checksums.clone();
+        listed.retain(|other, _| !self.unverified.contains(other.as_str()));
+        listed.insert(name.to_owned(), known);
+        let path = self.path.join(CHECKSUMS);
+        host::replace_file(&*self.host.disk, &path, format_checksums(&listed).as_bytes())
+            .map_err(LogFault::io("write", &path))
+    }
+}
+
+/// Takes the checkpoints of an older release as unverified.
+fn adopt(stored: &mut StoredCheckpoints) {
+    // Release 0.2.0 does not keep the second copy of the log start offsets up to date.
+    let is_copy_stale =
+        stored[LOG_STARTS].is_intact == Some(false) && stored[COMMITTED_EPOCHS].is_intact == Some(true);
+    for (name, checkpoint) in stored {
+        checkpoint.is_intact = None;
+        if is_copy_stale && *name == COMMITTED_EPOCHS {
+            checkpoint.bytes = None;
+        }
     }
 }
 

@@ -572,6 +572,7 @@ impl LogDir {
     pub fn write_clean_shutdown(&mut self, marker: &CleanShutdown) -> Result<(), LogFault> {
         let path = self.path.join(CLEAN_SHUTDOWN);
         let text = checkpoint::format_clean_shutdown(marker);
+        self.write_checksums(CLEAN_SHUTDOWN, vec![crc32c::crc32c(text.as_bytes())])?;
         host::replace_file(&*self.host.disk, &path, text.as_bytes()).map_err(LogFault::io("write", &path))
     }
 

@@ -119,10 +119,11 @@ fn replay_segment(
     let Some(log_path) = find_marked_log(disk, log_dirs, segment)? else {
         return Ok(Offset::ZERO);
     };
+    let end = entries.iter().map(StoredEntry::end).max().unwrap_or_default();
     let path = log_path.join(file_name(segment.base, ".log"));
     let file = match disk.open(&path, OpenMode::Write) {
-        // Retention has deleted the segment.
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Offset::ZERO),
+        // If retention has deleted the segment, the log still reaches that end.
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(end),
         opened => opened.map_err(LogFault::io("open", &path))?,
     };
     let first = entries.iter().map(|entry| entry.position).min().unwrap_or(0);
@@ -134,5 +135,5 @@ fn replay_segment(
             .map_err(LogFault::io("rewrite", &path))?;
     }
     file.sync_data().map_err(LogFault::io("sync", &path))?;
-    Ok(entries.iter().map(StoredEntry::end).max().unwrap_or_default())
+    Ok(end)
 }

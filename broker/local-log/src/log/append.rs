@@ -215,9 +215,9 @@ impl Log {
         }
     }
 
-    /// Appends batches fetched from a leader, keeping their offsets and epochs. Skips an incomplete last
-    /// batch, a last one that follows a gap, and everything from the first batch with an epoch above `leader_epoch`. An
-    /// empty log whose end offset is inside the first batch restarts at that batch.
+    /// Appends batches that have their offsets and epochs. Skips an incomplete last batch, and everything from
+    /// the first batch with an epoch above `leader_epoch`. An empty log whose end offset is inside the first batch restarts
+    /// at that batch.
     ///
     /// # Errors
     /// `NotAtLogEnd`, `Corrupt`, or an I/O error. The log is then unchanged. An I/O error after some batches were
@@ -228,13 +228,35 @@ impl Log {
         leader_epoch: LeaderEpoch,
         now: WallMs,
     ) -> Result<FollowerAppendInfo, AppendError> {
+        self.append_checked(batches, check_fetched(batches, leader_epoch)?, now)
+    }
+
+    /// Like [`Log::append_as_follower`], for a leader's response. A last batch that follows a gap is skipped too, because
+    /// no later one confirms its offset. The leader does, when the next fetch starts there.
+    ///
+    /// # Errors
+    /// As there.
+    pub fn append_fetched(
+        &mut self,
+        batches: &Bytes,
+        leader_epoch: LeaderEpoch,
+        now: WallMs,
+    ) -> Result<FollowerAppendInfo, AppendError> {
         let (mut stored, markers) = check_fetched(batches, leader_epoch)?;
-        // No later batch confirms the offset of a last one that follows a gap. The leader does, when a fetch starts there.
         if let [.., (before, _), (last, _)] = &stored[..]
             && before.last_offset() + 1 < last.base_offset
         {
             stored.pop();
         }
+        self.append_checked(batches, (stored, markers), now)
+    }
+
+    fn append_checked(
+        &mut self,
+        batches: &Bytes,
+        (stored, markers): FetchedBatches,
+        now: WallMs,
+    ) -> Result<FollowerAppendInfo, AppendError> {
         let mut rolled = Rolled::No;
         let mut size_bytes = 0;
         if let Some((first, _)) = stored.first() {

@@ -120,9 +120,10 @@ impl ReadView {
 
 impl LogSnapshot {
     fn list_batches(&self, offsets: &Range<Offset>, limits: ListLimits) -> Result<BatchList, ScanError> {
+        let offsets = offsets.start..self.end_before_gap(offsets.start, offsets.end);
         let mut list = BatchList {
             batches: Vec::new(),
-            end: offsets.end.min(self.bounds.log_end),
+            end: offsets.end,
             first: None,
         };
         if self.bounds.log_start.max(offsets.start) < self.local_start() {

@@ -41,7 +41,7 @@ impl ReadView {
         tail: EmptyTail,
     ) -> Result<Option<FileSlice>, ReadError> {
         self.read_in_range(from, |snapshot| {
-            snapshot.check_outside_gaps(from)?;
+            let upto = snapshot.end_before_gap(from, upto);
             if snapshot.empty_batches_below <= from {
                 return snapshot.read(from, upto, max_bytes, first);
             }
@@ -60,23 +60,6 @@ impl ReadView {
 }
 
 impl LogSnapshot {
-    /// A consumer must not skip records that another replica may still have.
-    fn check_outside_gaps(&self, from: Offset) -> Result<(), ScanError> {
-        let gaps = self.gaps.as_deref().unwrap_or_default();
-        let Some(gap) = gaps.iter().find(|gap| gap.offsets.contains(&from)) else {
-            return Ok(());
-        };
-        let index = self.segment_index(from);
-        Err(ScanError::Corrupt {
-            path: self.segments[index].log.path().to_owned(),
-            position: self.segment_size(index).into(),
-            reason: format!(
-                "the offsets from {} to before {} are missing",
-                gap.offsets.start, gap.offsets.end
-            ),
-        })
-    }
-
     fn look_ahead(&self, from: Offset, upto: Offset) -> Result<Ahead, ScanError> {
         let mut next = from;
         let mut ahead = Ahead::Records(from);

@@ -28,9 +28,16 @@ impl ReadView {
     /// Starts a scan that reads `read_bytes` at a time.
     ///
     /// # Errors
-    /// A segment cannot be opened.
+    /// A segment cannot be opened, or the log has a gap.
     pub fn scan_all(&self, read_bytes: u32) -> Result<FullScan, LogFault> {
         self.with_snapshot(|snapshot| {
+            if snapshot.gaps.is_some() {
+                return Err(ScanError::Fault(LogFault::Exhausted {
+                    operation: "read the log of",
+                    path: snapshot.segments[0].log.path().to_owned(),
+                    source: std::io::Error::other("it lacks records that another replica may have"),
+                }));
+            }
             let segments = snapshot.segments.iter().enumerate();
             let scanners = segments.map(|(index, segment)| {
                 let scanner = segment.scan(0, snapshot.segment_size(index), ReadAhead::Bytes(read_bytes))?;

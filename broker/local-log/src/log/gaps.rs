@@ -1,6 +1,6 @@
 //! The gaps that a start has found in a log, and the segment checkpoint by which the next start finds them.
 //!
-//! While a log has a gap, nothing is compacted, copied to the object store or deleted by retention, because each would
+//! While a log has a gap, no read passes it. Nothing is compacted, copied to the object store or deleted by retention, because each would
 //! make the gap look intended. This module must not decide whether another replica fills it.
 
 use std::ops::Range;
@@ -15,6 +15,8 @@ use crate::segment_checkpoint::{Gap, ListedSegment, SEGMENT_CHECKPOINT, SegmentC
 
 /// A log with more segments than this lists new ones only at every so many rolls, because the list grows with it.
 const ROLLS_PER_CHECKPOINT: usize = 64;
+/// A start confirms this many leader epochs from the batches as quickly as it reads a file with their checksum.
+const UNLISTED_EPOCHS_MAX: usize = 3;
 
 impl ReadView {
     /// Returns the lowest gap.
@@ -35,6 +37,18 @@ impl Log {
     /// I/O errors.
     pub fn accept_gaps_below(&mut self, end: Offset) -> Result<(), LogFault> {
         self.clip_gaps(end..self.bounds.log_end);
+        self.publish_snapshot();
+        self.checkpoint_segments()
+    }
+
+    /// Like [`Log::accept_gaps_below`], for the gaps that end after `offset`.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn accept_gaps_after(&mut self, offset: Offset) -> Result<(), LogFault> {
+        let first = self.gaps().iter().find(|gap| offset < gap.offsets.end);
+        let end = first.map_or(self.bounds.log_end, |gap| gap.offsets.start);
+        self.clip_gaps(Offset::ZERO..end);
         self.publish_snapshot();
         self.checkpoint_segments()
     }
@@ -67,8 +81,9 @@ impl Log {
     }
 
     /// Lists the closed segments but those with these indexes, which are about to change. On a full disk the file is
-    /// removed instead.
+    /// removed instead, unless it is the evidence of a gap.
     pub(super) fn checkpoint_segments_except(&mut self, changing: Range<usize>) -> Result<(), LogFault> {
+        let must_stay = changing.is_empty() && self.gaps().iter().any(|gap| gap.is_certain);
         let text = self.segment_checkpoint(changing).format();
         let crc = crc32c::crc32c(text.as_bytes());
         if self.segment_checkpoint_crc == Some(crc) {
@@ -83,6 +98,7 @@ impl Log {
                     self.segment_checkpoint_crc = Some(crc);
                     return Ok(());
                 }
+                Err(fault) if fault.is_retriable() && must_stay => return Ok(()),
                 Err(fault) if fault.is_retriable() => {}
                 Err(fault) => return Err(fault),
             }
@@ -113,7 +129,9 @@ impl Log {
             }
         }
         checkpoint.gaps = certain.iter().map(|gap| gap.offsets.clone()).collect();
-        if uncertain.is_empty() && !checkpoint.segments.is_empty() {
+        let is_worth_listing =
+            !checkpoint.segments.is_empty() || self.epochs.entries().len() > UNLISTED_EPOCHS_MAX;
+        if uncertain.is_empty() && is_worth_listing {
             checkpoint.epochs_crc = Some(SegmentCheckpoint::crc_of(&self.epochs));
         }
         checkpoint

@@ -84,7 +84,7 @@ pub(super) fn deletable_segments(
     }
     if let Some(limit_ms) = limits.ms.map(|ms| i64::try_from(ms).unwrap_or(i64::MAX)) {
         while let Some(segment) = candidate(reasons.len())
-            && now.0.saturating_sub(segment.largest_timestamp()?) > limit_ms
+            && segment.is_older_than(limit_ms, now)?
         {
             reasons.push(DeletionReason::Age);
         }

@@ -119,7 +119,7 @@ impl ReadView {
 
     /// Returns up to `max_bytes`, starting at the batch that contains `from` and ending with the batches before `upto`
     /// (L-44 to L-46, F-11). Returns `None` if there is nothing to read yet or the first batch does not fit. A slice
-    /// never spans two segments.
+    /// never spans two segments, and no read passes a gap.
     ///
     /// # Errors
     /// `OffsetOutOfRange` below the log start offset or above the log end offset, or an I/O error.
@@ -283,6 +283,13 @@ impl LogSnapshot {
         Ok(None)
     }
 
+    /// Limits a read to the log, and to the next gap. No reader may skip records that another replica may still have.
+    pub(super) fn end_before_gap(&self, from: Offset, upto: Offset) -> Offset {
+        let gaps = self.gaps.as_deref().unwrap_or_default();
+        let next_gap = gaps.iter().find(|gap| from < gap.offsets.end);
+        upto.min(next_gap.map_or(self.bounds.log_end, |gap| gap.offsets.start.max(from)))
+    }
+
     pub(super) fn read(
         &self,
         from: Offset,
@@ -290,7 +297,7 @@ impl LogSnapshot {
         max_bytes: u32,
         first: FirstBatch,
     ) -> Result<Option<FileSlice>, ScanError> {
-        let upto = upto.min(self.bounds.log_end);
+        let upto = self.end_before_gap(from, upto);
         if upto <= from {
             return Ok(None);
         }

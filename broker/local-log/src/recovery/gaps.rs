@@ -59,10 +59,14 @@ impl LogLoader<'_> {
                 let end = remove_partial_batch(segment)?;
                 self.add_gap(end.unwrap_or(segment.base)..next_base, end.is_some());
             }
-            _ => match segment.find_end_offset()? {
-                Some(_) if self.config.cleanup.compacts() => {}
-                Some(end) => self.add_gap(end..next_base, false),
-                None => self.add_gap(segment.base..next_base, false),
+            _ => match segment.last_batch_before(Offset(i64::MAX)) {
+                Ok(_) if self.config.cleanup.compacts() => {}
+                Ok(last) => {
+                    let end = last.map_or(segment.base, |last| Offset(last.header.last_offset()).next());
+                    self.add_gap(end..next_base, false);
+                }
+                Err(ScanError::Corrupt { .. }) => self.add_gap(segment.base..next_base, false),
+                Err(ScanError::Fault(fault)) => return Err(fault),
             },
         }
         segment.release();

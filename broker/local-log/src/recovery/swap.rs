@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use host::{DirEntry, OpenMode};
 
 use crate::errors::LogFault;
-use crate::files::{CLEANED, LogHost, SWAP, file_name, remove_if_exists};
+use crate::files::{CLEANED, LogHost, SWAP, file_name, parse_file_name, remove_if_exists};
 use crate::segment::{BatchScanner, ReadAhead, Segment};
 use ids::Offset;
 
@@ -54,7 +54,15 @@ pub(super) fn complete_swap(
         let end = end.unwrap_or(*base).max(base.next());
         replaced = Some(replaced.map_or((*base, end), |(from, to)| (from.min(*base), to.max(end))));
     }
-    if let Some((from, to)) = replaced {
+    if let Some((from, mut to)) = replaced {
+        // No checksum covers the offset of the last batch, but the active segment is never replaced.
+        let segments = entries
+            .iter()
+            .filter_map(|entry| parse_file_name(&entry.name, ".log"));
+        if let Some(active) = segments.max().filter(|active| from < *active && *active < to) {
+            is_complete = false;
+            to = active;
+        }
         // Old segments are removed lowest first, so all of them exist if the first one does.
         if !is_complete
             && disk

@@ -12,6 +12,16 @@ impl Segment {
         self.timestamp_or_mtime(self.max_timestamp()?.timestamp)
     }
 
+    /// Returns true if the batches confirm that the newest record is more than `limit_ms` old.
+    pub(crate) fn is_older_than(&self, limit_ms: i64, now: WallMs) -> Result<bool, LogFault> {
+        let is_older = || Ok(now.0.saturating_sub(self.largest_timestamp()?) > limit_ms);
+        if !is_older()? {
+            return Ok(false);
+        }
+        self.confirm_max_timestamp()?;
+        is_older()
+    }
+
     /// Like [`Segment::largest_timestamp`], but ignores a timestamp in the future, which would keep the segment on disk.
     pub(crate) fn largest_past_timestamp(&self, now: WallMs) -> Result<i64, LogFault> {
         let timestamp = self.max_timestamp()?.timestamp;

@@ -62,7 +62,7 @@ impl Segment {
     }
 
     /// Returns a scanner that skips only batches below `offset`, and the offset at which its first batch may start.
-    fn scan_towards(&self, offset: Offset, size: u32) -> Result<(BatchScanner, Offset), LogFault> {
+    pub(super) fn scan_towards(&self, offset: Offset, size: u32) -> Result<(BatchScanner, Offset), LogFault> {
         let mut scanner = self.scan(0, size, ReadAhead::Small)?;
         let mut highest = offset.0.saturating_sub(self.base.0);
         for attempt in 0..ENTRIES_TRIED_MAX {

@@ -1,7 +1,7 @@
 //! The max timestamp of a segment, on which retention by time rests.
 //!
 //! The time index has no checksum. So its last entry counts only if the batch that it names has that timestamp, and the
-//! batches after that one are read too. Usually there are none. An index that disagrees with an intact batch is rebuilt.
+//! last batches are read too. An index that disagrees with an intact batch is rebuilt.
 
 use ids::Offset;
 use wire::batch::BatchHeader;
@@ -42,7 +42,7 @@ impl Segment {
     /// Returns the max timestamp, or `None` if the time index is wrong. Where a batch is damaged, the index is not.
     fn confirm_time_index(&self) -> Result<Option<MaxTimestamp>, LogFault> {
         let Some(entry) = self.search_index(|all| &all.times, SparseIndex::last)? else {
-            return self.scan_timestamps(0, self.no_timestamp(), |_, _| {}).map(Some);
+            return self.with_last_batches(0, self.no_timestamp()).map(Some);
         };
         let indexed = MaxTimestamp {
             timestamp: entry.timestamp,
@@ -65,7 +65,38 @@ impl Segment {
         {
             return Ok(None);
         }
-        self.scan_timestamps(position, indexed, |_, _| {}).map(Some)
+        self.with_last_batches(position, indexed).map(Some)
+    }
+
+    /// Adds the batches after the last entry of the offset index, which the time index covers only once the segment is closed.
+    fn with_last_batches(&self, position: u32, max_time: MaxTimestamp) -> Result<MaxTimestamp, LogFault> {
+        if self.size() == 0 {
+            return Ok(max_time);
+        }
+        let (scanner, _) = self.scan_towards(Offset(i64::MAX), self.size())?;
+        self.scan_timestamps(position.max(scanner.position() as u32), max_time, |_, _| {})
+    }
+
+    /// Reads every batch after the one with the max timestamp, in case the time index has lost its last entries. Usually
+    /// there is none. Call it before the segment is deleted for its age.
+    pub(crate) fn confirm_max_timestamp(&self) -> Result<(), LogFault> {
+        #[cfg(feature = "mutants")]
+        if crate::mutants::time_index_not_confirmed() {
+            return Ok(());
+        }
+        if self.has_own_indexes {
+            return Ok(());
+        }
+        let known = self.max_timestamp()?;
+        let Some(batch) = none_if_corrupt(self.find(known.offset, self.size()))? else {
+            return Ok(());
+        };
+        let found = self.scan_timestamps(batch.position, known, |_, _| {})?;
+        let mut cached = self.cached_max_timestamp();
+        if cached.is_none_or(|cached| cached.timestamp < found.timestamp) {
+            *cached = Some(found);
+        }
+        Ok(())
     }
 
     /// Replaces the entries in memory. The owner writes them when it next unloads the segment.

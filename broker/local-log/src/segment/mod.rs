@@ -59,6 +59,8 @@ pub(crate) struct Segment {
     max_timestamp: Mutex<Option<MaxTimestamp>>,
     /// The timestamp of the first batch, cached on first use.
     first_timestamp: OnceLock<i64>,
+    /// True if this process has built the indexes from the batches.
+    has_own_indexes: bool,
 }
 
 #[derive(Debug)]
@@ -112,6 +114,7 @@ impl Segment {
             indexes: RwLock::new(indexes),
             max_timestamp: Mutex::new(None),
             first_timestamp: OnceLock::new(),
+            has_own_indexes: false,
         }
     }
 
@@ -157,6 +160,7 @@ impl Segment {
             log,
             txn_index: TxnIndex::on_disk(txn_index, 0),
             first_timestamp: OnceLock::new(),
+            has_own_indexes: true,
             size: AtomicU32::new(size),
             indexes: RwLock::new(indexes),
             max_timestamp: Mutex::new(Some(MaxTimestamp {
@@ -191,6 +195,7 @@ impl Segment {
             size: AtomicU32::new(size),
             indexes: RwLock::new(kept),
             first_timestamp: OnceLock::new(),
+            has_own_indexes: false,
             max_timestamp: Mutex::new(None),
         })
     }

@@ -110,10 +110,6 @@ impl TxnIndex {
         Ok(bytes)
     }
 
-    pub(crate) fn entries(&self) -> Result<Vec<AbortedTxn>, LogFault> {
-        self.entries_at(0..self.count())
-    }
-
     /// Visits the entries whose marker is at or after `from` until `visit` returns true. Returns true if it stopped
     /// early.
     pub(crate) fn for_each_from(
@@ -164,7 +160,7 @@ impl TxnIndex {
         Ok(checksum)
     }
 
-    /// Like [`TxnIndex::entries`], but fails if the file has changed since its checksum was taken.
+    /// Returns all entries. Fails if the file has changed since its checksum was taken.
     pub(crate) fn verified_entries(&self) -> Result<Vec<AbortedTxn>, LogFault> {
         let bytes = self.verified_bytes()?;
         Ok(bytes
@@ -224,7 +220,7 @@ impl TxnIndex {
     /// [`TxnIndex::truncate_file`] to shorten the file.
     pub(crate) fn prefix(&self, end: Offset) -> Result<TxnIndex, LogFault> {
         let kept = self
-            .entries()?
+            .verified_entries()?
             .iter()
             .take_while(|entry| entry.last_offset < end)
             .count();
@@ -330,7 +326,7 @@ mod tests {
         let disk = SimDisk::new();
         disk.create_dir_all(Path::new("/d")).unwrap();
         let index = TxnIndex::on_disk(LazyFile::new(Arc::new(disk.clone()), "/d/x.txnindex".into()), 0);
-        assert_eq!(index.entries().unwrap(), []);
+        assert_eq!(index.verified_entries().unwrap(), []);
         assert!(!disk.exists(Path::new("/d/x.txnindex")).unwrap());
 
         index.append(entry(3, 9)).unwrap();
@@ -343,7 +339,7 @@ mod tests {
         assert_eq!(bytes[..34], first);
         let cut = index.prefix(Offset(12)).unwrap();
         cut.truncate_file().unwrap();
-        assert_eq!(cut.entries().unwrap(), [entry(3, 9)]);
+        assert_eq!(cut.verified_entries().unwrap(), [entry(3, 9)]);
         assert_eq!(disk.read_file(Path::new("/d/x.txnindex"), 100).unwrap().len(), 34);
     }
 }

@@ -7,7 +7,7 @@ use host::{Disk, Entropy, OpenMode, SeededEntropy, SimDisk, WallMs};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
     CleanShutdown, CommittedEpoch, DirOwner, FirstBatch, FutureLog, Gap, Log, LogConfig, LogDir, LogFault,
-    OpenOptions, ReadError, TopicPartition,
+    OpenOptions, TopicPartition,
 };
 use wire::batch::{Batch, Batches};
 
@@ -201,6 +201,50 @@ fn checkpoints_that_an_older_release_has_written_since_are_adopted() {
 }
 
 #[test]
+fn records_that_release_0_2_has_deleted_since_do_not_come_back() {
+    let (disk, _) = closed_log();
+    replace_text(
+        &disk,
+        Path::new("/logs/log-start-offset-checkpoint"),
+        "0 2\n",
+        "0 9\n",
+    );
+    replace_text(&disk, Path::new("/logs/.kafka_cleanshutdown"), "-1", "7");
+    assert_eq!(start(&disk).unwrap().0.log_start(), Offset(9));
+}
+
+#[test]
+fn a_missing_list_of_untrusted_logs_does_not_pass_for_an_empty_one() {
+    let (disk, _) = closed_log();
+    let mut log_dir = open_dir(&disk);
+    log_dir
+        .write_untrusted_logs(&[(orders(), "incomplete".to_owned())].into())
+        .unwrap();
+    log_dir.write_clean_shutdown(&CleanShutdown::default()).unwrap();
+    drop(log_dir);
+    assert_eq!(open_dir(&disk).untrusted_logs().unwrap().len(), 1);
+
+    disk.remove_file(Path::new("/logs/untrusted-log-checkpoint"))
+        .unwrap();
+    assert_eq!(open_dir(&disk).untrusted_logs(), None);
+}
+
+#[test]
+fn a_swap_file_with_a_changed_offset_replaces_no_segment() {
+    let (disk, written) = closed_log();
+    let first = nth_file(&disk, ".log", 0);
+    let mut bytes = disk.read_file(&first, 1 << 20).unwrap().to_vec();
+    let last_batch = bytes.len() - written[0].bytes.len();
+    bytes[last_batch + 5] ^= 1;
+    let swap = disk
+        .open(&first.with_extension("log.swap"), OpenMode::CreateNew)
+        .unwrap();
+    swap.write_at(&bytes, 0).unwrap();
+
+    assert_eq!(batches(&start(&disk).unwrap().0.view(), LOG_START), written);
+}
+
+#[test]
 fn missing_first_segments_are_a_gap_until_it_is_accepted_and_do_not_raise_the_log_start_offset() {
     for is_from_older_release in [false, true] {
         let (disk, _) = closed_log();
@@ -223,10 +267,8 @@ fn missing_first_segments_are_a_gap_until_it_is_accepted_and_do_not_raise_the_lo
             log.view()
                 .read_for_consumer(LOG_START, LOG_END, 1000, FirstBatch::Always, tail)
         };
-        assert!(matches!(
-            read(&log),
-            Err(ReadError::Fault(LogFault::Corrupt { .. }))
-        ));
+        assert!(read(&log).unwrap().is_none());
+        assert!(batches(&log.view(), LOG_START).is_empty() && log.view().scan_all(1000).is_err());
 
         log.accept_gaps_below(missing.end).unwrap();
         assert_eq!(read(&log).unwrap().unwrap().base_offset, missing.end);
@@ -304,7 +346,7 @@ fn a_follower_leaves_a_last_batch_after_a_gap_to_its_next_fetch() {
     let (_, mut follower) = new_log(config());
     let fetched = [&written[0].bytes[..], &written[5].bytes].concat();
     follower
-        .append_as_follower(&fetched.into(), LeaderEpoch(3), NOW)
+        .append_fetched(&fetched.into(), LeaderEpoch(3), NOW)
         .unwrap();
     assert_eq!(follower.log_end(), LOG_START.next());
 }

@@ -110,7 +110,7 @@ impl LogDirs {
             copies.retain(|other| !is_promoted(other));
         }
         self.locations.lock().insert(partition.clone(), dir);
-        self.distrust(partition, Distrust::Crashed);
+        self.distrust(partition, Distrust::Unproven);
         Ok(())
     }
 

@@ -113,7 +113,7 @@ impl LogDirs {
             let reason = if was_clean {
                 Distrust::Incomplete
             } else {
-                Distrust::Crashed
+                Distrust::Unproven
             };
             self.distrust(partition, reason);
         }
@@ -348,7 +348,7 @@ impl LogDirs {
             // The log is still in place, so its name stays taken.
             self.locations.lock().insert(partition.clone(), dir);
         } else {
-            self.end_distrust(partition);
+            self.untrusted.lock().remove(partition);
         }
         Ok(Some((dir, renamed?)))
     }

@@ -146,7 +146,7 @@ impl LogDirs {
                 let _owners = self.owners.lock();
                 self.dirs[dir.0].log_dir.lock().restore_stray(&stray)?;
                 self.locations.lock().insert(stray.partition.clone(), dir);
-                self.distrust(&stray.partition, Distrust::Crashed);
+                self.distrust(&stray.partition, Distrust::Unproven);
                 info!(partition = %stray.partition, "restored a stray log, because its topic was adopted");
             }
         }

@@ -40,9 +40,20 @@ impl LogDirs {
         *current = reason.max(*current);
     }
 
-    /// Records that a log counts again, or is gone.
-    pub fn end_distrust(&self, partition: &TopicPartition) {
-        self.untrusted.lock().remove(partition);
+    /// Replaces the reason why a log does not count, if there is one. Without a reason it counts again.
+    pub fn review_distrust(
+        &self,
+        partition: &TopicPartition,
+        review: impl FnOnce(Distrust) -> Option<Distrust>,
+    ) {
+        let mut untrusted = self.untrusted.lock();
+        let Some(reason) = untrusted.get_mut(partition) else {
+            return;
+        };
+        match review(*reason) {
+            Some(remaining) => *reason = remaining,
+            None => drop(untrusted.remove(partition)),
+        }
     }
 
     /// Returns the list to store in one directory.

@@ -2,8 +2,6 @@
 //!
 //! This module must not decide when a log counts. `broker_core::log_trust` decides that.
 
-use broker_core::log_trust::is_proven_complete;
-
 use super::LocalPartition;
 use crate::shared::LaneContext;
 use crate::stalled_work::Work;
@@ -23,9 +21,9 @@ impl LocalPartition {
     pub(super) fn publish_completeness(&self, shared: &LaneContext) {
         let assignment = self.replica.assignment();
         let gap = self.log.gaps().first();
-        if is_proven_complete(&assignment.state, assignment.me, gap.is_some()) {
-            shared.dirs.end_distrust(&self.handle.name);
-        }
+        shared.dirs.review_distrust(&self.handle.name, |reason| {
+            reason.in_state(&assignment.state, assignment.me, gap.is_some())
+        });
         let missing_end = self.handle.missing_end.lock().map(|(end, _)| end);
         let cause = match (gap, missing_end) {
             (Some(gap), _) => format!(

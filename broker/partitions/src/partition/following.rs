@@ -227,7 +227,7 @@ impl LocalPartition {
         leader_epoch: LeaderEpoch,
     ) -> Result<FollowerAppendInfo, AppendError> {
         self.prepare_append(shared).map_err(AppendError::Fault)?;
-        self.log.append_as_follower(batches, leader_epoch, shared.wall())
+        self.log.append_fetched(batches, leader_epoch, shared.wall())
     }
 
     pub(super) fn sync_as_needed(&mut self, need: SyncAction, shared: &LaneContext) -> Result<(), LogFault> {

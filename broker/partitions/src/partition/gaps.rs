@@ -2,7 +2,8 @@
 //!
 //! This module must not decide which. `broker_core::log_gap` decides that.
 
-use broker_core::log_gap::{GapAction, GapResponse};
+use broker_core::fetch::WakeReason;
+use broker_core::log_gap::{GapAction, GapResponse, end_of_other_copies};
 use broker_core::log_trust::Distrust;
 use broker_core::replica_fetcher::LogWriteOutcome;
 use broker_core::short_log::EarlierEnds;
@@ -26,26 +27,29 @@ impl LocalPartition {
         }
     }
 
-    /// Gives up the gaps of a leader whose partition has no other copy.
-    pub(super) fn accept_gaps_if_alone(&mut self, shared: &LaneContext) {
-        let assignment = self.replica.assignment();
-        let is_alone = assignment.state.replicas.len() == assignment.state.adding_replicas.len() + 1;
-        let Some(gap) = self
-            .log
-            .gaps()
-            .first()
-            .filter(|_| is_alone && self.handle.is_leader())
-        else {
+    /// Gives up the gaps of a leader whose records no follower has.
+    pub(super) fn give_up_gaps_without_copy(&mut self, shared: &LaneContext) {
+        if self.log.gaps().is_empty() {
+            return;
+        }
+        let remote = self.log.config().remote;
+        let Some(copied_end) = end_of_other_copies(&self.replica) else {
             return;
         };
-        // Retention then removes the local segments up to the gap, so that the object store serves it.
-        let remote = self.log.config().remote;
-        if remote.is_some_and(|remote| remote.is_stale || gap.offsets.end <= remote.end) {
+        if remote.is_some_and(|remote| remote.is_stale) {
             return;
         }
-        if let Err(fault) = self.give_up_gaps_below(shared, self.log.log_end()) {
+        // Retention removes the local segments up to a gap that the object store can serve.
+        let copied_end = copied_end.max(remote.map_or(Offset::ZERO, |remote| remote.end));
+        if self.log.gaps().iter().all(|gap| gap.offsets.end <= copied_end) {
+            return;
+        }
+        self.report_gaps(shared, |gap| copied_end < gap.offsets.end);
+        if let Err(fault) = self.log.accept_gaps_after(copied_end) {
             self.handle_fault(shared, "cannot write the segment checkpoint", &fault);
         }
+        self.publish_completeness(shared);
+        self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
     }
 
     /// Handles the response to a fetch at the first gap. Returns `None` if it applies as to any other log.
@@ -57,14 +61,11 @@ impl LocalPartition {
         let Some(gap) = self.log.gaps().first().cloned() else {
             return Ok(None);
         };
-        let assignment = self.replica.assignment();
-        if assignment.state.is_in_isr_or_elr(assignment.me) {
-            // The controller could still elect this log. The next heartbeat ends that.
-            return Ok(Some(LogWriteOutcome::CorruptRecords));
-        }
-        match op {
-            FollowerOp::Append { from, .. } if *from != gap.offsets.start => {}
+        let lost_compacted_records = gap.is_certain && self.log.config().cleanup.compacts();
+        let (action, from) = match op {
+            FollowerOp::Append { from, .. } if *from != gap.offsets.start => (GapAction::Wait, *from),
             FollowerOp::Append {
+                from,
                 batches,
                 high_watermark,
                 ..
@@ -75,23 +76,39 @@ impl LocalPartition {
                         .ok()
                         .map(|header| Offset(header.base_offset)),
                     leader_high_watermark: *high_watermark,
-                    lost_compacted_records: gap.is_certain && self.log.config().cleanup.compacts(),
+                    lost_compacted_records,
                 };
-                match response.action() {
-                    GapAction::Wait => {}
-                    GapAction::CopyFromGap => self.copy_again_from(shared, gap.offsets.start)?,
-                    GapAction::CopyAll => self.copy_again_from(shared, self.log.log_start())?,
-                    GapAction::Accept => self.give_up_gaps_below(shared, gap.offsets.end)?,
-                }
+                (response.action(), *from)
             }
+            // The leader may only lack that old epoch, because it has copied a compacted log.
+            FollowerOp::Truncate(end) if lost_compacted_records => (GapAction::CopyAll, *end),
+            FollowerOp::Truncate(end) => (GapAction::CopyFromGap, *end),
             FollowerOp::Restart(start) if gap.offsets.start < start.0 && start.0 < self.log.log_end() => {
                 // The leader has deleted those records on purpose.
                 self.log.accept_gaps_below(start.0)?;
+                (GapAction::Wait, start.0)
             }
+            _ if self.may_be_elected() => return Ok(Some(LogWriteOutcome::CorruptRecords)),
             _ => return Ok(None),
+        };
+        match action {
+            GapAction::Wait => {}
+            GapAction::Accept => {
+                self.report_gaps(shared, |other| *other == gap);
+                self.log.accept_gaps_below(gap.offsets.end)?;
+            }
+            _ if self.may_be_elected() => return Ok(Some(LogWriteOutcome::CorruptRecords)),
+            GapAction::CopyFromGap => self.copy_again_from(shared, from)?,
+            GapAction::CopyAll => self.copy_again_from(shared, from.min(self.log.log_start()))?,
         }
         self.publish_completeness(shared);
         Ok(Some(LogWriteOutcome::OffsetMismatch(self.local_log())))
+    }
+
+    /// Such a log must keep its records. The next heartbeat ends that.
+    fn may_be_elected(&self) -> bool {
+        let assignment = self.replica.assignment();
+        assignment.state.is_in_isr_or_elr(assignment.me)
     }
 
     /// Truncates the log, which then counts as short until it has all committed records again.
@@ -110,13 +127,16 @@ impl LocalPartition {
         truncated
     }
 
-    fn give_up_gaps_below(&mut self, shared: &LaneContext, end: Offset) -> Result<(), LogFault> {
-        let is_lost = |gap: &&Gap| gap.is_certain && gap.offsets.end <= end;
-        for gap in self.log.gaps().iter().filter(is_lost) {
+    fn report_gaps(&self, shared: &LaneContext, is_lost: impl Fn(&Gap) -> bool) {
+        for gap in self
+            .log
+            .gaps()
+            .iter()
+            .filter(|gap| gap.is_certain && is_lost(gap))
+        {
             warn!(partition = %self.handle.name, from = gap.offsets.start.0, to = gap.offsets.end.0,
                 "the records that the log lacked at startup are lost; see `millrace loss list`");
             self.report_loss(shared, LossEvidence::ShortLog, gap.offsets.clone());
         }
-        self.log.accept_gaps_below(end)
     }
 }

@@ -91,7 +91,7 @@ impl LocalPartition {
         }
         let start = self.log.log_start();
         let deleted = self.log.delete_old_segments(shared.wall());
-        self.accept_gaps_if_alone(shared);
+        self.give_up_gaps_without_copy(shared);
         self.publish_completeness(shared);
         if start < self.log.log_start() {
             self.on_log_start_moved(shared, LogStart(self.log.log_start()));

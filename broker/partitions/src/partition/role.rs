@@ -75,6 +75,7 @@ impl LocalPartition {
         // The read already returned any error to the follower; one here only means the state changed since.
         if let Ok(effects) = self.replica.on_follower_fetch(follower, fetch) {
             self.apply_effects(shared, effects);
+            self.give_up_gaps_without_copy(shared);
         }
     }
 

@@ -111,8 +111,6 @@ pub struct Candidate {
     pub missing_epoch: Option<LeaderEpoch>,
     /// The log is new or has lost records, and has not been in the ISR since.
     pub is_incomplete: bool,
-    /// It lacks records below its end.
-    pub has_gap: bool,
 }
 
 impl UncleanElection {

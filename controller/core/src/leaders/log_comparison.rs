@@ -29,7 +29,7 @@ impl LogComparison<'_> {
         // A single log is compared with nothing, so its report is not needed.
         let is_present = |broker| {
             self.any_available(|candidate| {
-                candidate.broker == broker && (candidate.log_end.is_some() || quorum.members.len() == 1)
+                candidate.broker == broker && (candidate.log_end.is_some() || self.candidates.len() == 1)
             })
         };
         let is_trusted_alone = mutants::is_selected(Mutant::CrashedLeaderTrusted)
@@ -60,28 +60,13 @@ impl LogComparison<'_> {
         candidates.any(|candidate| candidate.can_lead && condition(candidate))
     }
 
-    /// Returns the longest log, unless it lacks records and another has all that were committed.
+    /// Returns the longest log. One that lacks records gives way to another with the same end.
     fn best(&self) -> Option<Candidate> {
-        let mut ranked = self.ranked();
+        let ranked = self.ranked();
         let longest = self.longest(&ranked)?;
-        if !longest.is_incomplete {
-            return Some(longest);
-        }
-        ranked.retain(|candidate| !candidate.is_incomplete);
-        let intact = self
-            .longest(&ranked)
-            .filter(|other| self.can_replace(other, &longest));
-        Some(intact.unwrap_or(longest))
-    }
-
-    fn can_replace(&self, other: &Candidate, longest: &Candidate) -> bool {
-        // A gap is one of the losses that the quorum allows for, so another member has not lost power.
-        let allows_for_gap = self.quorum.as_ref().is_some_and(|quorum| quorum.needed > 1);
-        let is_complete = allows_for_gap
-            && other.log_end.is_some()
-            && self.state.last_known_elr.contains(&other.broker)
-            && !self.lacks_committed_records(*other);
-        other.log_end == longest.log_end || (longest.has_gap && is_complete)
+        let mut intact = ranked.iter().filter(|other| !other.is_incomplete);
+        let equal = intact.find(|other| longest.is_incomplete && other.log_end == longest.log_end);
+        Some(equal.copied().unwrap_or(longest))
     }
 
     fn longest(&self, ranked: &[Candidate]) -> Option<Candidate> {

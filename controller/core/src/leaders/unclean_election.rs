@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use ids::{BrokerId, PartitionId};
-use metadata::image::{Image, Partition};
+use metadata::image::{Image, LogReport, Partition};
 use metadata::record::{LeaderChange, LeaderRecovery, PartitionChanged, Record};
 use metadata::recovery_quorum::RecoveryQuorum;
 
@@ -166,7 +166,8 @@ fn candidates<'a>(
     state: &'a Partition,
 ) -> impl Iterator<Item = Candidate> + 'a {
     state.replicas.iter().map(move |&broker| {
-        let can_lead = can_lead(image, state, broker);
+        let is_readable = log_reports.get(image, broker, id) != Some(LogReport::UNREADABLE);
+        let can_lead = is_readable && can_lead(image, state, broker);
         // A candidate's report from an earlier leader epoch may be outdated by truncation or new records. For a replica
         // that cannot lead, it is the last available.
         let oldest = state.leader_epoch.0 - i32::from(!can_lead);
@@ -182,7 +183,6 @@ fn candidates<'a>(
             high_watermark: report.map(|report| report.committed_end),
             missing_epoch: report.and_then(|report| report.missing_epoch),
             is_incomplete: report.is_some_and(|report| report.is_incomplete),
-            has_gap: report.is_some_and(|report| report.has_gap),
         }
     })
 }

@@ -76,7 +76,12 @@ impl Broker {
         // Runs without a rollback send no lineage, so that they cover a controller that is behind the broker.
         let mut kinds = self.plan.faults.iter().map(|fault| fault.kind);
         let mut followed = None;
-        if kinds.any(|kind| matches!(kind, FaultKind::Rollback | FaultKind::Restore)) {
+        if kinds.any(|kind| {
+            matches!(
+                kind,
+                FaultKind::Rollback | FaultKind::LossyRecovery | FaultKind::Restore
+            )
+        }) {
             let stored = self.session.lineage.get().lineage;
             followed = stored
                 .terms

@@ -1,10 +1,11 @@
 //! A restarted broker that is in the ISR or ELR has every acknowledged record, because it may be elected. A diskless
-//! leader starts with an empty log, and `LeaderCompleteness` checks it after its takeover.
+//! leader starts with an empty log, and `LeaderCompleteness` checks it after its takeover. It also checks a broker
+//! that has lost a file, which the controller learns only when the broker has opened its logs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use ids::{Offset, PartitionId};
+use ids::{BrokerId, Offset, PartitionId};
 use metadata::image::Image;
 
 use super::Invariant;
@@ -15,6 +16,8 @@ use crate::observation::Observation;
 #[derive(Default)]
 pub struct RestartedHasAcknowledged {
     acknowledged: BTreeMap<PartitionId, Offset>,
+    /// The brokers that have lost a file, until they are unfenced.
+    damaged: BTreeSet<BrokerId>,
     newest: NewestImage,
     /// The last image that was committed. A rollback does not replace it, because brokers can still be applying the lost
     /// history until the controllers commit again.
@@ -35,13 +38,20 @@ impl Invariant for RestartedHasAcknowledged {
     }
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
-        if self.newest.advance(observation).is_some() {
+        if let Some(before) = self.newest.advance(observation) {
             self.image = Arc::clone(&self.newest.image);
+            let is_fenced =
+                |image: &Image, id: &BrokerId| image.brokers.get(id).is_none_or(|broker| broker.fenced);
+            self.damaged
+                .retain(|id| !is_fenced(&before, id) || is_fenced(&self.image, id));
         }
         match observation {
             Observation::Acknowledged { partition, end, .. } => {
                 let existing = self.acknowledged.entry(*partition).or_default();
                 *existing = (*existing).max(*end);
+            }
+            Observation::FileLost { broker } => {
+                self.damaged.insert(*broker);
             }
             Observation::Opened {
                 by,
@@ -59,6 +69,7 @@ impl Invariant for RestartedHasAcknowledged {
                 if let Some(end) = self.acknowledged.get(partition)
                     && is_same_incarnation
                     && may_lead
+                    && !self.damaged.contains(&by.broker)
                     && !self.image.is_diskless(partition.topic)
                     && log_end < end
                 {

@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use host::{Disk, EntryKind, OpenMode, SimDisk};
+use ids::BrokerId;
 
 use super::{World, WorldEvent};
 use crate::coverage::Mark;
 use crate::message::NodeId;
+use crate::observation::Observation;
 use crate::plan::Fault;
 use crate::rng::Rng;
 
@@ -78,6 +80,9 @@ impl World {
         }
         if !is_derived(&path) {
             self.lost_data.insert(broker, self.brokers[&broker].boot);
+            self.observe(&Observation::FileLost {
+                broker: BrokerId(broker),
+            });
         }
         self.coverage.hit(Mark::FileDamaged);
         self.log_trace(format!("{} of broker {broker} is {damage:?}", path.display()));
