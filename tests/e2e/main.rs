@@ -20,6 +20,7 @@ mod consumer_lag;
 mod consumer_protocol;
 mod container;
 mod cordons;
+mod damaged_files;
 mod damaged_records;
 mod delegation_tokens;
 mod directories;

@@ -9,7 +9,7 @@ use std::ops::Range;
 use ids::Offset;
 
 use crate::offsets::HighWatermark;
-use crate::replica::{Replica, Role};
+use crate::replica::{IsrEligibility, Replica, Role};
 
 /// The leader's response to a fetch at the start of a gap.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,19 +51,24 @@ impl GapResponse {
 }
 
 /// Returns the offset after which a leader's gaps are lost, because no follower's log goes further. Returns `None` on a
-/// follower, and while a follower has not fetched yet. After an unclean election, such a follower has been given up.
+/// follower, and while a follower has not fetched yet. An unclean election has given up the followers that are down.
 #[must_use]
 pub fn end_of_other_copies(replica: &Replica) -> Option<Offset> {
     let Role::Leader(leader) = replica.role() else {
         return None;
     };
-    let state = &replica.assignment().state;
+    let assignment = replica.assignment();
+    let state = &assignment.state;
     let is_unclean = state.last_unclean_epoch == Some(state.leader_epoch);
+    let is_running = |follower| {
+        let registration = assignment.registrations.get(follower);
+        registration.is_some_and(|registration| registration.eligibility == IsrEligibility::Active)
+    };
     let mut furthest = Offset::ZERO;
-    for progress in leader.followers().values() {
+    for (follower, progress) in leader.followers() {
         match progress.log_end {
             Some(end) => furthest = furthest.max(end.0),
-            None if is_unclean => {}
+            None if is_unclean && !is_running(follower) => {}
             None => return None,
         }
     }
@@ -72,7 +77,24 @@ pub fn end_of_other_copies(replica: &Replica) -> Option<Offset> {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
+    use crate::testing::{assignment, at, log};
+
+    #[test]
+    fn an_unclean_leader_waits_only_for_the_followers_that_run() {
+        let end_with = |is_unclean: bool, eligibility| {
+            let assigned = assignment(1, Some(1), &[1, 2], 1)
+                .with_state(|state| state.last_unclean_epoch = is_unclean.then_some(state.leader_epoch))
+                .with_eligibility(2, eligibility);
+            let (leader, _) = Replica::open(assigned, log(50, 50), Duration::from_secs(30), at(0));
+            end_of_other_copies(&leader)
+        };
+        assert_eq!(end_with(true, IsrEligibility::Fenced), Some(Offset::ZERO));
+        assert_eq!(end_with(true, IsrEligibility::Active), None);
+        assert_eq!(end_with(false, IsrEligibility::Fenced), None);
+    }
 
     #[test]
     fn later_records_are_given_up_only_for_a_leader_that_has_the_missing_ones_or_differs() {

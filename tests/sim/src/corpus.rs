@@ -12,6 +12,9 @@ pub const BIT_ROT_MARKS: &[Mark] = &[
     Mark::CorruptionTruncated,
 ];
 
+/// Marks for files that are missing or damaged, which dedicated runs must reach.
+pub const FILE_DAMAGE_MARKS: &[Mark] = &[Mark::FileDamaged, Mark::GapCopied];
+
 /// Marks for a crash during compaction, which dedicated runs must reach.
 pub const CLEANER_MARKS: &[Mark] = &[
     Mark::CrashAtCleanerWrite,
@@ -171,6 +174,7 @@ pub fn required() -> Vec<Mark> {
         ![
             NOT_REQUIRED,
             BIT_ROT_MARKS,
+            FILE_DAMAGE_MARKS,
             CLEANER_MARKS,
             VERSION_MARKS,
             ROLLBACK_MARKS,

@@ -11,7 +11,7 @@
 use std::collections::BTreeMap;
 
 use super::{CLEAN_SHUTDOWN, CLEANER_OFFSETS, HIGH_WATERMARKS, LOG_STARTS, LogDir, RECOVERY_POINTS};
-use super::{COMMITTED_EPOCHS, EMPTY_LOGS, UNTRUSTED_LOGS};
+use super::{COMMITTED_EPOCHS, Checksums, EMPTY_LOGS, UNTRUSTED_LOGS};
 use crate::checkpoint::{self, verified_lines, with_checksum};
 use crate::errors::LogFault;
 use crate::files::{read_if_exists, read_text, remove_if_exists};
@@ -28,9 +28,6 @@ const CHECKPOINTS: [&str; 7] = [
 ];
 /// After a failed write the file may have either contents. This many are remembered.
 const CONTENTS_MAX: usize = 8;
-
-/// The checksums that each checkpoint may have, by its name.
-pub(super) type Checksums = BTreeMap<String, Vec<u32>>;
 
 /// A checkpoint as a start finds it.
 struct StoredCheckpoint {

@@ -16,7 +16,6 @@ use std::path::{Path, PathBuf};
 
 use host::{EntryKind, LockGuard};
 
-use self::checksums::Checksums;
 use self::identity::{create_identity, verify_owner};
 use crate::checkpoint::{self, CleanShutdown, CommittedEpoch};
 use crate::errors::LogFault;
@@ -29,6 +28,9 @@ use ids::{DirectoryId, Offset, TopicId};
 
 pub use self::identity::{DirIdentity, DirOwner, LogDirError};
 pub use self::stored_logs::StoredEnd;
+
+/// The checksums that each checkpoint may have, by its name.
+type Checksums = BTreeMap<String, Vec<u32>>;
 
 /// A partition's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]

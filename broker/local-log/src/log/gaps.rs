@@ -72,6 +72,13 @@ impl Log {
         self.checkpoint_segments_except(0..0)
     }
 
+    /// A process that was killed may have written the file without a sync.
+    pub(crate) fn sync_segment_checkpoint_again(&mut self) {
+        if self.segments.len() > 1 {
+            self.mark_unsynced(self.dir.join(SEGMENT_CHECKPOINT));
+        }
+    }
+
     pub(super) fn checkpoint_segments_after_roll(&mut self) -> Result<(), LogFault> {
         let count = self.segments.len();
         if count <= ROLLS_PER_CHECKPOINT || count.is_multiple_of(ROLLS_PER_CHECKPOINT) {

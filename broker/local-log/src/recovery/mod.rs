@@ -79,18 +79,10 @@ impl Log {
         let epochs = recovery.epochs;
         let report = recovery.report;
         let gaps = recovery.gaps;
-        let high_watermark = options
-            .high_watermark
-            .clamp(log_start.max(segments[0].base), log_end);
+        let bounds = initial_bounds(log_start, segments[0].base, log_end, options);
         let recovery_point = options.recover_from.unwrap_or(log_end).min(log_end);
         let active = ActiveSegment::new(host, &config, active_roll_timestamp(&segments), now);
         let dir_state = dir_state_after_open(options, &report);
-        let bounds = LogBounds {
-            log_start,
-            last_stable: log_start,
-            high_watermark,
-            log_end,
-        };
         let mut log = Log::from_parts(LogParts {
             host: host.clone(),
             dir: dir.to_owned(),
@@ -119,10 +111,22 @@ impl Log {
         self.trim_gaps();
         self.checkpoint_txn_indexes()?;
         self.checkpoint_segments()?;
+        if options.recover_from.is_some() {
+            self.sync_segment_checkpoint_again();
+        }
         self.rewrite_recovered(options.recover_from, report.truncated_tail.is_some())?;
         let high_watermark = self.bounds().high_watermark;
         self.publish(high_watermark, self.last_stable_offset(high_watermark));
         Ok(())
+    }
+}
+
+fn initial_bounds(log_start: Offset, first_base: Offset, log_end: Offset, options: OpenOptions) -> LogBounds {
+    LogBounds {
+        log_start,
+        last_stable: log_start,
+        high_watermark: options.high_watermark.clamp(log_start.max(first_base), log_end),
+        log_end,
     }
 }
 

@@ -1,6 +1,6 @@
 //! The journal: one sync for many logs, and its replay after a power loss.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -36,6 +36,14 @@ fn journaled(config: LogConfig) -> LogConfig {
     }
 }
 
+fn open_log_dir(host: &LogHost) -> LogDir {
+    let owner = DirOwner {
+        cluster_id: "a cluster".into(),
+        node_id: 1,
+    };
+    LogDir::open(host, Path::new("/logs"), &owner).unwrap()
+}
+
 impl Broker {
     /// Returns a broker whose logs each have one durable batch, so that their next syncs use the journal.
     fn new(config: LogConfig, logs: usize) -> Broker {
@@ -52,11 +60,7 @@ impl Broker {
     }
 
     fn start(host: LogHost, disk: SimDisk, config: LogConfig) -> Broker {
-        let owner = DirOwner {
-            cluster_id: "a cluster".into(),
-            node_id: 1,
-        };
-        let mut log_dir = LogDir::open(&host, Path::new("/logs"), &owner).unwrap();
+        let mut log_dir = open_log_dir(&host);
         Broker {
             journal: log_dir.open_journal(&[]).unwrap(),
             disk,
@@ -142,6 +146,27 @@ fn one_sync_makes_the_appends_of_many_logs_durable() {
         assert_eq!(next.contents(), written);
         assert!(!next.has_journal_file());
         assert_eq!(files(&next.disk, ".tmp"), [""; 0]);
+    }
+}
+
+#[test]
+fn a_log_that_was_moved_to_another_log_directory_after_a_power_loss_is_replayed() {
+    for seed in 0..16 {
+        let mut broker = Broker::new(LogConfig::default(), 1);
+        broker.append_to_all();
+        broker.flush().unwrap();
+        let written = broker.contents();
+        broker.disk.crash(seed);
+        let other_dir = PathBuf::from("/other");
+        let moved = other_dir.join("orders-0");
+        broker.disk.create_dir_all(&other_dir).unwrap();
+        broker.disk.rename(Path::new("/logs/orders-0"), &moved).unwrap();
+
+        let mut log_dir = open_log_dir(&broker.host);
+        log_dir.open_journal(&[other_dir]).unwrap();
+
+        let (log, _) = Log::open(&broker.host, &moved, broker.config, unclean_options(0), NOW).unwrap();
+        assert_eq!([read_all(&log.view(), Offset::ZERO)], *written, "seed {seed}");
     }
 }
 

@@ -226,6 +226,7 @@ fn gap_between_segments_causes_no_truncation() {
 
             assert_eq!(report.truncated_tail, None);
             assert_eq!(log.log_end(), Offset(90));
+            log.accept_gaps_below(Offset(90)).unwrap();
             let found: BTreeSet<i64> = offset_ranges(&log.view()).iter().map(|span| span.0).collect();
             let expected = (0..90).step_by(3).filter(|at| !(bases[2]..bases[3]).contains(at));
             assert_eq!(found, expected.collect());
@@ -287,6 +288,9 @@ fn offsets_may_jump_within_a_segment() {
         let (mut log, report) = reopen(&disk, small_segments(), options);
 
         assert_eq!(report.truncated_tail, None);
+        // After a crash, the last jump may be damage, so another replica is asked first. Nothing is listed as lost.
+        assert!(log.gaps().iter().all(|gap| !gap.is_certain));
+        log.accept_gaps_below(log.log_end()).unwrap();
         assert_eq!(offset_ranges(&log.view()).len(), offsets.len(), "{options:?}");
         assert_eq!(append(&mut log, &values(1)).first_offset, Offset(3_000_000_008));
         assert_eq!(offset_ranges(&log.view())[3].0, 3_000_000_000);

@@ -458,3 +458,26 @@ fn records_that_a_killed_process_truncated_do_not_return_after_an_append() {
         assert!(left == before || left == after, "seed {seed}");
     }
 }
+
+/// A start after a graceful stop takes the files as they are.
+#[test]
+fn records_that_a_killed_process_truncated_do_not_return_after_a_graceful_stop() {
+    for seed in 0..32 {
+        let (disk, mut log) = new_log(small_segments());
+        append(&mut log, &values(11));
+        append(&mut log, &sized_batch(3, 20));
+        sync(&mut log);
+        let _never_synced = log.truncate_to(Offset(11)).unwrap();
+        drop(log);
+
+        let (mut log, _) = reopen(&disk, small_segments(), unclean_options(11));
+        if let Some(job) = log.close().unwrap() {
+            log.finish_sync(job.run().unwrap());
+        }
+        log.finish_close().unwrap();
+        disk.crash(seed);
+
+        let (log, _) = reopen(&disk, small_segments(), clean_options());
+        assert_eq!(log.log_end(), Offset(11), "seed {seed}");
+    }
+}

@@ -70,15 +70,7 @@ impl LogDirs {
             match log_ownership::classify_existing_log(found, is_empty, topic) {
                 ExistingLog::SameTopic => {
                     owners.claim(partition.clone(), topic);
-                    if log.log_end() < self.checkpointed_recovery_point(partition, dir) {
-                        self.distrust(partition, Distrust::Incomplete);
-                    }
-                    // A log that lost its tail needs a lower recovery point, because new appends are not durable. If
-                    // the disk is too full to write it now, it is written before the next append.
-                    match self.lower_recovery_point(partition, dir, log.recovery_point()) {
-                        Err(fault) if fault.is_retriable() => {}
-                        lowered => lowered?,
-                    }
+                    self.compare_with_recovery_point(partition, dir, &log)?;
                     let index = PartitionIndex(partition.partition);
                     if !self.is_in_assigned_dir(PartitionId { topic, index }, dir, assigned) {
                         self.log_misplaced(partition, dir, assigned);
@@ -108,16 +100,35 @@ impl LogDirs {
             }
         }
         if !is_known_empty {
-            // A power loss can take a new log that never had a record.
-            let was_clean = self.dirs.iter().all(|dir| dir.was_clean);
-            let reason = if was_clean {
-                Distrust::Incomplete
-            } else {
-                Distrust::Unproven
-            };
-            self.distrust(partition, reason);
+            self.distrust(partition, self.distrust_of_new_log());
         }
         self.create_log(&mut owners, partition, topic, assigned, config, now)
+    }
+
+    /// Notices a log that has lost its tail. It needs a lower recovery point, because new appends are not durable.
+    fn compare_with_recovery_point(
+        &self,
+        partition: &TopicPartition,
+        dir: DirIndex,
+        log: &Log,
+    ) -> Result<(), LogFault> {
+        if log.log_end() < self.checkpointed_recovery_point(partition, dir) {
+            self.distrust(partition, Distrust::Incomplete);
+        }
+        match self.lower_recovery_point(partition, dir, log.recovery_point()) {
+            // The disk is too full, so it is written before the next append.
+            Err(fault) if fault.is_retriable() => Ok(()),
+            lowered => lowered,
+        }
+    }
+
+    /// A power loss can take a log that never had a record, so only after a clean shutdown is a missing log incomplete.
+    fn distrust_of_new_log(&self) -> Distrust {
+        if self.dirs.iter().all(|dir| dir.was_clean) {
+            Distrust::Incomplete
+        } else {
+            Distrust::Unproven
+        }
     }
 
     fn open_existing_log(

@@ -34,8 +34,13 @@ impl LocalPartition {
             (None, Some(end)) => format!("it lacks committed records below offset {end}, which it once had"),
             (None, None) => return self.handle.stalled.clear(Work::MissingRecords),
         };
-        let next_step =
-            "start the partition's other brokers; this one then copies the records, or lists them as lost";
+        // A controller of this release replaces such a leader by itself.
+        let is_replaceable = assignment.state.leader == Some(assignment.me) && assignment.state.isr.len() > 1;
+        let next_step = if gap.is_some() && is_replaceable {
+            "upgrade the controllers, or restart this broker, so that another replica leads; this one then copies the records"
+        } else {
+            "start the partition's other brokers; this one then copies the records, or lists them as lost"
+        };
         self.handle
             .stalled
             .record(Work::MissingRecords, cause, next_step.to_owned(), shared.now());

@@ -151,6 +151,10 @@ impl std::fmt::Display for UncleanElection {
                 "broker {chosen} becomes leader of {name}, but has not reported its log end offset"
             )?,
         }
+        let mut replicas = self.replicas.iter();
+        if replicas.any(|replica| replica.broker == chosen && replica.is_incomplete) {
+            f.write_str(", although its log is incomplete")?;
+        }
         match self.records_lost() {
             Some(count @ 1..) => write!(f, ": at least {count} committed records are lost"),
             _ => f.write_str(": it is unknown whether committed records are lost"),

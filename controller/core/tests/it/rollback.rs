@@ -10,7 +10,7 @@ use controller_core::driver::event::Effect;
 use controller_core::refusal::Refusal;
 use controller_core::rollback::adoption::may_have_unlisted_topics;
 use ids::{BrokerId, DirectoryId, LeaderEpoch, Offset, PartitionId, PartitionIndex, Term, Uuid};
-use metadata::image::{Image, Partition};
+use metadata::image::{Image, LogEndPosition, LogReport, Partition};
 use metadata::inventory::Inventory;
 use metadata::mirror::MirrorState;
 use metadata::record::ConfigResource;
@@ -324,6 +324,24 @@ fn with_a_minimum_isr_of_two_one_broker_may_stay_away_but_an_empty_disk_does_not
 }
 
 #[test]
+fn logs_that_their_brokers_distrust_do_not_outvote_a_broker_that_is_away() {
+    let disaster = Disaster::new(&[("min.insync.replicas", "2")], |_| {});
+    let mut cluster = disaster.recovered_quorum();
+    let partial = ReplicaLog {
+        is_untrusted: true,
+        ..ending(0, 0, 4)
+    };
+    disaster.rejoin_with_old(&mut cluster, 1, partial);
+    disaster.rejoin_with_old(&mut cluster, 2, ending(0, 0, 3));
+    cluster.advance(SESSION_AND_GRACE);
+    assert_eq!(state(&cluster, "old").leader, None);
+
+    disaster.rejoin_with_old(&mut cluster, 3, ending(0, 0, 9));
+
+    assert_eq!(state(&cluster, "old").isr, [BrokerId(3)]);
+}
+
+#[test]
 fn a_minimum_isr_that_is_raised_after_the_rollback_does_not_shorten_the_wait() {
     let topic = ConfigResource::Topic("old".to_owned());
     for resource in [topic, ConfigResource::ClusterDefault] {
@@ -374,13 +392,28 @@ fn a_partition_that_was_served_before_the_rollback_was_noticed_keeps_its_leader(
     let mut cluster = disaster.restored_volume();
     let last_leader = state(&cluster, "old").last_known_leader.unwrap();
     cluster.start(&[last_leader.0]);
+    let old = first_partition(&disaster.lost, "old");
+    let report = LogReport {
+        leader_epoch: state(&cluster, "old").leader_epoch,
+        log_end: LogEndPosition {
+            last_epoch: Some(LeaderEpoch(0)),
+            end_offset: 4,
+        },
+        before_last_epoch: None,
+        committed_end: 4,
+        missing_epoch: None,
+        is_incomplete: false,
+        has_gap: false,
+    };
+    let reports = &mut cluster.brokers.get_mut(&last_leader).unwrap().logs;
+    reports.insert(old, report);
     cluster.advance(SESSION_AND_GRACE);
     let other = last_leader.0 % 3 + 1;
 
     let set_aside = disaster.rejoin_with_old(&mut cluster, other, ending(3, 0, 1_000));
 
     assert_eq!(state(&cluster, "old").leader, Some(last_leader));
-    assert_eq!(set_aside, [first_partition(&disaster.lost, "old")]);
+    assert_eq!(set_aside, [old]);
 }
 
 #[test]

@@ -146,7 +146,9 @@ impl PartitionExplainer<'_> {
             explanation.causes.extend(self.replica_unavailability(*id));
             if !state.is_in_isr_or_elr(*id) {
                 let text = if complete_before_crash(state).any(|crashed| crashed == *id) {
-                    format!("broker {id} had all committed records, but did not shut down cleanly")
+                    format!(
+                        "broker {id} had all committed records, but did not shut down cleanly or has lost a file"
+                    )
                 } else {
                     format!("broker {id} is not eligible to lead, because it may lack committed records")
                 };

@@ -12,7 +12,7 @@ use coordinators::shard::{Now, ReplyId};
 use coordinators::transaction;
 use host::{Disk as _, SeededEntropy, SimDisk, WallMs};
 use ids::Offset;
-use local_log::{Log, LogConfig, LogHost, OpenOptions};
+use local_log::{CleanupPolicy, Log, LogConfig, LogHost, OpenOptions};
 use wire::batch::{BatchBuilder, BatchHeader, HEADER_SIZE, update_checksum};
 use wire::codec::Codec;
 
@@ -102,8 +102,11 @@ fn log_of(disk: &SimDisk, segments: &[(i64, Vec<u8>)]) -> Log {
         disk: Arc::new(disk),
         entropy: Arc::new(SeededEntropy::new(1)),
     };
-    let opening = OpenOptions::default();
-    Log::open(&host, dir, LogConfig::default(), opening, WallMs(0))
+    let config = LogConfig {
+        cleanup: CleanupPolicy::Compact,
+        ..LogConfig::default()
+    };
+    Log::open(&host, dir, config, OpenOptions::default(), WallMs(0))
         .unwrap()
         .0
 }

@@ -60,13 +60,13 @@ pub fn stray_logs(nodes: &[ReportingNode<'_>]) -> Vec<Risk> {
             let folders = format!("{}/*-stray", shell_quote(&dir.path));
             risks.push(Risk {
                 text: format!(
-                    "{node} keeps {} ({}) of deleted or moved partitions, to which no retention applies",
+                    "{node} keeps {} ({}) of partitions that were deleted, moved or damaged, to which no retention applies",
                     pluralize(dir.stray_logs, "stray log"),
                     format_bytes(dir.stray_log_bytes)
                 ),
                 fix: format!(
                     "list them there with `du -sh {folders}`, and remove those that you do not need; the broker can keep \
-                     running"
+                     running. One whose partition is in `millrace loss list` may have the lost records"
                 ),
             });
         }
