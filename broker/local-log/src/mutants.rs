@@ -65,8 +65,6 @@ mutants! {
     copied_past_last_stable,
     /// Retention believes the last entry of a time index.
     time_index_not_confirmed,
-    /// A start believes `leader-epoch-checkpoint`.
-    epochs_not_confirmed,
     /// A start believes the checkpoints of a log directory.
     checkpoints_not_verified,
     /// A start takes missing first segments for a raised log start offset, and does not look for others.

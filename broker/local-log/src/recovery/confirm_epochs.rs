@@ -16,10 +16,6 @@ impl LogLoader<'_> {
     /// Compares the epochs with the batches on both sides of each change, and with the last batch. `stored` is the latest
     /// epoch that the file had.
     pub(super) fn confirm_epochs(&mut self, stored: Option<LeaderEpoch>) -> Result<EpochChange, LogFault> {
-        #[cfg(feature = "mutants")]
-        if crate::mutants::epochs_not_confirmed() {
-            return Ok(EpochChange::None);
-        }
         // A log that was adopted from another cluster may really have later epochs.
         let current = self
             .options

@@ -37,6 +37,18 @@ const fn by_sim_with(name: &'static str, options: &'static str, invariant: &'sta
     }
 }
 
+/// A mutant that shows only if one particular file is lost at the right time.
+const fn by_long_search(name: &'static str, options: &'static str, invariant: &'static str) -> Mutant {
+    Mutant {
+        name,
+        checker: Checker::Seeds {
+            max_seeds: 1000,
+            options,
+            invariant,
+        },
+    }
+}
+
 /// A compaction mutant, with options that enable compaction in every run.
 const fn by_cleaner_sim(name: &'static str, invariant: &'static str) -> Mutant {
     by_sim_with(name, "--only cleaner-crash,isolate", invariant)
@@ -547,6 +559,26 @@ pub const ALL: &[Mutant] = &[
         "balancer_trusts_its_plan",
         "--balancer --only reassign,crash --without groups",
         "no process raises an alarm",
+    ),
+    by_long_search(
+        "time_index_not_confirmed",
+        "--tiered --only damage-file --topology 1+3 --without groups",
+        "no log start passes retained records",
+    ),
+    by_long_search(
+        "checkpoints_not_verified",
+        "--only damage-file --topology 1+3 --without groups",
+        "the oracle: Lost",
+    ),
+    by_long_search(
+        "missing_segments_unnoticed",
+        "--only damage-file --topology 1+3 --without groups",
+        "the oracle: Lost",
+    ),
+    by_long_search(
+        "restart_restores_trust",
+        "--script lossy-recovery@2000+500,hand-over@22000+100 --topology 1+3 --without groups,directories",
+        "leaders have all acknowledged records",
     ),
     by_sim_with(
         "fences_on_one_witness",

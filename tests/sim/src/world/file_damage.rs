@@ -16,6 +16,7 @@ use crate::observation::Observation;
 use crate::plan::Fault;
 use crate::rng::Rng;
 
+const LOG_DIR: &str = "/data";
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const PAGE_BYTES: usize = 4096;
 /// The ends of the names of the files that a broker can do without.
@@ -74,7 +75,7 @@ impl World {
         let Some(path) = pick_file(&disk, may_lose_data, &mut rng) else {
             return;
         };
-        let damage = *rng.pick(damage_kinds(&path));
+        let damage = *rng.pick(damage_kinds(&disk, &path));
         if apply(&disk, &path, damage, &mut rng).is_err() {
             return;
         }
@@ -93,8 +94,12 @@ fn is_derived(path: &Path) -> bool {
     DERIVED.iter().any(|end| path.to_string_lossy().ends_with(end))
 }
 
-fn damage_kinds(path: &Path) -> &'static [Damage] {
+fn damage_kinds(disk: &SimDisk, path: &Path) -> &'static [Damage] {
+    let entries = disk.list(Path::new(LOG_DIR)).unwrap_or_default();
+    let has_journal = entries.iter().any(|entry| entry.name.ends_with(".journal"));
     match path.extension().and_then(|extension| extension.to_str()) {
+        // The replay would leave a hole in a segment that was cut, and such a log waits for an operator.
+        Some("log") if has_journal => &[Damage::Removed],
         Some("log") => &[Damage::Removed, Damage::Cut],
         // A broker does not start with a damaged `meta.properties`.
         Some("properties") => &[Damage::Removed],
@@ -108,10 +113,10 @@ fn damage_kinds(path: &Path) -> &'static [Damage] {
     }
 }
 
-/// Picks a kind of file first, so that the many indexes do not crowd out the checkpoints. A third are segments.
+/// Picks a kind of file first, so that the many indexes do not crowd out the checkpoints. Half are segments or time indexes.
 fn pick_file(disk: &SimDisk, may_lose_data: bool, rng: &mut Rng) -> Option<PathBuf> {
     let mut by_kind: BTreeMap<String, Vec<PathBuf>> = BTreeMap::new();
-    let mut dirs = vec![PathBuf::from("/data")];
+    let mut dirs = vec![PathBuf::from(LOG_DIR)];
     while let Some(dir) = dirs.pop() {
         for entry in disk.list(&dir).ok()? {
             let path = dir.join(&entry.name);
@@ -125,8 +130,9 @@ fn pick_file(disk: &SimDisk, may_lose_data: bool, rng: &mut Rng) -> Option<PathB
         }
     }
     let kinds: Vec<&Vec<PathBuf>> = by_kind.values().collect();
-    let files = match by_kind.get(".log") {
-        Some(segments) if rng.per_mille(333) => segments,
+    let favoured = by_kind.get(*rng.pick(&[".log", ".log", ".timeindex"]));
+    let files = match favoured {
+        Some(files) if rng.per_mille(500) => files,
         _ if kinds.is_empty() => return None,
         _ => rng.pick(&kinds),
     };

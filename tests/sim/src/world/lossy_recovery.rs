@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::steps::LossyRecoveryStep;
 use super::{World, WorldEvent};
+use crate::coverage::Mark;
 use crate::message::NodeId;
 use crate::plan::Fault;
 use crate::rng::Rng;
@@ -38,6 +39,10 @@ impl World {
             (recovered_at, LossyRecoveryStep::RollBack(fault)),
             (
                 recovered_at + rng.duration(Duration::from_secs(1), Duration::from_secs(3)),
+                LossyRecoveryStep::Stop(losing),
+            ),
+            (
+                recovered_at + rng.duration(Duration::from_secs(3), Duration::from_secs(5)),
                 LossyRecoveryStep::Stop(losing),
             ),
         ];
@@ -80,8 +85,15 @@ impl World {
         }
         let is_allowed = match self.unaccepted_rollback {
             None => self.may_lose_disk(broker),
-            // Every election is deferred, so no replica is needed as the last complete one.
-            Some(_) => self.lost_data.is_empty() && self.min_isr > 1,
+            // Every election is deferred, so no replica is needed as the last complete one. The older metadata does not show
+            // whether an earlier empty disk has been filled, and a broker with an empty disk cannot reveal a restored volume.
+            Some(_) => {
+                let is_unreached = |mark| self.coverage.count(mark) == 0;
+                self.lost_data.is_empty()
+                    && self.min_isr > 1
+                    && is_unreached(Mark::DiskWiped)
+                    && is_unreached(Mark::VolumeRestored)
+            }
         };
         if !is_allowed || !self.crash(NodeId::Broker(broker), fault.duration) {
             return None;

@@ -1,6 +1,7 @@
 //! Full disks, failed syncs and power losses.
 
-use sim::assertions::assert_reaches;
+use sim::assertions::{assert_marks, assert_reaches};
+use sim::corpus;
 use sim::pattern::{Pattern, logged};
 use sim::timeline::Condition::*;
 use sim::timeline::Fact::*;
@@ -204,4 +205,10 @@ fn two_syncs_without_space_that_are_far_apart_do_not_fail_the_disk() {
             .after_ms(2000)
             .without(Started),
     );
+}
+
+#[test]
+fn a_replica_with_a_damaged_file_copies_what_it_lacks() {
+    let runs = "20 --seeds 8 --only damage-file --topology 1+3 --without groups";
+    assert_marks(&[runs], corpus::FILE_DAMAGE_MARKS);
 }
