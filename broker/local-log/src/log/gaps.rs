@@ -90,7 +90,8 @@ impl Log {
     /// Lists the closed segments but those with these indexes, which are about to change. On a full disk the file is
     /// removed instead, unless it is the evidence of a gap.
     pub(super) fn checkpoint_segments_except(&mut self, changing: Range<usize>) -> Result<(), LogFault> {
-        let must_stay = changing.is_empty() && self.gaps().iter().any(|gap| gap.is_certain);
+        let has_certain_gap = self.gaps().iter().any(|gap| gap.is_certain);
+        let must_stay = changing.is_empty() && has_certain_gap;
         let text = self.segment_checkpoint(changing).format();
         let crc = crc32c::crc32c(text.as_bytes());
         if self.segment_checkpoint_crc == Some(crc) {
@@ -99,7 +100,14 @@ impl Log {
         let path = self.dir.join(SEGMENT_CHECKPOINT);
         self.segment_checkpoint_crc = None;
         if !text.is_empty() {
-            match replace_unsynced(&*self.host.disk, &path, text.as_bytes()) {
+            let disk = &*self.host.disk;
+            // A power loss can empty an unsynced file, and nothing else may show the gap.
+            let written = if has_certain_gap {
+                host::replace_file(disk, &path, text.as_bytes()).map_err(LogFault::io("write", &path))
+            } else {
+                replace_unsynced(disk, &path, text.as_bytes())
+            };
+            match written {
                 Ok(()) => {
                     self.mark_unsynced(path);
                     self.segment_checkpoint_crc = Some(crc);

@@ -279,6 +279,21 @@ fn missing_first_segments_are_a_gap_until_it_is_accepted_and_do_not_raise_the_lo
 }
 
 #[test]
+fn a_power_loss_after_the_start_does_not_hide_a_gap() {
+    for seed in 0..16 {
+        let (disk, _) = closed_log();
+        let missing = base_of_segment(&disk, 2)..base_of_segment(&disk, 3);
+        disk.remove_file(&nth_file(&disk, ".log", 2)).unwrap();
+        disk.sync_dir(&dir()).unwrap();
+        drop(start(&disk).unwrap());
+
+        disk.crash(seed);
+
+        assert_eq!(start(&disk).unwrap().0.gaps(), certain(missing), "seed {seed}");
+    }
+}
+
+#[test]
 fn a_segment_that_is_missing_or_cut_short_in_the_middle_is_a_gap() {
     let (disk, _) = closed_log();
     let second = base_of_segment(&disk, 1)..base_of_segment(&disk, 2);

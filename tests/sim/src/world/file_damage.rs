@@ -13,7 +13,7 @@ use super::{World, WorldEvent};
 use crate::coverage::Mark;
 use crate::message::NodeId;
 use crate::observation::Observation;
-use crate::plan::Fault;
+use crate::plan::{Fault, FaultKind};
 use crate::rng::Rng;
 
 const LOG_DIR: &str = "/data";
@@ -75,6 +75,15 @@ impl World {
         let Some(path) = pick_file(&disk, may_lose_data, &mut rng) else {
             return;
         };
+        // Without its checkpoint too, nothing shows that a transaction index is missing.
+        let loses_checkpoints = self
+            .plan
+            .faults
+            .iter()
+            .any(|other| other.kind == FaultKind::LoseCheckpoints);
+        if loses_checkpoints && path.to_string_lossy().ends_with(".txnindex") {
+            return;
+        }
         let damage = *rng.pick(damage_kinds(&disk, &path));
         if apply(&disk, &path, damage, &mut rng).is_err() {
             return;
