@@ -91,9 +91,10 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     found
 }
 
-/// Drops the clean shutdown marker, which the broker removes before it contacts the cluster.
+/// Drops the clean shutdown marker, which the broker removes before it contacts the cluster, and the file with its checksum.
 fn without_shutdown_marker(files: BTreeMap<PathBuf, Vec<u8>>) -> BTreeMap<PathBuf, Vec<u8>> {
-    let is_marker = |path: &Path| path.ends_with(".kafka_cleanshutdown");
+    let is_marker =
+        |path: &Path| path.ends_with(".kafka_cleanshutdown") || path.ends_with("checkpoint-checksums");
     files.into_iter().filter(|(path, _)| !is_marker(path)).collect()
 }
 
