@@ -25,7 +25,7 @@ const SEEDS: &[&str] = &[
     "20300012 --only failed-sync",
     "20300045",
     "20400007",
-    "20400009",
+    "317 --only lossy-recovery --topology 1+3 --without groups",
 ];
 
 #[derive(Debug)]
