@@ -362,7 +362,11 @@ impl LogDir {
             is_log_start_exact: is_closed
                 && self.has_exact_log_starts
                 && self.log_starts.contains_key(partition),
-            closed_end: self.recovery_point(partition).filter(|_| is_closed),
+            closed_end: if is_closed {
+                self.recovery_point(partition)
+            } else {
+                None
+            },
             leader_epoch: None,
         }
     }

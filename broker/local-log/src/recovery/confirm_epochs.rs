@@ -26,9 +26,9 @@ impl LogLoader<'_> {
             .entries()
             .iter()
             .find(|entry| current.is_some_and(|current| current < entry.epoch));
-        let change = match future.filter(|_| stored.is_some()) {
-            Some(entry) => self.epochs.truncate_from_end(entry.start),
-            None => EpochChange::None,
+        let change = match future {
+            Some(entry) if stored.is_some() => self.epochs.truncate_from_end(entry.start),
+            _ => EpochChange::None,
         };
         let Some(disagreeing) = self.first_disagreeing_batch()? else {
             return Ok(change);

@@ -66,9 +66,12 @@ impl World {
 
     /// Damages a file of a broker that is about to start, if that is planned.
     pub(super) fn apply_file_damage(&mut self, broker: i32) {
-        let Some(fault) = self.pending_damage.remove(&broker).filter(|_| !self.healed) else {
+        let Some(fault) = self.pending_damage.remove(&broker) else {
             return;
         };
+        if self.healed {
+            return;
+        }
         let mut rng = Rng::new(fault.entropy, "file damage");
         let disk = self.pick_disk(broker, fault);
         let may_lose_data = self.may_lose_disk(broker);
