@@ -28,19 +28,24 @@ fn produce(cluster: &Cluster) -> i64 {
 
 /// Broker 1 stops last, so it is the only replica that may lead without a comparison of the logs.
 fn stopped_with_records(replicas: &[i32]) -> Cluster {
-    let mut cluster = Cluster::builder()
-        .brokers(u32::try_from(replicas.len()).unwrap())
-        .set("restart.lease.wait.ms", 0)
-        .start()
-        .unwrap();
-    let topic = NewTopic::new("orders", 1, 1).assigned(&[(0, replicas)]);
-    queries::create_topic(&cluster.bootstrap(), topic.with("segment.bytes", "1048576")).unwrap();
+    let mut cluster = with_topic(replicas);
     for offset in 0..RECORDS {
         assert_eq!(produce(&cluster), offset);
     }
     for id in replicas.iter().rev() {
         assert!(cluster.terminate(broker(id.unsigned_abs())).unwrap().success());
     }
+    cluster
+}
+
+fn with_topic(replicas: &[i32]) -> Cluster {
+    let cluster = Cluster::builder()
+        .brokers(u32::try_from(replicas.len()).unwrap())
+        .set("restart.lease.wait.ms", 0)
+        .start()
+        .unwrap();
+    let topic = NewTopic::new("orders", 1, 1).assigned(&[(0, replicas)]);
+    queries::create_topic(&cluster.bootstrap(), topic.with("segment.bytes", "1048576")).unwrap();
     cluster
 }
 
@@ -76,6 +81,16 @@ fn assert_both_replicas_get_all_records_after(damage: impl FnOnce(&Path)) {
     assert_eq!(cli.json("loss list").unwrap(), serde_json::json!([]));
 }
 
+fn assert_only_lost_offset(cluster: &Cluster, offset: i64) {
+    let cli = Cli::for_cluster(cluster).unwrap();
+    cli.wait_for_output("loss list", "orders-0 has lost").unwrap();
+    let loss = &cli.json("loss list").unwrap()[0];
+    assert_eq!(
+        (&loss["first_offset"], &loss["last_offset"]),
+        (&offset.into(), &offset.into())
+    );
+}
+
 #[test]
 fn a_missing_first_segment_is_copied_again() {
     assert_both_replicas_get_all_records_after(|dir| fs::remove_file(segment(dir, 0)).unwrap());
@@ -101,13 +116,34 @@ fn a_missing_segment_of_the_only_replica_is_listed_as_a_loss() {
     cluster.start_all().unwrap();
 
     assert_eq!(produce(&cluster), RECORDS);
-    let cli = Cli::for_cluster(&cluster).unwrap();
-    cli.wait_for_output("loss list", "orders-0 has lost").unwrap();
-    let loss = &cli.json("loss list").unwrap()[0];
-    assert_eq!(
-        (&loss["first_offset"], &loss["last_offset"]),
-        (&2.into(), &2.into())
-    );
+    assert_only_lost_offset(&cluster, 2);
+}
+
+#[test]
+fn a_follower_that_ends_within_the_gap_of_its_leader_saves_its_part() {
+    let mut cluster = with_topic(&[1, 2]);
+    for offset in 0..RECORDS {
+        if offset == 2 {
+            assert!(cluster.terminate(broker(2)).unwrap().success());
+        }
+        assert_eq!(produce(&cluster), offset);
+    }
+    assert!(cluster.terminate(broker(1)).unwrap().success());
+    let damaged = log_dir(&cluster, 1);
+    let saved = fs::read(segment(&damaged, 1)).unwrap();
+    fs::remove_file(segment(&damaged, 1)).unwrap();
+    fs::remove_file(segment(&damaged, 2)).unwrap();
+
+    cluster.start_all().unwrap();
+
+    assert_only_lost_offset(&cluster, 2);
+    wait::until("the follower's record", TIMEOUT, || {
+        anyhow::ensure!(fs::read(segment(&damaged, 1))? == saved);
+        Ok(())
+    })
+    .unwrap();
+    assert_eq!(produce(&cluster), RECORDS);
+    assert_only_lost_offset(&cluster, 2);
 }
 
 /// The steps of the manual.

@@ -140,7 +140,7 @@ impl PartitionHandle {
             committed_end: missing.map_or(committed_end, |(end, _)| end.0),
             missing_epoch: missing.and_then(|(_, epoch)| epoch),
             is_incomplete,
-            has_gap: self.log.first_gap().is_some(),
+            gap_end: self.log.last_gap().map(|gap| gap.offsets.end.0),
         }
     }
 

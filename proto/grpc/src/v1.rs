@@ -2534,9 +2534,9 @@ pub struct LogReport {
     /// The log is new or has lost records, and has not been in the ISR since.
     #[prost(bool, tag = "10")]
     pub is_incomplete: bool,
-    /// It lacks records below its end.
-    #[prost(bool, tag = "11")]
-    pub has_gap: bool,
+    /// The end of its last gap, if it lacks records below its end.
+    #[prost(int64, optional, tag = "11")]
+    pub gap_end: ::core::option::Option<i64>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct HeartbeatReply {

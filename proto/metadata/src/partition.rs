@@ -146,8 +146,8 @@ pub struct LogReport {
     pub missing_epoch: Option<LeaderEpoch>,
     /// The log is new or has lost records, and has not been in the ISR since.
     pub is_incomplete: bool,
-    /// It lacks records below its end.
-    pub has_gap: bool,
+    /// The end of its last gap, if it lacks records below its end.
+    pub gap_end: Option<i64>,
 }
 
 impl LogReport {
@@ -162,7 +162,7 @@ impl LogReport {
         committed_end: 0,
         missing_epoch: None,
         is_incomplete: true,
-        has_gap: false,
+        gap_end: None,
     };
 
     /// Returns true if the log may be elected only after a comparison with the others.

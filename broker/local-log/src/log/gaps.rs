@@ -19,9 +19,9 @@ const ROLLS_PER_CHECKPOINT: usize = 64;
 const UNLISTED_EPOCHS_MAX: usize = 3;
 
 impl ReadView {
-    /// Returns the lowest gap.
-    pub fn first_gap(&self) -> Option<Gap> {
-        self.current.load().gaps.as_ref()?.first().cloned()
+    /// Returns the highest gap.
+    pub fn last_gap(&self) -> Option<Gap> {
+        self.current.load().gaps.as_ref()?.last().cloned()
     }
 }
 
@@ -41,14 +41,12 @@ impl Log {
         self.checkpoint_segments()
     }
 
-    /// Like [`Log::accept_gaps_below`], for the gaps that end after `offset`.
+    /// Like [`Log::accept_gaps_below`], for the offsets from `start` on.
     ///
     /// # Errors
     /// I/O errors.
-    pub fn accept_gaps_after(&mut self, offset: Offset) -> Result<(), LogFault> {
-        let first = self.gaps().iter().find(|gap| offset < gap.offsets.end);
-        let end = first.map_or(self.bounds.log_end, |gap| gap.offsets.start);
-        self.clip_gaps(Offset::ZERO..end);
+    pub fn accept_gaps_from(&mut self, start: Offset) -> Result<(), LogFault> {
+        self.clip_gaps(Offset::ZERO..start);
         self.publish_snapshot();
         self.checkpoint_segments()
     }

@@ -2,13 +2,15 @@
 //!
 //! This module must not decide which. `broker_core::log_gap` decides that.
 
+use std::ops::Range;
+
 use broker_core::fetch::WakeReason;
 use broker_core::log_gap::{GapAction, GapResponse, end_of_other_copies};
 use broker_core::log_trust::Distrust;
 use broker_core::replica_fetcher::LogWriteOutcome;
 use broker_core::short_log::EarlierEnds;
 use ids::Offset;
-use local_log::{Gap, LogFault};
+use local_log::LogFault;
 use metadata::loss::LossEvidence;
 use tracing::{info, warn};
 use wire::batch::BatchHeader;
@@ -39,13 +41,15 @@ impl LocalPartition {
         if remote.is_some_and(|remote| remote.is_stale) {
             return;
         }
-        // Retention removes the local segments up to a gap that the object store can serve.
-        let copied_end = copied_end.max(remote.map_or(Offset::ZERO, |remote| remote.end));
-        if self.log.gaps().iter().all(|gap| gap.offsets.end <= copied_end) {
+        // Retention removes the local segments up to a gap that the object store can serve, but only up to a whole one.
+        let remote_end = remote.map_or(Offset::ZERO, |remote| remote.end);
+        let mut gaps = self.log.gaps().iter();
+        let Some(gap) = gaps.find(|gap| copied_end.max(remote_end) < gap.offsets.end) else {
             return;
-        }
-        self.report_gaps(shared, |gap| copied_end < gap.offsets.end);
-        if let Err(fault) = self.log.accept_gaps_after(copied_end) {
+        };
+        let lost_from = gap.offsets.start.max(copied_end);
+        self.report_gaps(shared, lost_from..self.log.log_end());
+        if let Err(fault) = self.log.accept_gaps_from(lost_from) {
             self.handle_fault(shared, "cannot write the segment checkpoint", &fault);
         }
         self.publish_completeness(shared);
@@ -94,7 +98,7 @@ impl LocalPartition {
         match action {
             GapAction::Wait => {}
             GapAction::Accept => {
-                self.report_gaps(shared, |other| *other == gap);
+                self.report_gaps(shared, gap.offsets.clone());
                 self.log.accept_gaps_below(gap.offsets.end)?;
             }
             _ if self.may_be_elected() => return Ok(Some(LogWriteOutcome::CorruptRecords)),
@@ -127,16 +131,15 @@ impl LocalPartition {
         truncated
     }
 
-    fn report_gaps(&self, shared: &LaneContext, is_lost: impl Fn(&Gap) -> bool) {
-        for gap in self
-            .log
-            .gaps()
-            .iter()
-            .filter(|gap| gap.is_certain && is_lost(gap))
-        {
-            warn!(partition = %self.handle.name, from = gap.offsets.start.0, to = gap.offsets.end.0,
-                "the records that the log lacked at startup are lost; see `millrace loss list`");
-            self.report_loss(shared, LossEvidence::ShortLog, gap.offsets.clone());
+    /// Reports the parts of the gaps that lie within `lost`.
+    fn report_gaps(&self, shared: &LaneContext, lost: Range<Offset>) {
+        for gap in self.log.gaps() {
+            let offsets = gap.offsets.start.max(lost.start)..gap.offsets.end.min(lost.end);
+            if gap.is_certain && !offsets.is_empty() {
+                warn!(partition = %self.handle.name, from = offsets.start.0, to = offsets.end.0,
+                    "the records that the log lacked at startup are lost; see `millrace loss list`");
+                self.report_loss(shared, LossEvidence::ShortLog, offsets);
+            }
         }
     }
 }

@@ -111,6 +111,8 @@ pub struct Candidate {
     pub missing_epoch: Option<LeaderEpoch>,
     /// The log is new or has lost records, and has not been in the ISR since.
     pub is_incomplete: bool,
+    /// The end of its last gap, if it lacks records below its end.
+    pub gap_end: Option<i64>,
 }
 
 impl UncleanElection {

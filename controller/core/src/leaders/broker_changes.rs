@@ -103,7 +103,7 @@ pub fn distrust_incomplete_logs(
             let is_eligible =
                 state.elr.contains(&broker) || (state.leader.is_none() && state.isr == [broker]);
             let is_replaceable = state.isr.contains(&broker) && state.isr.len() > 1;
-            (report.lacks_records() && is_eligible) || (report.has_gap && is_replaceable)
+            (report.lacks_records() && is_eligible) || (report.gap_end.is_some() && is_replaceable)
         })
     };
     let partitions: BTreeSet<PartitionId> = reports.iter().filter(is_relied_on).map(|(id, _)| *id).collect();

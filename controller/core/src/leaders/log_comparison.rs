@@ -43,7 +43,9 @@ impl LogComparison<'_> {
             // More brokers lost power than the quorum allows for. The missing replica may still have the records.
             return None;
         }
-        if quorum.is_conclusive && !is_short {
+        if let Some(intact) = self.intact_log_within_gap(best, quorum) {
+            Some(ElectionResult::Clean(intact.broker))
+        } else if quorum.is_conclusive && !is_short {
             Some(ElectionResult::Clean(best.broker))
         } else {
             Some(ElectionResult::Unclean(best.broker))
@@ -67,6 +69,19 @@ impl LogComparison<'_> {
         let mut intact = ranked.iter().filter(|other| !other.is_incomplete);
         let equal = intact.find(|other| longest.is_incomplete && other.log_end == longest.log_end);
         Some(equal.copied().unwrap_or(longest))
+    }
+
+    /// Returns the best intact log if it ends before a gap of `damaged` does, so that no log could ever have both the records
+    /// in that gap and those after it. A minimum ISR above 1 allows for the damaged log, so the other has all committed records.
+    fn intact_log_within_gap(&self, damaged: Candidate, quorum: &RecoveryQuorum) -> Option<Candidate> {
+        let gap_end = damaged.gap_end?;
+        let mut intact = self.ranked();
+        intact.retain(|candidate| !candidate.is_incomplete);
+        let best = self.longest(&intact)?;
+        let has_all_committed = quorum.needed > 1
+            && complete_before_crash(self.state).any(|broker| broker == best.broker)
+            && !self.lacks_committed_records(best);
+        (has_all_committed && best.log_end?.end_offset < gap_end).then_some(best)
     }
 
     fn longest(&self, ranked: &[Candidate]) -> Option<Candidate> {

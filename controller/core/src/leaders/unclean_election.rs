@@ -183,6 +183,7 @@ fn candidates<'a>(
             high_watermark: report.map(|report| report.committed_end),
             missing_epoch: report.and_then(|report| report.missing_epoch),
             is_incomplete: report.is_some_and(|report| report.is_incomplete),
+            gap_end: report.and_then(|report| report.gap_end),
         }
     })
 }

@@ -403,7 +403,7 @@ fn a_partition_that_was_served_before_the_rollback_was_noticed_keeps_its_leader(
         committed_end: 4,
         missing_epoch: None,
         is_incomplete: false,
-        has_gap: false,
+        gap_end: None,
     };
     let reports = &mut cluster.brokers.get_mut(&last_leader).unwrap().logs;
     reports.insert(old, report);

@@ -17,7 +17,7 @@ impl From<(PartitionId, LogReport)> for v1::LogReport {
             committed_end: report.committed_end,
             missing_epoch: report.missing_epoch.map(|epoch| epoch.0),
             is_incomplete: report.is_incomplete,
-            has_gap: report.has_gap,
+            gap_end: report.gap_end,
             last_epoch_start: report.before_last_epoch.map(|position| position.end_offset),
             previous_epoch: report
                 .before_last_epoch
@@ -44,7 +44,7 @@ impl TryFrom<v1::LogReport> for (PartitionId, LogReport) {
             committed_end: message.committed_end,
             missing_epoch: message.missing_epoch.map(LeaderEpoch),
             is_incomplete: message.is_incomplete,
-            has_gap: message.has_gap,
+            gap_end: message.gap_end,
         };
         Ok((parse_partition(&message.topic_id, message.partition)?, report))
     }

@@ -212,3 +212,14 @@ fn a_replica_with_a_damaged_file_copies_what_it_lacks() {
     let runs = "20 --seeds 8 --only damage-file --topology 1+3 --without groups";
     assert_marks(&[runs], corpus::FILE_DAMAGE_MARKS);
 }
+
+/// The damaged log was elected for its uncommitted end, and its whole gap was listed as lost.
+#[test]
+fn an_intact_log_that_ends_within_the_gap_of_a_longer_one_leads() {
+    assert_reaches(
+        "20410100",
+        Pattern::of(logged("a segment is missing or damaged"))
+            .then(ElectedByItsLog)
+            .during(AnotherLogShorter),
+    );
+}

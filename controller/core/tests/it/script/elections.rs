@@ -33,7 +33,8 @@ impl ScriptRunner {
 
     /// Runs `log BROKER PARTITION end=N [epoch=N] [committed=N [missing=N]] [since=N [previous=N]]`, which sets the log report in the
     /// broker's heartbeats. `since` is the offset at which the last epoch starts, and `previous` the epoch before it. `missing` is
-    /// the epoch of the last committed record, which the log has lost. `lacks=gap` or `lacks=records` marks it as incomplete.
+    /// the epoch of the last committed record, which the log has lost. `lacks=records` marks it as incomplete, and so does
+    /// `gap=N`, the end of a gap.
     pub(super) fn log(&mut self, line: &Line<'_>) -> Option<String> {
         let number = |key: &str| line.pairs.get(key).map(|text| text.parse::<i32>().unwrap());
         let log_end = LogEndPosition {
@@ -51,8 +52,8 @@ impl ScriptRunner {
             }),
             committed_end: number("committed").unwrap_or(0).into(),
             missing_epoch: number("missing").map(LeaderEpoch),
-            is_incomplete: line.pairs.contains_key("lacks"),
-            has_gap: line.pairs.get("lacks").is_some_and(|lacks| *lacks == "gap"),
+            is_incomplete: line.pairs.contains_key("lacks") || line.pairs.contains_key("gap"),
+            gap_end: number("gap").map(i64::from),
         };
         logs.insert(id, report);
         None
