@@ -14,8 +14,8 @@ use ids::LeaderEpoch;
 pub struct Owners<T> {
     /// The leader epoch of the newest coordinator.
     epoch: Option<LeaderEpoch>,
-    /// The members in that coordinator's log.
-    stored: BTreeSet<MemberId>,
+    /// The members in the log of each coordinator.
+    stored: BTreeMap<LeaderEpoch, BTreeSet<MemberId>>,
     members: BTreeMap<MemberId, Member<T>>,
 }
 
@@ -49,7 +49,7 @@ impl<T> Default for Owners<T> {
     fn default() -> Self {
         Self {
             epoch: None,
-            stored: BTreeSet::new(),
+            stored: BTreeMap::new(),
             members: BTreeMap::new(),
         }
     }
@@ -58,11 +58,11 @@ impl<T> Default for Owners<T> {
 impl<T: Ord + Clone> Owners<T> {
     /// An uncommitted removal is lost in a failover, and returns if its replica leads again before it is truncated.
     pub fn on_loaded(&mut self, epoch: LeaderEpoch, members: &BTreeSet<MemberId>) {
+        self.stored.insert(epoch, members.clone());
         if self.is_replaced(epoch) {
             return;
         }
         self.epoch = Some(epoch);
-        self.stored.clone_from(members);
         for (id, member) in &mut self.members {
             member.is_removed = member.has_removal_record && !members.contains(id);
         }
@@ -70,14 +70,16 @@ impl<T: Ord + Clone> Owners<T> {
 
     /// Notes the members that the coordinator's log has after a record.
     pub fn on_stored(&mut self, epoch: LeaderEpoch, members: &BTreeSet<MemberId>) {
-        if self.is_replaced(epoch) {
-            return;
-        }
-        let before = std::mem::replace(&mut self.stored, members.clone());
+        let is_replaced = self.is_replaced(epoch);
+        let before = self.stored.insert(epoch, members.clone()).unwrap_or_default();
         for removed in before.difference(members) {
             let member = self.member(removed);
-            member.is_removed = true;
+            member.is_removed |= !is_replaced;
+            // The log of a replaced coordinator can still be elected, if its successors commit nothing.
             member.has_removal_record = true;
+        }
+        if is_replaced {
+            return;
         }
         // A member that rejoins under its old ID does not get its items back.
         for added in members.difference(&before) {

@@ -34,3 +34,16 @@ fn a_second_active_owner_is_rejected_unless_the_first_has_revoked_or_was_removed
     assert!(while_a_runs(&[Running("a".into(), [].into()), assigned(1, "b")]).is_empty());
     assert!(while_a_runs(&[Stored(LeaderEpoch(1), only_b()), assigned(1, "b")]).is_empty());
 }
+
+#[test]
+fn a_removal_by_a_replaced_coordinator_counts_once_its_log_is_loaded() {
+    let only_b = || ["b".into()].into();
+    let failover = Loaded(LeaderEpoch(2), ["a".into(), "b".into()].into());
+    let removal = Stored(LeaderEpoch(1), only_b());
+    assert_eq!(
+        while_a_runs(&[failover.clone(), removal.clone(), assigned(2, "b")]),
+        ["one active owner per task"]
+    );
+    let reload = Loaded(LeaderEpoch(3), only_b());
+    assert!(while_a_runs(&[failover, removal, reload, assigned(3, "b")]).is_empty());
+}
