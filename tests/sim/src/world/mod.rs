@@ -165,6 +165,8 @@ pub struct World {
     lineages: BTreeMap<i32, LineageFile>,
     /// The offset to which the metadata was rolled back, until an operator has accepted that.
     unaccepted_rollback: Option<MetadataOffset>,
+    /// The end of the metadata log when the last rollback was accepted.
+    last_acceptance: MetadataOffset,
     /// Set once a recovery has made the operator end an upgrade.
     is_upgrade_over: bool,
     producers: BTreeMap<u32, NodeSlot<Producer>>,
@@ -248,6 +250,7 @@ impl World {
             disks: BTreeMap::new(),
             lineages: BTreeMap::new(),
             unaccepted_rollback: None,
+            last_acceptance: MetadataOffset::default(),
             is_upgrade_over: false,
             producers: BTreeMap::new(),
             consumers: BTreeMap::new(),

@@ -155,6 +155,7 @@ impl World {
         };
         if is_accepted_since(&self.latest_image, offset) {
             self.unaccepted_rollback = None;
+            self.last_acceptance = self.latest_image.next_offset;
             self.note(Fact::RollbackAccepted.into(), None, None);
             self.restart_one_producer();
             self.recreate_lost_internal_topics();
@@ -233,10 +234,12 @@ impl World {
         }
     }
 
-    /// A broker without metadata cannot tell the leftover log of a deleted topic from the log of a newer topic. The
-    /// deleted topic would come back with only some of its records, which the checkers would count as lost.
+    /// The leftover log of a deleted topic looks like the log of a newer topic if its broker has no metadata, or has
+    /// followed none since an earlier rollback. The deleted topic would come back with only some of its records, which the
+    /// checkers would count as lost.
     fn without_unrecognisable_leftovers(&self, mut inventory: Inventory) -> Inventory {
-        if inventory.image.is_none() {
+        let is_outdated = |image: &Image| image.next_offset < self.last_acceptance;
+        if inventory.image.as_ref().is_none_or(is_outdated) {
             inventory
                 .logs
                 .found
