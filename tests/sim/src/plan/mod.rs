@@ -533,6 +533,7 @@ impl Plan {
                 FaultKind::CancelStuckMove => seed >= FIRST_LIBRDKAFKA_SEED && rng.per_mille(300),
                 FaultKind::ExcessPowerLoss => false,
                 FaultKind::DamageFile => seed >= FIRST_FILE_DAMAGE_SEED && rng.per_mille(600),
+                FaultKind::LossyRecovery if limits.without.contains(&Extension::FileDamage) => false,
                 FaultKind::LossyRecovery => seed >= FIRST_FILE_DAMAGE_SEED && rng.per_mille(100),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,

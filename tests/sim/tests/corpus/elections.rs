@@ -184,7 +184,7 @@ fn a_partition_that_lost_its_only_in_sync_disk_gets_an_unclean_election() {
 #[test]
 fn a_log_that_continues_the_last_leaders_wins_against_a_later_epoch() {
     assert_reaches(
-        "1957801584",
+        "1957801584 --without file-damage",
         Pattern::of(FaultKind::LoseCheckpoints)
             .then(ElectedByItsLog)
             .during(AnotherLogShorter),

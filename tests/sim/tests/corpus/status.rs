@@ -38,7 +38,7 @@ fn the_status_names_a_marker_for_a_partition_without_a_leader() {
 #[test]
 fn the_status_names_the_write_behind_which_another_is_queued() {
     assert_reaches(
-        "1957802613 --faults 16,20",
+        "1957802613 --without file-damage --faults 16,20",
         Pattern::of(status("a transactional write waits for its coordinator")),
     );
 }
