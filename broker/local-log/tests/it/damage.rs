@@ -142,36 +142,26 @@ fn a_zeroed_time_index_does_not_make_records_expire() {
     assert_eq!(log.log_start(), LOG_END);
 }
 
+/// Returns a disk with checksums and one without, as an older release leaves it. On both, a checkpoint has changed.
+fn with_changed_checkpoint(path: &str, old: &str, new: &str) -> [SimDisk; 2] {
+    let disks = [closed_log().0, closed_log().0];
+    remove_checksums(&disks[1]);
+    for disk in &disks {
+        replace_text(disk, Path::new(path), old, new);
+    }
+    disks
+}
+
 #[test]
 fn a_changed_log_start_offset_gives_way_to_its_second_copy() {
-    for is_from_older_release in [false, true] {
-        let (disk, _) = closed_log();
-        if is_from_older_release {
-            remove_checksums(&disk);
-        }
-        replace_text(
-            &disk,
-            Path::new("/logs/log-start-offset-checkpoint"),
-            "0 2\n",
-            "0 42\n",
-        );
+    for disk in with_changed_checkpoint("/logs/log-start-offset-checkpoint", "0 2\n", "0 42\n") {
         assert_eq!(start(&disk).unwrap().0.log_start(), LOG_START);
     }
 }
 
 #[test]
 fn a_changed_high_watermark_is_no_evidence_of_a_loss() {
-    for is_from_older_release in [false, true] {
-        let (disk, _) = closed_log();
-        if is_from_older_release {
-            remove_checksums(&disk);
-        }
-        replace_text(
-            &disk,
-            Path::new("/logs/replication-offset-checkpoint"),
-            "60",
-            "70",
-        );
+    for disk in with_changed_checkpoint("/logs/replication-offset-checkpoint", "60", "70") {
         assert!(start(&disk).unwrap().1.high_watermark <= LOG_END);
     }
 }

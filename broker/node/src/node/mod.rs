@@ -306,15 +306,16 @@ impl Node {
             .filter_map(to_id)
             .collect();
         let requested = log_reports::partitions_to_report(image, self.id, incomplete.iter().copied());
-        let reports = requested.into_iter().filter_map(|id| {
+        let mut reports = Vec::new();
+        for id in requested {
             let is_incomplete = incomplete.contains(&id);
-            let report = self
-                .partitions
-                .get(id)
-                .map(|handle| handle.log_report(is_incomplete));
-            Some((id, report.or(is_incomplete.then_some(LogReport::UNREADABLE))?))
-        });
-        reports.collect()
+            if let Some(handle) = self.partitions.get(id) {
+                reports.push((id, handle.log_report(is_incomplete)));
+            } else if is_incomplete {
+                reports.push((id, LogReport::UNREADABLE));
+            }
+        }
+        reports
     }
 
     /// Returns the replicas for which a restart of this broker makes nothing worse.

@@ -52,9 +52,13 @@ impl LogDirs {
                 }
                 continue;
             };
-            let stray_end = is_stray.then(|| log_dir.stray_end(&log));
             drop(log_dir);
-            match stray_end.map_or_else(|| end_of(dir, &log.partition), Ok) {
+            let end = if is_stray {
+                Ok(self.dirs[dir.0].log_dir.lock().stray_end(&log))
+            } else {
+                end_of(dir, &log.partition)
+            };
+            match end {
                 Ok(end) => {
                     // Nothing has kept track of a stray.
                     let is_untrusted = is_stray || self.distrust_of(&log.partition).is_some();

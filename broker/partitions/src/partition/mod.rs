@@ -119,11 +119,8 @@ impl LocalPartition {
         let bounds = self.log.bounds();
         let (end, last_epoch) = match self.log.gaps().first() {
             Some(gap) => {
-                let end = gap.offsets.start;
-                (
-                    end,
-                    self.handle.log.epochs().epoch_for_offset(ids::Offset(end.0 - 1)),
-                )
+                let last = ids::Offset(gap.offsets.start.0 - 1);
+                (gap.offsets.start, self.handle.log.epochs().epoch_for_offset(last))
             }
             None => (bounds.log_end, self.log.latest_epoch()),
         };

@@ -66,8 +66,11 @@ impl LogComparison<'_> {
     fn best(&self) -> Option<Candidate> {
         let ranked = self.ranked();
         let longest = self.longest(&ranked)?;
+        if !longest.is_incomplete {
+            return Some(longest);
+        }
         let mut intact = ranked.iter().filter(|other| !other.is_incomplete);
-        let equal = intact.find(|other| longest.is_incomplete && other.log_end == longest.log_end);
+        let equal = intact.find(|other| other.log_end == longest.log_end);
         Some(equal.copied().unwrap_or(longest))
     }
 

@@ -3,7 +3,8 @@
 //!
 //! Every committed record is on at least `min.insync.replicas` replicas. Of `n` replicas, any `n − min.insync.replicas + 1`
 //! therefore include one that has them all. Only a log counts that has been in the ISR since it was created, and since
-//! it may last have lost records. The rule is void once `min.insync.replicas` has changed, because the records were committed under the earlier value.
+//! it may last have lost records. The rule is void once `min.insync.replicas` has changed, because the records
+//! were committed under the earlier value.
 
 use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, LogEndPosition, Partition};
