@@ -20,6 +20,7 @@ mod plan;
 mod recovery;
 mod unlisted;
 mod update;
+mod wal_scan;
 
 use std::time::Duration;
 

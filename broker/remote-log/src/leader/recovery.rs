@@ -15,6 +15,7 @@ use metadata::remote_log::ObjectId;
 use super::context::LeaderContext;
 use super::unlisted::UnlistedSegments;
 use super::update::Update;
+use super::wal_scan::WalScan;
 use crate::cache::{RemoteError, UnreadableObject};
 use crate::format::{FormatError, FoundSegment, Manifest, PackedManifest, SegmentEntry};
 use crate::keys::{ObjectKind, ObjectName, partition_prefix};
@@ -40,6 +41,9 @@ pub(super) struct Recovery {
     /// The best manifest so far.
     chosen: Option<(ObjectId, Manifest)>,
     is_choice_final: bool,
+    /// The newest manifest that has all of its objects, if it ends before the chosen one.
+    shorter: Option<(ObjectId, Manifest)>,
+    wal_scan: Option<WalScan>,
     /// The newest manifest that could not be read.
     unreadable: Option<UnreadableObject>,
     unlisted: UnlistedSegments,
@@ -63,6 +67,9 @@ impl Recovery {
         if let Some(request) = self.choose_manifest(ctx) {
             return Ok(RecoveryStep::Request(request));
         }
+        if let Some(request) = self.replace_swept_manifest(ctx) {
+            return Ok(RecoveryStep::Request(request));
+        }
         let manifest = self
             .chosen
             .clone()
@@ -84,6 +91,11 @@ impl Recovery {
     }
 
     pub(super) fn complete(&mut self, outcome: Outcome) {
+        if let Some(scan) = &mut self.wal_scan
+            && !scan.is_finished()
+        {
+            return scan.complete(outcome);
+        }
         match (self.unlisted.take_request(), outcome) {
             (_, Outcome::Listed(mut keys)) => {
                 self.stored
@@ -138,6 +150,8 @@ impl Recovery {
                         || (self.is_choice_final && self.chosen.iter().all(reaches_as_far))
                     {
                         self.chosen = Some((name.id, manifest));
+                    } else if self.is_choice_final {
+                        self.shorter = Some((name.id, manifest));
                     }
                 }
                 Some(Err(reason)) if self.chosen.is_none() => {
@@ -148,6 +162,28 @@ impl Recovery {
             self.stored.remove(&name);
         }
         self.is_choice_final = true;
+        None
+    }
+
+    /// Gives up a manifest that lacks a pack, if the write-ahead logs have every record that it adds. The rollback may have
+    /// lost the pack cutoff, which would show that it was never committed. Returns the next request until that is known.
+    fn replace_swept_manifest(&mut self, ctx: &LeaderContext<'_>) -> Option<StoreRequest> {
+        if !self.lacks_pack() {
+            return None;
+        }
+        let (end, last_epoch) = match &self.shorter {
+            Some((_, manifest)) => (end_of(manifest), manifest.epochs.latest()),
+            None if ctx.log().manifest.is_none() => (ctx.log().end, None),
+            None => return None,
+        };
+        let scan = self.wal_scan.get_or_insert_with(|| WalScan::new(ctx));
+        if let Some(request) = scan.next_request(ctx) {
+            return Some(request);
+        }
+        let (_, chosen) = self.chosen.as_ref()?;
+        if end_of(chosen) <= scan.records.continue_from(end, last_epoch) {
+            self.chosen = self.shorter.take();
+        }
         None
     }
 

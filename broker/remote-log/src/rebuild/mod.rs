@@ -4,7 +4,6 @@
 
 mod client;
 mod scan;
-mod wal_records;
 
 use std::ops::Range;
 
@@ -12,14 +11,15 @@ use ids::{MetadataOffset, Offset, PartitionId};
 use metadata::image::Image;
 use metadata::remote_log::{ObjectId, ObjectRef, RemoteLog};
 
+use self::client::read_object_start;
 pub use self::client::{RebuildClient, RebuildError};
 use self::scan::SegmentScan;
 pub use self::scan::VerifiedSegments;
-use self::wal_records::WalRecords;
 use crate::cache::UnreadableObject;
-use crate::format::{FormatError, FoundSegment, Manifest, SegmentParts};
-use crate::keys::ObjectKind;
+use crate::format::{FormatError, FoundSegment, Manifest, SegmentParts, directory_bytes};
+use crate::keys::{ObjectKind, WAL};
 use crate::segment_chain::{Link, chain};
+use crate::wal::WalRecords;
 
 /// The remote log that the intact segments of a partition make up.
 #[derive(Debug)]
@@ -212,7 +212,7 @@ fn drop_links_that_wals_replace(
         return Ok(());
     }
     let found_end = last.segment.offsets.end;
-    let wals = WalRecords::find(client, image, partition)?;
+    let wals = find_wal_records(client, image, partition)?;
     let mut last_epoch = None;
     for (index, link) in links.iter().enumerate() {
         if follows_gap(link) && found_end <= wals.continue_from(link.start, last_epoch) {
@@ -222,4 +222,20 @@ fn drop_links_that_wals_replace(
         last_epoch = link.segment.epochs.latest();
     }
     Ok(())
+}
+
+fn find_wal_records(
+    client: &mut dyn RebuildClient,
+    image: &Image,
+    partition: PartitionId,
+) -> Result<WalRecords, RebuildError> {
+    let mut records = WalRecords::new(image, partition);
+    for (key, size_bytes) in client.list(WAL)? {
+        if let Some(object) = records.needed_object(image, &key, size_bytes)
+            && let Some(start) = read_object_start(client, &key, directory_bytes)?
+        {
+            records.add(object, &start);
+        }
+    }
+    Ok(records)
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use host::WallMs;
-use ids::{BrokerId, MetadataOffset, Moment, Offset, PartitionId, PartitionIndex};
+use ids::{BrokerId, LeaderEpoch, MetadataOffset, Moment, Offset, PartitionId, PartitionIndex};
 use metadata::record::Record;
 use metadata::remote_log::ObjectId;
-use metadata::wal::{StoreReport, WalChange};
+use metadata::wal::{StoreReport, WalChange, WalId};
 use proptest::prelude::*;
-use remote_log::format::{FormatError, PackDirectory, PackItem};
+use remote_log::format::{FormatError, PackDirectory, PackItem, WalObject, WalSlice};
 use remote_log::keys::{self, ObjectKind, PACKS};
 use remote_log::{
     PackQueue, RemoteCache, RemoteError, RemoteSettings, StoreRequest, WalContext, WalManager, WalSettings,
@@ -320,6 +320,51 @@ fn a_recovery_ignores_a_manifest_below_the_pack_cutoff() {
 
     assert_eq!(recovered_end(false), Offset(1));
     assert_eq!(recovered_end(true), Offset(0));
+}
+
+/// The rollback had lost the pack cutoff too. The recovery committed a partly swept manifest, which released the
+/// write-ahead log with the only copy of its records.
+#[test]
+fn a_manifest_without_its_pack_gives_way_only_to_a_write_ahead_log_with_its_records() {
+    for committed in [0, 1] {
+        let recovered_end = |logged| recover_without_newest_segment(committed, logged);
+        assert_eq!(recovered_end(2), Offset(committed));
+        assert_eq!(recovered_end(1), Offset(committed + 2));
+    }
+}
+
+/// Returns the recovered end. A segment with two records is lost, and a write-ahead log has `logged` of them.
+fn recover_without_newest_segment(committed: i64, logged: i64) -> Offset {
+    let mut fixture = flushed(committed);
+    let backup = Arc::clone(&fixture.image);
+    let mut kept = fixture.keys(PACKS);
+    flush(&mut fixture, 2);
+    kept.push(keys::pack(fixture.pointer().packs.unwrap().manifest.pack));
+    fixture
+        .objects
+        .retain(|key, _| !key.starts_with(PACKS) || kept.contains(key));
+    let wal = WalId {
+        opened_at: backup.next_offset,
+        writer: 1,
+    };
+    let slice = WalSlice {
+        partition: PARTITION,
+        leader_epoch: LeaderEpoch(0),
+        epoch_start: Offset(0),
+        committed: Offset(0)..Offset(committed),
+        offsets: Offset(committed)..Offset(committed + logged),
+        size_bytes: 7,
+        crc: 0,
+    };
+    let object = WalObject::new(vec![(slice, "batches".into())]);
+    fixture.objects.insert(keys::wal_object(wal, 0), object.bytes);
+
+    fixture.restore(backup);
+    scan_packs(&mut fixture);
+    fixture.run(5);
+
+    assert!(!fixture.image.is_remote_log_stale(PARTITION));
+    fixture.pointer().end
 }
 
 proptest! {
