@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use broker_core::log_ownership::{self, ExistingLog, LogOwners};
 use broker_core::log_trust::Distrust;
 use ids::{DirectoryId, Offset, PartitionId, PartitionIndex, TopicId};
-use local_log::{Log, LogConfig, LogDir, LogFault, OpenOptions, OpenReport, TopicPartition};
+use local_log::{Log, LogConfig, LogDir, LogFault, OpenReport, TopicPartition};
 use tracing::{debug, warn};
 
 use super::LogDirs;
@@ -142,13 +142,15 @@ impl LogDirs {
         self.finish_replay(partition)?;
         let index = PartitionIndex(partition.partition);
         let image = self.newest_image.load_full();
-        let state = image.partition(PartitionId { topic, index });
+        let id = PartitionId { topic, index };
         let mut log_dir = self.dirs[dir.0].log_dir.lock();
         let path = log_dir.partition_path(partition);
-        let options = OpenOptions {
-            leader_epoch: state.map(|state| state.leader_epoch),
-            ..log_dir.take_open_options(partition)
-        };
+        let mut options = log_dir.take_open_options(partition);
+        options.leader_epoch = image.partition(id).map(|state| state.leader_epoch);
+        if image.remote.logs.contains_key(&id) {
+            // Tiering may have been turned off since, which raises the log start offset to the first local segment.
+            options.is_log_start_exact = false;
+        }
         drop(log_dir);
         let unclean = !self.dirs[dir.0].was_clean;
         if unclean {

@@ -29,3 +29,12 @@ fn remote_records_expire_before_a_restarted_leader_has_its_high_watermark() {
             .during(Tiered),
     );
 }
+
+/// Tiering was turned off while all replicas were down, and they listed the records that had been remote as lost.
+#[test]
+fn records_that_were_only_remote_are_no_gap_after_tiering_is_turned_off() {
+    assert_reaches(
+        "20421243",
+        Pattern::of(FaultKind::AlterTiering).then(Opened).during(Emptied),
+    );
+}
