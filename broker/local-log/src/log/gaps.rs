@@ -31,6 +31,24 @@ impl Log {
         self.gaps.as_deref().unwrap_or_default()
     }
 
+    /// Returns the first offset of a gap that neither the object store nor a log that ends at `other_end` can replace.
+    /// Returns `None` if there is none, or if the end of the remote log is not known.
+    pub fn first_irreplaceable_offset(&self, other_end: Offset) -> Option<Offset> {
+        let remote = self.config.remote.unwrap_or_default();
+        if remote.is_stale {
+            return None;
+        }
+        // The object store replaces only whole segments.
+        let first_local = self.segments.iter().rfind(|segment| segment.base <= remote.end);
+        let replaced_end = other_end.max(first_local.map_or(Offset::ZERO, |segment| segment.base));
+        let gap = self.gaps().iter().find(|gap| replaced_end < gap.offsets.end)?;
+        if gap.offsets.end == self.bounds.log_end {
+            // Without a later batch, the other log cannot catch up and take over.
+            return Some(gap.offsets.start);
+        }
+        Some(gap.offsets.start.max(other_end))
+    }
+
     /// Stops treating the offsets below `end` as gaps, because no replica has records there that are still wanted.
     ///
     /// # Errors

@@ -7,7 +7,7 @@ use host::{Disk, Entropy, OpenMode, SeededEntropy, SimDisk, WallMs};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
     CleanShutdown, CommittedEpoch, DirOwner, FirstBatch, FutureLog, Gap, Log, LogConfig, LogDir, LogFault,
-    OpenOptions, TopicPartition,
+    OpenOptions, RemoteTier, TopicPartition,
 };
 use wire::batch::{Batch, Batches};
 
@@ -281,6 +281,40 @@ fn a_power_loss_after_the_start_does_not_hide_a_gap() {
 
         assert_eq!(start(&disk).unwrap().0.gaps(), certain(missing), "seed {seed}");
     }
+}
+
+#[test]
+fn another_log_replaces_part_of_a_gap_and_the_object_store_only_whole_segments() {
+    let (disk, _) = closed_log();
+    let gap = base_of_segment(&disk, 1)..base_of_segment(&disk, 2);
+    let within = gap.start.next();
+    disk.remove_file(&nth_file(&disk, ".log", 1)).unwrap();
+    let (mut log, _) = start(&disk).unwrap();
+    assert_eq!(log.first_irreplaceable_offset(Offset::ZERO), Some(gap.start));
+    assert_eq!(log.first_irreplaceable_offset(within), Some(within));
+    assert_eq!(log.first_irreplaceable_offset(gap.end), None);
+
+    log.accept_gaps_from(within).unwrap();
+    for (end, expected) in [(within, Some(gap.start)), (gap.end, None)] {
+        let remote = Some(RemoteTier {
+            end,
+            ..RemoteTier::default()
+        });
+        log.update_config(LogConfig { remote, ..config() });
+        assert_eq!(log.first_irreplaceable_offset(Offset::ZERO), expected);
+    }
+}
+
+/// The leader would wait for a follower that gets no batch, and so never joins the ISR.
+#[test]
+fn no_log_replaces_part_of_a_gap_that_no_batch_follows() {
+    let (disk, _) = closed_log();
+    let gap = base_of_segment(&disk, 1)..base_of_segment(&disk, 2);
+    disk.remove_file(&nth_file(&disk, ".log", 1)).unwrap();
+    let (mut log, _) = start(&disk).unwrap();
+    let _ = log.truncate_to(gap.end).unwrap();
+
+    assert_eq!(log.first_irreplaceable_offset(gap.start.next()), Some(gap.start));
 }
 
 #[test]

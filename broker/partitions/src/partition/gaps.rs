@@ -34,20 +34,12 @@ impl LocalPartition {
         if self.log.gaps().is_empty() {
             return;
         }
-        let remote = self.log.config().remote;
-        let Some(copied_end) = end_of_other_copies(&self.replica) else {
+        let Some(followers_end) = end_of_other_copies(&self.replica) else {
             return;
         };
-        if remote.is_some_and(|remote| remote.is_stale) {
-            return;
-        }
-        // Retention removes the local segments up to a gap that the object store can serve, but only up to a whole one.
-        let remote_end = remote.map_or(Offset::ZERO, |remote| remote.end);
-        let mut gaps = self.log.gaps().iter();
-        let Some(gap) = gaps.find(|gap| copied_end.max(remote_end) < gap.offsets.end) else {
+        let Some(lost_from) = self.log.first_irreplaceable_offset(followers_end) else {
             return;
         };
-        let lost_from = gap.offsets.start.max(copied_end);
         self.report_gaps(shared, lost_from..self.log.log_end());
         if let Err(fault) = self.log.accept_gaps_from(lost_from) {
             self.handle_fault(shared, "cannot write the segment checkpoint", &fault);
