@@ -180,7 +180,10 @@ impl World {
         let mut to_restart = Vec::new();
         for (id, slot) in &self.brokers {
             let has_failed = slot.process.as_ref().is_some_and(Broker::has_failed_directory);
-            if has_failed && self.restarted.insert(*id, slot.boot) != Some(slot.boot) {
+            // No restart repairs a damaged file. The broker replaces that log once it has registered.
+            let has_damage = self.lost_data.contains_key(id)
+                && slot.process.as_ref().is_some_and(Broker::has_never_registered);
+            if has_failed && !has_damage && self.restarted.insert(*id, slot.boot) != Some(slot.boot) {
                 to_restart.push(*id);
             }
         }

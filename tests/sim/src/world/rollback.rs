@@ -29,6 +29,8 @@ use crate::timeline::Fact;
 const OPERATOR_RETRY: Duration = Duration::from_millis(400);
 /// The time that the operator takes to check the retention settings.
 const RESUME_DELAY: Duration = Duration::from_secs(3);
+/// Every failed disk works again this long after the faults have ended.
+const REPAIR_DELAY: Duration = Duration::from_secs(10);
 
 /// A point in the committed log.
 pub(super) struct Point {
@@ -184,7 +186,9 @@ impl World {
         for id in self.brokers.keys().copied().collect::<Vec<_>>() {
             let inventory = self.brokers[&id].process.as_ref()?.inventory();
             let inventory = self.without_unrecognisable_leftovers(inventory);
-            if may_have_unlisted_topics(&self.latest_image, &inventory) {
+            // Nothing repairs a damaged topic ID, so the operator uses `--without-missing-brokers` in the end.
+            let is_given_up = self.lost_data.contains_key(&id) && self.plan.safety + REPAIR_DELAY < self.now;
+            if may_have_unlisted_topics(&self.latest_image, &inventory) && !is_given_up {
                 self.note_broker(Fact::AcceptancePostponed, id);
                 return None;
             }

@@ -146,3 +146,14 @@ fn a_broker_keeps_the_checkpoints_of_logs_that_it_has_not_opened() {
             .unless(NeverWritten),
     );
 }
+
+/// The operator waited for ever for a repair of the topic ID, and then restarted its broker before each registration.
+#[test]
+fn a_broker_with_a_damaged_topic_id_rejoins_after_a_rollback() {
+    assert_reaches(
+        "20430059",
+        Pattern::of(AcceptancePostponed)
+            .then(RollbackAccepted)
+            .then(IncompleteLogsReported),
+    );
+}

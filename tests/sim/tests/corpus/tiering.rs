@@ -2,6 +2,7 @@
 
 use sim::assertions::assert_reaches;
 use sim::pattern::Pattern;
+use sim::plan::FaultKind;
 use sim::timeline::Condition::*;
 use sim::timeline::Fact::*;
 
