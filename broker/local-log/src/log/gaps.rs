@@ -1,7 +1,7 @@
 //! The gaps that a start has found in a log, and the segment checkpoint by which the next start finds them.
 //!
 //! While a log has a gap, no read passes it. Nothing is compacted, copied to the object store or deleted by retention, because each would
-//! make the gap look intended. This module must not decide whether another replica fills it.
+//! make the gap look intended. This module knows nothing of the other replicas.
 
 use std::ops::Range;
 

@@ -1,6 +1,6 @@
 //! A log that lacks records below its end: copies them from the leader, or reports them as lost.
 //!
-//! This module must not decide which. `broker_core::log_gap` decides that.
+//! This module must not decide which. `broker_core::log_gap` and `Log::first_irreplaceable_offset` decide that.
 
 use std::ops::Range;
 

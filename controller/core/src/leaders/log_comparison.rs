@@ -74,8 +74,8 @@ impl LogComparison<'_> {
         Some(equal.copied().unwrap_or(longest))
     }
 
-    /// Returns the best intact log if it ends before a gap of `damaged` does, so that no log could ever have both the records
-    /// in that gap and those after it. A minimum ISR above 1 allows for the damaged log, so the other has all committed records.
+    /// Returns the intact log that leads instead of `damaged`, because it is too short to fill that log's gap. Under a minimum
+    /// ISR above 1, it has all committed records unless it has lost power too.
     fn intact_log_within_gap(&self, damaged: Candidate, quorum: &RecoveryQuorum) -> Option<Candidate> {
         let gap_end = damaged.gap_end?;
         let mut intact = self.ranked();
