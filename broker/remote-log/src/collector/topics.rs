@@ -20,21 +20,21 @@ pub(super) struct TopicSweep {
     request_keys: usize,
     /// The topics in the store that the image lacks, once they are listed. The last one is in progress.
     topics: Option<Vec<TopicId>>,
-    /// The topic in progress existed after the last rollback.
-    is_deletable: bool,
+    /// The topic in progress has an object that was written since the last rollback.
+    has_survived_rollback: bool,
+    /// The last listed key of the topic in progress, if it has another page.
     listed_to: Option<String>,
     to_delete: Vec<String>,
 }
 
 impl TopicSweep {
     pub(super) fn new(image: Arc<Image>, starts_at: Moment, request_keys: usize) -> Self {
-        let is_deletable = image.rollback.last.is_none();
         Self {
             image,
             starts_at,
             request_keys,
             topics: None,
-            is_deletable,
+            has_survived_rollback: false,
             listed_to: None,
             to_delete: Vec::new(),
         }
@@ -46,19 +46,17 @@ impl TopicSweep {
             return None;
         }
         if !self.to_delete.is_empty() {
-            return Some(StoreRequest::Delete {
-                keys: self.to_delete.clone(),
-            });
+            let keys = self.to_delete.clone();
+            return Some(StoreRequest::Delete { keys });
         }
-        Some(match &self.topics {
-            None => StoreRequest::ListFolders {
-                prefix: TOPICS.to_owned(),
-            },
-            Some(topics) => StoreRequest::List {
-                prefix: topic_prefix(*topics.last()?),
-                after: self.listed_to.clone(),
-                limit: self.request_keys,
-            },
+        let Some(topics) = &self.topics else {
+            let prefix = TOPICS.to_owned();
+            return Some(StoreRequest::ListFolders { prefix });
+        };
+        Some(StoreRequest::List {
+            prefix: topic_prefix(*topics.last()?),
+            after: self.listed_to.clone(),
+            limit: self.request_keys,
         })
     }
 
@@ -77,23 +75,22 @@ impl TopicSweep {
     }
 
     fn on_listed(&mut self, mut keys: Vec<String>) {
-        self.listed_to = if self.request_keys <= keys.len() {
-            keys.last().cloned()
-        } else {
-            None
-        };
-        let written_at = |key: &String| ObjectName::parse(key).map(|name| name.id.written_at);
-        keys.retain(|key| written_at(key).is_some_and(|at| at <= self.image.next_offset));
+        let is_last_page = keys.len() < self.request_keys;
+        self.listed_to = if is_last_page { None } else { keys.last().cloned() };
+        keys.retain(|key| written_at(key).is_some_and(|offset| offset <= self.image.next_offset));
         let topic = self.topics.as_ref().and_then(|topics| topics.last());
-        if self.is_deletable || topic.is_some_and(|id| self.image.rollback.deleted_topics.contains(id)) {
-            self.to_delete = keys;
-        } else if keys
-            .iter()
-            .any(|key| offset_after_rollback(&self.image) <= written_at(key))
-        {
-            self.is_deletable = true;
-            self.listed_to = None;
-            return;
+        let is_listed_as_deleted = topic.is_some_and(|id| self.image.rollback.deleted_topics.contains(id));
+        match offset_after_rollback(&self.image) {
+            Some(rollback) if !is_listed_as_deleted && !self.has_survived_rollback => {
+                let mut offsets = keys.iter().filter_map(|key| written_at(key));
+                if offsets.any(|offset| offset >= rollback) {
+                    // The listing starts again, because its earlier pages were kept.
+                    self.has_survived_rollback = true;
+                    self.listed_to = None;
+                    return;
+                }
+            }
+            _ => self.to_delete = keys,
         }
         if self.listed_to.is_none() {
             self.finish_topic();
@@ -103,8 +100,12 @@ impl TopicSweep {
     fn finish_topic(&mut self) {
         self.topics.get_or_insert_default().pop();
         self.listed_to = None;
-        self.is_deletable = self.image.rollback.last.is_none();
+        self.has_survived_rollback = false;
     }
+}
+
+fn written_at(key: &str) -> Option<MetadataOffset> {
+    ObjectName::parse(key).map(|name| name.id.written_at)
 }
 
 pub(super) fn offset_after_rollback(image: &Image) -> Option<MetadataOffset> {
@@ -114,6 +115,6 @@ pub(super) fn offset_after_rollback(image: &Image) -> Option<MetadataOffset> {
 /// Returns the offset below which packs, WALs and metadata copies are kept, because retention is paused. They may have
 /// topics that the rollback has lost.
 pub(super) fn kept_below(image: &Image) -> Option<MetadataOffset> {
-    let paused = image.rollback.last.filter(|last| last.is_retention_paused);
-    paused.map(|last| last.raised_to.next_offset)
+    let last = image.rollback.last?;
+    last.is_retention_paused.then_some(last.raised_to.next_offset)
 }
