@@ -17,10 +17,11 @@ pub struct LogBeforeTruncation {
     pub log_end: Offset,
     /// The leader epoch of the last record.
     pub last_epoch: Option<LeaderEpoch>,
-    /// The log end offset after a crash, until the replica has learned the high watermark from a leader.
-    pub recovered_end: Option<Offset>,
-    /// Likewise after any start. A clean shutdown may have stored the old high watermark of an earlier crash.
-    pub opened_end: Option<Offset>,
+    /// The log end offset at startup, until a leader has sent the high watermark. Until then the high watermark may be
+    /// too low even after a clean shutdown, which may have stored that of an earlier crash.
+    pub end_at_startup: Option<Offset>,
+    /// The previous process did not shut down cleanly.
+    pub has_crashed: bool,
 }
 
 /// The committed records that a truncation removed.
@@ -38,17 +39,13 @@ impl LogBeforeTruncation {
     pub fn loss(&self, new_end: Offset, last_unclean_epoch: Option<LeaderEpoch>) -> Option<TruncationLoss> {
         let removed_below = |end: Offset| u64::try_from(end.min(self.log_end).0 - new_end.0).unwrap_or(0);
         let known = removed_below(self.high_watermark);
-        let missed_unclean_election = self.last_epoch < last_unclean_epoch;
-        let possible = if missed_unclean_election {
-            self.recovered_end.map_or(0, removed_below)
-        } else {
-            0
-        };
-        if known < possible {
-            Some(TruncationLoss::AtMost(possible))
-        } else {
-            (known > 0).then_some(TruncationLoss::Exactly(known))
+        if self.has_crashed && self.missed_unclean_election(last_unclean_epoch) {
+            let possible = self.end_at_startup.map_or(0, removed_below);
+            if known < possible {
+                return Some(TruncationLoss::AtMost(possible));
+            }
         }
+        (known > 0).then_some(TruncationLoss::Exactly(known))
     }
 
     /// Returns the offsets that truncating to `new_end` removes although they are certain to be committed.
@@ -65,11 +62,15 @@ impl LogBeforeTruncation {
         if mutants::is_selected(Mutant::TruncatedRecordsNotKept) {
             return false;
         }
-        let is_below = |end: Offset| new_end < end.min(self.log_end);
-        let missed_unclean_election = self.last_epoch < last_unclean_epoch;
-        is_below(self.high_watermark)
-            || self.opened_end.is_some_and(is_below)
-            || (missed_unclean_election && is_below(self.log_end))
+        let removes_below = |end: Offset| new_end < end.min(self.log_end);
+        removes_below(self.high_watermark)
+            || self.end_at_startup.is_some_and(removes_below)
+            || (self.missed_unclean_election(last_unclean_epoch) && removes_below(self.log_end))
+    }
+
+    /// Returns true if the log has no record from the latest unclean election on.
+    fn missed_unclean_election(&self, last_unclean_epoch: Option<LeaderEpoch>) -> bool {
+        last_unclean_epoch.is_some_and(|unclean| self.last_epoch.is_none_or(|last| last < unclean))
     }
 }
 
@@ -81,8 +82,12 @@ mod tests {
         high_watermark: Offset(12),
         log_end: Offset(30),
         last_epoch: Some(LeaderEpoch(4)),
-        recovered_end: Some(Offset(30)),
-        opened_end: Some(Offset(30)),
+        end_at_startup: Some(Offset(30)),
+        has_crashed: true,
+    };
+    const SHUT_DOWN_CLEANLY: LogBeforeTruncation = LogBeforeTruncation {
+        has_crashed: false,
+        ..CRASHED
     };
 
     #[test]
@@ -109,25 +114,15 @@ mod tests {
 
     #[test]
     fn a_copy_is_kept_after_a_crash_and_a_graceful_restart() {
-        let log = LogBeforeTruncation {
-            recovered_end: None,
-            ..CRASHED
-        };
-
-        assert!(log.may_lose_committed(Offset(20), None));
+        assert!(SHUT_DOWN_CLEANLY.may_lose_committed(Offset(20), None));
     }
 
     #[test]
     fn without_a_crash_the_high_watermark_is_exact() {
-        let log = LogBeforeTruncation {
-            recovered_end: None,
-            ..CRASHED
-        };
-
         assert_eq!(
-            log.loss(Offset(10), Some(LeaderEpoch(6))),
+            SHUT_DOWN_CLEANLY.loss(Offset(10), Some(LeaderEpoch(6))),
             Some(TruncationLoss::Exactly(2))
         );
-        assert_eq!(log.loss(Offset(12), Some(LeaderEpoch(6))), None);
+        assert_eq!(SHUT_DOWN_CLEANLY.loss(Offset(12), Some(LeaderEpoch(6))), None);
     }
 }

@@ -130,8 +130,8 @@ fn a_truncation_reports_exactly_the_committed_records_that_it_removes() {
         high_watermark: Offset(6),
         log_end: Offset(9),
         last_epoch: Some(LeaderEpoch(1)),
-        recovered_end: None,
-        opened_end: None,
+        end_at_startup: None,
+        has_crashed: false,
     };
     for new_end in 0..=9 {
         let expected = (new_end < 6).then_some(Offset(new_end)..Offset(6));

@@ -101,7 +101,7 @@ impl LocalPartition {
                         }
                     }
                 }
-                self.opened_end = None;
+                self.end_at_startup = None;
                 let fetch = AppendedFetch {
                     fetch_offset: from,
                     leader_log_start: log_start,
@@ -205,7 +205,6 @@ impl LocalPartition {
 
     pub(super) fn before_truncation(&self, shared: &LaneContext) -> LogBeforeTruncation {
         let bounds = self.log.bounds();
-        let was_clean = shared.dirs.was_clean(self.dir);
         LogBeforeTruncation {
             high_watermark: bounds.high_watermark,
             log_end: bounds.log_end,
@@ -215,8 +214,8 @@ impl LocalPartition {
                 .epochs()
                 .last_written(bounds.log_end)
                 .map(|entry| entry.epoch),
-            recovered_end: if was_clean { None } else { self.opened_end },
-            opened_end: self.opened_end,
+            end_at_startup: self.end_at_startup,
+            has_crashed: !shared.dirs.was_clean(self.dir),
         }
     }
 

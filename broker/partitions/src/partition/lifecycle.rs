@@ -90,7 +90,7 @@ impl LocalPartition {
             retry_sync_at: None,
             idle_synced_to: ids::Offset::ZERO,
             first_unstable_offset: None,
-            opened_end: Some(offsets.end.0),
+            end_at_startup: Some(offsets.end.0),
             short_log: None,
             awaited_sync: AwaitedSync::None,
             deferred_leadership,

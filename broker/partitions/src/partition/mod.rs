@@ -75,7 +75,7 @@ pub struct LocalPartition {
     /// The first offset of the oldest open transaction at the last check.
     first_unstable_offset: Option<ids::Offset>,
     /// The log end offset at startup, until a leader has sent the high watermark. The checkpointed one may be old.
-    opened_end: Option<ids::Offset>,
+    end_at_startup: Option<ids::Offset>,
     /// Set until the records that the log lacked at startup are copied again or reported as lost.
     short_log: Option<Box<ShortLog>>,
     awaited_sync: AwaitedSync,

@@ -66,7 +66,7 @@ impl LocalPartition {
             .on_log_replaced(convert::log_offsets(self.log.bounds()));
         self.observe(shared, Change::Truncated);
         self.sync_as_needed(restarted?, shared)?;
-        self.opened_end = None;
+        self.end_at_startup = None;
         let partition = &self.handle.name;
         // Every new leader of a diskless partition does this.
         if self.log.config().is_diskless() {
