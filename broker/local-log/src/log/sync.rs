@@ -12,7 +12,7 @@ use std::sync::Arc;
 use host::{Disk, File};
 
 use super::sync_state::{SyncState, UnsyncedFiles};
-use super::{DirState, Log, SidecarState};
+use super::{Log, SidecarState};
 use crate::errors::LogFault;
 use crate::journal::{Journal, JournalEntry, JournalMarker};
 use crate::roll_markers;
@@ -281,10 +281,10 @@ impl Log {
         }
         self.checkpoint_txn_indexes()?;
         self.checkpoint_segments()?;
-        // The next start takes the files as they are, so it would not know that a power loss can still change them.
+        // The next start takes the files as they are. The job may leave out a segment that it cannot open, and here the
+        // recovery point would not show that.
         if self.may_have_unsynced_truncation {
             self.unsynced.handles.push(self.active_segment().log.get()?);
-            self.unsynced.dir_state = DirState::Changed;
         }
         for segment in &self.segments {
             segment.unload()?;

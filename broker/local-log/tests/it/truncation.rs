@@ -3,10 +3,11 @@
 use host::{Disk, WallMs};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
-    AppendOutcome, CleanupPolicy, DeletionReason, EpochEnd, FirstBatch, LogConfig, OpenOptions, ReadError,
-    SyncAction,
+    AppendOutcome, CleanupPolicy, DeletionReason, EpochEnd, FirstBatch, Log, LogConfig, OpenOptions,
+    ReadError, SyncAction,
 };
 
+use crate::support::failing_disk::FailingDisk;
 use crate::support::*;
 
 fn small_segments() -> LogConfig {
@@ -459,10 +460,11 @@ fn records_that_a_killed_process_truncated_do_not_return_after_an_append() {
     }
 }
 
-/// A start after a graceful stop takes the files as they are.
+/// A start after a graceful stop takes the files as they are. A sync that is out of file descriptors leaves segments out, and
+/// the recovery point, which is already at the end, does not show that.
 #[test]
 fn records_that_a_killed_process_truncated_do_not_return_after_a_graceful_stop() {
-    for seed in 0..32 {
+    for nth in 1.. {
         let (disk, mut log) = new_log(small_segments());
         append(&mut log, &values(11));
         append(&mut log, &sized_batch(3, 20));
@@ -470,14 +472,23 @@ fn records_that_a_killed_process_truncated_do_not_return_after_a_graceful_stop()
         let _never_synced = log.truncate_to(Offset(11)).unwrap();
         drop(log);
 
-        let (mut log, _) = reopen(&disk, small_segments(), unclean_options(11));
-        if let Some(job) = log.close().unwrap() {
-            log.finish_sync(job.run().unwrap());
-        }
-        log.finish_close().unwrap();
-        disk.crash(seed);
+        let short = FailingDisk::new(&disk, 0);
+        let host = host_on(short.clone());
+        let (mut log, _) = Log::open(&host, &dir(), small_segments(), unclean_options(11), NOW).unwrap();
+        short.fail_nth(nth);
+        let mut close = || {
+            if log.needs_rewrite() {
+                log.rewrite_unsynced()?;
+            }
+            log.close()?.map(|job| job.run()).transpose()
+        };
+        close().or_else(|_| close()).unwrap();
+        disk.crash_and_lose_unsynced();
 
         let (log, _) = reopen(&disk, small_segments(), clean_options());
-        assert_eq!(log.log_end(), Offset(11), "seed {seed}");
+        assert_eq!(log.log_end(), Offset(11), "call {nth}");
+        if !short.has_failed() {
+            break;
+        }
     }
 }
