@@ -14,6 +14,9 @@ type ImportGraph = BTreeMap<String, BTreeMap<String, BTreeSet<String>>>;
 /// Crates whose top-level modules still form a cycle. Do not add entries.
 const KNOWN_CYCLIC: &[&str] = &["tests/sim/src/lib.rs"];
 
+/// The root of the process tests. Its top-level modules are subjects, not layers, and may use each other's fixtures.
+const SUBJECTS: &str = "tests/process/main.rs";
+
 /// Returns one violation per cycle, listing its files and the imports between them. If the files form no cycle, the
 /// crate's top-level modules must not form one either.
 pub fn import_cycles(tree: &Tree) -> Vec<String> {
@@ -22,7 +25,7 @@ pub fn import_cycles(tree: &Tree) -> Vec<String> {
         let graph = Crate::from_root(tree, root).import_graph();
         let files = cycles(&graph);
         violations.extend(files.iter().map(|cycle| describe_cycle(&graph, cycle)));
-        if files.is_empty() && !KNOWN_CYCLIC.contains(&root.path.as_str()) {
+        if files.is_empty() && root.path != SUBJECTS && !KNOWN_CYCLIC.contains(&root.path.as_str()) {
             let modules = top_level_graph(&graph, root);
             violations.extend(
                 cycles(&modules)
@@ -61,7 +64,10 @@ fn top_level_graph(graph: &ImportGraph, root: &File) -> ImportGraph {
 /// Returns true for the root file of a library or binary.
 fn is_root(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or_default();
-    ["lib.rs", "main.rs"].contains(&name) && path.contains("src/") || path.contains("/src/bin/")
+    name == "lib.rs"
+        || name == "main.rs" && path.contains("src/")
+        || path.contains("/src/bin/")
+        || path == SUBJECTS
 }
 
 /// The modules of one crate, by path.

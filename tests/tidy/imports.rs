@@ -417,7 +417,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
 ];
 
 /// The test harnesses, which may depend on any package.
-const HARNESSES: &[&str] = &["tests", "tests/interop", "tests/acceptance", "tests/fuzz"];
+const HARNESSES: &[&str] = &["tests", "tests/process", "tests/fuzz"];
 
 /// The external crates that a pure crate may use: data structures, bytes and error derivation.
 const PURE_DEPENDENCIES: &[&str] = &[
@@ -461,7 +461,7 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
             let ours = ALLOWED_IMPORTS
                 .iter()
                 .any(|(_, package, _)| *package == dependency)
-                || ["tests", "interop"].contains(&dependency.as_str());
+                || dependency == "tests";
             // Every package may use the ID types, and must use `task` if it starts any.
             let is_basic = dependency == "ids" || (dependency == "task" && !PURE.contains(&dir));
             if ours && !is_basic && !allowed.contains(&dependency.as_str()) {

@@ -429,7 +429,7 @@ fn no_test_sleeps_or_is_ignored() {
 fn sleeping_or_ignored_test_is_caught() {
     let sleeping = "//! x\nfn wait() { std::thread::sleep(d); }\n";
     assert_eq!(
-        words::sleeps_and_ignored_tests(&Tree::from_file("tests/e2e/a.rs", sleeping)).len(),
+        words::sleeps_and_ignored_tests(&Tree::from_file("tests/process/a.rs", sleeping)).len(),
         1
     );
     let ignored = "//! x\n#[cfg(test)]\nmod tests {\n    #[test]\n    #[ignore]\n    fn f() {}\n}\n";

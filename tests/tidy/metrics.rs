@@ -1,6 +1,6 @@
 //! Checks that the manual lists every metric in the source.
 //!
-//! `tests/e2e/metrics_page.rs` generates the list from a running cluster, so it misses a metric that exists only in a
+//! `tests/process/monitoring/metrics_page.rs` generates the list from a running cluster, so it misses a metric that exists only in a
 //! state which that cluster does not reach. Many names are composed at run time, but each help text is a literal, so this
 //! rule looks for both.
 
@@ -36,7 +36,7 @@ pub fn missing_from_the_manual(tree: &Tree) -> Vec<String> {
         for (line, literal) in file.shipped_strings() {
             if expected_cell(&literal, code[line - 1]).is_some_and(|cell| !rows.contains(&cell)) {
                 violations.push(format!(
-                    "{}:{line}: {PAGE} lacks \"{literal}\"; make the cluster of tests/e2e/metrics_page.rs export \
+                    "{}:{line}: {PAGE} lacks \"{literal}\"; make the cluster of tests/process/monitoring/metrics_page.rs export \
                      the metric, and run that test with MILLRACE_TRANSCRIPTS=write",
                     file.path
                 ));

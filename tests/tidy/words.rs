@@ -3,7 +3,7 @@
 use crate::source::{File, Tree, lines_with};
 
 /// The only module in which tests may sleep.
-const WAIT_MODULE: &str = "tests/src/wait.rs";
+const WAIT_MODULE: &str = "tests/harness/wait.rs";
 
 /// READMEs that are still missing. Do not add entries.
 pub const MISSING_READMES_ALLOWED: &[&str] = &[];
@@ -21,10 +21,7 @@ pub fn modules_without_a_header(tree: &Tree) -> Vec<String> {
 /// Returns violations for libraries that do not deny `unwrap`. The workspace's lint table cannot exempt integration
 /// tests.
 pub fn libraries_that_may_unwrap(tree: &Tree) -> Vec<String> {
-    let libraries = tree
-        .files
-        .iter()
-        .filter(|file| file.path.ends_with("/src/lib.rs"));
+    let libraries = tree.files.iter().filter(|file| file.path.ends_with("/lib.rs"));
     libraries
         .filter(|file| !file.code.contains("#![deny(clippy::unwrap_used)]"))
         .map(|file| format!("{}: add `#![deny(clippy::unwrap_used)]`", file.path))

@@ -1,6 +1,6 @@
 // Command go-member is a franz-go group member that reports what it owns and reads.
 //
-// tests/src/acceptance/consumer_groups/member.rs describes the arguments, and events.rs beside it the lines.
+// tests/process/consumer_groups/member.rs describes the arguments, and events.rs beside it the lines.
 package main
 
 import (

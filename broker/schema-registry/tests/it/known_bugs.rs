@@ -1,4 +1,4 @@
-//! Bugs that other schema registries have had. Those that need a cluster are in `tests/e2e/schemas`: an ID given out before the
+//! Bugs that other schema registries have had. Those that need a cluster are in `tests/process/schema_registry`: an ID given out before the
 //! topic has loaded, schemas lost with the topic's data, and forwarding and elections that fail.
 
 use serde_json::json;

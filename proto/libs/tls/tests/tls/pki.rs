@@ -1,4 +1,4 @@
-//! Test helpers: settings, stores and in-memory handshakes. The tests in `tests/interop` share them.
+//! Test helpers: settings, stores and in-memory handshakes. The tests in `tests/process/tls/files` share them.
 #![allow(dead_code, reason = "each tier of tests uses its part")]
 
 use std::io;

@@ -1,0 +1,183 @@
+//! Runs short and long-running CLI commands as a user would.
+#![allow(
+    clippy::unwrap_used,
+    reason = "these functions are parts of tests, and fail as tests do"
+)]
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::ops::Range;
+use std::process::{Child, ChildStdout, Command, Output, Stdio};
+use std::time::Duration;
+
+use crate::binaries::binary;
+use crate::clients::{millrace, millrace_command};
+use crate::cluster::{Cluster, ClusterBuilder};
+use crate::raw::requests::NewTopic;
+use crate::{queries, wait};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Returns a builder for `count` brokers with no initial rebalance delay.
+pub fn brokers(count: u32) -> ClusterBuilder {
+    (Cluster::builder().brokers(count))
+        .set("offsets.topic.replication.factor", count)
+        .set("offsets.topic.num.partitions", 1)
+        .set("group.initial.rebalance.delay.ms", 0)
+}
+
+/// Starts one broker with a topic `t`. Partition `i` holds the numbers below `counts[i]`.
+pub fn cluster_with_records(counts: &[u32]) -> Cluster {
+    let cluster = brokers(1).start().unwrap();
+    queries::create_topic(
+        &cluster.bootstrap(),
+        NewTopic::new("t", counts.len().try_into().unwrap(), 1),
+    )
+    .unwrap();
+    for (partition, count) in counts.iter().enumerate() {
+        run_with_input(
+            &cluster,
+            &format!("produce t --partition {partition}"),
+            numbers(0..*count),
+        )
+        .success();
+    }
+    cluster
+}
+
+/// Returns these numbers, a line each.
+pub fn numbers(range: Range<u32>) -> String {
+    range.map(|number| number.to_string() + "\n").collect()
+}
+
+/// The exit code and output of a command.
+#[derive(Debug)]
+pub struct CommandOutput {
+    pub code: Option<i32>,
+    out: String,
+    pub err: String,
+}
+
+impl CommandOutput {
+    /// Asserts success and returns stdout.
+    #[track_caller]
+    pub fn success(self) -> String {
+        self.expect_exit(0, "")
+    }
+
+    /// Asserts the exit code and that stderr contains `message`, and returns stdout.
+    #[track_caller]
+    pub fn expect_exit(self, code: i32, message: &str) -> String {
+        assert!(
+            self.code == Some(code) && self.err.contains(message),
+            "{:?}: {}",
+            self.code,
+            self.err
+        );
+        self.out
+    }
+}
+
+/// Runs `millrace` with a line of arguments.
+pub fn run(cluster: &Cluster, line: &str) -> CommandOutput {
+    run_with_input(cluster, line, "")
+}
+
+/// Like `run`, with this standard input.
+pub fn run_with_input(cluster: &Cluster, line: &str, input: impl AsRef<[u8]>) -> CommandOutput {
+    let mut running = RunningCommand::spawn(&cluster.bootstrap(), line);
+    running.write_stdin(input);
+    running.finish()
+}
+
+/// A command that is still running.
+pub struct RunningCommand {
+    child: Child,
+    out: BufReader<ChildStdout>,
+}
+
+impl RunningCommand {
+    pub fn spawn(bootstrap: &str, line: &str) -> Self {
+        let mut command = millrace_command(bootstrap, line).unwrap();
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let out = BufReader::new(child.stdout.take().unwrap());
+        Self { child, out }
+    }
+
+    pub fn write_stdin(&mut self, input: impl AsRef<[u8]>) {
+        // If the command has exited, its stderr explains why.
+        let _ = self.child.stdin.as_mut().unwrap().write_all(input.as_ref());
+    }
+
+    /// Reads the next `count` lines of stdout.
+    #[track_caller]
+    pub fn lines(&mut self, count: usize) -> String {
+        let mut text = String::new();
+        for _ in 0..count {
+            assert!(self.out.read_line(&mut text).unwrap() > 0, "{:?}", self.finish());
+        }
+        text
+    }
+
+    /// Closes stdin and waits for the exit.
+    pub fn finish(&mut self) -> CommandOutput {
+        drop(self.child.stdin.take());
+        let (mut out, mut err) = (Vec::new(), String::new());
+        self.out.read_to_end(&mut out).unwrap();
+        self.child
+            .stderr
+            .take()
+            .unwrap()
+            .read_to_string(&mut err)
+            .unwrap();
+        CommandOutput {
+            code: self.child.wait().unwrap().code(),
+            out: String::from_utf8_lossy(&out).into(),
+            err,
+        }
+    }
+}
+
+impl Drop for RunningCommand {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+/// Waits until `millrace consume` reads exactly these committed values from `orders`, a line each.
+#[track_caller]
+pub fn wait_for_values(cluster: &Cluster, expected: &str) {
+    let line = "consume orders --from-beginning --exit-at-end --isolation read_committed";
+    let read = || millrace(&cluster.bootstrap(), line);
+    wait::until_equal("the values of orders", TIMEOUT, expected.to_owned(), read).unwrap();
+}
+
+/// Runs a command with this input.
+pub fn millrace_with_input(bootstrap: &str, arguments: &[&str], input: &[u8]) -> Output {
+    let mut command = Command::new(binary("millrace").unwrap());
+    command.args(arguments).env("MILLRACE_BOOTSTRAP", bootstrap);
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
+    let mut stdin = child.stdin.take().unwrap();
+    let input = input.to_vec();
+    let writer = std::thread::spawn(move || drop(stdin.write_all(&input)));
+    let output = child.wait_with_output().unwrap();
+    writer.join().unwrap();
+    output
+}
+
+/// Asserts success and returns standard output.
+pub fn expect_success(output: Output) -> String {
+    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+    assert!(output.status.success(), "{stderr}");
+    String::from_utf8(output.stdout).unwrap()
+}

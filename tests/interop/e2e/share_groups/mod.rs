@@ -1,3 +1,0 @@
-//! Share groups with records that librdkafka wrote.
-
-mod delivery;

@@ -1,8 +1,0 @@
-//! Keys and certificates made by openssl and keytool.
-
-mod cli;
-mod java;
-#[path = "../../../../proto/libs/tls/tests/tls/pki.rs"]
-mod pki;
-mod self_check;
-mod stores;

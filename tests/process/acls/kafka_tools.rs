@@ -1,0 +1,149 @@
+//! `kafka-acls` and `kafka-configs` print the same against Millrace as against Apache Kafka.
+#![cfg(feature = "nightly")]
+
+use anyhow::{Result, anyhow, ensure};
+use harness::cluster::Cluster;
+use harness::tools::kafka;
+
+use crate::report::Report;
+
+/// Order matters, because some commands depend on earlier ones.
+const ACLS: &[&str] = &[
+    "--add --allow-principal User:alice --operation Read --operation Write --topic orders",
+    "--add --deny-principal User:bob --deny-host 10.0.0.1 --operation All --topic ord --resource-pattern-type prefixed",
+    "--add --allow-principal User:alice --producer --topic orders --transactional-id t",
+    "--add --allow-principal User:carol --consumer --topic orders --group readers",
+    "--add --allow-principal User:* --operation Describe --cluster",
+    "--add --allow-principal alice --operation Read --topic orders",
+    "--add --allow-principal User:alice --operation Create --group readers",
+    "--list",
+    "--list --topic orders",
+    "--list --topic orders --resource-pattern-type match",
+    "--list --principal User:alice --principal User:carol",
+    "--remove --force --allow-principal User:alice --operation Read --topic orders",
+    "--remove --force --topic ord --resource-pattern-type prefixed",
+    "--remove --force --topic nothing",
+    "--list",
+];
+
+const CONFIGS: &[&str] = &[
+    "--alter --entity-type users --entity-name alice --add-config producer_byte_rate=1024,consumer_byte_rate=2048",
+    "--alter --entity-type users --entity-default --add-config request_percentage=50.5",
+    "--alter --entity-type users --entity-name alice --entity-type clients --entity-name app --add-config producer_byte_rate=7",
+    "--alter --entity-type clients --entity-default --add-config controller_mutation_rate=3",
+    "--alter --entity-type ips --entity-name 127.0.0.9 --add-config connection_creation_rate=10",
+    "--alter --entity-type ips --entity-default --add-config connection_creation_rate=20",
+    "--alter --entity-type users --entity-name alice --add-config SCRAM-SHA-256=[iterations=8192,password=wonder],SCRAM-SHA-512=[password=wonder]",
+    "--alter --entity-type users --entity-name alice --add-config SCRAM-SHA-256=[iterations=8192,password=wonder]",
+    "--alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=wonder]",
+    "--alter --entity-type users --entity-name carol --add-config SCRAM-SHA-512=[password=wonder]",
+    "--alter --entity-type users --entity-name bob --add-config SCRAM-SHA-256=[iterations=1,password=wonder]",
+    "--alter --entity-type users --entity-name alice --add-config producer_byte_rate=-1",
+    "--alter --entity-type users --entity-name alice --add-config unknown=1",
+    "--alter --entity-type ips --entity-name 127.0.0.9 --add-config producer_byte_rate=1",
+    "--describe --entity-type users",
+    "--describe --entity-type users --entity-name alice",
+    "--describe --entity-type users --entity-name nobody",
+    "--describe --entity-type users --entity-type clients",
+    "--describe --entity-type clients",
+    "--describe --entity-type ips",
+    "--alter --entity-type users --entity-name alice --delete-config producer_byte_rate,SCRAM-SHA-256",
+    "--alter --entity-type users --entity-name alice --delete-config SCRAM-SHA-256",
+    "--alter --entity-type users --entity-name nobody --delete-config SCRAM-SHA-256",
+    "--alter --entity-type ips --entity-default --delete-config connection_creation_rate",
+    "--describe --entity-type users",
+    "--describe --entity-type ips",
+];
+
+/// Runs one check per tool.
+pub fn checks(report: &mut Report) {
+    if !report.selects_any("tool") {
+        return;
+    }
+    let started = builder()
+        .start()
+        .and_then(|ours| Ok((ours, builder().apache_kafka().start()?)));
+    match started {
+        Err(error) => report.check("tool", || Err(error)),
+        Ok((ours, theirs)) => {
+            for (tool, all) in [("kafka-acls", ACLS), ("kafka-configs", CONFIGS)] {
+                report.check(&format!("tool {tool}"), || compare(tool, all, &ours, &theirs));
+            }
+        }
+    }
+}
+
+fn builder() -> harness::cluster::ClusterBuilder {
+    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let builder = Cluster::builder().set("authorizer.class.name", authorizer);
+    builder.set("super.users", "User:ANONYMOUS")
+}
+
+fn compare(tool: &str, all: &[&str], ours: &Cluster, theirs: &Cluster) -> Result<String> {
+    let mut different = String::new();
+    let mut count = 0;
+    for arguments in all {
+        let (ours_output, theirs_output) = std::thread::scope(|scope| {
+            let ours_output = scope.spawn(|| tool_output(tool, arguments, ours));
+            let theirs_output = tool_output(tool, arguments, theirs);
+            (ours_output.join(), theirs_output)
+        });
+        let (ours_output, theirs_output) = (ours_output.map_err(|_| anyhow!("a panic"))??, theirs_output?);
+        if ours_output != theirs_output {
+            count += 1;
+            let indent = |lines: &[String]| {
+                lines
+                    .iter()
+                    .map(|line| format!("    {line}\n"))
+                    .collect::<String>()
+            };
+            let (ours_output, theirs_output) = (indent(&ours_output), indent(&theirs_output));
+            different +=
+                &format!("{tool} {arguments}\n  Apache Kafka:\n{theirs_output}  here:\n{ours_output}");
+        }
+    }
+    ensure!(
+        count == 0,
+        "{count} of {} commands differ\n{different}",
+        all.len()
+    );
+    Ok(format!("{} commands print the same", all.len()))
+}
+
+/// Returns a tool's exit status and then its output, sorted because listings come in hash table order.
+fn tool_output(tool: &str, arguments: &str, cluster: &Cluster) -> Result<Vec<String>> {
+    let bootstrap = cluster.bootstrap();
+    let mut command = kafka::tool(tool)?;
+    command
+        .args(["--bootstrap-server", &bootstrap])
+        .args(arguments.split(' '));
+    let output = command.output()?;
+    let text = [output.stdout, output.stderr].concat();
+    let text = String::from_utf8_lossy(&text).replace(&bootstrap, "BOOTSTRAP");
+    // Ignore stack traces and each broker's own error wording. Only the error type must match.
+    let lines = text
+        .lines()
+        .filter(|line| !line.trim().is_empty() && !line.starts_with("\tat "));
+    let mut lines: Vec<String> = lines.map(|line| strip_error_message(line).to_owned()).collect();
+    lines.sort_unstable();
+    lines.insert(0, output.status.to_string());
+    Ok(lines)
+}
+
+/// Removes the broker's error message from a line.
+fn strip_error_message(line: &str) -> &str {
+    let error = line.find("org.apache.kafka.common.errors.");
+    let end = error.and_then(|from| Some(from + line[from..].find(": ")?));
+    line[..end.unwrap_or(line.len())].trim_end()
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn only_the_exception_type_of_an_error_is_compared() {
+        let output = "Caused by: org.apache.kafka.common.errors.InvalidRequestException: no: never";
+        let kind = "Caused by: org.apache.kafka.common.errors.InvalidRequestException";
+        assert_eq!(super::strip_error_message(output), kind);
+        assert_eq!(super::strip_error_message("a: b "), "a: b");
+    }
+}

@@ -1,0 +1,5 @@
+//! Static and dynamic configuration.
+
+pub mod dynamic;
+mod invalid;
+mod smoke;

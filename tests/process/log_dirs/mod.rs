@@ -1,0 +1,12 @@
+//! A broker's local storage: log directories, segment files, the journal, and disks that fill up or fail.
+
+mod cordons;
+mod damaged_files;
+mod empty_logs;
+mod failures;
+mod file_size_limit;
+pub mod host_faults;
+mod journal;
+pub mod journal_speed;
+pub mod segment_format;
+mod volumes;

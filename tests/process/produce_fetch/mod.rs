@@ -1,0 +1,12 @@
+//! Produce, Fetch and ListOffsets on ordinary topics, including idempotent producers.
+
+mod append_fairness;
+pub mod fetch_limits;
+pub mod fixture;
+pub mod follower_fetching;
+pub mod idempotence;
+mod leader_hints;
+mod offset_resets;
+mod offsets;
+mod smoke;
+pub mod validation;

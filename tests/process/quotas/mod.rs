@@ -1,0 +1,4 @@
+//! Client quotas.
+
+mod smoke;
+mod throttling;

@@ -1,0 +1,46 @@
+//! `cargo acceptance roll`: rolling restarts of 300 partitions under load, in batches and one by one.
+#![cfg(feature = "nightly")]
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+
+use super::roll_under_load::{RollTiming, roll, roll_with_second_operator, start_cluster, with_load};
+use crate::report::Report;
+
+const PARTITIONS: i32 = 300;
+const GAP_GOAL: Duration = Duration::from_millis(200);
+
+/// Runs all checks.
+pub fn run_suite(report: &mut Report) {
+    for brokers in [3, 6] {
+        report.check(&format!("roll of 3 + {brokers}"), || compare(brokers));
+        report.check(&format!("second operator on 3 + {brokers}"), || {
+            let (told, verdict) = with_load(
+                &mut start_cluster(brokers, PARTITIONS)?,
+                PARTITIONS,
+                |cluster, _| roll_with_second_operator(cluster),
+            )?;
+            Ok(format!("{told}\n{verdict}"))
+        });
+    }
+}
+
+fn compare(brokers: u32) -> Result<String> {
+    let both =
+        |cluster: &mut _, load: &_| Ok([roll(cluster, load, "")?, roll(cluster, load, "--max-batch 1")?]);
+    let ([batched, single], verdict) = with_load(&mut start_cluster(brokers, PARTITIONS)?, PARTITIONS, both)?;
+    let describe = |timing: &RollTiming| {
+        format!(
+            "{} steps in {:.1?}, longest gap {:.2?}",
+            timing.steps, timing.total, timing.longest_gap
+        )
+    };
+    let text = format!(
+        "as planned: {}\none by one: {}\nno ISR under its minimum; {verdict}",
+        describe(&batched),
+        describe(&single)
+    );
+    ensure!(batched.longest_gap.max(single.longest_gap) <= GAP_GOAL, "{text}");
+    Ok(text)
+}

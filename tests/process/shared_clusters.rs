@@ -1,0 +1,111 @@
+//! The clusters that smoke tests share. Each test has its own topics and groups, and none stops a node.
+
+use std::sync::{Arc, Weak};
+
+use harness::clients::millrace;
+use harness::cluster::Cluster;
+use harness::raw::Connection;
+use harness::raw::batch::Batch;
+use harness::raw::requests::NewTopic;
+use harness::session::{numbers, run, run_with_input};
+use harness::tiered::TieredCluster;
+use harness::{queries, wait};
+use parking_lot::Mutex;
+use wire::ErrorCode;
+
+use crate::schema_registry::fixture::RegistryCluster;
+use crate::tiered_storage::fixture::{TIMEOUT, on_directory};
+use crate::{authentication, share_groups};
+
+/// A cluster that runs as long as a test uses it.
+///
+/// A static is never dropped, so the tests own the cluster: the last one stops the nodes, checks their logs and removes their
+/// directories. Tests start in the order of their paths, so those of one module overlap. One that comes later gets a new cluster.
+pub struct Shared<T> {
+    running: Mutex<Weak<T>>,
+    start: fn() -> T,
+}
+
+impl<T> Shared<T> {
+    /// Describes a cluster without starting it.
+    pub const fn new(start: fn() -> T) -> Self {
+        Self {
+            running: Mutex::new(Weak::new()),
+            start,
+        }
+    }
+
+    /// Returns the running cluster, or starts one.
+    pub fn get(&self) -> Arc<T> {
+        let mut running = self.running.lock();
+        if let Some(cluster) = running.upgrade() {
+            return cluster;
+        }
+        let cluster = Arc::new((self.start)());
+        *running = Arc::downgrade(&cluster);
+        cluster
+    }
+}
+
+/// One controller and three brokers.
+pub static REPLICATED: Shared<TieredCluster> = Shared::new(|| {
+    let builder = share_groups::fixture::builder(3)
+        .set("group.initial.rebalance.delay.ms", 0)
+        .set("group.streams.initial.rebalance.delay.ms", 0)
+        .set("group.streams.assignment.interval.ms", 0)
+        // Keeps the records of diskless topics in the WAL, where a test looks for them.
+        .set("diskless.flush.interval.ms", 3_600_000)
+        .set("log.cleaner.backoff.ms", 100);
+    on_directory(builder)
+});
+
+/// Creates a topic with one partition on brokers 1 and 2, and writes the numbers below ten.
+pub fn create_with_records(nodes: &TieredCluster, topic: &str) {
+    let new_topic = NewTopic::new(topic, -1, -1).assigned(&[(0, &[1, 2])]);
+    queries::create_topic(&nodes.bootstrap, new_topic).unwrap();
+    run_with_input(&nodes.cluster, &format!("produce {topic}"), numbers(0..10)).success();
+}
+
+/// Waits until a topic has exactly these committed values, a line each.
+#[track_caller]
+pub fn wait_for_values(nodes: &TieredCluster, topic: &str, expected: &str) {
+    let line = format!("consume {topic} --from-beginning --exit-at-end --isolation read_committed");
+    wait::until_equal(&line, TIMEOUT, expected.to_owned(), || {
+        millrace(&nodes.bootstrap, &line)
+    })
+    .unwrap();
+}
+
+#[track_caller]
+pub fn consume(nodes: &TieredCluster, options: &str, count: usize) -> String {
+    run(
+        &nodes.cluster,
+        &format!("consume {options} --max-messages {count} --timeout 60"),
+    )
+    .success()
+}
+
+pub fn group_type(nodes: &TieredCluster, group: &str) -> String {
+    let mut coordinator = queries::loaded_coordinator(&nodes.bootstrap, group).unwrap();
+    coordinator.listed_group(group).unwrap().group_type
+}
+
+pub static SECURED: Shared<RegistryCluster> = Shared::new(|| {
+    let protocols = "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT";
+    let builder = authentication::fixture::builder(1)
+        .tls()
+        .set("listener.security.protocol.map", protocols)
+        .set("audit.log.topic.enable", true);
+    RegistryCluster::start(builder, "PLAINTEXT").unwrap()
+});
+
+/// Creates a topic with one partition, and waits until the broker leads it.
+pub fn create_topic(cluster: &Cluster, name: &str) {
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new(name, 1, 1)).unwrap();
+    queries::leader(&cluster.bootstrap(), name, 0).unwrap();
+}
+
+pub fn write(connection: &mut Connection, topic: &str) -> ErrorCode {
+    let batch = Batch::new(&[b"text"]).bytes();
+    ErrorCode(connection.produce(topic, 0, -1, &batch).unwrap().error)
+}

@@ -1,0 +1,8 @@
+//! Feature levels, upgrades from older releases, and rollbacks.
+
+mod all_features;
+mod drill;
+mod feature_levels;
+mod private_apis;
+mod smoke;
+pub mod suite;
