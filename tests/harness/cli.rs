@@ -1,14 +1,11 @@
 //! Runs `millrace` against a cluster, and checks its exit code and output.
 
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
 use crate::cluster::Cluster;
-use crate::{clients, wait};
-
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{TIMEOUT, clients, wait};
 
 /// Runs `millrace` with the addresses of all nodes of a cluster.
 #[derive(Clone)]

@@ -41,3 +41,5 @@ pub mod tiered;
 #[cfg(feature = "extended")]
 pub mod tools;
 pub mod wait;
+
+pub use wait::TIMEOUT;

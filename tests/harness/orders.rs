@@ -1,7 +1,5 @@
 //! The cluster and the topic `orders` with which most tests start.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use wire::ErrorCode;
 
@@ -10,9 +8,7 @@ use crate::raw::Connection;
 use crate::raw::admin::{ConfigOp, resource};
 use crate::raw::requests::{NewTopic, code};
 use crate::raw::transactions::TopicPartition;
-use crate::{error_codes, queries, wait};
-
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{TIMEOUT, error_codes, queries, wait};
 
 /// The transaction coordinator's state topic.
 pub const TXN_STATE_TOPIC: &str = "__transaction_state";

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::raw::Connection;
 use crate::raw::requests::{Metadata, NewTopic, Partition, code};
+use crate::raw::{Batch, Connection};
 use crate::wait;
 
 /// The time after which another broker is tried, because this one may be paused.
@@ -142,4 +142,11 @@ pub fn loaded_coordinator(bootstrap: &str, group: &str) -> Result<Connection> {
             Ok(connection)
         },
     )
+}
+
+/// Writes a batch to a partition's leader with acks=all, and returns its offset.
+pub fn append(bootstrap: &str, (topic, index): (&str, i32), batch: &Batch) -> Result<i64> {
+    let produced = leader(bootstrap, topic, index)?.produce(topic, index, -1, &batch.bytes())?;
+    ensure!(produced.error == code::NONE, "{produced:?}");
+    Ok(produced.base_offset)
 }

@@ -18,6 +18,7 @@ use rustls::{ClientConfig, ClientConnection};
 use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use wire::messages::ApiVersionsRequest;
+use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::{ApiVersion, CorrelationId, Request, frame};
 
 use crate::cluster::launch::NodeSettings;
@@ -368,4 +369,22 @@ pub fn application_request() -> ApiVersionsRequest {
 pub fn if_served(mut peer: Connection, first: &ApiVersionsRequest) -> Option<Connection> {
     peer.send_request(3, first);
     peer.try_receive_frame().map(|_| peer)
+}
+
+/// Returns a fetch of partition 0 from its start, which waits for one byte.
+pub fn waiting_fetch(topic: &str, max_wait_ms: i32, partition_max_bytes: i32) -> FetchRequest {
+    let partition = FetchPartition {
+        partition_max_bytes,
+        ..Default::default()
+    };
+    FetchRequest {
+        max_wait_ms,
+        min_bytes: 1,
+        topics: vec![FetchTopic {
+            topic: topic.into(),
+            partitions: vec![partition],
+            ..Default::default()
+        }],
+        ..Default::default()
+    }
 }

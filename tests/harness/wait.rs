@@ -4,6 +4,9 @@
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
+/// How long a test waits for something that must happen, unless its subject calls for another time.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
+
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 const POLL_INTERVAL_MAX: Duration = Duration::from_millis(250);
 

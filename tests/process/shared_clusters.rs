@@ -4,17 +4,15 @@ use std::sync::{Arc, Weak};
 
 use harness::clients::millrace;
 use harness::cluster::Cluster;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::session::{numbers, run, run_with_input};
 use harness::tiered::TieredCluster;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use parking_lot::Mutex;
 use wire::ErrorCode;
 
 use crate::schema_registry::fixture::RegistryCluster;
-use crate::tiered_storage::fixture::{TIMEOUT, on_directory};
+use crate::tiered_storage::fixture::on_directory;
 use crate::{authentication, share_groups};
 
 /// A cluster that runs as long as a test uses it.

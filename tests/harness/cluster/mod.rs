@@ -26,10 +26,13 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::certificates::CertificateAuthority;
 use crate::client_config::{ConnectionConfig, SaslCredentials};
 use crate::process::{Process, ProcessStats};
-use crate::{apache_kafka, queries, wait};
+use crate::{apache_kafka, http_probe, queries, wait};
 pub use id::{NodeId, Role, broker, controller};
 use node::{Node, NodeDefaults, Program};
 use proxy::Links;
+
+/// The value of `authorizer.class.name` that turns on ACLs.
+pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 /// Timeout for every broker to serve.
 const SERVING_TIMEOUT: Duration = Duration::from_secs(60);
@@ -75,6 +78,11 @@ impl ClusterBuilder {
         let variable = (role, name.to_owned(), value.to_owned());
         self.defaults.environment.push(variable);
         self
+    }
+
+    /// Turns on ACLs.
+    pub fn authorizer(self) -> ClusterBuilder {
+        self.set("authorizer.class.name", AUTHORIZER)
     }
 
     /// Keeps the default election and fencing timers, for a test whose subject is their timing.
@@ -352,6 +360,21 @@ impl Cluster {
     /// Returns the log of `id` so far.
     pub fn log(&self, id: NodeId) -> Result<String> {
         node_log::read(&self.node(id)?.log)
+    }
+
+    /// Waits until a node has logged `part`.
+    pub fn wait_for_log(&self, id: NodeId, part: &str) -> Result<()> {
+        wait::until_equal(part, wait::TIMEOUT, true, || Ok(self.log(id)?.contains(part)))
+    }
+
+    /// Returns all metrics of a node.
+    pub fn scrape(&self, id: NodeId) -> Result<String> {
+        Ok(http_probe::scrape(&self.metrics_address(id)?)?.body)
+    }
+
+    /// Returns the value of one series of a node.
+    pub fn metric(&self, id: NodeId, series: &str) -> Result<f64> {
+        http_probe::value(&self.scrape(id)?, series)
     }
 
     /// Returns the kernel's statistics for the process of `id`.

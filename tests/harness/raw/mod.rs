@@ -21,6 +21,9 @@ use anyhow::{Context, Result, bail, ensure};
 
 use bytes::{Reader, Writer};
 
+pub use batch::Batch;
+pub use requests::{NewTopic, code};
+
 /// Default response timeout. It is long enough for a machine with a shared disk, so only a real failure times out.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 

@@ -200,3 +200,18 @@ pub fn versions(address: &str) -> Result<(bool, String)> {
         String::from_utf8_lossy(&text).into_owned(),
     ))
 }
+
+/// Runs these cases on a new cluster. Fails if one differs or is not served, or if `is_enough` rejects the counts.
+pub fn expect_no_difference(cases: &[&str], is_enough: impl Fn(&Counts) -> bool) -> Result<String> {
+    let cluster = cluster()?.start()?;
+    let counts = check(&cluster.bootstrap(), cases)?;
+    ensure!(
+        counts.differs + counts.not_served == 0 && is_enough(&counts),
+        "{counts:#?}"
+    );
+    let lines = counts.lines.join("\n");
+    Ok(format!(
+        "{} the same, {} accepted\n{lines}",
+        counts.same, counts.accepted
+    ))
+}

@@ -1,5 +1,7 @@
 //! Runs one of Apache Kafka's tools against Millrace and against Apache Kafka, and compares what it prints.
 
+use std::fmt::Debug;
+
 use anyhow::{Context, Result, ensure};
 
 use super::kafka;
@@ -9,12 +11,25 @@ use crate::cluster::Cluster;
 pub type ToolCommand = (&'static str, &'static str);
 
 /// Runs the commands in order, and fails if any prints something else for Millrace.
-pub fn compare([ours, theirs]: &[Cluster; 2], tool: &str, commands: &[ToolCommand]) -> Result<String> {
+pub fn compare(both: &[Cluster; 2], tool: &str, commands: &[ToolCommand]) -> Result<String> {
+    let output = |cluster: &Cluster, arguments: &str| tool_output(cluster, tool, arguments);
+    let has_part = |lines: &[String], part: &&str| lines.iter().any(|line| line.contains(part));
+    Ok(compare_with(both, commands, output, has_part)? + ", but for addresses and generated member ids")
+}
+
+/// Like `compare`, with the lines that `output` returns. `is_meaningful` checks Apache Kafka's lines against the value beside the
+/// arguments.
+pub fn compare_with<T: Debug>(
+    [ours, theirs]: &[Cluster; 2],
+    commands: &[(&str, T)],
+    output: impl Fn(&Cluster, &str) -> Result<Vec<String>> + Sync,
+    is_meaningful: impl Fn(&[String], &T) -> bool,
+) -> Result<String> {
     let (mut failures, mut line_count) = (Vec::new(), 0);
-    for (arguments, part) in commands {
+    for (arguments, expected) in commands {
         let (ours, theirs) = std::thread::scope(|scope| {
-            let ours = scope.spawn(|| tool_output(ours, tool, arguments));
-            let theirs = tool_output(theirs, tool, arguments);
+            let ours = scope.spawn(|| output(ours, arguments));
+            let theirs = output(theirs, arguments);
             anyhow::Ok((ours.join().ok().context("the tool's thread panicked")??, theirs?))
         })?;
         line_count += theirs.len() - 1;
@@ -23,9 +38,9 @@ pub fn compare([ours, theirs]: &[Cluster; 2], tool: &str, commands: &[ToolComman
             failures.push(format!(
                 "{arguments}\n  only Apache Kafka:{theirs_only}\n  only Millrace:{ours_only}"
             ));
-        } else if !theirs.iter().any(|line| line.contains(part)) {
+        } else if !is_meaningful(&theirs, expected) {
             failures.push(format!(
-                "{arguments}\n  both print the same, but without {part:?}: {theirs:?}"
+                "{arguments}\n  both print the same, but not {expected:?}: {theirs:?}"
             ));
         }
     }
@@ -37,7 +52,7 @@ pub fn compare([ours, theirs]: &[Cluster; 2], tool: &str, commands: &[ToolComman
         failures.join("\n")
     );
     Ok(format!(
-        "{} commands print the same {line_count} lines, but for addresses and generated member ids",
+        "{} commands print the same {line_count} lines",
         commands.len()
     ))
 }

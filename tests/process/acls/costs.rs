@@ -47,10 +47,7 @@ pub fn sasl_checks(report: &mut Report, sasl: &SaslCluster) {
 fn acl_overhead() -> Result<String> {
     let open = Cluster::builder().start()?;
     let with_acls = Cluster::builder()
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true)
         .start()?;
     for cluster in [&open, &with_acls] {

@@ -1,9 +1,10 @@
 //! `kafka-acls` and `kafka-configs` print the same against Millrace as against Apache Kafka.
 #![cfg(feature = "nightly")]
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::Result;
 use harness::cluster::Cluster;
 use harness::tools::kafka;
+use harness::tools::tool_comparison::compare_with;
 
 use crate::report::Report;
 
@@ -62,52 +63,26 @@ pub fn checks(report: &mut Report) {
     }
     let started = builder()
         .start()
-        .and_then(|ours| Ok((ours, builder().apache_kafka().start()?)));
+        .and_then(|ours| Ok([ours, builder().apache_kafka().start()?]));
     match started {
         Err(error) => report.check("tool", || Err(error)),
-        Ok((ours, theirs)) => {
+        Ok(both) => {
             for (tool, all) in [("kafka-acls", ACLS), ("kafka-configs", CONFIGS)] {
-                report.check(&format!("tool {tool}"), || compare(tool, all, &ours, &theirs));
+                report.check(&format!("tool {tool}"), || compare(tool, all, &both));
             }
         }
     }
 }
 
 fn builder() -> harness::cluster::ClusterBuilder {
-    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-    let builder = Cluster::builder().set("authorizer.class.name", authorizer);
+    let builder = Cluster::builder().authorizer();
     builder.set("super.users", "User:ANONYMOUS")
 }
 
-fn compare(tool: &str, all: &[&str], ours: &Cluster, theirs: &Cluster) -> Result<String> {
-    let mut different = String::new();
-    let mut count = 0;
-    for arguments in all {
-        let (ours_output, theirs_output) = std::thread::scope(|scope| {
-            let ours_output = scope.spawn(|| tool_output(tool, arguments, ours));
-            let theirs_output = tool_output(tool, arguments, theirs);
-            (ours_output.join(), theirs_output)
-        });
-        let (ours_output, theirs_output) = (ours_output.map_err(|_| anyhow!("a panic"))??, theirs_output?);
-        if ours_output != theirs_output {
-            count += 1;
-            let indent = |lines: &[String]| {
-                lines
-                    .iter()
-                    .map(|line| format!("    {line}\n"))
-                    .collect::<String>()
-            };
-            let (ours_output, theirs_output) = (indent(&ours_output), indent(&theirs_output));
-            different +=
-                &format!("{tool} {arguments}\n  Apache Kafka:\n{theirs_output}  here:\n{ours_output}");
-        }
-    }
-    ensure!(
-        count == 0,
-        "{count} of {} commands differ\n{different}",
-        all.len()
-    );
-    Ok(format!("{} commands print the same", all.len()))
+fn compare(tool: &str, all: &[&str], both: &[Cluster; 2]) -> Result<String> {
+    let commands: Vec<_> = all.iter().map(|arguments| (*arguments, ())).collect();
+    let output = |cluster: &Cluster, arguments: &str| tool_output(tool, arguments, cluster);
+    compare_with(both, &commands, output, |_, ()| true)
 }
 
 /// Returns a tool's exit status and then its output, sorted because listings come in hash table order.

@@ -2,19 +2,13 @@
 #![cfg(feature = "ci")]
 
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
 use harness::raw::bytes::{Reader, Writer};
-use harness::raw::requests::NewTopic;
-use harness::{clients, queries, wait};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
-const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+use harness::raw::{Batch, Connection, NewTopic};
+use harness::{TIMEOUT, clients, queries, wait};
 
 const NONE: i16 = 0;
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
@@ -34,7 +28,7 @@ fn acls_are_enforced_from_the_start_after_a_full_restart() {
     let mut cluster = Cluster::builder()
         .controllers(3)
         .tls()
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("super.users", "User:CN=node")
         .start()
         .unwrap();
@@ -83,7 +77,7 @@ fn acls_are_enforced_from_the_start_after_a_full_restart() {
 fn brokers_replicate_without_a_permission_for_their_principal() {
     let mut cluster = Cluster::builder()
         .brokers(2)
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("super.users", "User:ANONYMOUS")
         .start()
         .unwrap();
@@ -172,7 +166,7 @@ const REPEAT_QUERIES: usize = 100;
 fn new_acl_reaches_every_broker_and_stays_visible() {
     let cluster = Cluster::builder()
         .brokers(3)
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("super.users", "User:ANONYMOUS")
         .start()
         .unwrap();

@@ -1,8 +1,7 @@
 //! Smoke tests of ACLs.
 
-use harness::orders::TIMEOUT;
 use harness::session::run;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::ErrorCode;
 
 use crate::authentication::fixture::connect;

@@ -77,7 +77,7 @@ fn delete_acls(cluster: &Cluster, filters: Vec<DeleteAclsFilter>) -> Result<Vec<
 
 /// BC-147: with more ACLs than one request may delete, all are described, a request to delete them all is rejected, and
 /// smaller deletions succeed.
-pub fn too_many_acls(cluster: &Cluster) -> Result<String> {
+fn too_many_acls(cluster: &Cluster) -> Result<()> {
     const USERS: [&str; 3] = ["User:one", "User:two", "User:three"];
     for user in USERS {
         let acls = (0..3_500).map(|n| AclCreation {
@@ -129,7 +129,7 @@ pub fn too_many_acls(cluster: &Cluster) -> Result<String> {
         "{} rules are left",
         count_acls(cluster)?
     );
-    Ok("10500 rules described, removed in three parts and never in one".to_owned())
+    Ok(())
 }
 
 type Entity = Vec<(&'static str, Option<&'static str>)>;
@@ -156,7 +156,7 @@ fn quotas(cluster: &Cluster) -> Result<Vec<DescribedQuota>> {
 
 /// BC-157: the default user, the default client id and their combinations are distinct quota entities, also after a
 /// full restart.
-pub fn default_quota_entities(cluster: &mut Cluster) -> Result<String> {
+fn default_quota_entities(cluster: &mut Cluster) -> Result<()> {
     let entities: [Entity; 7] = [
         vec![("client-id", None)],
         vec![("client-id", None), ("user", None)],
@@ -210,14 +210,13 @@ pub fn default_quota_entities(cluster: &mut Cluster) -> Result<String> {
         "after a restart: {:?}",
         quotas(cluster)?
     );
-    Ok("7 entities, the same after a restart".to_owned())
+    Ok(())
 }
 
 #[test]
 fn acls_and_quotas_are_stored_as_given() {
-    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let mut cluster = Cluster::builder()
-        .set("authorizer.class.name", authorizer)
+        .authorizer()
         .set("super.users", "User:ANONYMOUS")
         .start()
         .unwrap();

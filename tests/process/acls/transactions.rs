@@ -3,10 +3,10 @@
 
 use anyhow::{Result, ensure};
 use harness::load::transactional::{LONG_TIMEOUT_MS, TxnProducer, TxnVersion, stable_offset};
-use harness::orders::{ORDERS, TIMEOUT, TOPIC, brokers, expect, start_with_topic};
+use harness::orders::{ORDERS, TOPIC, brokers, expect, start_with_topic};
 use harness::raw::Connection;
 use harness::raw::transactions::{PreparedTxn, TxnIdentity, TxnResult};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::ErrorCode;
 use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -14,8 +14,6 @@ use wire::messages::add_partitions_to_txn::{
 use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use wire::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use wire::messages::write_txn_markers::{WritableTxnMarker, WritableTxnMarkerTopic, WriteTxnMarkersRequest};
-
-pub const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 
 // Kafka's codes for resource types, operations and permissions.
 const TOPICS: i8 = 2;
@@ -192,7 +190,7 @@ pub fn check_each_request() -> Result<String> {
     let builder = brokers(1)
         .tls()
         .set("ssl.client.auth", "required")
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true)
         .set("super.users", "User:CN=node")
         .set("unstable.api.versions.enable", true)

@@ -2,7 +2,6 @@
 #![cfg(feature = "ci")]
 
 use std::fs;
-use std::time::Duration;
 
 use anyhow::ensure;
 use base64::Engine as _;
@@ -12,7 +11,7 @@ use harness::console::{Console, hidden_field};
 use harness::raw::Connection;
 use harness::raw::admin::ConfigOp;
 use harness::session::{run, run_with_input};
-use harness::{clients, http_probe, queries, wait};
+use harness::{TIMEOUT, clients, http_probe, queries, wait};
 use wire::messages::{CreateDelegationTokenRequest, ExpireDelegationTokenRequest, delete_records};
 
 use super::fixture::{search, wait_for_event};
@@ -21,7 +20,6 @@ use crate::authentication::fixture::{
 };
 use crate::schema_registry::fixture::RegistryCluster;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPIC: &str = "__millrace_audit";
 
 /// Nodes run in the cluster's directory, and all append to this file.

@@ -1,15 +1,13 @@
 //! Delegation tokens: their life cycle on every broker, and who may manage them.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use anyhow::Result;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use harness::cluster::{Cluster, broker};
 use harness::raw::Connection;
 use harness::session::{self, run};
-use harness::{quorum, wait};
+use harness::{TIMEOUT, quorum, wait};
 use wire::ErrorCode;
 use wire::messages::create_delegation_token::CreatableRenewers;
 use wire::messages::{
@@ -20,7 +18,6 @@ use wire::messages::{
 use super::fixture::{addresses, authenticate, builder, connect, token_properties};
 use crate::audit::fixture::wait_for_event;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const REJECTED: &str = "SASL_AUTHENTICATION_FAILED";
 
 /// Creates a token of ann that bob may renew.

@@ -30,10 +30,7 @@ pub fn builder(count: u32) -> ClusterBuilder {
             "listener.name.sasl_plaintext.scram-sha-512.sasl.jaas.config",
             format!("{SCRAM};"),
         )
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("super.users", "User:ANONYMOUS")
         .set("delegation.token.secret.key", "key-of-all-tokens")
 }

@@ -10,20 +10,17 @@ use anyhow::{Result, ensure};
 use harness::clients::{self, millrace, millrace_command};
 use harness::cluster::{Cluster, broker};
 use harness::process::Process;
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::session::brokers;
 use harness::tools::kafka;
 use harness::tools::kdc::{Kdc, SERVICE};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiKey, Message as _, Reader, RequestHeader};
 
 use super::fixture::addresses;
 use crate::audit::fixture::wait_for_event;
 use crate::mirrors::fixture::wait_until_caught_up;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn cli(kdc: &Kdc, bootstrap: &str, (user, extra): (&str, &str), line: &str) -> Command {
     let line = format!(

@@ -2,15 +2,13 @@
 #![cfg(feature = "ci")]
 
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kcat;
-use harness::{clients, http_probe, queries, wait};
+use harness::{TIMEOUT, clients, queries, wait};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// The brokers' own credentials, and the users that they accept.
 const JAAS_CONFIG: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
                      password=\"among-us\" user_broker=\"among-us\" user_alice=\"wonder\";";
@@ -32,9 +30,8 @@ fn kcat(cluster: &Cluster, mechanism: &str, user: &str, password: &str) -> Comma
 /// Returns the number of successful authentications on both brokers.
 fn authentication_count(cluster: &Cluster) -> Result<f64> {
     let count_on = |id| {
-        let scrape = http_probe::scrape(&cluster.metrics_address(broker(id))?)?;
         let series = "kafka_server_socket_server_metrics_successful_authentication_total{listener=\"SSL\"}";
-        http_probe::value(&scrape.body, series)
+        cluster.metric(broker(id), series)
     };
     Ok(count_on(1)? + count_on(2)?)
 }

@@ -3,9 +3,8 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use harness::client_config::{ConnectionConfig, SaslCredentials};
-use harness::orders::TIMEOUT;
 use harness::session::{run, run_with_input};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::ErrorCode;
 use wire::messages::CreateDelegationTokenRequest;
 

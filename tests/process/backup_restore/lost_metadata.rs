@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker, controller};
 use harness::load::transactional::{TxnProducer, TxnVersion, stable_offset};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::raw::transactions::TxnResult;
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]

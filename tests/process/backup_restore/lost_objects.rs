@@ -8,16 +8,16 @@ use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
 use harness::cluster::{Cluster, broker};
 use harness::diskless::{self, delete_nodes, kill_and_wipe};
-use harness::raw::Connection;
 use harness::raw::batch::decode_records;
-use harness::raw::requests::{FetchLimits, code};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Connection, code};
 use harness::tiered::TieredCluster;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use remote_log::format::PackDirectory;
 use remote_log::keys;
 
 use crate::diskless::fixture::wait_for_empty_wal;
-use crate::tiered_storage::fixture::{TIMEOUT, create, fetch, value, write, write_remote};
+use crate::tiered_storage::fixture::{create, fetch, value, write, write_remote};
 
 /// The number of records in the tiered topic `archive` and in the diskless topic `orders`.
 pub const RECORDS: i64 = 70;

@@ -4,14 +4,14 @@
 use harness::cluster::Cluster;
 use harness::diskless::replace_brokers;
 use harness::orders::ORDERS;
-use harness::raw::requests::code;
+use harness::raw::code;
 use harness::tiered::partition::{OffsetSpec, offset};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 use super::lost_objects::{Loss, LostCluster, RECORDS};
 use crate::diskless;
-use crate::tiered_storage::fixture::{TIMEOUT, value_lines, wait_for_output};
+use crate::tiered_storage::fixture::{value_lines, wait_for_output};
 
 fn find_key(lost: &LostCluster, prefix: &str, suffix: &str) -> String {
     let mut keys = lost.keys().into_iter();

@@ -3,12 +3,12 @@
 
 use harness::cluster::Cluster;
 use harness::orders::ORDERS;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tiered::TieredCluster;
 use harness::tiered::partition::{OffsetSpec, offset, wait_for_offset};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
-use crate::tiered_storage::fixture::{TIMEOUT, on_directory, set_broker_key, wait_for_output, write};
+use crate::tiered_storage::fixture::{on_directory, set_broker_key, wait_for_output, write};
 
 /// Starts a broker with the classic topic `orders`.
 fn start(topic: NewTopic) -> TieredCluster {

@@ -1,9 +1,9 @@
 //! Smoke tests of metadata backups.
 
 use harness::cluster::controller;
-use harness::orders::{TIMEOUT, brokers, start_with_topic};
-use harness::queries;
+use harness::orders::{brokers, start_with_topic};
 use harness::session::{numbers, run, run_with_input, wait_for_values};
+use harness::{TIMEOUT, queries};
 
 #[test]
 fn a_metadata_backup_brings_back_the_topics_of_a_wiped_controller() {

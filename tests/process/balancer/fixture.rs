@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use harness::cluster::{Cluster, ClusterBuilder, NodeId};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::load::{Load, LoadConfig, under_load};
 use harness::{http_probe, wait};
 

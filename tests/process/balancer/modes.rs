@@ -2,22 +2,18 @@
 #![cfg(feature = "ci")]
 
 use std::os::unix::fs::FileExt;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::console::Console;
 use harness::hooks::{run_with_hook, signal_hook};
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, NewTopic};
 use harness::tiered::partition::reassign;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use crate::monitoring::cluster_metrics::{scrape_all, sum};
 use crate::reassignments::drains::{replica_and_leader_counts, wait_for_replicas};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn builder(brokers: u32) -> ClusterBuilder {
     Cluster::builder()
@@ -28,10 +24,7 @@ fn builder(brokers: u32) -> ClusterBuilder {
 }
 
 fn write(bootstrap: &str, partition: i32, bytes: usize) -> Result<()> {
-    let batch = Batch::new(&[&vec![b'x'; bytes]]).bytes();
-    let result = queries::leader(bootstrap, "big", partition)?.produce("big", partition, -1, &batch)?;
-    ensure!(result.error == code::NONE, "error {}", result.error);
-    Ok(())
+    queries::append(bootstrap, ("big", partition), &Batch::new(&[&vec![b'x'; bytes]])).map(drop)
 }
 
 fn wait_for_output(bootstrap: &str, line: &str, part: &str) -> Result<()> {

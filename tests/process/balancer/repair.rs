@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use anyhow::{Result, ensure};
 use harness::cluster::broker;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::{queries, wait};
 
 use super::fixture::{

@@ -1,9 +1,9 @@
 //! Smoke tests of the balancer.
 
 use harness::cluster::broker;
-use harness::orders::{TIMEOUT, brokers};
-use harness::raw::requests::NewTopic;
-use harness::{queries, wait};
+use harness::orders::brokers;
+use harness::raw::NewTopic;
+use harness::{TIMEOUT, queries, wait};
 
 #[test]
 fn the_balancer_replaces_the_replica_of_a_lost_broker() {

@@ -1,23 +1,18 @@
 //! `status` and `explain` name the failures that belong to a listener, and blame the cluster only for its own.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
+use harness::raw::{Batch, Connection};
 use harness::session::{self, brokers};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::messages::ApiVersionsRequest;
 
 use super::fixture;
 use crate::authentication;
 use crate::monitoring::cluster_metrics;
 use crate::restarts::roll_under_load::expect_output;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Repeats an attempt, as a client does, until `status --check` exits with `code` and prints `text`.
 fn fail_until(

@@ -13,8 +13,6 @@ use serde_json::{Value, json};
 use super::fixture::{create_topic, wait_for};
 use crate::monitoring::cluster_metrics;
 
-const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-
 /// Runs the first command that a text advises.
 fn follow_advice(cluster: &Cluster, text: &str) {
     let (_, advice) = text.split_once("run `millrace ").unwrap();
@@ -26,7 +24,7 @@ fn findings_end_with_their_fixes_and_a_backup_outlives_the_controllers_that_took
     let mut cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true)
         .set("min.insync.replicas", 2)
         .start()

@@ -6,13 +6,7 @@ use harness::cluster::Cluster;
 
 fn start() -> Cluster {
     let builder = Cluster::builder().brokers(1).set("super.users", "User:ANONYMOUS");
-    builder
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
-        .start()
-        .unwrap()
+    builder.authorizer().start().unwrap()
 }
 
 #[test]

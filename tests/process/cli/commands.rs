@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId};
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{expect_success, millrace_with_input};
 use harness::tools::kcat;
 
@@ -350,4 +350,7 @@ fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
         b"",
     ));
     assert_eq!(last, "line 999\n");
+
+    kcat::produce(&bootstrap, "both", "none", b"one\ntwo\n").unwrap();
+    assert_eq!(kcat::consume(&bootstrap, "both", 2000, 2).unwrap(), b"one\ntwo\n");
 }

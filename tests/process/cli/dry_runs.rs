@@ -2,11 +2,11 @@
 #![cfg(feature = "ci")]
 
 use anyhow::{Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::cluster::{Cluster, broker};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{brokers, run, run_with_input};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use crate::replication::fixture::write;
 
@@ -31,10 +31,7 @@ const CHANGES: [(&str, &str); 14] = [
 #[test]
 fn dry_runs_change_nothing_and_fail_without_the_permission() {
     let cluster = brokers(1)
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true)
         .start()
         .unwrap();

@@ -5,11 +5,10 @@
 use std::fmt::Write as _;
 
 use anyhow::{Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::cluster::{Cluster, broker, controller};
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
-use harness::{binaries, queries, wait};
+use harness::raw::{Connection, NewTopic};
+use harness::{TIMEOUT, binaries, queries, wait};
 use wire::messages::AlterPartitionReassignmentsRequest;
 use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
 

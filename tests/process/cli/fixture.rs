@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use harness::cluster::{Cluster, NodeId};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::{clients, queries, wait};
 
 const TIMEOUT: Duration = Duration::from_secs(90);

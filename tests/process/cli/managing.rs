@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, controller};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{RunningCommand, cluster_with_records, numbers, run, run_with_input};
 use harness::{queries, quorum, wait};
 

@@ -1,22 +1,18 @@
 //! What a broker leads and cannot serve appears in `status`, `explain` and a metric, while the metadata looks healthy.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
 use harness::hooks::{run_command_with_hook, signal_hook};
 use harness::orders::brokers;
 use harness::raw::requests::FetchLimits;
-use harness::{queries, session, wait};
+use harness::{TIMEOUT, queries, session, wait};
 
 use super::fixture;
 use crate::diskless;
 use crate::monitoring::cluster_metrics;
 use crate::restarts::roll_under_load::expect_output;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 fn writes_that_keep_failing_are_an_outage_until_they_succeed() -> Result<()> {

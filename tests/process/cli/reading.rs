@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use harness::cluster::broker;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{RunningCommand, brokers, cluster_with_records, numbers, run, run_with_input};
 use harness::{queries, wait};
 

@@ -10,6 +10,7 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use harness::binaries::binary;
 use harness::cluster::Cluster;
+use harness::tools::comparison::median;
 
 use crate::report::Report;
 
@@ -106,10 +107,4 @@ fn write_input(path: &Path) -> Result<()> {
         writeln!(file, r#"{{"order":{order},"items":[{items}]}}"#)?;
     }
     Ok(file.into_inner()?.sync_all()?)
-}
-
-fn median(values: impl Iterator<Item = f64>) -> f64 {
-    let mut values = Vec::from_iter(values);
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
 }

@@ -3,7 +3,7 @@
 
 use harness::cluster::broker;
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{RunningCommand, brokers, run, run_with_input};
 use serde_json::Value;
 

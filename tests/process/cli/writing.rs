@@ -3,9 +3,7 @@
 
 use harness::cluster::broker;
 use harness::queries;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::session::{RunningCommand, brokers, numbers, run, run_with_input};
 
 const NOT_LEADER: i16 = 6;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, broker};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::{kafka, kcat};
 use harness::{queries, wait};
 

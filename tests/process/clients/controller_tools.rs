@@ -7,7 +7,7 @@
 #![cfg(feature = "nightly")]
 
 use anyhow::{Context, Result, bail, ensure};
-use harness::cluster::{Cluster, ClusterBuilder, broker, controller};
+use harness::cluster::{AUTHORIZER, Cluster, ClusterBuilder, broker, controller};
 use harness::tools::kafka;
 use harness::{binaries, clients, queries, wait};
 use metadata::feature::{MILLRACE_VERSION, supported_range};
@@ -27,10 +27,7 @@ pub fn checks(report: &mut Report) {
     });
     report.check("controller tools", || {
         let acls = [
-            (
-                "authorizer.class.name",
-                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            ),
+            ("authorizer.class.name", AUTHORIZER),
             ("super.users", "User:ANONYMOUS"),
         ];
         table("controller_tools.txt", &acls, |cluster| {

@@ -2,20 +2,9 @@
 #![cfg(feature = "ci")]
 
 use harness::cluster::Cluster;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::{kafka, kcat};
 use harness::{clients, queries};
-
-#[test]
-fn kcat_reads_what_kcat_wrote() {
-    let cluster = Cluster::builder().start().unwrap();
-    queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();
-
-    kcat::produce(&cluster.bootstrap(), "orders", "none", b"one\ntwo\nthree\n").unwrap();
-
-    let read = kcat::consume(&cluster.bootstrap(), "orders", 0, 3).unwrap();
-    assert_eq!(String::from_utf8_lossy(&read), "one\ntwo\nthree\n");
-}
 
 /// Covers three TLS libraries: OpenSSL in kcat, Java's, and the nodes' own.
 #[test]

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::{queries, wait};
 use parking_lot::Mutex;
 use sim::rng::Rng;

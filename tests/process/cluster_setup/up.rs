@@ -3,15 +3,12 @@
 
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use harness::binaries::binary;
 use harness::cluster::ports;
 use harness::process::{Process, stats};
-use harness::wait;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use harness::{TIMEOUT, wait};
 
 /// Starts one controller and two brokers in `dir`, on ports from `port` up, logging to `name`.
 fn up(dir: &Path, port: u16, name: &str) -> Process {

@@ -348,35 +348,25 @@ async fn second_up_in_the_same_directory_is_rejected() {
 #[tokio::test]
 async fn port_in_use_starts_nothing() {
     let fixture = Fixture::new();
-    let held = TcpListener::bind(("127.0.0.1", fixture.port + 1)).unwrap();
-    let (code, lines) = fixture.up(&[]).wait_for_exit().await;
-    drop(held);
-    assert_eq!(code, Some(2), "{lines:#?}");
-    position(
-        &lines,
-        &format!(
-            "127.0.0.1:{} for broker-2: another process listens there",
-            fixture.port + 1
-        ),
-    );
-    position(&lines, &format!("(process {})", std::process::id()));
-    assert!(!fixture.cluster().exists(), "nothing was made");
-}
+    let port = fixture.port + 1;
+    let _held = TcpListener::bind(("127.0.0.1", port)).unwrap();
+    let expect_rejection = async || {
+        let (code, lines) = fixture.up(&[]).wait_for_exit().await;
+        assert_eq!(code, Some(2), "{lines:#?}");
+        position(
+            &lines,
+            &format!("127.0.0.1:{port} for broker-2: another process listens there"),
+        );
+        position(&lines, &format!("(process {})", std::process::id()));
+    };
 
-#[tokio::test]
-async fn rejected_start_leaves_no_lock_file() {
-    let fixture = Fixture::new();
+    expect_rejection().await;
+    assert!(!fixture.cluster().exists(), "nothing was made");
+
     std::fs::create_dir(fixture.cluster()).unwrap();
-    let held = TcpListener::bind(("127.0.0.1", fixture.port + 1)).unwrap();
-    let (code, lines) = fixture.up(&[]).wait_for_exit().await;
-    drop(held);
-    assert_eq!(code, Some(2), "{lines:#?}");
-    position(&lines, "another process listens there");
-    assert_eq!(
-        std::fs::read_dir(fixture.cluster()).unwrap().count(),
-        0,
-        "nothing was made"
-    );
+    expect_rejection().await;
+    let files = std::fs::read_dir(fixture.cluster()).unwrap();
+    assert_eq!(files.count(), 0, "no lock file is left");
 }
 
 #[tokio::test]

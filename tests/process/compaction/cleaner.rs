@@ -8,13 +8,13 @@ use anyhow::{Context, Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
 use harness::error_codes::expect_failure;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::load::keyed::{
     KeyedProducer, KeyedRecord, expect_same, latest_per_key, read, round, wait_for_records,
 };
 use harness::{queries, wait};
 
-use super::fixture::{TIMEOUT, fast_cleaner, file_sizes, metric, wait_for_log_line, with_offsets_topic};
+use super::fixture::{TIMEOUT, fast_cleaner, file_sizes, wait_for_log_line, with_offsets_topic};
 
 const CLEANER_IO_METRIC: &str = "kafka_utils_throttler_cleaner_io_total";
 /// Twenty backoff intervals of an idle cleaner.
@@ -41,9 +41,9 @@ pub fn idles_when_clean() -> Result<String> {
     written.extend(KeyedProducer::new(&bootstrap, &[])?.write("users", round(1, 3))?);
     wait_for_records(&bootstrap, ("users", 1), &latest_per_key(&written))?;
     let moved = wait::until("the cleaner rests", TIMEOUT, || {
-        let before = metric(&cluster, broker(1), CLEANER_IO_METRIC)?;
+        let before = cluster.metric(broker(1), CLEANER_IO_METRIC)?;
         wait::sleep(IDLE_PERIOD);
-        let after = metric(&cluster, broker(1), CLEANER_IO_METRIC)?;
+        let after = cluster.metric(broker(1), CLEANER_IO_METRIC)?;
         ensure!(after <= before, "{before} bytes, then {after}");
         Ok(after)
     })?;
@@ -62,7 +62,7 @@ pub fn aborts_on_policy_change() -> Result<String> {
     wait_for_log_line(&cluster, broker(1), &["settings changed", "Some(100)"])?;
     millrace(&bootstrap, &format!("config set topic:users {COMPACT}"))?;
     wait::until("a compaction pass is running", TIMEOUT, || {
-        ensure!(metric(&cluster, broker(1), CLEANER_IO_METRIC)? > 0.0);
+        ensure!(cluster.metric(broker(1), CLEANER_IO_METRIC)? > 0.0);
         Ok(())
     })?;
 
@@ -80,7 +80,8 @@ pub fn aborts_on_policy_change() -> Result<String> {
 }
 
 /// Checks `log.cleaner.enable`, `log.cleaner.threads`, and a dedupe buffer too small for all keys.
-pub fn respects_configured_limits() -> Result<String> {
+#[test]
+fn the_cleaner_respects_configured_limits() -> Result<()> {
     let mut cluster = fast_cleaner().set("log.cleaner.enable", false).start()?;
     let bootstrap = cluster.bootstrap();
     let written = create_dirty_topic(&cluster, "users", 2_000)?;
@@ -107,7 +108,7 @@ pub fn respects_configured_limits() -> Result<String> {
         keys.iter().all(|keys| *keys <= 600),
         "keys in each round: {keys:?}"
     );
-    Ok(format!("{} rounds for 2000 keys", keys.len()))
+    Ok(())
 }
 
 /// BC-096: a corrupt log is reported in the broker log, the metrics and `status`. It does not block other logs, and is
@@ -139,7 +140,7 @@ pub fn reports_uncleanable_log() -> Result<String> {
         "kafka_log_logcleanermanager_uncleanable_partitions_count{{logDirectory=\"{}\"}}",
         data.display()
     );
-    let marked = || Ok(metric(&cluster, broker(1), &series)? > 0.5);
+    let marked = || Ok(cluster.metric(broker(1), &series)? > 0.5);
     wait::until_equal("the metric", TIMEOUT, true, marked)?;
     expect_failure(millrace(&bootstrap, "status --check"), "damaged-0 is uncleanable")?;
     let after = file_sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();
@@ -161,11 +162,6 @@ fn bc_097_the_cleaner_idles_when_logs_are_clean() {
 #[test]
 fn bc_101_the_cleaner_stops_when_the_policy_changes() {
     aborts_on_policy_change().unwrap();
-}
-
-#[test]
-fn the_cleaner_respects_configured_limits() {
-    respects_configured_limits().unwrap();
 }
 
 #[test]

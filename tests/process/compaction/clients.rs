@@ -7,13 +7,12 @@ use std::time::Duration;
 use anyhow::Result;
 use harness::tools::consumers::{ConsumerKind, ConsumerProcess, Subscription};
 use harness::tools::load::keyed::{KeyValue, KeyedProducer, read};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use super::fixture::{compacted_topic, fast_cleaner};
 use crate::report::Report;
 
 const TOPIC: &str = "prices";
-const TIMEOUT: Duration = Duration::from_secs(60);
 const CLIENTS: [ConsumerKind; 7] = [
     ConsumerKind::Console,
     ConsumerKind::Kcat,

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::connect::{TOPICS, Worker, compile_connector};
 use harness::tools::load::keyed::{latest_per_key, read};
 use harness::{queries, wait};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use harness::cluster::{Cluster, ClusterBuilder, NodeId};
-use harness::raw::requests::NewTopic;
-use harness::{http_probe, wait};
+use harness::raw::NewTopic;
+use harness::wait;
 
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -38,11 +38,6 @@ pub fn file_sizes(dir: &Path, suffix: &str) -> Result<Vec<u64>> {
     Ok(files
         .filter_map(|file| Some(file.metadata().ok()?.len()))
         .collect())
-}
-
-/// Returns the value of one series of a node.
-pub fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
-    http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, series)
 }
 
 /// Waits for a node to log a line that contains all `words`, and returns the first such line.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::load::keyed::{
     KeyedProducer, KeyedRecord, expect_same, latest_per_key, read, read_with_isolation, round,
 };

@@ -7,10 +7,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use harness::cluster::{Cluster, Role, broker};
-use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
-use harness::raw::batch::{Batch, with_length_and_crc};
-use harness::raw::requests::NewTopic;
+use harness::raw::batch::with_length_and_crc;
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::tools::kafka::PRODUCTION_JVM_OPTIONS;
 use harness::{queries, wait};
 

@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::broker;
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kafka;
 use harness::tools::load::keyed::{
     KeyedProducer, expect_same, latest_per_key, read, round, wait_for_records,

@@ -5,15 +5,14 @@ use anyhow::{Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::broker;
 use harness::error_codes::expect;
-use harness::raw::Connection;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Connection, NewTopic, code};
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::keyed::{
     KeyedProducer, expect_same, latest_per_key, read, round, wait_for_records,
 };
 use harness::{queries, wait};
 
-use super::fixture::{TIMEOUT, compacted_topic, fast_cleaner, file_sizes, metric, with_offsets_topic};
+use super::fixture::{TIMEOUT, compacted_topic, fast_cleaner, file_sizes, with_offsets_topic};
 
 /// The offsets topic stays small under frequent commits, and a new coordinator loads the latest commits from it.
 pub fn commits_are_compacted() -> Result<String> {
@@ -43,7 +42,7 @@ pub fn commits_are_compacted() -> Result<String> {
         ensure!(size_bytes < 3 * 4_096, "{size_bytes} bytes");
         Ok(size_bytes)
     })?;
-    ensure!(metric(&cluster, broker(1), "millrace_log_cleaned_bytes_total")? > 0.0);
+    ensure!(cluster.metric(broker(1), "millrace_log_cleaned_bytes_total")? > 0.0);
 
     cluster.restart(broker(1))?;
     wait::until_equal("the commits", TIMEOUT, vec![COMMITS, 7], || {

@@ -6,10 +6,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::error_codes::expect;
-use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
-use harness::raw::batch::Batch;
-use harness::raw::requests::{FetchLimits, NewTopic, code};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tools::kcat;
 use harness::{queries, wait};
 
@@ -44,7 +43,7 @@ pub const APPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A cluster-wide default applies to topics without an override, a per-broker value takes precedence on that broker,
 /// and both can be deleted.
-pub fn dynamic_broker_configs(cluster: &Cluster) -> Result<String> {
+fn dynamic_broker_configs(cluster: &Cluster) -> Result<()> {
     let (bootstrap, topic) = (cluster.bootstrap(), "fallen-back");
     queries::create_topic(&bootstrap, NewTopic::new(topic, 1, 1).assigned(&[(0, &[1])]))?;
     let mut connection = Connection::open(&cluster.address(broker(1))?)?;
@@ -73,7 +72,7 @@ pub fn dynamic_broker_configs(cluster: &Cluster) -> Result<String> {
         read_only,
         &[code::INVALID_REQUEST],
     )?;
-    Ok("5 changes for one broker and for all acted, one was refused".to_owned())
+    Ok(())
 }
 
 /// BC-034: controllers survive thousands of config changes that race with snapshots and log purging. Runs `connections`
@@ -121,7 +120,7 @@ pub fn busy_configs(cluster: &mut Cluster, seconds: u64, connections: u32) -> Re
 }
 
 /// A config change on an existing topic applies to the next batch.
-pub fn dynamic_topic_configs(cluster: &Cluster) -> Result<String> {
+fn dynamic_topic_configs(cluster: &Cluster) -> Result<()> {
     let (bootstrap, topic) = (cluster.bootstrap(), "live");
     queries::create_topic(&bootstrap, NewTopic::new(topic, 1, 1))?;
     let mut leader = queries::leader(&bootstrap, topic, 0)?;
@@ -174,7 +173,7 @@ pub fn dynamic_topic_configs(cluster: &Cluster) -> Result<String> {
         "{} bytes read",
         read.len()
     );
-    Ok("5 configurations of a topic acted while it was written to".to_owned())
+    Ok(())
 }
 
 #[test]

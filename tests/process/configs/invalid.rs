@@ -1,12 +1,14 @@
 //! An invalid configuration exits with status 2 and one line that gives the key, the value and what is allowed.
 #![cfg(feature = "ci")]
 
-use std::process::{Command, Output};
+use std::net::TcpListener;
+use std::process::Command;
 
 use harness::binaries::binary;
-use harness::cluster::{Cluster, broker, ports};
+use harness::cluster::{launch, ports};
 
-fn run_broker_with(pairs: &[&str]) -> Output {
+/// Runs a broker that must exit with status 2 and create nothing, and returns its standard error.
+fn rejection(pairs: &[&str]) -> String {
     let dir = tempfile::tempdir().unwrap();
     let port = ports::free().unwrap();
     let file = dir.path().join("server.properties");
@@ -27,18 +29,15 @@ fn run_broker_with(pairs: &[&str]) -> Output {
     for pair in pairs {
         command.args(["--set", pair]);
     }
-    let output = command.env_remove("NO_COLOR").output().unwrap();
+    let text = launch::startup_failure(command.env_remove("NO_COLOR")).unwrap();
     assert!(!data.exists(), "something was opened with {pairs:?}");
-    let coloured = output.stderr.contains(&b'\x1b');
-    assert!(!coloured, "colour codes, and no terminal: {output:?}");
-    output
+    assert!(!text.contains('\x1b'), "colour codes, and no terminal: {text}");
+    text
 }
 
 /// Asserts that the broker rejects the settings with a line that contains all of `parts`.
 fn assert_rejected(pairs: &[&str], parts: &[&str]) {
-    let output = run_broker_with(pairs);
-    let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(2), "{pairs:?}: {text}");
+    let text = rejection(pairs);
     // There is one line per key. Other lines may report consequences of the first error.
     let mut lines = text.lines().filter(|line| !line.contains(" WARN "));
     let named = lines
@@ -50,58 +49,44 @@ fn assert_rejected(pairs: &[&str], parts: &[&str]) {
 
 #[test]
 fn invalid_config_exits_with_status_2() {
-    assert_rejected(&["num.network.thraeds=3"], &["num.network.thraeds", "3"]);
-    assert_rejected(&["log.segment.bytes=many"], &["log.segment.bytes", "many"]);
-    assert_rejected(&["log.segment.bytes=-1"], &["log.segment.bytes", "-1"]);
-    assert_rejected(&["node.id=-7"], &["node.id", "-7"]);
-    assert_rejected(&["process.roles=conductor"], &["process.roles", "conductor"]);
+    for pair in [
+        "num.network.thraeds=3",
+        "log.segment.bytes=many",
+        "log.segment.bytes=-1",
+        "node.id=-7",
+        "process.roles=conductor",
+        "create.topic.policy.class.name=org.Any",
+        "cordoned.log.dirs=/data",
+    ] {
+        let (key, value) = pair.split_once('=').unwrap();
+        assert_rejected(&[pair], &[key, value]);
+    }
 }
 
 #[test]
-fn unsupported_policy_key_is_rejected() {
-    assert_rejected(
-        &["create.topic.policy.class.name=org.Any"],
-        &["create.topic.policy.class.name", "org.Any"],
-    );
+fn invalid_config_prints_one_line_per_error_and_creates_nothing() {
+    let text = rejection(&["nodde.id=1", "num.partitions=many"]);
+
+    let lines: Vec<&str> = text.lines().collect();
+    assert_eq!(lines.len(), 2, "{text}");
+    assert!(lines[0].starts_with("nodde.id=1: unknown key"), "{text}");
+    assert!(lines[1].starts_with("num.partitions=many: wrong type"), "{text}");
 }
 
 #[test]
-fn cordoning_an_unknown_log_dir_is_rejected() {
-    assert_rejected(&["cordoned.log.dirs=/data"], &["cordoned.log.dirs", "/data"]);
-}
+fn port_in_use_is_reported_and_nothing_is_created() {
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let listener = format!("listeners=PLAINTEXT://{}", taken.local_addr().unwrap());
 
-#[test]
-fn log_dir_of_another_node_is_rejected() {
-    let mut cluster = Cluster::builder().start().unwrap();
-    cluster.terminate(broker(1)).unwrap();
-    let file = cluster.dir().join("node-1.properties");
-    let stranger = Command::new("timeout")
-        .arg("20")
-        .arg(binary("millrace-broker").unwrap())
-        .arg("--config")
-        .arg(&file)
-        .args(["--set", "node.id=2"])
-        .output()
-        .unwrap();
-    assert_eq!(
-        stranger.status.code(),
-        Some(2),
-        "{}",
-        String::from_utf8_lossy(&stranger.stderr)
-    );
-}
+    let text = rejection(&[&listener]);
 
-#[test]
-fn port_in_use_exits_with_a_clear_error() {
-    let cluster = Cluster::builder().start().unwrap();
-    let listener = format!("listeners=PLAINTEXT://{}", cluster.bootstrap());
+    assert!(text.starts_with(&listener), "{text}");
+    assert!(text.contains("cannot be bound"), "{text}");
+    assert!(text.contains("another process listens there: stop it"), "{text}");
+
     // A key that has no effect puts a warning before the error.
-    let output = run_broker_with(&[&listener, "num.replica.alter.log.dirs.threads=3"]);
-    let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert_eq!(output.status.code(), Some(2), "{text}");
-    let port = cluster.bootstrap().rsplit(':').next().unwrap().to_owned();
-    assert!(text.contains(&port), "{text}");
-    assert!(text.contains(" WARN "), "{text}");
+    let text = rejection(&[&listener, "num.replica.alter.log.dirs.threads=3"]);
+    assert!(text.contains(" WARN ") && text.contains(&listener), "{text}");
 }
 
 /// BC-055.

@@ -1,13 +1,11 @@
 //! Smoke tests of dynamic configuration.
 
-use harness::raw::batch::Batch;
-use harness::raw::requests::code;
+use harness::raw::{Batch, code};
 use harness::session::run;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
 use crate::shared_clusters::{REPLICATED, create_with_records};
 use crate::tiered_storage;
-use crate::tiered_storage::fixture::TIMEOUT;
 
 #[test]
 fn a_topic_config_takes_effect_without_a_restart() {

@@ -24,10 +24,7 @@ impl SecureCluster {
             .tls()
             .sasl()
             .set("sasl.enabled.mechanisms", "SCRAM-SHA-512");
-        let builder = builder.set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        );
+        let builder = builder.authorizer();
         let cluster = builder
             .set("super.users", "User:CN=node;User:admin")
             .start()

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::console::names_a_cause;
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::browser::Browser;
 
 /// Kills broker 3 of a healthy cluster while the overview is open, and returns the time until the page names the cause.

@@ -2,8 +2,7 @@
 
 use harness::cluster::{Cluster, ClusterBuilder, ports};
 use harness::console::Console;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, NewTopic};
 use harness::{queries, session};
 
 /// Configures one controller, and internal topics with one partition and one replica.

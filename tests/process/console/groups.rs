@@ -2,7 +2,8 @@
 #![cfg(feature = "ci")]
 
 use harness::console::{Console, TIMEOUT};
-use harness::raw::batch::{Batch, now_ms};
+use harness::raw::Batch;
+use harness::raw::batch::now_ms;
 use harness::raw::consumer_groups::ConsumerMember;
 use harness::tools::browser::Browser;
 use harness::{queries, wait};

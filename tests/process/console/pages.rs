@@ -4,8 +4,7 @@
 use harness::cluster::ports;
 use harness::console::{Console, HttpSession, TIMEOUT};
 use harness::process::Process;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
+use harness::raw::{Batch, Connection};
 use harness::tools::browser::{Browser, ENTER, TAB};
 use harness::{binaries, wait};
 

@@ -3,12 +3,10 @@
 
 use harness::cluster::Cluster;
 use harness::console::{self, Console};
-use harness::raw::Connection;
 use harness::raw::admin::ConfigOp;
-use harness::raw::batch::{self, Batch};
 use harness::raw::consumer_groups::ConsumerMember;
-use harness::raw::requests::NewTopic;
 use harness::raw::transactions::{TxnIdentity, TxnResult};
+use harness::raw::{Batch, Connection, NewTopic, batch};
 use harness::tools::browser::Browser;
 use harness::{queries, wait};
 use wire::ErrorCode;

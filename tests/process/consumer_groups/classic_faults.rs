@@ -9,9 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, NodeId};
-use harness::raw::Connection;
 use harness::raw::groups::CommittedOffset;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::tools::consumers::{ConsumerKind, ConsumerProcess, Subscription};
 use harness::tools::kafka;
 use harness::tools::load::write::{Load, LoadConfig};

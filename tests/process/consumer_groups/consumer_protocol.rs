@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
-use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
 use harness::raw::consumer_groups::ConsumerMember;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::{http_probe, queries, wait};
 use wire::ErrorCode;
 use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
@@ -32,10 +31,7 @@ const DESCRIBE: i8 = 8;
 /// Everything is allowed on a resource until it has its first ACL.
 fn builder_with_authorizer() -> ClusterBuilder {
     builder(1)
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true)
 }
 

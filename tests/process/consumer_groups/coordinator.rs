@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::cluster::Cluster;
 use harness::error_codes::expect;
-use harness::raw::Connection;
 use harness::raw::groups::OffsetAndMetadata;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Connection, NewTopic, code};
 use harness::{queries, wait};
 
 use super::fixture::minimal_cluster;
@@ -30,7 +29,11 @@ fn name(group: usize) -> String {
 
 /// BC-005: after its broker is killed, a coordinator returns only retriable errors until its state is fully loaded.
 /// Each of `groups` groups first commits `commits` times.
-pub fn state_survives_kill(cluster: &mut Cluster, groups: usize, commits: usize) -> Result<String> {
+#[test]
+fn a_coordinator_that_was_killed_forgets_nothing() -> Result<()> {
+    let cluster = &mut minimal_cluster();
+    let groups: usize = 40;
+    let commits: usize = 5;
     let replicas = i16::try_from(cluster.brokers().len())?;
     queries::create_topic(&cluster.bootstrap(), NewTopic::new(TOPIC, 1, replicas))?;
     let coordinator = |cluster: &Cluster, group: &str| {
@@ -78,16 +81,14 @@ pub fn state_survives_kill(cluster: &mut Cluster, groups: usize, commits: usize)
         }
         wait::sleep(Duration::from_millis(10));
     }
-    Ok(format!(
-        "{} after {} ms",
-        progress.summary(groups),
-        started.elapsed().as_millis()
-    ))
+    Ok(())
 }
 
 /// BC-076: OffsetFetch returns commits as clients expect: empty metadata for null, the leader epoch or −1, offset −1
 /// without an error if never committed, and all offsets if no topic is named.
-pub fn offset_fetch_matches_commit(cluster: &Cluster) -> Result<String> {
+#[test]
+fn offset_fetch_returns_what_was_committed() -> Result<()> {
+    let cluster = &minimal_cluster();
     let (topic, group) = ("bc-076", "bc-076-group");
     queries::create_topic(&cluster.bootstrap(), NewTopic::new(topic, 5, 1))?;
     let longest = "m".repeat(4096);
@@ -134,7 +135,7 @@ pub fn offset_fetch_matches_commit(cluster: &Cluster) -> Result<String> {
             ensure!(all == committed, "v{version}: {all:?} instead of {committed:?}");
         }
     }
-    Ok("three commits as they were made, in five versions; 4097 bytes refused".to_owned())
+    Ok(())
 }
 
 #[derive(Default)]
@@ -193,15 +194,4 @@ impl RecoveryProgress {
         self.heartbeats += 1;
         Ok(())
     }
-}
-
-#[test]
-fn a_coordinator_that_was_killed_forgets_nothing() {
-    let mut cluster = minimal_cluster();
-    state_survives_kill(&mut cluster, 40, 5).unwrap();
-}
-
-#[test]
-fn offset_fetch_returns_what_was_committed() {
-    offset_fetch_matches_commit(&minimal_cluster()).unwrap();
 }

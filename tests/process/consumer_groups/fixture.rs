@@ -6,9 +6,8 @@ use std::time::Duration;
 use harness::cluster::{Cluster, ClusterBuilder};
 use harness::orders::brokers;
 use harness::queries;
-use harness::raw::Connection;
 use harness::raw::consumer_groups::ConsumerMember;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 
 pub const GROUP: &str = "readers";
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);

@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use harness::cluster::Cluster;
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::tools::load::{Load, LoadConfig};
 use harness::{queries, wait};
 use oracle::Outcome;

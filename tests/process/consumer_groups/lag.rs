@@ -1,32 +1,27 @@
 //! The consumer lag metrics of group coordinators.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use anyhow::ensure;
 use harness::clients::millrace;
 use harness::cluster::version_proxy::VersionProxy;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, now_ms};
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::batch::now_ms;
 use harness::raw::transactions::TxnResult;
-use harness::{http_probe, orders, queries, wait};
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, orders, queries, wait};
 use wire::ApiKey;
 
 use crate::tiered_storage;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const HOUR_MS: i64 = 3_600_000;
-const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const BILLING: &str = r#"{group="billing",topic="orders"}"#;
 
 /// Starts two brokers. Each leads a partition of `orders` with 10 records, and broker 1 coordinates all groups.
 fn start(builder: ClusterBuilder) -> Cluster {
     let builder = builder
         .brokers(2)
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("offsets.topic.num.partitions", 1)
         .set("offsets.topic.replication.factor", 1);
     let cluster = builder.start().unwrap();
@@ -75,8 +70,7 @@ fn commit(cluster: &Cluster, group: &str, offsets: &[(i32, i64)]) {
 fn expect(cluster: &Cluster, id: u32, suffix: &str, value: Option<f64>) {
     let series = format!("millrace_consumer_group_lag{suffix}");
     wait::until_equal(&series, TIMEOUT, value, || {
-        let scrape = http_probe::scrape(&cluster.metrics_address(broker(id))?)?;
-        Ok(http_probe::value(&scrape.body, &series).ok())
+        Ok(cluster.metric(broker(id), &series).ok())
     })
     .unwrap();
 }
@@ -137,8 +131,7 @@ fn only_the_largest_lags_are_exported() {
 fn expect_age_of(cluster: &Cluster, timestamp: i64) {
     let series = format!("millrace_consumer_group_lag_seconds{BILLING}");
     wait::until(&series, TIMEOUT, || {
-        let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?;
-        let seconds = http_probe::value(&scrape.body, &series)?;
+        let seconds = cluster.metric(broker(1), &series)?;
         let expected = (now_ms() - timestamp) as f64 / 1_000.0;
         ensure!(
             (seconds - expected).abs() < 5.0,
@@ -194,9 +187,8 @@ fn record_from_the_future_does_not_hide_a_stopped_group() {
     commit(&cluster, "billing", &[(1, 10)]);
 
     wait::until("a lag", TIMEOUT, || {
-        let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?;
         let series = format!("millrace_consumer_group_lag_seconds{BILLING}");
-        ensure!(http_probe::value(&scrape.body, &series)? >= 1.0);
+        ensure!(cluster.metric(broker(1), &series)? >= 1.0);
         Ok(())
     })
     .unwrap();
@@ -221,9 +213,8 @@ fn markers_and_aborted_records_are_no_lag_in_seconds() {
 
     // By then the others are as old.
     wait::until("the record has aged", TIMEOUT, || {
-        let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?;
         let series = r#"millrace_consumer_group_lag_seconds{group="first",topic="orders"}"#;
-        ensure!(http_probe::value(&scrape.body, series)? >= 2.0);
+        ensure!(cluster.metric(broker(1), series)? >= 2.0);
         Ok(())
     })
     .unwrap();

@@ -7,18 +7,16 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::error_codes::expect;
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, Record, now_ms};
+use harness::raw::batch::{Record, now_ms};
 use harness::raw::bytes::Writer;
 use harness::raw::members::GroupMember;
-use harness::raw::requests::{NewTopic, code};
-use harness::{http_probe, queries, wait};
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 
 const OFFSETS: &str = "__consumer_offsets";
 const TOPIC: &str = "orders";
 const OTHER_TOPIC: &str = "refunds";
 const EXPIRATIONS: &str = "kafka_server_group_coordinator_metrics_offset_expiration_count_total";
-const TIMEOUT: Duration = Duration::from_secs(60);
 const HOUR_MS: i64 = 3_600_000;
 /// The tombstones for this many offsets are several times the cluster's batch size limit.
 const MANY: i32 = 5_000;
@@ -66,7 +64,8 @@ fn wait_for_expiry_check(connection: &mut Connection) -> Result<()> {
 
 /// BC-117: offsets past their retention are kept while the group subscribes to their topic or rebalances, and expire
 /// when the last member leaves.
-pub fn retained_while_in_use() -> Result<String> {
+#[test]
+fn offsets_do_not_expire_while_they_may_be_in_use() -> Result<()> {
     let (cluster, group) = (cluster(10_080)?, "bc-117");
     let (mut first, mut second) = (coordinator(&cluster)?, coordinator(&cluster)?);
     first.send_join(group, TOPIC)?;
@@ -108,14 +107,12 @@ pub fn retained_while_in_use() -> Result<String> {
     let empty = both(&mut first)?;
     ensure!(empty == [-1, -1], "{empty:?} in an empty group");
     wait::until_equal("no group is left", TIMEOUT, Vec::new(), || first.list_groups())?;
-    Ok(
-        "kept while read, while members join and while they wait for their parts; gone with the last"
-            .to_owned(),
-    )
+    Ok(())
 }
 
 /// Expiry uses the timestamps in the log and the current `offsets.retention.minutes`.
-pub fn expires_by_log_timestamps() -> Result<String> {
+#[test]
+fn offsets_and_groups_expire_by_the_times_in_the_log() -> Result<()> {
     let (mut cluster, node) = (cluster(i32::MAX)?, broker(1));
     wait_for_expiry_check(&mut coordinator(&cluster)?)?;
     let ago = |hours: i64| now_ms() - hours * HOUR_MS;
@@ -141,19 +138,14 @@ pub fn expires_by_log_timestamps() -> Result<String> {
     })?;
     let kept = offset(&mut connection, "lately", TOPIC)?;
     ensure!(kept == 7, "{kept} in the group that was left lately");
-    let counted = http_probe::value(
-        &http_probe::scrape(&cluster.metrics_address(node)?)?.body,
-        EXPIRATIONS,
-    )?;
+    let counted = cluster.metric(node, EXPIRATIONS)?;
     ensure!(counted == f64::from(MANY + 1), "{counted} offsets are counted");
 
     cluster.configure(node, &[("offsets.retention.minutes", &i32::MAX.to_string())])?;
     cluster.restart(node)?;
     let back = coordinator(&cluster)?.list_groups()?;
     ensure!(back == all[..1], "{back:?} after the next start");
-    Ok(format!(
-        "{counted} offsets and two groups gone for good, one group kept"
-    ))
+    Ok(())
 }
 
 /// Tests the minimum retention in real time (about 90 seconds). Retention starts when the member leaves and continues
@@ -226,14 +218,4 @@ fn append_while_down(cluster: &mut Cluster, records: Vec<CoordinatorRecord>) -> 
         file.write_all(&batch.bytes())?;
     }
     cluster.start(broker(1))
-}
-
-#[test]
-fn offsets_do_not_expire_while_they_may_be_in_use() {
-    retained_while_in_use().unwrap();
-}
-
-#[test]
-fn offsets_and_groups_expire_by_the_times_in_the_log() {
-    expires_by_log_timestamps().unwrap();
 }

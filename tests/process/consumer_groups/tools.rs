@@ -6,9 +6,8 @@
 
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder};
-use harness::raw::Connection;
 use harness::raw::consumer_groups::ConsumerMember;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::tools::load::keyed::{self, KeyedProducer};
 use harness::tools::tool_comparison::{ToolCommand, compare};
 use harness::{queries, wait};

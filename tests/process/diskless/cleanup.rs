@@ -3,14 +3,14 @@
 
 use harness::diskless::{diskless_topic, replace_brokers};
 use harness::orders::{ORDERS, brokers};
-use harness::raw::requests::code;
+use harness::raw::code;
 use harness::tiered::orphans;
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tools::load::keyed::{self, KeyedProducer};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use super::fixture::{EVICTED, FLUSHED, UNFLUSHED, leader, start, wait_for_empty_wal, write};
-use crate::tiered_storage::fixture::{TIMEOUT, set_topic_key};
+use crate::tiered_storage::fixture::set_topic_key;
 use crate::tiered_storage::reader::assert_reads;
 
 #[test]

@@ -5,14 +5,13 @@ use harness::clients::millrace;
 use harness::cluster::broker;
 use harness::diskless::{diskless_topic, led_by};
 use harness::orders::{ORDERS, brokers};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tiered::partition::{OffsetSpec, offset, reassign, wait_for_offset};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 use super::fixture::{EVICTED, FLUSHED, UNFLUSHED, assert_rejected, leader, start, try_write, write};
 use crate::tiered_storage;
-use crate::tiered_storage::fixture::TIMEOUT;
 #[cfg(feature = "librdkafka")]
 use crate::tiered_storage::reader::assert_reads;
 

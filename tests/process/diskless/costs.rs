@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::tiered::{Operation, StoreRequest};
-use harness::{http_probe, wait};
+use harness::wait;
 
 use super::goals::{goals, start};
 use super::workload::Workload;
@@ -49,10 +49,7 @@ impl Usage {
     fn measure(builder: ClusterBuilder, workload: Workload, period: Period) -> Result<Usage> {
         let tiered = start(builder, workload.partitions, period.broker_keys)?;
         let (cluster, proxy) = (&tiered.cluster, tiered.bucket.proxy());
-        let commits = || -> Result<f64> {
-            let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?.body;
-            http_probe::value(&scrape, "millrace_broker_remote_commits_total")
-        };
+        let commits = || -> Result<f64> { cluster.metric(broker(1), "millrace_broker_remote_commits_total") };
         let load = workload.start(&tiered.bootstrap)?;
         wait::sleep(period.warm_up);
         proxy.take_requests();

@@ -1,19 +1,16 @@
 //! Kafka Streams and the librdkafka copier on diskless topics, while all brokers are wiped and a leader is paused.
 #![cfg(feature = "nightly")]
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::diskless::{led_by, replace_brokers};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use crate::transactions::applications::{AppKind, Background};
 use crate::transactions::kills::{KillRun, feed, verify};
 
 const KINDS: [AppKind; 2] = [AppKind::Streams, AppKind::Librdkafka];
 const WIPES: u32 = 5;
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Runs the check on a cluster of three ephemeral brokers.
 pub fn run(cluster: Cluster) -> Result<String> {

@@ -7,14 +7,13 @@ use bytes::Bytes;
 use harness::cluster::{ClusterBuilder, NodeId, broker};
 use harness::diskless::diskless_topic;
 use harness::load::transactional::retry_until_ok;
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::tiered::{Bucket, TieredCluster};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
-use crate::tiered_storage::fixture::{TIMEOUT, batch};
+use crate::tiered_storage::fixture::batch;
 
 /// Broker keys with which new records stay in the WAL.
 pub const UNFLUSHED: &[(&str, &str)] = &[("diskless.flush.interval.ms", "3600000")];

@@ -4,10 +4,10 @@
 use harness::cluster::broker;
 use harness::orders::brokers;
 use harness::tiered::TieredCluster;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
 use super::fixture::{UNFLUSHED, leader, start, write};
-use crate::tiered_storage::fixture::{TIMEOUT, fetch};
+use crate::tiered_storage::fixture::fetch;
 
 fn seals(tiered: &TieredCluster) -> usize {
     let keys = tiered.bucket.list("wal/").unwrap();

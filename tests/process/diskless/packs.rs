@@ -6,10 +6,10 @@ use harness::diskless::{delete_nodes, diskless_topic, restore};
 use harness::orders::brokers;
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tiered::{TieredCluster, orphans};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use super::fixture::{EVICTED, start, wait_for_empty_wal};
-use crate::tiered_storage::fixture::{TIMEOUT, batch};
+use crate::tiered_storage::fixture::batch;
 use crate::tiered_storage::reader::assert_reads;
 
 const PARTITIONS: i32 = 100;

@@ -6,10 +6,9 @@ use harness::diskless::replace_brokers;
 use harness::orders::brokers;
 use harness::tiered::Bucket;
 use harness::tools::{azurite, gcs};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
 use super::fixture::{EVICTED, start_on, write};
-use crate::tiered_storage::fixture::TIMEOUT;
 use crate::tiered_storage::reader::assert_reads;
 
 fn passes_the_check_and_keeps_records_until_their_topic_is_deleted(bucket: Bucket) {

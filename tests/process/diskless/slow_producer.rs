@@ -3,11 +3,10 @@
 
 use harness::cluster::broker;
 use harness::orders::brokers;
-use harness::raw::batch::Batch;
-use harness::{http_probe, wait};
+use harness::raw::Batch;
+use harness::{TIMEOUT, wait};
 
 use super::fixture::{leader, start, write};
-use crate::tiered_storage::fixture::TIMEOUT;
 
 const WAITING_REQUESTS: &str =
     r#"kafka_server_delayedoperationpurgatory_purgatorysize{delayedOperation="Produce"}"#;
@@ -52,8 +51,7 @@ fn hundreds_of_requests_of_one_connection_wait_for_the_same_wal_object() {
         .unwrap();
 
     wait::until_equal("the requests that wait", TIMEOUT, 300.0, || {
-        let scrape = http_probe::scrape(&tiered.cluster.metrics_address(broker(1))?)?.body;
-        http_probe::value(&scrape, WAITING_REQUESTS)
+        tiered.cluster.metric(broker(1), WAITING_REQUESTS)
     })
     .unwrap();
 }

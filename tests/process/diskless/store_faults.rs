@@ -4,16 +4,15 @@
 use harness::cluster::broker;
 use harness::diskless::{diskless_topic, kill_and_wipe};
 use harness::orders::{ORDERS, brokers};
-use harness::raw::Connection;
-use harness::raw::requests::code;
+use harness::raw::{Connection, code};
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tiered::{Operation, StoreFault, TieredCluster};
 use harness::tools::minio;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::ErrorCode;
 
 use super::fixture::{EVICTED, UNFLUSHED, leader, start_on, try_write, write};
-use crate::tiered_storage::fixture::{TIMEOUT, fetch, offsets_of, wait_for_output};
+use crate::tiered_storage::fixture::{fetch, offsets_of, wait_for_output};
 #[cfg(feature = "librdkafka")]
 use crate::tiered_storage::reader::assert_reads;
 

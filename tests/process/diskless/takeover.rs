@@ -11,12 +11,11 @@ use harness::raw::transactions::{IsolationLevel, TxnResult};
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::read_all;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use oracle::Reader;
 use wire::ErrorCode;
 
 use super::fixture::{EVICTED, UNFLUSHED, leader, start, try_write, write};
-use crate::tiered_storage::fixture::TIMEOUT;
 #[cfg(feature = "librdkafka")]
 use crate::tiered_storage::reader::assert_reads;
 

@@ -7,9 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::code;
+use harness::raw::{Batch, Connection, code};
 use harness::tools::load::for_each_record;
 use harness::{queries, wait};
 use parking_lot::Mutex;

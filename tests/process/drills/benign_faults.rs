@@ -10,7 +10,7 @@ use harness::client_config::ConnectionConfig;
 use harness::cluster::{Cluster, NodeId, broker, controller};
 use harness::disk::Disk;
 use harness::tools::load::under_load;
-use harness::{queries, quorum, wait};
+use harness::{TIMEOUT, queries, quorum, wait};
 use host::{Entropy, SeededEntropy};
 
 use crate::report::at_least;
@@ -20,7 +20,6 @@ const HOSTS: u32 = 3;
 const DISK_MIB: usize = 256;
 /// Busy-looping threads per CPU.
 const SPINNERS_PER_CPU: usize = 4;
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 type BenignFault = fn(&mut FaultInjector) -> Result<()>;
 

@@ -9,7 +9,7 @@ use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::drill_output::TIMEOUT;
 use harness::hooks::{partition_hook, run_with_hook, signal_hook};
 use harness::local_cluster::LocalCluster;
-use harness::{http_probe, quorum, wait};
+use harness::{quorum, wait};
 use serde_json::Value;
 
 /// Long enough that no broker in these tests is fenced by session expiry.
@@ -27,7 +27,7 @@ fn long_sessions() -> ClusterBuilder {
 /// Returns the number of brokers that the controllers fenced on this evidence.
 fn fenced_count(cluster: &Cluster, evidence: &str) -> Result<f64> {
     let series = format!("millrace_controller_brokers_given_up_total{{evidence=\"{evidence}\"}}");
-    let count_on = |id| http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, &series);
+    let count_on = |id| cluster.metric(id, &series);
     cluster.controllers().into_iter().map(count_on).sum()
 }
 
@@ -41,7 +41,8 @@ fn has_every_phase(report: &Value) -> Result<()> {
 
 /// Runs the node-loss drill twice, the second time against an unreachable baseline. Stopping `up` must also stop the
 /// nodes that the drill restarted.
-pub fn node_loss_on_up() -> Result<String> {
+#[test]
+fn node_loss_drill_runs_on_millrace_up_and_compares_with_a_baseline() -> Result<()> {
     let up = LocalCluster::start(&format!(
         "--secure --set {}={}",
         SESSION_TIMEOUT.0, SESSION_TIMEOUT.1
@@ -68,11 +69,12 @@ pub fn node_loss_on_up() -> Result<String> {
         "{again:#?}"
     );
     up.stop()?;
-    Ok(events)
+    Ok(())
 }
 
 /// The drill refuses to run when it would cause harm, and restores all nodes when it stops at its `--limit`.
-pub fn preconditions_and_limit() -> Result<String> {
+#[test]
+fn drill_checks_preconditions_and_stops_at_its_limit() -> Result<()> {
     let mut cluster = long_sessions().start()?;
     let cli = Cli::for_cluster(&cluster)?;
     cli.expect_exit(
@@ -97,12 +99,13 @@ pub fn preconditions_and_limit() -> Result<String> {
     cli.run("status --check")?;
     let topics = cli.run("topic list")?;
     ensure!(!topics.contains("drill"), "{topics}");
-    Ok(stopped.stderr)
+    Ok(())
 }
 
 /// A host that is isolated together with the active controller is fenced on the other brokers' reports. Also times a
 /// controller kill and a rolling restart.
-pub fn partition_roll_and_kill() -> Result<String> {
+#[test]
+fn drill_hooks_partition_a_host_kill_a_controller_and_restart_all_nodes() -> Result<()> {
     let mut cluster = long_sessions().partitionable().start()?;
     has_every_phase(
         &run_with_hook(
@@ -121,7 +124,7 @@ pub fn partition_roll_and_kill() -> Result<String> {
     let line = logs
         .lines()
         .find(|line| line.contains("broker given up") && line.contains("no response to brokers"));
-    let line = line.context("no log names the evidence")?.to_owned();
+    line.context("no log names the evidence")?;
     has_every_phase(
         &run_with_hook(
             &mut cluster,
@@ -132,11 +135,12 @@ pub fn partition_roll_and_kill() -> Result<String> {
     )?;
     let rolled = run_with_hook(&mut cluster, &format!("roll {LIGHT_LOAD} --json"), signal_hook)?.passed()?;
     ensure!(rolled["steps"].as_array().map(Vec::len) == Some(6), "{rolled:#}");
-    Ok(line)
+    Ok(())
 }
 
 /// Checks that the drill can fail: the hook restarts the brokers with empty disks.
-pub fn detects_lost_records() -> Result<String> {
+#[test]
+fn a_drill_finds_records_that_are_lost() -> Result<()> {
     let mut cluster = long_sessions()
         .controllers(1)
         .set("unclean.leader.election.enable", true)
@@ -162,12 +166,13 @@ pub fn detects_lost_records() -> Result<String> {
     let output = run_with_hook(&mut cluster, &format!("broker-term {LIGHT_LOAD}"), empty_disks)?;
     output.expect_exit(1, "are LOST")?;
     output.expect_exit(1, "is kept")?;
-    Ok(output.stderr)
+    Ok(())
 }
 
 /// A broker is not fenced while one peer can still reach it, even if the other peer and the controller cannot for much
 /// longer than the detection time.
-pub fn partial_partition() -> Result<String> {
+#[test]
+fn partial_network_partition_fences_no_broker() -> Result<()> {
     let cluster = long_sessions()
         .production_timers()
         .controllers(1)
@@ -189,30 +194,5 @@ pub fn partial_partition() -> Result<String> {
     wait::until_equal("it is fenced when the last link fails", TIMEOUT, 1.0, || {
         fenced_count(&cluster, "silence")
     })?;
-    Ok("kept with one link cut, given up with all".to_owned())
-}
-
-#[test]
-fn node_loss_drill_runs_on_millrace_up_and_compares_with_a_baseline() {
-    node_loss_on_up().unwrap();
-}
-
-#[test]
-fn drill_checks_preconditions_and_stops_at_its_limit() {
-    preconditions_and_limit().unwrap();
-}
-
-#[test]
-fn drill_hooks_partition_a_host_kill_a_controller_and_restart_all_nodes() {
-    partition_roll_and_kill().unwrap();
-}
-
-#[test]
-fn a_drill_finds_records_that_are_lost() {
-    detects_lost_records().unwrap();
-}
-
-#[test]
-fn partial_network_partition_fences_no_broker() {
-    partial_partition().unwrap();
+    Ok(())
 }

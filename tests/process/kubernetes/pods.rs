@@ -7,11 +7,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use harness::cluster::hosts_file::{HostsFile, hostname, with_hosts_file};
 use harness::cluster::{Cluster, NodeId, broker, controller};
-use harness::orders::TIMEOUT;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
-use harness::{queries, quorum, wait};
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, quorum, wait};
 
 use crate::quorum::faults::wait_for_convergence;
 

@@ -4,16 +4,16 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
-use harness::{queries, wait};
+use harness::raw::{Connection, NewTopic};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::DescribeLogDirsRequest;
 
 /// A cordoned directory gets no new replicas until it is uncordoned.
-pub fn cordoned_directory() -> Result<String> {
+#[test]
+fn a_cordoned_directory_gets_no_new_replicas() -> Result<()> {
     let cluster = Cluster::builder().directories(2).start()?;
     let cli = Cli::for_cluster(&cluster)?;
     let cordoned = cluster
@@ -44,7 +44,7 @@ pub fn cordoned_directory() -> Result<String> {
         Ok(cli.run("explain broker 1")?.contains("no new"))
     })?;
     ensure!(replicas_in("second")? == 4, "the empty directory was passed over");
-    Ok("none of 4 replicas while it was cordoned, all 4 afterwards".to_owned())
+    Ok(())
 }
 
 #[test]
@@ -69,9 +69,4 @@ fn a_cordon_is_reported_only_once_it_affects_placement() {
     wait::until_equal("the cordon", timeout, true, is_reported).unwrap();
     let is_placed = || Ok(millrace(&bootstrap, "topic create after --validate-only").is_ok());
     wait::until_equal("the placement", timeout, false, is_placed).unwrap();
-}
-
-#[test]
-fn a_cordoned_directory_gets_no_new_replicas() {
-    cordoned_directory().unwrap();
 }

@@ -4,27 +4,19 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use harness::cli::Cli;
 use harness::cluster::{Cluster, broker};
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::{Batch, NewTopic};
+use harness::{TIMEOUT, queries, wait};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// Each is larger than half a segment, so each gets its own.
 const RECORDS: i64 = 4;
 
 fn produce(cluster: &Cluster) -> i64 {
-    let batch = Batch::new(&[&vec![b'a'; 600_000]]).bytes();
-    wait::until("a write", TIMEOUT, || {
-        let mut leader = queries::leader(&cluster.bootstrap(), "orders", 0)?;
-        let produced = leader.produce("orders", 0, -1, &batch)?;
-        anyhow::ensure!(produced.error == code::NONE, "{produced:?}");
-        Ok(produced.base_offset)
-    })
-    .unwrap()
+    let batch = Batch::new(&[&vec![b'a'; 600_000]]);
+    let append = || queries::append(&cluster.bootstrap(), ("orders", 0), &batch);
+    wait::until("a write", TIMEOUT, append).unwrap()
 }
 
 /// Broker 1 stops last, so it is the only replica that may lead without a comparison of the logs.

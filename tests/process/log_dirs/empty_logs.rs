@@ -3,8 +3,7 @@
 
 use harness::cluster::{Cluster, broker};
 use harness::queries;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, NewTopic, code};
 
 fn directories(cluster: &Cluster, id: u32) -> Vec<String> {
     let entries = std::fs::read_dir(cluster.data_dir(broker(id)).unwrap()).unwrap();

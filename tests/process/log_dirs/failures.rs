@@ -10,9 +10,9 @@ use std::time::Duration;
 use harness::binaries::binary;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, decode_records};
-use harness::raw::requests::{FetchLimits, NewTopic};
+use harness::raw::batch::decode_records;
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::tools::kafka;
 use harness::{http_probe, queries, wait};
 use serde_json::json;
@@ -23,13 +23,8 @@ pub const RECORDS: usize = 3;
 
 /// Produces one record to a partition with acks=all.
 pub fn produce(bootstrap: &str, index: i32) {
-    let batch = Batch::new(&[b"one record"]).bytes();
-    wait::until("it is acknowledged", TIMEOUT, || {
-        let produced = queries::leader(bootstrap, "orders", index)?.produce("orders", index, -1, &batch)?;
-        anyhow::ensure!(produced.error == 0, "{produced:?}");
-        Ok(())
-    })
-    .unwrap();
+    let append = || queries::append(bootstrap, ("orders", index), &Batch::new(&[b"one record"]));
+    wait::until("it is acknowledged", TIMEOUT, append).unwrap();
 }
 
 /// Asserts that the leader serves all acknowledged records.
@@ -126,9 +121,7 @@ fn log_dir_failure_affects_only_its_own_replicas() {
 
     // New replicas go to the online directories.
     queries::create_topic(&bootstrap, NewTopic::new("later", 4, 3)).unwrap();
-    let scrape = http_probe::scrape(&cluster.metrics_address(broker(1)).unwrap())
-        .unwrap()
-        .body;
+    let scrape = cluster.scrape(broker(1)).unwrap();
     let offline = http_probe::value(&scrape, "kafka_server_replicamanager_offlinereplicacount").unwrap();
     assert!((offline - 2.0).abs() < 0.5, "{offline} replicas are offline");
 }

@@ -5,8 +5,7 @@ use std::process::Command;
 
 use harness::cluster::{Cluster, broker};
 use harness::queries;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, NewTopic, code};
 use wire::ErrorCode;
 
 const LIMIT: &str = "--fsize=1000000";

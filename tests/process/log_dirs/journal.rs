@@ -7,19 +7,13 @@ use std::os::unix::fs::symlink;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
 use harness::queries;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, NewTopic};
 
 const SEGMENT: &str = "orders-0/00000000000000000000.log";
 
 /// Writes a record, and returns its offset.
 fn produce(cluster: &Cluster) -> i64 {
-    let mut leader = queries::leader(&cluster.bootstrap(), "orders", 0).unwrap();
-    let produced = leader
-        .produce("orders", 0, -1, &Batch::new(&[b"a"]).bytes())
-        .unwrap();
-    assert_eq!(produced.error, code::NONE);
-    produced.base_offset
+    queries::append(&cluster.bootstrap(), ("orders", 0), &Batch::new(&[b"a"])).unwrap()
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, broker};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::load::{Load, LoadConfig};
 use harness::tools::{kafka, kcat};
 use harness::{dump, queries};

@@ -6,17 +6,13 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::time::Duration;
 
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::tools::kcat;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// Byte positions of a batch's length and magic.
 const LENGTH_AT: usize = 8;
 const MAGIC_AT: usize = 16;

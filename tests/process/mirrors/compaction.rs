@@ -3,14 +3,14 @@
 
 use anyhow::ensure;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::run;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use host::{Clock as _, OsClock};
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
-use super::fixture::{TIMEOUT, builder, catch_up, create_mirror, wait_for_output};
+use super::fixture::{builder, catch_up, create_mirror, wait_for_output};
 
 fn cleaning(brokers: u32) -> ClusterBuilder {
     builder(brokers).set("log.cleaner.backoff.ms", 50)

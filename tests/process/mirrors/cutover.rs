@@ -4,18 +4,16 @@
 use harness::cluster::{Cluster, broker};
 use harness::console::Console;
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
 use harness::raw::transactions::{IsolationLevel, TxnResult};
+use harness::raw::{Batch, NewTopic};
 use harness::session::run;
-use harness::{http_probe, queries, wait};
+use harness::{TIMEOUT, http_probe, queries, wait};
 use wire::ErrorCode;
 
 #[cfg(feature = "librdkafka")]
 use super::comparison::{self, assert_same};
 use super::fixture::{
-    TIMEOUT, builder, catch_up, commit, committed, create_mirror, start_source, try_write, wait_for_output,
-    write,
+    builder, catch_up, commit, committed, create_mirror, start_source, try_write, wait_for_output, write,
 };
 
 #[test]

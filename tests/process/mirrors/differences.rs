@@ -14,14 +14,7 @@ fn differences(standby: &Cluster, line: &str) -> Value {
 
 #[test]
 fn a_plan_and_a_promotion_list_the_same_differences() {
-    let guarded = || {
-        builder(1)
-            .set(
-                "authorizer.class.name",
-                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            )
-            .set("super.users", "User:ANONYMOUS")
-    };
+    let guarded = || builder(1).authorizer().set("super.users", "User:ANONYMOUS");
     let source = start_source(guarded().set("log.segment.bytes", 5_000_000));
     let standby = guarded().start().unwrap();
     commit(&source, "billing", 4);

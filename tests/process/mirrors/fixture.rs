@@ -6,10 +6,9 @@ use std::time::Duration;
 use anyhow::Result;
 use harness::clients::{self, millrace};
 use harness::cluster::{Cluster, ClusterBuilder};
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, NewTopic};
 use harness::session::run;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use crate::console::fixture::unreplicated;
 
@@ -23,8 +22,6 @@ pub fn wait_until_caught_up(bootstrap: &str, mirror: &str) -> Result<()> {
     )
     .map(drop)
 }
-
-pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Returns a builder for a source or standby cluster.
 pub fn builder(brokers: u32) -> ClusterBuilder {

@@ -9,7 +9,7 @@ use anyhow::{Result, ensure};
 use harness::client_config::SaslCredentials;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
-use harness::raw::batch::Batch;
+use harness::raw::Batch;
 use harness::raw::requests::FetchLimits;
 use harness::raw::transactions::IsolationLevel::{Committed, Uncommitted};
 use harness::tools::kafka;
@@ -73,10 +73,7 @@ fn secured(builder: ClusterBuilder) -> ClusterBuilder {
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_mirror=\"{PASSWORD}\";"
     );
     (builder.tls().sasl())
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("super.users", "User:CN=node;User:ANONYMOUS")
         .set("sasl.enabled.mechanisms", "PLAIN")
         .set("listener.name.sasl_ssl.plain.sasl.jaas.config", &login)

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow};
 use harness::client_config::ConnectionConfig;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::librdkafka;
 use harness::{queries, wait};
 use rdkafka::message::{Header, OwnedHeaders};

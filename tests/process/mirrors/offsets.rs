@@ -2,13 +2,12 @@
 #![cfg(feature = "ci")]
 
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
+use harness::raw::{Batch, Connection};
 use harness::session::run;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
-use super::fixture::{TIMEOUT, builder, catch_up, commit, committed, create_mirror, start_source};
+use super::fixture::{builder, catch_up, commit, committed, create_mirror, start_source};
 
 #[test]
 fn resets_and_deletions_follow_after_a_restart_but_local_offsets_stay() {

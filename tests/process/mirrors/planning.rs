@@ -41,12 +41,7 @@ fn a_plan_is_blocked_by_what_keeps_the_mirror_from_storing_anything() {
 
 #[test]
 fn a_revoked_acl_that_the_mirror_has_not_added_is_listed() {
-    let guarded = || {
-        let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-        builder(1)
-            .set("authorizer.class.name", authorizer)
-            .set("super.users", "User:ANONYMOUS")
-    };
+    let guarded = || builder(1).authorizer().set("super.users", "User:ANONYMOUS");
     let source = start_source(guarded());
     let standby = guarded().start().unwrap();
     let rules = [

@@ -3,16 +3,15 @@
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Stdio};
-use std::time::Duration;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use harness::client_config::ConnectionConfig;
 use harness::clients::millrace;
 use harness::cluster::broker;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::raw::transactions::IsolationLevel;
 use harness::tools::{kafka, librdkafka};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use parking_lot::Mutex;
 use rdkafka::ClientContext;
 use rdkafka::producer::{BaseProducer, BaseRecord, DeliveryResult, Producer, ProducerContext};
@@ -20,7 +19,6 @@ use rdkafka::producer::{BaseProducer, BaseRecord, DeliveryResult, Producer, Prod
 use super::comparison::read_topic;
 use super::from_kafka::cluster;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const KINDS: [&str; 4] = [
     "Java idempotent",
     "Java transactional",

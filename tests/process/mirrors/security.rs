@@ -16,10 +16,7 @@ fn secured() -> ClusterBuilder {
         "org.apache.kafka.common.security.plain.PlainLoginModule required user_mirror=\"{PASSWORD}\";"
     );
     (builder(1).tls().sasl())
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("super.users", "User:CN=node;User:ANONYMOUS")
         .set("sasl.enabled.mechanisms", "PLAIN")
         .set("listener.name.sasl_ssl.plain.sasl.jaas.config", &login)

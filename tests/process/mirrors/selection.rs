@@ -3,10 +3,10 @@
 
 use harness::raw::Connection;
 use harness::session::run;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 
-use super::fixture::{TIMEOUT, builder, catch_up, create_mirror, start_source, write};
+use super::fixture::{builder, catch_up, create_mirror, start_source, write};
 
 #[test]
 fn no_command_reports_success_for_topics_that_are_not_copied() {
@@ -81,14 +81,7 @@ fn a_name_that_the_source_has_is_not_created_automatically() {
 
 #[test]
 fn deleting_a_mirror_with_its_topics_revokes_what_it_has_granted() {
-    let guarded = || {
-        builder(1)
-            .set(
-                "authorizer.class.name",
-                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            )
-            .set("super.users", "User:ANONYMOUS")
-    };
+    let guarded = || builder(1).authorizer().set("super.users", "User:ANONYMOUS");
     let source = start_source(guarded());
     let standby = guarded().start().unwrap();
     run(&source, "acl add --allow User:bob --to read --topic orders").success();

@@ -2,16 +2,14 @@
 #![cfg(feature = "ci")]
 
 use harness::cluster::broker;
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::session::run;
-use harness::{http_probe, queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 #[cfg(feature = "librdkafka")]
 use super::comparison::assert_same;
 use super::fixture::{
-    TIMEOUT, builder, catch_up, commit, committed, create_mirror, start_source, try_write, wait_for_output,
-    write,
+    builder, catch_up, commit, committed, create_mirror, start_source, try_write, wait_for_output, write,
 };
 
 #[test]
@@ -73,10 +71,7 @@ fn a_mirror_resumes_while_its_only_bootstrap_server_is_down() {
 fn a_forbidden_group_keeps_its_copy_and_holds_up_no_other() {
     let source = start_source(
         builder(1)
-            .set(
-                "authorizer.class.name",
-                "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-            )
+            .authorizer()
             .set("allow.everyone.if.no.acl.found", true),
     );
     let standby = builder(1).start().unwrap();
@@ -147,8 +142,7 @@ fn a_truncated_partition_and_a_new_topic_stop_until_they_are_copied_again() {
     standby.restart(broker(1)).unwrap();
     wait_for_output(&standby, "explain topic orders", "lost records below offset 8");
     wait::until_equal("the metric", TIMEOUT, 2.0, || {
-        let metrics = http_probe::scrape(&standby.metrics_address(broker(1))?)?;
-        http_probe::value(&metrics.body, "millrace_broker_mirror_problems")
+        standby.metric(broker(1), "millrace_broker_mirror_problems")
     })
     .unwrap();
     run(&standby, "mirror promote m").expect_exit(1, "millrace mirror recopy m");

@@ -2,9 +2,8 @@
 #![cfg(feature = "ci")]
 
 use anyhow::ensure;
-use harness::single_broker::{Broker, TEST_TIMEOUT};
+use harness::single_broker::{Broker, TEST_TIMEOUT, waiting_fetch};
 use harness::{http_probe, wait};
-use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::{ApiVersionsRequest, FetchRequest};
 
 use crate::protocol::frames::{create_topic, produce_request};
@@ -125,19 +124,7 @@ fn purgatory_size_and_request_errors_are_reported() {
     let broker = Broker::start(&["metrics.listener=127.0.0.1:0"]);
     let mut peer = broker.connect();
     create_topic(&mut peer, "orders");
-    let fetch = |topic: &str, max_wait_ms| FetchRequest {
-        max_wait_ms,
-        min_bytes: 1,
-        topics: vec![FetchTopic {
-            topic: topic.into(),
-            partitions: vec![FetchPartition {
-                partition_max_bytes: 1000,
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        ..Default::default()
-    };
+    let fetch = |topic: &str, max_wait_ms| waiting_fetch(topic, max_wait_ms, 1000);
     let delayed = "kafka_server_delayedoperationpurgatory_purgatorysize{delayedOperation=\"Fetch\"}";
     wait_for_metrics(&broker, &[(delayed, 0.0)]);
 

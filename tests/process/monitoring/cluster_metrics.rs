@@ -2,22 +2,17 @@
 #![cfg(feature = "ci")]
 
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId, broker, controller};
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, NewTopic, code};
 use harness::tools::{chart, kcat};
-use harness::{clients, http_probe, queries, wait};
+use harness::{TIMEOUT, clients, http_probe, queries, wait};
 
 /// Returns the scrapes of these nodes, one after the other.
 pub fn scrape_all(cluster: &Cluster, nodes: &[NodeId]) -> Result<String> {
-    nodes
-        .iter()
-        .map(|id| Ok(http_probe::scrape(&cluster.metrics_address(*id)?)?.body))
-        .collect()
+    nodes.iter().map(|id| cluster.scrape(*id)).collect()
 }
 
 /// The values of all series of a name.
@@ -34,8 +29,6 @@ pub fn values(scrape: &str, name: &str) -> Vec<f64> {
 pub fn sum(scrape: &str, name: &str) -> f64 {
     values(scrape, name).iter().sum()
 }
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Uses more partitions than get per-partition series.
 #[test]

@@ -7,19 +7,16 @@ use anyhow::{Context, Result, ensure};
 use harness::client_config::ConnectionConfig;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::diskless::diskless_topic;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tiered::{Bucket, TieredCluster};
 use harness::tools::librdkafka;
-use harness::{http_probe, queries, wait};
+use harness::{TIMEOUT, http_probe, queries, wait};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{Message, Offset, TopicPartitionList};
 
 use super::cluster_metrics::{scrape_all, values};
 use crate::compaction::fixture::{compacted_topic, fast_cleaner};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPICS: [&str; 3] = ["classic", "compacted", "diskless"];
 const STOPPED_FOR: Duration = Duration::from_secs(60);
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(30);

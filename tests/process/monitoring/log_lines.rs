@@ -1,16 +1,12 @@
 //! No name that a client chooses can add a line to a log, or steer the terminal that shows it.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use harness::cluster::{Cluster, Role, broker, controller};
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::raw::Connection;
 use harness::raw::admin::ConfigOp;
-use harness::raw::batch::Batch;
 use harness::raw::consumer_groups::ConsumerMember;
-use harness::raw::requests::NewTopic;
-use harness::{queries, wait};
+use harness::raw::{Batch, Connection, NewTopic};
+use harness::{TIMEOUT, queries, wait};
 use serde_json::{Value, json};
 use wire::messages::{self, alter_client_quotas, alter_user_scram_credentials, create_acls, join_group};
 
@@ -21,7 +17,6 @@ use crate::share_groups;
 use crate::share_groups::member::ShareMember;
 use crate::streams_groups::member::StreamsMember;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const FORGED: &str = "forged";
 const GROUP_CONFIGS: i8 = 32;
 const REJECT: i8 = 3;

@@ -5,15 +5,13 @@
 #![cfg(feature = "ci")]
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use harness::cluster::{Cluster, NodeId, broker, controller};
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::session::run;
 use harness::tiered::{Bucket, tiered_topic};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::codec::Codec;
 
 use super::cluster_metrics::scrape_all;
@@ -28,7 +26,6 @@ const PAGE: &str = concat!(
     "/../../deploy/docs/reference/metrics.md"
 );
 const TABLE_HEADER: &str = "| Metric | Type | Labels | Role | Meaning |\n|---|---|---|---|---|\n";
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The name of the metric that the test's client pushes. It stands for all that clients may push.
 const PUSHED: &str = "kafka_client_example";

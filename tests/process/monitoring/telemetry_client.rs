@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use harness::cluster::Cluster;
 use harness::raw::Connection;
-use harness::{http_probe, wait};
+use harness::wait;
 use wire::ErrorCode;
 use wire::codec::{self, Codec};
 use wire::messages::{GetTelemetrySubscriptionsRequest, PushTelemetryRequest};
@@ -58,7 +58,7 @@ pub fn wait_for_series(cluster: &Cluster, parts: &[&str]) -> Result<String> {
     wait::until(parts[0], TIMEOUT, || {
         let mut scrapes = String::new();
         for id in cluster.brokers() {
-            scrapes += &http_probe::scrape(&cluster.metrics_address(id)?)?.body;
+            scrapes += &cluster.scrape(id)?;
         }
         let mut series = scrapes.lines().filter(|line| !line.starts_with('#'));
         let found = series.find(|line| parts.iter().all(|part| line.contains(part)));

@@ -3,18 +3,15 @@
 
 use std::path::Path;
 use std::process::{Command, Output};
-use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use harness::binaries::binary;
 use harness::cluster::ports;
 use harness::process::Process;
-use harness::{clients, wait};
+use harness::{TIMEOUT, clients, wait};
 use rustix::process::{Pid, Signal, kill_process};
 
 use super::exercises::{self, Keys, System};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The variables of a combined node, with a directory and the ports for clients and for the controller.
 struct Container {

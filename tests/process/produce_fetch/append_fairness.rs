@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use harness::cluster::Cluster;
 use harness::queries;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{FetchLimits, NewTopic};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic};
 
 #[test]
 fn a_reader_is_served_beside_a_writer_that_never_pauses() {

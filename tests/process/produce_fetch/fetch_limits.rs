@@ -7,9 +7,9 @@ use anyhow::{Result, ensure};
 use harness::cluster::Cluster;
 use harness::error_codes::expect;
 use harness::queries;
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, decode_records};
-use harness::raw::requests::{FetchLimits, NewTopic, code};
+use harness::raw::batch::decode_records;
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, code};
 
 /// The size in bytes of a record that exceeds the limits.
 const LARGE: usize = 500 << 10;
@@ -98,7 +98,9 @@ fn longest_wait(leader: &mut Connection, name: &str) -> Result<Duration> {
 }
 
 /// A fetch in an older segment does not wait for its minimum bytes. The wait is longer than the connection's timeout.
-pub fn backlog_is_read_without_waiting(cluster: &Cluster) -> Result<String> {
+#[test]
+fn a_fetch_in_an_older_segment_does_not_wait_for_min_bytes() -> Result<()> {
+    let cluster = &Cluster::builder().start()?;
     let name = "small-segments";
     queries::create_topic(
         &cluster.bootstrap(),
@@ -118,10 +120,5 @@ pub fn backlog_is_read_without_waiting(cluster: &Cluster) -> Result<String> {
         let read = decode_records(&leader.fetch(name, 0, offset, limits)?.records)?;
         ensure!(read.len() == 1, "{} records at offset {offset}", read.len());
     }
-    Ok("three segments, each at once".to_owned())
-}
-
-#[test]
-fn a_fetch_in_an_older_segment_does_not_wait_for_min_bytes() {
-    backlog_is_read_without_waiting(&Cluster::builder().start().unwrap()).unwrap();
+    Ok(())
 }

@@ -4,9 +4,7 @@ use anyhow::{Result, ensure};
 use harness::cluster::Cluster;
 use harness::error_codes::expect;
 use harness::queries;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, Connection, NewTopic, code};
 
 /// Creates a topic with two partitions and connects to its leader.
 pub fn topic_with_leader(cluster: &Cluster, name: &str, configs: &[(&str, &str)]) -> Result<Connection> {

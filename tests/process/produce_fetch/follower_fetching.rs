@@ -6,13 +6,12 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder, broker};
-use harness::error_codes::expect;
 use harness::process::Process;
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, decode_records};
-use harness::raw::requests::{FetchContext, FetchLimits, FetchResult, NewTopic, code};
+use harness::raw::batch::decode_records;
+use harness::raw::requests::{FetchContext, FetchLimits, FetchResult};
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tools::kafka;
-use harness::{http_probe, queries, wait};
+use harness::{TIMEOUT, queries, wait};
 #[cfg(feature = "librdkafka")]
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 #[cfg(feature = "librdkafka")]
@@ -41,9 +40,8 @@ pub fn cluster(builder: ClusterBuilder, brokers: i32, selector: &str) -> Result<
 
 /// Appends one record to `TOPIC` through its leader.
 pub fn produce(cluster: &Cluster, value: &str) -> Result<()> {
-    let mut leader = queries::leader(&cluster.address(broker(1))?, TOPIC, 0)?;
-    let produced = leader.produce(TOPIC, 0, -1, &Batch::new(&[value.as_bytes()]).bytes())?;
-    expect("a record", produced.error, &[code::NONE])
+    let batch = Batch::new(&[value.as_bytes()]);
+    queries::append(&cluster.address(broker(1))?, (TOPIC, 0), &batch).map(drop)
 }
 
 /// Sends one fetch with a practically unlimited wait. Returns `None` if the response omits the partition.
@@ -69,7 +67,8 @@ fn summarize(fetched: Option<FetchResult>) -> Result<(i16, i32, i64, usize)> {
 
 /// Checks the choice of preferred read replica (F-44, F-45), also in a fetch session (F-19), and that a follower serves
 /// committed records without waiting for more (F-14).
-pub fn preferred_read_replica() -> Result<String> {
+#[test]
+fn leader_names_a_preferred_read_replica_in_the_clients_rack() -> Result<()> {
     let builder = Cluster::builder()
         .set("replica.fetch.wait.max.ms", NEVER_MS)
         .set("replica.socket.timeout.ms", 2 * NEVER_MS)
@@ -111,14 +110,12 @@ pub fn preferred_read_replica() -> Result<String> {
             "at the follower, {offset}: {actual:?}"
         );
     }
-    Ok(
-        "sent by rack, in sessions too; 19 records at a follower whose fetches would wait ten minutes"
-            .to_owned(),
-    )
+    Ok(())
 }
 
 /// An unsupported selector class is logged as a warning, and consumers read from the leader.
-pub fn unknown_selector() -> Result<String> {
+#[test]
+fn a_selector_that_is_not_known_leaves_consumers_at_the_leader() -> Result<()> {
     let cluster = cluster(Cluster::builder(), 2, "com.example.Nearest")?;
     produce(&cluster, "first")?;
     let mut leader = Connection::open(&cluster.address(broker(1))?)?;
@@ -129,10 +126,8 @@ pub fn unknown_selector() -> Result<String> {
         cluster.log(broker(1))?.lines().any(warns),
         "no warning names the class"
     );
-    Ok("a warning, and the record from the leader".to_owned())
+    Ok(())
 }
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An unmodified consumer client.
 #[derive(Clone, Copy, Debug)]
@@ -199,8 +194,7 @@ pub fn consumers_fall_back_to_leader(clients: [RackClient; 2]) -> Result<String>
 
 /// Returns the bytes that a broker has sent to consumers.
 fn bytes_out(cluster: &Cluster, number: u32) -> Result<f64> {
-    let scrape = http_probe::scrape(&cluster.metrics_address(broker(number))?)?;
-    http_probe::value(&scrape.body, "kafka_server_brokertopicmetrics_bytesout_total")
+    cluster.metric(broker(number), "kafka_server_brokertopicmetrics_bytesout_total")
 }
 
 /// A running consumer that stops when dropped. Each call returns everything read so far.
@@ -260,14 +254,4 @@ fn librdkafka_consumer(bootstrap: &str, rack: &str) -> Result<Consumer> {
 #[cfg(feature = "librdkafka")]
 fn consumers_fetch_from_followers_and_fall_back_to_the_leader() {
     consumers_fall_back_to_leader([RackClient::Kcat, RackClient::Librdkafka]).unwrap();
-}
-
-#[test]
-fn leader_names_a_preferred_read_replica_in_the_clients_rack() {
-    preferred_read_replica().unwrap();
-}
-
-#[test]
-fn a_selector_that_is_not_known_leaves_consumers_at_the_leader() {
-    unknown_selector().unwrap();
 }

@@ -9,10 +9,9 @@ use bytes::Bytes;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::error_codes::expect;
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, now_ms};
-use harness::raw::requests::{NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::batch::now_ms;
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
@@ -46,7 +45,6 @@ pub fn idle_producer(cluster: &Cluster, expiration: Duration) -> Result<String> 
     Ok("accepted after the pause, its retry stored once".to_owned())
 }
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPIC: &str = "orders";
 const JAVA: Option<&str> = Some("apache-kafka-java");
 const LIBRDKAFKA: Option<&str> = Some("librdkafka");

@@ -4,8 +4,7 @@
 use std::time::Duration;
 
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::{queries, wait};
 use wire::messages::MetadataRequest;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};

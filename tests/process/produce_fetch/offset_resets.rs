@@ -1,19 +1,15 @@
 //! Responses after which a consumer would reset its position, and so skip or repeat records.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, NodeId, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{FetchLimits, NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 use wire::messages::offset_fetch::{OffsetFetchRequest, OffsetFetchRequestTopic};
 
 const TOPIC: &str = "orders";
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts three brokers with an empty partition, which broker 1 leads.
 fn cluster_with_topic() -> Cluster {

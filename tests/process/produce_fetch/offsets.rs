@@ -9,10 +9,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::error_codes::expect;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{FetchLimits, NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 #[cfg(feature = "librdkafka")]
 use rdkafka::ClientConfig;
 #[cfg(feature = "librdkafka")]
@@ -24,7 +23,6 @@ use rdkafka::message::Message;
 #[cfg(feature = "librdkafka")]
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
 
-pub const TIMEOUT: Duration = Duration::from_secs(60);
 /// The ListOffsets timestamps for the latest offset, the earliest offset and the maximum timestamp.
 pub const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -38,7 +36,7 @@ pub fn append(leader: &mut Connection, topic: &str, acks: i16, records: usize) -
 }
 
 /// BC-068: an offset between the high watermark and the log end is not out of range.
-pub fn fetch_above_high_watermark(cluster: &mut Cluster) -> Result<String> {
+fn fetch_above_high_watermark(cluster: &mut Cluster) -> Result<()> {
     let name = "bc-068";
     let new_topic = NewTopic::new(name, 1, 3).assigned(&[(0, &[1, 2, 3])]);
     queries::create_topic(&cluster.bootstrap(), new_topic)?;
@@ -70,7 +68,7 @@ pub fn fetch_above_high_watermark(cluster: &mut Cluster) -> Result<String> {
         Ok(fetch(&mut leader, 10)?.high_watermark)
     })?;
     queries::wait_for_full_isr(&cluster.bootstrap(), name, TIMEOUT)?;
-    Ok("10, 12 and 15 of 10 committed and 5 others are nothing yet, 16 is out of range".to_owned())
+    Ok(())
 }
 
 /// The record count and committed offset for BC-069.
@@ -90,7 +88,7 @@ const RETRIABLE: [i16; 7] = [
 
 /// BC-069: during leader and coordinator changes, an offset request returns the correct offset or an error, never a
 /// false zero. Kills `kills` brokers in turn.
-pub fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<String> {
+fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<()> {
     let (name, bootstrap) = ("bc-069", cluster.bootstrap());
     let new_topic = NewTopic::new(name, 1, 3).with("min.insync.replicas", "2");
     queries::create_topic(&bootstrap, new_topic)?;
@@ -116,17 +114,14 @@ pub fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<String> {
         .collect();
     let killed = kill_in_turn(cluster, name, kills);
     stop.store(true, Ordering::Relaxed);
-    let mut seen = [0; 2];
+    let mut correct = 0;
     for poller in pollers {
-        let [correct, retriable] = poller.join().map_err(|_| anyhow::anyhow!("a watch panicked"))??;
-        seen = [seen[0] + correct, seen[1] + retriable];
+        let [seen, _] = poller.join().map_err(|_| anyhow::anyhow!("a watch panicked"))??;
+        correct += seen;
     }
     killed?;
-    let [correct, retriable] = seen;
     ensure!(correct >= 100, "only {correct} right answers");
-    Ok(format!(
-        "{kills} kills, {correct} right answers, {retriable} put off"
-    ))
+    Ok(())
 }
 
 /// Alternately kills the leader and the coordinator.
@@ -183,7 +178,7 @@ fn poll_offsets(address: &str, name: &str, stop: &AtomicBool) -> Result<[usize; 
 }
 
 /// BC-070: a lookup by time returns the first record, in offset order, at or after that time.
-pub fn list_offsets_by_time(cluster: &Cluster) -> Result<String> {
+fn list_offsets_by_time(cluster: &Cluster) -> Result<()> {
     let name = "bc-070";
     queries::create_topic(&cluster.bootstrap(), NewTopic::new(name, 1, 1))?;
     let mut leader = queries::leader(&cluster.bootstrap(), name, 0)?;
@@ -227,14 +222,11 @@ pub fn list_offsets_by_time(cluster: &Cluster) -> Result<String> {
         newest,
         &[code::UNSUPPORTED_VERSION],
     )?;
-    Ok(format!(
-        "{} times, each the first record that is there",
-        expected.len()
-    ))
+    Ok(())
 }
 
 /// BC-071: OffsetForLeaderEpoch returns the end of the requested epoch, not the current one.
-pub fn epoch_end_offsets(cluster: &mut Cluster) -> Result<String> {
+fn epoch_end_offsets(cluster: &mut Cluster) -> Result<()> {
     let name = "bc-071";
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new(name, 1, 1).assigned(&[(0, &[1])]))?;
@@ -275,13 +267,13 @@ pub fn epoch_end_offsets(cluster: &mut Cluster) -> Result<String> {
     expect("a client that is behind", older, &[code::FENCED_LEADER_EPOCH])?;
     let (newer, ..) = leader.offset_for_leader_epoch(name, 0, third + 1, first)?;
     expect("a client that is ahead", newer, &[code::UNKNOWN_LEADER_EPOCH])?;
-    Ok(format!("epochs {epochs:?} end at 10, 20 and 25"))
+    Ok(())
 }
 
 /// BC-077, without transactions: a consumer reaches the end of its partition, commits it, and resumes there after a
 /// broker restart.
 #[cfg(feature = "librdkafka")]
-pub fn end_of_partition(cluster: &mut Cluster) -> Result<String> {
+fn end_of_partition(cluster: &mut Cluster) -> Result<()> {
     let (name, bootstrap) = ("bc-077", cluster.bootstrap());
     queries::create_topic(&bootstrap, NewTopic::new(name, 1, 1))?;
     append(&mut queries::leader(&bootstrap, name, 0)?, name, -1, 10)?;
@@ -324,7 +316,7 @@ pub fn end_of_partition(cluster: &mut Cluster) -> Result<String> {
     append(&mut queries::leader(&bootstrap, name, 0)?, name, -1, 1)?;
     let rest = read_to_end(&second)?;
     ensure!(rest == [10], "it read {rest:?} instead of record 10");
-    Ok("the end is seen, committed at 10, and seen again after a restart".to_owned())
+    Ok(())
 }
 
 /// Reads until the client reports the end of the partition. Returns the offsets read.

@@ -1,7 +1,7 @@
 //! Smoke tests of Produce and Fetch.
 
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{run, run_with_input};
 
 use super::fixture;

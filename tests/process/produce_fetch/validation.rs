@@ -6,13 +6,13 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, NodeId};
 use harness::error_codes::expect;
-use harness::raw::batch::{Batch, decode_records, now_ms};
-use harness::raw::requests::{FetchLimits, NewTopic, code};
-use harness::raw::{Connection, RawResponse};
+use harness::raw::batch::{decode_records, now_ms};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, RawResponse, code};
 use harness::{queries, wait};
 
 use super::fetch_limits;
-use super::fixture::{self, end_offset, topic_with_leader};
+use super::fixture::{end_offset, topic_with_leader};
 
 /// Batch attribute bits.
 const LOG_APPEND_TIME: i16 = 8;
@@ -362,6 +362,5 @@ fn only_valid_batches_are_stored() {
     keyless(&cluster).unwrap();
     acks_values(&cluster).unwrap();
     timestamps(&cluster).unwrap();
-    fixture::sequences(&cluster).unwrap();
     fetch_limits::limits(&cluster).unwrap();
 }

@@ -68,23 +68,13 @@ fn every_response_decodes_exactly_at_every_version() {
 }
 
 #[test]
-fn offset_deletion_and_response_details_match_apache_kafka() {
+fn offset_deletion_response_details_and_invalid_membership_requests_match_apache_kafka() {
     let cluster = conformance::cluster().unwrap().start().unwrap();
-    let counts = conformance::check(&cluster.bootstrap(), &["groupadmin/offset-delete", "details/"]).unwrap();
-    assert_eq!(counts.same, 8, "{:#?}", counts.lines);
-}
-
-#[test]
-fn invalid_membership_requests_are_rejected_as_in_apache_kafka() {
-    let cluster = conformance::cluster().unwrap().start().unwrap();
-    let cases = [
-        "quorum/add",
-        "quorum/remove",
-        "quorum/unregister",
-        "reassign/refused",
-        "reassign/size",
-        "reassign/none",
-    ];
-    let counts = conformance::check(&cluster.bootstrap(), &cases).unwrap();
-    assert_eq!(counts.same, cases.len(), "{:#?}", counts.lines);
+    let details = ["groupadmin/offset-delete", "details/"];
+    let quorum = ["quorum/add", "quorum/remove", "quorum/unregister"];
+    let reassignments = ["reassign/refused", "reassign/size", "reassign/none"];
+    for (cases, count) in [(&details[..], 8), (&quorum, 3), (&reassignments, 3)] {
+        let counts = conformance::check(&cluster.bootstrap(), cases).unwrap();
+        assert_eq!(counts.same, count, "{:#?}", counts.lines);
+    }
 }

@@ -3,11 +3,10 @@
 
 use bytes::Bytes;
 use harness::fake_controller::DISK_FULL_TOPIC;
-use harness::single_broker::{Broker, Connection};
+use harness::single_broker::{Broker, Connection, waiting_fetch};
 use wire::messages::alter_configs::{AlterConfigsResource, AlterableConfig};
 use wire::messages::create_topics::CreatableTopic;
 use wire::messages::describe_configs::DescribeConfigsResource;
-use wire::messages::fetch::{FetchPartition, FetchTopic};
 use wire::messages::produce::{PartitionProduceData, TopicProduceData};
 use wire::messages::{
     AlterConfigsRequest, ApiVersionsRequest, CreateTopicsRequest, DescribeConfigsRequest, FetchRequest,
@@ -236,22 +235,7 @@ fn produced_batch_is_fetched_byte_for_byte() {
         ErrorCode::NONE
     );
 
-    let fetched = peer.call(
-        11,
-        &FetchRequest {
-            max_wait_ms: 1000,
-            min_bytes: 1,
-            topics: vec![FetchTopic {
-                topic: "bytes".into(),
-                partitions: vec![FetchPartition {
-                    partition_max_bytes: 1 << 20,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
-        },
-    );
+    let fetched = peer.call(11, &waiting_fetch("bytes", 1000, 1 << 20));
 
     let Records::Bytes(stored) = &fetched.responses[0].partitions[0].records else {
         panic!("no records")
@@ -271,17 +255,8 @@ fn idle_timeout_closes_a_connection_with_a_very_long_fetch_wait() {
     peer.send_request(
         11,
         &FetchRequest {
-            max_wait_ms: i32::MAX,
             min_bytes: i32::MAX,
-            topics: vec![FetchTopic {
-                topic: "quiet".into(),
-                partitions: vec![FetchPartition {
-                    partition_max_bytes: 1000,
-                    ..Default::default()
-                }],
-                ..Default::default()
-            }],
-            ..Default::default()
+            ..waiting_fetch("quiet", i32::MAX, 1000)
         },
     );
 
@@ -362,17 +337,5 @@ fn oversized_error_message_is_truncated() {
 
 /// Builds a fetch that waits briefly for records that do not exist yet.
 pub fn long_poll_fetch(topic: &str) -> FetchRequest {
-    FetchRequest {
-        max_wait_ms: 300,
-        min_bytes: 1,
-        topics: vec![FetchTopic {
-            topic: topic.into(),
-            partitions: vec![FetchPartition {
-                partition_max_bytes: 1000,
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        ..Default::default()
-    }
+    waiting_fetch(topic, 300, 1000)
 }

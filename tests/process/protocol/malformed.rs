@@ -8,8 +8,8 @@ use anyhow::{Result, bail, ensure};
 use harness::cluster::{Cluster, NodeId};
 use harness::error_codes::expect;
 use harness::raw::bytes::{Reader, Writer};
-use harness::raw::requests::{api_versions, code};
-use harness::raw::{Connection, RawResponse};
+use harness::raw::requests::api_versions;
+use harness::raw::{Connection, RawResponse, code};
 use harness::{queries, wait};
 
 use crate::topics::admin;
@@ -189,7 +189,14 @@ const CONCURRENT_CONNECTIONS: usize = 500;
 /// BC-153: connections that declare a large frame and send nothing, connections above the per-IP limit, and one that
 /// pipelines more requests than can be served. The cluster's `max.connections.per.ip` and `connections.max.idle.ms`
 /// must match the arguments.
-pub fn greedy_connections(cluster: &Cluster, max_per_ip: usize, idle: Duration) -> Result<String> {
+#[test]
+fn connection_limit_and_idle_timeout_are_enforced() -> Result<()> {
+    let idle = Duration::from_secs(6);
+    let cluster = &Cluster::builder()
+        .set("max.connections.per.ip", 20)
+        .set("connections.max.idle.ms", idle.as_millis())
+        .start()?;
+    let max_per_ip: usize = 20;
     let id: NodeId = cluster.brokers()[0];
     let address = cluster.address(id)?;
     let mut first = Connection::open(&address)?;
@@ -226,11 +233,7 @@ pub fn greedy_connections(cluster: &Cluster, max_per_ip: usize, idle: Duration) 
     }
     drop(first);
     wait::until("others are served", idle * 4, || queries::brokers(&address))?;
-    Ok(format!(
-        "{max_per_ip} of {} let in, closed when idle; memory +{} KiB",
-        2 * max_per_ip,
-        grown >> 10
-    ))
+    Ok(())
 }
 
 /// The number of requests sent without waiting for a response.
@@ -290,15 +293,4 @@ fn malformed_requests_are_rejected_cheaply() {
     bad_lengths(&cluster).unwrap();
     idle_connections(&cluster, 300).unwrap();
     admin::invalid_topics(&cluster).unwrap();
-}
-
-#[test]
-fn connection_limit_and_idle_timeout_are_enforced() {
-    let idle = Duration::from_secs(6);
-    let cluster = Cluster::builder()
-        .set("max.connections.per.ip", 20)
-        .set("connections.max.idle.ms", idle.as_millis())
-        .start()
-        .unwrap();
-    greedy_connections(&cluster, 20, idle).unwrap();
 }

@@ -11,13 +11,12 @@ use harness::cluster::version_proxy::VersionProxy;
 use harness::cluster::{Cluster, broker, ports};
 use harness::raw::Connection;
 use harness::session::{brokers, run};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use metadata::mirror::{MirrorAction, MirrorCommand};
 use wire::messages::describe_quorum::{RequestPartitionData, RequestTopicData};
 use wire::{ApiKey, ErrorCode, Fallback, Request, messages};
 
 use crate::audit::fixture::{search, wait_for_event};
-use crate::mirrors::fixture::TIMEOUT;
 use crate::monitoring::cluster_metrics::scrape_all;
 use crate::schema_registry::fixture::{RegistryCluster, record_schema};
 use crate::{authentication, mirrors};

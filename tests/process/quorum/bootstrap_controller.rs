@@ -1,18 +1,14 @@
 //! Kafka's protocol on controller listeners (KIP-919). No broker runs in these tests.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use harness::certificates::CertificateAuthority;
 use harness::cluster::{Cluster, ClusterBuilder, controller};
 use harness::raw::Connection;
 use harness::raw::admin::ConfigOp;
 use harness::tools::kafka;
-use harness::{binaries, clients, quorum, wait};
+use harness::{TIMEOUT, binaries, clients, quorum, wait};
 
-const AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn start(builder: ClusterBuilder) -> Cluster {
     let mut cluster = builder.brokers(0).prepare().unwrap();
@@ -154,7 +150,7 @@ fn tools_find_the_active_controller_through_a_standby() {
 
 #[test]
 fn acls_apply_to_sasl_users() {
-    let cluster = start(with_sasl().set("authorizer.class.name", AUTHORIZER));
+    let cluster = start(with_sasl().authorizer());
     assert_acls_apply(
         &cluster,
         &sasl_user("admin", "oak"),
@@ -178,7 +174,7 @@ fn acls_apply_to_client_certificates() {
     let builder = Cluster::builder()
         .controllers(1)
         .set("listener.security.protocol.map", "CONTROLLER:SSL")
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("super.users", "User:CN=node");
     let settings = node.lines().filter_map(|line| line.split_once('='));
     let cluster = start(settings.fold(builder, |builder, (key, value)| builder.set(key, value)));
@@ -214,8 +210,5 @@ fn oversized_and_idle_connections_are_closed() {
         stream.write_all(&frame_start).unwrap();
         assert_eq!(stream.read(&mut [0]).unwrap(), 0);
     }
-    wait::until_equal("the rejection in the log", TIMEOUT, true, || {
-        Ok(cluster.log(controller(1))?.contains("exceeds the limit"))
-    })
-    .unwrap();
+    cluster.wait_for_log(controller(1), "exceeds the limit").unwrap();
 }

@@ -268,7 +268,7 @@ async fn corrupt_store_is_renamed_and_rebuilt_from_the_quorum() {
     assert!(kept.exists(), "what was damaged is kept");
 }
 
-async fn directory_of(controllers: &Controllers, index: usize, id: i32) -> String {
+pub async fn directory_of(controllers: &Controllers, index: usize, id: i32) -> String {
     eventually("the voter is known", async || {
         let voters = controllers.status(index).await?.voters;
         Some(voters.into_iter().find(|voter| voter.id == id)?.directory)

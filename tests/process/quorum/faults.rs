@@ -4,12 +4,10 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use harness::cli::TIMEOUT;
 use harness::cluster::Cluster;
 use harness::quorum::{active, status};
-use harness::raw::Connection;
-use harness::raw::requests::{NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::{Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 
 /// The total time for which admin calls may fail while the active controller is isolated, on an idle machine.
 pub const FAILING_MAX: Duration = Duration::from_secs(8);

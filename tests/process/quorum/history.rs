@@ -4,12 +4,12 @@
 use std::fs::File;
 
 use anyhow::{Context, Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::cluster::{Cluster, broker, controller};
 use harness::process::Process;
 use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
 const KEY: &str = "/topics/orders/config/retention.ms";
 
@@ -80,7 +80,8 @@ pub fn changes_are_attributed() -> Result<String> {
 }
 
 /// With history retention set to zero, the current state is still reported and the past is reported as unknown.
-pub fn history_disabled() -> Result<String> {
+#[test]
+fn history_can_be_disabled() -> Result<()> {
     let cluster = Cluster::builder()
         .set("metadata.max.retention.bytes", 0)
         .start()?;
@@ -94,15 +95,11 @@ pub fn history_disabled() -> Result<String> {
         !history.exists() || history.read_dir()?.next().is_none(),
         "there is a history"
     );
-    cli.expect_exit(&format!("metadata blame {KEY}"), 0, &["1000000"])
+    cli.expect_exit(&format!("metadata blame {KEY}"), 0, &["1000000"])?;
+    Ok(())
 }
 
 #[test]
 fn history_records_who_changed_what() {
     changes_are_attributed().unwrap();
-}
-
-#[test]
-fn history_can_be_disabled() {
-    history_disabled().unwrap();
 }

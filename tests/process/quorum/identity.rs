@@ -10,6 +10,8 @@ use grpc::v1::controller_says::Says;
 use grpc::v1::follow_event::Event;
 use harness::controllers::{Controllers, Session, eventually, follow, registration};
 
+use super::elections::directory_of;
+
 /// Waits until all controllers are voters and this one has a new directory ID.
 async fn wait_for_new_voter(controllers: &Controllers, index: usize, before: &str) {
     let id = 101 + i32::try_from(index).unwrap();
@@ -19,15 +21,6 @@ async fn wait_for_new_voter(controllers: &Controllers, index: usize, before: &st
         (status.voters.len() == 3 && voter.directory != before).then_some(())
     })
     .await;
-}
-
-async fn directory_of(controllers: &Controllers, index: usize) -> String {
-    let id = 101 + i32::try_from(index).unwrap();
-    eventually("the voter is known", async || {
-        let voters = controllers.status(index).await?.voters;
-        Some(voters.into_iter().find(|voter| voter.id == id)?.directory)
-    })
-    .await
 }
 
 fn truncate_to_half(path: &Path) {
@@ -40,7 +33,7 @@ async fn controller_with_truncated_meta_properties_rejoins_as_a_voter() {
     let mut controllers = Controllers::start(3);
     let active = controllers.active().await;
     let index = (active + 1) % 3;
-    let before = directory_of(&controllers, index).await;
+    let before = directory_of(&controllers, index, 101 + i32::try_from(index).unwrap()).await;
     controllers.terminate(index);
     truncate_to_half(&controllers.data_dir(index).join("meta.properties"));
 
@@ -57,7 +50,7 @@ async fn controller_with_a_corrupt_store_waits_for_the_others_to_elect_a_leader(
     let mut controllers = Controllers::start(3);
     controllers.active().await;
     controllers.register(1).await;
-    let before = directory_of(&controllers, 2).await;
+    let before = directory_of(&controllers, 2, 103).await;
     (0..3).for_each(|index| controllers.kill(index));
     File::create(controllers.data_dir(2).join("metadata.floor")).unwrap();
 

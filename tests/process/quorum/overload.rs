@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, NodeId};
 use harness::process::Process;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kcat;
 use harness::{clients, http_probe, queries, quorum, wait};
 use rustix::process::{Pid, Signal, kill_process};

@@ -1,8 +1,8 @@
 //! Smoke tests of the controller quorum.
 
-use harness::orders::{TIMEOUT, brokers, start_with_topic};
+use harness::orders::{brokers, start_with_topic};
 use harness::session::{numbers, run, run_with_input, wait_for_values};
-use harness::{queries, quorum};
+use harness::{TIMEOUT, queries, quorum};
 
 #[test]
 fn another_controller_takes_over_with_the_metadata_of_a_killed_one() {

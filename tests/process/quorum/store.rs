@@ -6,14 +6,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::cluster::{Cluster, ClusterBuilder, NodeId, broker, controller};
 use harness::error_codes::expect;
 use harness::quorum::{self, active, status};
-use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
-use harness::raw::requests::{NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::{Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 
 use super::faults::wait_for_convergence;
 

@@ -11,8 +11,7 @@ use anyhow::{Context, Result, ensure};
 use harness::binaries::optimising_cargo;
 use harness::cluster::{Cluster, controller};
 use harness::quorum::{active, status};
-use harness::raw::Connection;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Connection, NewTopic, code};
 use harness::wait;
 
 use super::faults::wait_for_convergence;

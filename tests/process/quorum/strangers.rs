@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use harness::cluster::{Cluster, NodeId, broker, controller};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kcat;
 use harness::{queries, quorum, wait};
 

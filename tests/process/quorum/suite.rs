@@ -2,7 +2,7 @@
 //! Kubernetes.
 #![cfg(feature = "nightly")]
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use harness::tools::conformance;
 
 use super::voters;
@@ -54,12 +54,5 @@ pub fn run_suite(report: &mut Report) {
 }
 
 fn probes() -> Result<String> {
-    let cluster = conformance::cluster()?.start()?;
-    let counts = conformance::check(&cluster.bootstrap(), &["quorum/", "reassign/"])?;
-    let output = format!("{} same\n{}", counts.same, counts.lines.join("\n"));
-    ensure!(
-        counts.same >= 10 && counts.differs + counts.not_served == 0,
-        "{output}"
-    );
-    Ok(output)
+    conformance::expect_no_difference(&["quorum/", "reassign/"], |counts| counts.same >= 10)
 }

@@ -9,7 +9,7 @@ use grpc::v1::StatusReply;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, NodeId, broker, controller, ports};
 use harness::error_codes::expect_failure;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kafka;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::under_load;

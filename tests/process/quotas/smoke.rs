@@ -3,11 +3,9 @@
 use anyhow::ensure;
 use bytes::Bytes;
 use harness::cluster::Cluster;
-use harness::orders::TIMEOUT;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
+use harness::raw::{Batch, Connection};
 use harness::session::run;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use crate::shared_clusters::{SECURED, create_topic};

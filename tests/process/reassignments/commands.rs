@@ -2,18 +2,14 @@
 #![cfg(feature = "ci")]
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::session::{RunningCommand, brokers, run, run_with_input};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use serde_json::{Value, json};
 use wire::messages::AlterPartitionReassignmentsRequest;
 use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn create_topic(cluster: &Cluster, name: &str, replicas: &[i32]) {
     let topic = NewTopic::new(name, 1, 1).assigned(&[(0, replicas)]);
@@ -369,10 +365,7 @@ fn a_drain_without_cordons_replaces_a_dead_target_and_moves_new_partitions() {
 #[test]
 fn a_dry_run_fails_like_the_real_run_without_a_permission() {
     let builder = brokers(2)
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true);
     let cluster = builder.start().unwrap();
     create_topic(&cluster, "logs", &[1]);

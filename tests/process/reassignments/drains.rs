@@ -6,10 +6,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::clients::{millrace, millrace_command};
 use harness::cluster::{Cluster, broker, controller};
-use harness::error_codes::{expect, expect_failure};
+use harness::error_codes::expect_failure;
 use harness::process::Process;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, NewTopic};
 use harness::tools::kafka;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::under_load;
@@ -43,14 +42,7 @@ pub fn expect_no_throttle(bootstrap: &str, topic: &str) -> Result<()> {
 }
 
 fn write(bootstrap: &str, bytes: usize) -> Result<()> {
-    let batch = Batch::new(&[&vec![b'x'; bytes]]).bytes();
-    expect(
-        "a write",
-        queries::leader(bootstrap, "big", 0)?
-            .produce("big", 0, -1, &batch)?
-            .error,
-        &[code::NONE],
-    )
+    queries::append(bootstrap, ("big", 0), &Batch::new(&[&vec![b'x'; bytes]])).map(drop)
 }
 
 /// Starts two brokers and writes 6 MB to a single-replica topic on broker 1. `min.insync.replicas` exceeds its replica

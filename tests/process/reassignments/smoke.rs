@@ -1,10 +1,9 @@
 //! Smoke tests of reassignments.
 
 use harness::session::{numbers, run};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use crate::shared_clusters::{REPLICATED, create_with_records, wait_for_values};
-use crate::tiered_storage::fixture::TIMEOUT;
 
 #[test]
 fn a_reassigned_partition_keeps_its_records() {

@@ -5,11 +5,11 @@ use std::fs::OpenOptions;
 
 use harness::cli::Cli;
 use harness::cluster::{Cluster, broker};
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::NewTopic;
 use harness::tiered::partition::{OffsetSpec, offset};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
-use crate::tiered_storage::fixture::{TIMEOUT, batch, value};
+use crate::tiered_storage::fixture::{batch, value};
 
 fn start(replicas: &[i32], min_isr: &str) -> (Cluster, Cli) {
     let cluster = Cluster::builder().brokers(replicas.len() as u32).start().unwrap();
@@ -20,9 +20,8 @@ fn start(replicas: &[i32], min_isr: &str) -> (Cluster, Cli) {
 }
 
 fn write(cluster: &Cluster, offset: i64) {
-    let mut leader = queries::leader(&cluster.bootstrap(), "orders", 0).unwrap();
-    let result = leader.produce("orders", 0, -1, &batch(offset).bytes()).unwrap();
-    assert_eq!((result.error, result.base_offset), (code::NONE, offset));
+    let appended = queries::append(&cluster.bootstrap(), ("orders", 0), &batch(offset));
+    assert_eq!(appended.unwrap(), offset);
 }
 
 /// Kills a broker, and waits until the controller has fenced it.

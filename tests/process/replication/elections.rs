@@ -6,9 +6,8 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::error_codes::expect;
-use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Connection, NewTopic, code};
 use harness::{queries, wait};
 
 use crate::topics::admin;
@@ -20,7 +19,7 @@ const UNCLEAN_ENABLE: &str = "unclean.leader.election.enable";
 
 /// A preferred election moves leadership back to the preferred replica. The error code reports why an election did not
 /// happen.
-pub fn preferred(cluster: &mut Cluster) -> Result<String> {
+fn preferred(cluster: &mut Cluster) -> Result<()> {
     let (topic, bootstrap) = ("preferred", cluster.bootstrap());
     queries::create_topic(
         &bootstrap,
@@ -52,7 +51,7 @@ pub fn preferred(cluster: &mut Cluster) -> Result<String> {
     wait::until_equal("it leads", TIMEOUT, 3, || {
         Ok(queries::partitions(&address, topic)?[0].leader)
     })?;
-    Ok("refused while it was down, elected when it was back".to_owned())
+    Ok(())
 }
 
 /// BC-025: a partition whose only in-sync replica is down gets a leader as soon as unclean election is enabled for the

@@ -2,11 +2,9 @@
 #![cfg(feature = "ci")]
 
 use anyhow::{Result, ensure};
-use harness::cli::TIMEOUT;
-use harness::cluster::{Cluster, NodeId};
-use harness::raw::batch::Batch;
-use harness::raw::requests::code;
-use harness::{error_codes, http_probe, queries, wait};
+use harness::cluster::Cluster;
+use harness::raw::{Batch, code};
+use harness::{TIMEOUT, error_codes, queries, wait};
 
 /// Writes `count` records to partition 0, each exactly once.
 pub fn write(cluster: &Cluster, topic: &str, acks: i16, count: usize) -> Result<()> {
@@ -20,8 +18,4 @@ pub fn write(cluster: &Cluster, topic: &str, acks: i16, count: usize) -> Result<
         Ok(error)
     })?;
     error_codes::expect("the write", error, &[code::NONE])
-}
-
-pub fn metric(cluster: &Cluster, id: NodeId, series: &str) -> Result<f64> {
-    http_probe::value(&http_probe::scrape(&cluster.metrics_address(id)?)?.body, series)
 }

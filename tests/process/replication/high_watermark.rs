@@ -6,9 +6,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::error_codes::expect;
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, decode_records};
-use harness::raw::requests::{FetchLimits, NewTopic, code};
+use harness::raw::batch::decode_records;
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::{queries, wait};
 
 /// BC-024: the high watermark does not advance while the ISR is smaller than `min.insync.replicas`.

@@ -2,29 +2,20 @@
 #![cfg(feature = "ci")]
 
 use std::fs::{self, File};
-use std::time::Duration;
 
 use harness::cli::Cli;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 
 const SEGMENT: &str = "orders-0/00000000000000000000.log";
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Writes a record, and returns its offset.
 fn produce(cluster: &Cluster) -> i64 {
-    wait::until("a write", TIMEOUT, || {
-        let mut leader = queries::leader(&cluster.bootstrap(), "orders", 0)?;
-        let produced = leader.produce("orders", 0, -1, &Batch::new(&[b"a"]).bytes())?;
-        anyhow::ensure!(produced.error == code::NONE, "{produced:?}");
-        Ok(produced.base_offset)
-    })
-    .unwrap()
+    let append = || queries::append(&cluster.bootstrap(), ("orders", 0), &Batch::new(&[b"a"]));
+    wait::until("a write", TIMEOUT, append).unwrap()
 }
 
 /// Returns a cluster whose only broker has written three records and stopped.

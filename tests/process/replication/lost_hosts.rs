@@ -5,11 +5,9 @@ use std::time::Duration;
 
 use harness::cluster::{Cluster, broker};
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::orders::{self, TIMEOUT};
-use harness::raw::RawResponse;
-use harness::raw::requests::NewTopic;
+use harness::raw::{NewTopic, RawResponse};
 use harness::session::{RunningCommand, brokers, run};
-use harness::{queries, wait};
+use harness::{TIMEOUT, orders, queries, wait};
 use wire::ErrorCode;
 use wire::messages::ApiVersionsRequest;
 

@@ -2,15 +2,13 @@
 #![cfg(feature = "ci")]
 
 use anyhow::{Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::cluster::{Cluster, NodeId, broker, controller};
 use harness::error_codes::expect;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
-use harness::{queries, wait};
+use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 
-use super::fixture::{metric, write};
+use super::fixture::write;
 
 const TOPIC: &str = "orders";
 const EXPLAIN: &str = "explain partition orders-0";
@@ -61,7 +59,7 @@ pub fn last_replica_standing() -> Result<String> {
     cli.wait_for_output(EXPLAIN, "leader 2")?;
     wait_for_end_offset(&cluster, broker(2), 70)?;
     ensure!(
-        metric(&cluster, controller(1), UNCLEAN)? < 1.0,
+        cluster.metric(controller(1), UNCLEAN)? < 1.0,
         "it was counted as unclean"
     );
     Ok("nobody led until broker 2 was back with all 70 records; no unclean election".to_owned())
@@ -99,7 +97,7 @@ pub fn best_log() -> Result<String> {
         (broker(3), "millrace_broker_committed_records_cut_total", 7.0),
     ];
     for (id, series, count) in counts {
-        wait::until_equal(series, TIMEOUT, count, || metric(&cluster, id, series))?;
+        wait::until_equal(series, TIMEOUT, count, || cluster.metric(id, series))?;
     }
     ensure!(
         cluster.log(controller(1))?.contains(verdict),
@@ -116,13 +114,8 @@ pub fn best_log() -> Result<String> {
 
 fn loss_stays_until_acknowledged(cluster: &mut Cluster, cli: &Cli) -> Result<()> {
     let loss = "orders-0 has lost at least 7 committed records";
-    let unacknowledged = |cluster: &Cluster| {
-        metric(
-            cluster,
-            controller(1),
-            "millrace_controller_unacknowledged_losses",
-        )
-    };
+    let unacknowledged =
+        |cluster: &Cluster| cluster.metric(controller(1), "millrace_controller_unacknowledged_losses");
     cluster.restart(controller(1))?;
     for command in ["status --check", EXPLAIN, "loss list"] {
         cli.wait_for_output(command, loss)?;
@@ -138,7 +131,8 @@ fn loss_stays_until_acknowledged(cluster: &mut Cluster, cli: &Cli) -> Result<()>
 
 /// The leader is killed before it checkpoints its high watermark, and the only other replica is elected without five of
 /// its records. The old leader learns of that election only after it is over.
-pub fn loss_is_counted_after_a_crash() -> Result<()> {
+#[test]
+fn records_lost_in_an_unclean_election_are_counted_after_a_crash() -> Result<()> {
     let builder = Cluster::builder().brokers(2);
     let mut cluster = builder
         .set("replica.high.watermark.checkpoint.interval.ms", 3_600_000)
@@ -159,14 +153,8 @@ pub fn loss_is_counted_after_a_crash() -> Result<()> {
     cluster.start(broker(2))?;
 
     let series = "millrace_broker_committed_records_cut_total";
-    wait::until_equal(series, TIMEOUT, 5.0, || metric(&cluster, broker(2), series))?;
-    wait::until("the warning", TIMEOUT, || {
-        ensure!(
-            cluster.log(broker(2))?.contains("truncated committed records"),
-            "it is not in the log"
-        );
-        Ok(())
-    })
+    wait::until_equal(series, TIMEOUT, 5.0, || cluster.metric(broker(2), series))?;
+    cluster.wait_for_log(broker(2), "truncated committed records")
 }
 
 /// BC-022: kills two brokers simultaneously, with a different pair in each round.
@@ -195,11 +183,6 @@ pub fn two_brokers_killed(rounds: u32) -> Result<String> {
     Ok(format!(
         "{rounds} pairs, each time 60 partitions led by the living"
     ))
-}
-
-#[test]
-fn records_lost_in_an_unclean_election_are_counted_after_a_crash() {
-    loss_is_counted_after_a_crash().unwrap();
 }
 
 #[test]

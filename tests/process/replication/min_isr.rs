@@ -2,9 +2,8 @@
 #![cfg(feature = "ci")]
 
 use anyhow::{Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
-use harness::wait;
 
 const KEY: &str = "min.insync.replicas";
 
@@ -21,15 +20,9 @@ fn start(builder: ClusterBuilder) -> Result<(Cluster, Cli)> {
     Ok((cluster, cli))
 }
 
-fn wait_for_log(cluster: &Cluster, text: &str) -> Result<()> {
-    wait::until(text, TIMEOUT, || {
-        ensure!(cluster.log(broker(1))?.contains(text), "it is not in the log");
-        Ok(())
-    })
-}
-
 /// The broker with the highest value is down during the upgrade.
-pub fn upgrade_keeps_the_highest_value() -> Result<()> {
+#[test]
+fn enabling_the_elr_keeps_the_highest_min_isr_and_reports_it() -> Result<()> {
     let elr_off = Cluster::builder().set("initial.feature.levels", "eligible.leader.replicas.version=0");
     let (mut cluster, cli) = start(elr_off)?;
     cluster.terminate(broker(2))?;
@@ -45,18 +38,19 @@ pub fn upgrade_keeps_the_highest_value() -> Result<()> {
         &["min.insync.replicas was set to 3 for all brokers"],
     )?;
 
-    wait_for_log(
-        &cluster,
+    cluster.wait_for_log(
+        broker(1),
         "min.insync.replicas=2 in this node's configuration has no effect",
     )?;
-    wait_for_log(
-        &cluster,
+    cluster.wait_for_log(
+        broker(1),
         "unclean.leader.election.enable has no effect on a broker",
     )
 }
 
 /// A new cluster starts with the ELR enabled.
-pub fn new_cluster_takes_the_highest_value() -> Result<()> {
+#[test]
+fn a_new_cluster_takes_min_isr_from_the_brokers_files() -> Result<()> {
     let (cluster, cli) = start(Cluster::builder())?;
 
     cli.expect_exit("metadata show /brokers", 0, &["min.insync.replicas = 3"])?;
@@ -68,14 +62,4 @@ pub fn new_cluster_takes_the_highest_value() -> Result<()> {
         "broker 2 warned"
     );
     Ok(())
-}
-
-#[test]
-fn enabling_the_elr_keeps_the_highest_min_isr_and_reports_it() {
-    upgrade_keeps_the_highest_value().unwrap();
-}
-
-#[test]
-fn a_new_cluster_takes_min_isr_from_the_brokers_files() {
-    new_cluster_takes_the_highest_value().unwrap();
 }

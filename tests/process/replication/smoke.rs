@@ -2,7 +2,7 @@
 
 use harness::cluster::{Cluster, broker};
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{RunningCommand, numbers, wait_for_values};
 
 #[test]

@@ -1,7 +1,6 @@
 //! Broker startup, startup failures and graceful shutdown.
 #![cfg(feature = "ci")]
 
-use std::net::TcpListener;
 use std::path::Path;
 
 use harness::cluster::{launch, node_log, ports};
@@ -14,50 +13,12 @@ pub fn failure(data_dir: &Path, overrides: &[String]) -> String {
     launch::startup_failure(&mut settings.command(&[]).unwrap()).unwrap()
 }
 
-#[test]
-fn invalid_config_prints_one_line_per_error_and_creates_nothing() {
-    let home = tempfile::tempdir().unwrap();
-    let dir = home.path().join("data");
-
-    let stderr_text = failure(&dir, &["nodde.id=1".into(), "num.partitions=many".into()]);
-
-    let lines: Vec<&str> = stderr_text.lines().collect();
-    assert_eq!(lines.len(), 2, "{stderr_text}");
-    assert!(lines[0].starts_with("nodde.id=1: unknown key"), "{stderr_text}");
-    assert!(
-        lines[1].starts_with("num.partitions=many: wrong type"),
-        "{stderr_text}"
-    );
-    assert!(!dir.exists());
-}
-
 /// Regression: with huge pages, thousands of idle replicas took four times the memory in use.
 #[test]
 fn no_memory_is_backed_by_huge_pages() {
     let broker = Broker::start(&[]);
     let status = broker.proc_status();
     assert!(status.lines().any(|line| line == "THP_enabled:\t0"), "{status}");
-}
-
-#[test]
-fn port_in_use_is_reported_and_nothing_is_created() {
-    let home = tempfile::tempdir().unwrap();
-    let dir = home.path().join("data");
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let listener = format!("listeners=PLAINTEXT://{}", taken.local_addr().unwrap());
-
-    let stderr_text = failure(&dir, &[listener]);
-
-    assert!(
-        stderr_text.starts_with("listeners=PLAINTEXT://127.0.0.1:"),
-        "{stderr_text}"
-    );
-    assert!(stderr_text.contains("cannot be bound"), "{stderr_text}");
-    assert!(
-        stderr_text.contains("another process listens there: stop it"),
-        "{stderr_text}"
-    );
-    assert!(!dir.exists());
 }
 
 #[test]

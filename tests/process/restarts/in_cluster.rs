@@ -10,15 +10,12 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::error_codes::expect;
-use harness::orders::TIMEOUT;
-use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
 use harness::tools::verified_load::{self, PARTITIONS, VerifiedLoad};
-use harness::{http_probe, queries, wait};
+use harness::{TIMEOUT, http_probe, queries, wait};
 
 /// BC-002. The old session would outlast the test.
 #[test]
@@ -170,10 +167,17 @@ const FLOOD_MIN: usize = 100;
 const ROLLS_MAX: u32 = 10;
 
 /// BC-008: brokers keep sending heartbeats while they apply a flood of metadata. Restarts every broker in turn without
-/// pausing while configs change constantly. The cluster needs short sessions for this to be meaningful.
-pub fn heartbeats_under_metadata_flood(cluster: &mut Cluster, partitions: i32) -> Result<String> {
+/// pausing while configs change constantly. Sessions are short, so that a late heartbeat shows.
+#[test]
+fn heartbeats_continue_under_a_metadata_flood() -> Result<()> {
+    let cluster = &mut Cluster::builder()
+        .controllers(3)
+        .brokers(3)
+        .set("broker.heartbeat.interval.ms", 500)
+        .set("broker.session.timeout.ms", 3_000)
+        .start()?;
     let name = "bc-008";
-    queries::create_topic(&cluster.bootstrap(), NewTopic::new(name, partitions, 3))?;
+    queries::create_topic(&cluster.bootstrap(), NewTopic::new(name, 300, 3))?;
     let stop = Arc::new(AtomicBool::new(false));
     let addresses = cluster.brokers().into_iter().map(|id| cluster.address(id));
     let changes = Arc::new(AtomicUsize::new(0));
@@ -184,13 +188,9 @@ pub fn heartbeats_under_metadata_flood(cluster: &mut Cluster, partitions: i32) -
     writer
         .join()
         .map_err(|_| anyhow::anyhow!("the writer panicked"))??;
-    let (rolls, elapsed) = rolled?;
+    rolled?;
     queries::wait_for_full_isr(&cluster.bootstrap(), name, ROLL_TIMEOUT)?;
-    Ok(format!(
-        "{} changes during {rolls} rolls of at most {} ms, nobody fenced who was not stopped",
-        changes.load(Ordering::Relaxed),
-        elapsed.as_millis()
-    ))
+    Ok(())
 }
 
 /// The timeout for a restarted broker to become ready.
@@ -246,7 +246,7 @@ fn rolling_restart(cluster: &mut Cluster) -> Result<Duration> {
             http_probe::ready(&metrics_address)
         })?;
         for other in cluster.brokers() {
-            let scrape = http_probe::scrape(&cluster.metrics_address(other)?)?.body;
+            let scrape = cluster.scrape(other)?;
             let fenced = http_probe::value(&scrape, "millrace_broker_fenced_total")?;
             ensure!(
                 fenced.abs() < 0.5,
@@ -259,7 +259,10 @@ fn rolling_restart(cluster: &mut Cluster) -> Result<Duration> {
 
 /// BC-012: a broker that holds the only replica of a partition still shuts down, and no other broker becomes its leader
 /// meanwhile.
-pub fn only_replica_leaves(cluster: &mut Cluster, id: NodeId) -> Result<String> {
+#[test]
+fn the_only_replica_leaves_and_comes_back_with_everything() -> Result<()> {
+    let cluster = &mut Cluster::builder().controllers(3).brokers(3).start()?;
+    let id = broker(2);
     let (alone, shared) = ("bc-012-alone", "bc-012-shared");
     let (bootstrap, me) = (cluster.bootstrap(), id.0.cast_signed());
     queries::create_topic(&bootstrap, NewTopic::new(alone, 1, 1).assigned(&[(0, &[me])]))?;
@@ -302,10 +305,7 @@ pub fn only_replica_leaves(cluster: &mut Cluster, id: NodeId) -> Result<String> 
         (error, end) == (code::NONE, 1_000),
         "error {error}, {end} records"
     );
-    Ok(format!(
-        "ended after {} ms, back with 1000 records",
-        elapsed.as_millis()
-    ))
+    Ok(())
 }
 
 /// BC-010: leaders restart after a graceful shutdown or a kill and regain leadership. Followers must have the same
@@ -381,24 +381,6 @@ fn a_shutdown_waits_for_no_periodic_heartbeat() {
     );
     assert!(!log.contains("stopping without being let go"), "{log}");
     assert!(log.contains("closing the logs"), "{log}");
-}
-
-#[test]
-fn the_only_replica_leaves_and_comes_back_with_everything() {
-    let mut cluster = Cluster::builder().controllers(3).brokers(3).start().unwrap();
-    only_replica_leaves(&mut cluster, broker(2)).unwrap();
-}
-
-#[test]
-fn heartbeats_continue_under_a_metadata_flood() {
-    let mut cluster = Cluster::builder()
-        .controllers(3)
-        .brokers(3)
-        .set("broker.heartbeat.interval.ms", 500)
-        .set("broker.session.timeout.ms", 3_000)
-        .start()
-        .unwrap();
-    heartbeats_under_metadata_flood(&mut cluster, 300).unwrap();
 }
 
 #[test]

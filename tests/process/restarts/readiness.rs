@@ -7,7 +7,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId, broker, controller};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::{Load, LoadConfig, read_all};

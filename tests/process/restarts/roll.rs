@@ -8,13 +8,12 @@ use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
 use harness::hooks::{run_command_with_hook, signal_hook};
 use harness::local_cluster::LocalCluster;
-use harness::{queries, quorum, wait};
+use harness::{TIMEOUT, queries, quorum, wait};
 
 use super::roll_under_load::{expect_output, start_cluster, stop_and_expect_wait};
 use crate::cli;
 
 const PARTITIONS: i32 = 12;
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
 fn a_roll_stops_when_another_broker_fails_and_continues_where_it_stopped() -> Result<()> {

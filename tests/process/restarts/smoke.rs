@@ -6,10 +6,10 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, NodeId};
 use harness::hooks::{run_command_with_hook, signal_hook};
-use harness::orders::{TIMEOUT, brokers, start_with_topic};
-use harness::raw::requests::code;
+use harness::orders::{brokers, start_with_topic};
+use harness::raw::code;
 use harness::session::{RunningCommand, numbers, wait_for_values};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 

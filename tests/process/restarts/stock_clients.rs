@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, NodeId};
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::load::java::JavaLoad;
 use harness::tools::verified_load::{PARTITIONS, VerifiedLoad};
 

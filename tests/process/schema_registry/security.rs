@@ -30,10 +30,7 @@ fn start_with_sasl(oauth: &OAuthServer) -> RegistryCluster {
         .set("sasl.oauthbearer.jwks.endpoint.url", oauth.jwks_url())
         .set("sasl.oauthbearer.expected.audience", OAuthServer::AUDIENCE)
         .set("sasl.oauthbearer.expected.issuer", OAuthServer::ISSUER)
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("super.users", "User:CN=node;User:ANONYMOUS");
     let registry = RegistryCluster::start(builder, "SASL_PLAINTEXT").unwrap();
     run(
@@ -111,10 +108,7 @@ fn over_https_a_client_has_the_principal_of_its_certificate() {
     let builder = Cluster::builder()
         .tls()
         .set("listener.name.ssl.ssl.client.auth", "requested")
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("super.users", "User:CN=node");
     let registry = RegistryCluster::start(builder, "SSL").unwrap();
     let file = |name: &str| registry.cluster.dir().join(name);
@@ -181,10 +175,7 @@ fn a_form_of_another_site_cannot_register_a_schema() {
 fn setting_a_level_succeeds_without_the_permission_to_read_it() {
     let builder = Cluster::builder()
         .brokers(1)
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", "true");
     let registry = RegistryCluster::start(builder, "PLAINTEXT").unwrap();
     registry

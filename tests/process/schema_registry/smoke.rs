@@ -2,7 +2,7 @@
 
 use harness::cluster::broker;
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::session::{run, run_with_input};
 use wire::ErrorCode;
 

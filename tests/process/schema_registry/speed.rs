@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result, ensure};
 use harness::cluster::broker;
 use harness::queries;
-use harness::raw::batch::Batch;
+use harness::raw::Batch;
 use host::{Entropy as _, SeededEntropy};
 use serde_json::json;
 

@@ -2,7 +2,7 @@
 #![cfg(feature = "ci")]
 
 use harness::cluster::{Cluster, broker};
-use harness::raw::batch::Batch;
+use harness::raw::Batch;
 use harness::{http_probe, queries, wait};
 use serde_json::{Value, json};
 
@@ -93,9 +93,7 @@ fn a_change_without_enough_replicas_is_rejected_and_not_retried() {
 fn the_topic_cannot_lose_its_records_even_while_the_registry_is_off() {
     let mut registry = RegistryCluster::with_brokers(1).unwrap();
     registry.connect(broker(1)).unwrap().register("a", "A").unwrap();
-    let scrape = http_probe::scrape(&registry.cluster.metrics_address(broker(1)).unwrap())
-        .unwrap()
-        .body;
+    let scrape = registry.cluster.scrape(broker(1)).unwrap();
     assert_eq!(
         http_probe::value(
             &scrape,

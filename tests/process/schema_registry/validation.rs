@@ -4,8 +4,7 @@
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
 use harness::queries;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, NewTopic};
 use serde_json::Value;
 
 use super::fixture::RegistryCluster;

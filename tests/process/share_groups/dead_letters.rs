@@ -3,8 +3,7 @@
 
 use harness::cluster::{Cluster, broker};
 use harness::queries;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, NewTopic};
 
 use super::fixture::{builder, join, run, start, wait_for};
 use super::member::{ACCEPT, REJECT, RELEASE};

@@ -106,10 +106,7 @@ fn a_broker_limits_its_sessions() {
 #[test]
 fn a_member_needs_read_on_the_topic_to_fetch_and_to_acknowledge() {
     let authorized = builder(1)
-        .set(
-            "authorizer.class.name",
-            "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-        )
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true);
     let cluster = start(authorized, "");
     let mut member = join(&cluster, "a");

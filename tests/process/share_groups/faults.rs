@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use harness::cluster::broker;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::{queries, wait};
 use wire::ErrorCode;
 

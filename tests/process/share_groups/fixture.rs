@@ -6,8 +6,7 @@ use anyhow::ensure;
 use harness::clients::millrace;
 use harness::cluster::{Cluster, ClusterBuilder};
 use harness::orders::brokers;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, NewTopic};
 use harness::{queries, wait};
 
 use super::member::ShareMember;
@@ -37,9 +36,8 @@ pub fn start(builder: ClusterBuilder, group_config: &str) -> Cluster {
 
 /// Appends a batch to `jobs`.
 pub fn produce<'a>(cluster: &Cluster, values: impl IntoIterator<Item = &'a [u8]>) {
-    let batch = Batch::new(&values.into_iter().collect::<Vec<_>>()).bytes();
-    let mut leader = queries::leader(&cluster.bootstrap(), "jobs", 0).unwrap();
-    assert_eq!(leader.produce("jobs", 0, -1, &batch).unwrap().error, 0);
+    let batch = Batch::new(&values.into_iter().collect::<Vec<_>>());
+    queries::append(&cluster.bootstrap(), ("jobs", 0), &batch).unwrap();
 }
 
 /// Joins the group `g`.

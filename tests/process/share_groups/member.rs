@@ -1,11 +1,10 @@
 //! A member of a share group that sends single requests.
 
 use std::ops::Range;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use harness::raw::Connection;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use ids::Uuid;
 use wire::messages::share_fetch::{AcknowledgementBatch, FetchPartition, FetchTopic, PartitionData};
 use wire::messages::{ShareFetchRequest, ShareGroupHeartbeatRequest};
@@ -16,8 +15,6 @@ pub const ACCEPT: i8 = 1;
 pub const RELEASE: i8 = 2;
 /// See [`ACCEPT`].
 pub const REJECT: i8 = 3;
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Acquired offsets with their delivery count.
 pub type Acquired = (Range<i64>, i16);

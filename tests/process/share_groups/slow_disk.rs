@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{FetchLimits, NewTopic};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::tools::comparison::millis;
 use harness::{queries, wait};
 

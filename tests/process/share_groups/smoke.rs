@@ -2,10 +2,9 @@
 
 use harness::raw::admin::resource;
 use harness::session::{numbers, run};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use crate::shared_clusters::{REPLICATED, consume, create_with_records, group_type};
-use crate::tiered_storage::fixture::TIMEOUT;
 
 #[test]
 fn a_share_group_delivers_only_what_was_not_accepted() {

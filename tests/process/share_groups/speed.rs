@@ -9,8 +9,7 @@ use harness::clients::millrace;
 use harness::cluster::{Cluster, ClusterBuilder};
 use harness::orders::brokers;
 use harness::queries;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, NewTopic};
 use harness::tools::comparison::{Goal, WARM_UP, broker_cpu, measure_both, median, millis, row};
 
 use super::member::{ACCEPT, ShareMember};

@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::orders::brokers;
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kafka;
 use harness::tools::load::keyed::{self, KeyedProducer};
 use harness::tools::tool_comparison::{ToolCommand, compare};

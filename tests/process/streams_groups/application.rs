@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use harness::cluster::Cluster;
 use harness::orders::brokers;
 use harness::process::Process;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::raw::transactions::IsolationLevel;
 use harness::tools::kafka;
 use harness::tools::load::keyed::KeyedProducer;

@@ -4,8 +4,7 @@
 use harness::cluster::{Cluster, ClusterBuilder};
 use harness::console::Console;
 use harness::orders::brokers;
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::session::run;
 use harness::{clients, queries};
 use wire::ErrorCode;
@@ -147,9 +146,8 @@ fn a_streams_group_needs_its_feature_level_and_blocks_a_safe_downgrade() {
 
 #[test]
 fn a_member_needs_to_describe_every_topic_and_to_create_the_internal_ones() {
-    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let cluster = builder()
-        .set("authorizer.class.name", authorizer)
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true)
         .start()
         .unwrap();

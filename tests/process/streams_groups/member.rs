@@ -1,9 +1,7 @@
 //! A member of a streams group that sends single requests.
 
-use std::time::Duration;
-
 use anyhow::{Result, ensure};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::streams_group_heartbeat::{
     KeyValue, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, Subtopology, TopicInfo, Topology,
 };
@@ -11,8 +9,6 @@ use wire::messages::streams_group_topology_description_update::{
     StreamsGroupTopologyDescriptionUpdateRequest, TopologyDescription, TopologyDescriptionNode,
     TopologyDescriptionSubtopology,
 };
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A member whose topology repartitions the topic `orders` and counts it in a store.
 pub struct StreamsMember {

@@ -1,7 +1,7 @@
 //! Smoke tests of streams groups.
 
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 
 use super::member::StreamsMember;
 use crate::shared_clusters::{REPLICATED, group_type};

@@ -5,10 +5,10 @@ use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
 use harness::tiered::partition::{OffsetSpec, offset};
 use harness::tiered::{Operation, StoreFault, TieredCluster, orphans};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
 use super::fixture::{
-    TIMEOUT, create, on_directory, set_topic_key, wait_for_output, wait_until_remote, write, write_remote,
+    create, on_directory, set_topic_key, wait_for_output, wait_until_remote, write, write_remote,
 };
 #[cfg(feature = "librdkafka")]
 use super::reader::assert_reads;

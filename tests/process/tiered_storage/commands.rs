@@ -2,11 +2,9 @@
 #![cfg(feature = "ci")]
 
 use harness::orders::{ORDERS, brokers};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
-use super::fixture::{
-    TIMEOUT, batch, create, on_directory, set_topic_key, small_segments, write, write_remote,
-};
+use super::fixture::{batch, create, on_directory, set_topic_key, small_segments, write, write_remote};
 #[cfg(feature = "librdkafka")]
 use super::reader::assert_reads;
 

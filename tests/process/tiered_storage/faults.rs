@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::cluster::broker;
 use harness::orders::{TXN_STATE_TOPIC, brokers};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::raw::transactions::TopicPartition;
 use harness::tiered::partition::{OffsetSpec, offset, wait_for_offset};
 use harness::tiered::{StoreFault, TieredCluster, orphans};

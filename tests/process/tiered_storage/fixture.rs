@@ -2,20 +2,17 @@
 
 use std::ops::Range;
 use std::path::Path;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use harness::cluster::ClusterBuilder;
-use harness::raw::Connection;
 use harness::raw::admin::resource;
-use harness::raw::batch::{Batch, decode_records};
-use harness::raw::requests::{FetchLimits, FetchResult, NewTopic, code};
+use harness::raw::batch::decode_records;
+use harness::raw::requests::{FetchLimits, FetchResult};
 use harness::raw::transactions::TopicPartition;
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tiered::{Bucket, TieredCluster, tiered_topic};
-use harness::{clients, queries, wait};
-
-pub const TIMEOUT: Duration = Duration::from_secs(60);
+use harness::{TIMEOUT, clients, queries, wait};
 
 /// Starts a cluster with a directory as its store.
 pub fn on_directory(builder: ClusterBuilder) -> TieredCluster {

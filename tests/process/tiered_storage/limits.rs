@@ -4,17 +4,17 @@
 use std::time::{Duration, Instant};
 
 use harness::orders::{ORDERS, brokers};
-use harness::raw::requests::code;
+use harness::raw::code;
 use harness::tiered::partition::{OffsetSpec, offset, wait_for_offset};
 use harness::tiered::{Operation, StoreFault, StoreProxy, StoreRequest, TieredCluster, orphans};
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::read_all;
 use harness::tools::minio;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use oracle::Reader;
 
 use super::fixture::{
-    TIMEOUT, create, fetch, offsets_of, on_directory, set_broker_key, set_topic_key, small_segments,
+    create, fetch, offsets_of, on_directory, set_broker_key, set_topic_key, small_segments,
     wait_until_remote, write, write_remote,
 };
 #[cfg(feature = "librdkafka")]

@@ -4,8 +4,7 @@
 use anyhow::{Result, ensure};
 use harness::cluster::Cluster;
 use harness::queries;
-use harness::raw::batch::Batch;
-use harness::raw::requests::code;
+use harness::raw::{Batch, code};
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tiered::{Bucket, TieredCluster, orphans, tiered_topic};
 

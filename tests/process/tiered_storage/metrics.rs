@@ -3,14 +3,13 @@
 
 use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
-use harness::raw::batch::Batch;
-use harness::raw::requests::code;
+use harness::raw::{Batch, code};
 use harness::tiered::{Bucket, TieredCluster, tiered_topic};
 use harness::tools::load::read_all;
-use harness::{http_probe, queries};
+use harness::{TIMEOUT, http_probe, queries};
 use oracle::Reader;
 
-use super::fixture::{TIMEOUT, produce, wait_until_remote};
+use super::fixture::{produce, wait_until_remote};
 
 #[test]
 fn remote_traffic_is_counted_and_the_cache_stays_within_its_size() {
@@ -33,9 +32,7 @@ fn remote_traffic_is_counted_and_the_cache_stays_within_its_size() {
         40
     );
 
-    let scrape = http_probe::scrape(&tiered.cluster.metrics_address(broker(1)).unwrap())
-        .unwrap()
-        .body;
+    let scrape = tiered.cluster.scrape(broker(1)).unwrap();
     let value = |series: &str| http_probe::value(&scrape, series).unwrap() as usize;
     let of_topic = |name| {
         value(&format!(

@@ -3,7 +3,6 @@
 
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker};
-use harness::http_probe;
 use harness::tiered::{Operation, StoreFault, TieredCluster};
 use harness::tools::minio;
 
@@ -127,6 +126,5 @@ fn take_requests_per_gib(tiered: &TieredCluster, workload: &Workload, operation:
 }
 
 fn remote_commits(cluster: &Cluster) -> Result<f64> {
-    let scrape = http_probe::scrape(&cluster.metrics_address(broker(1))?)?.body;
-    http_probe::value(&scrape, "millrace_broker_remote_commits_total")
+    cluster.metric(broker(1), "millrace_broker_remote_commits_total")
 }

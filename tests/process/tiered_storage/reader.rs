@@ -3,6 +3,7 @@
 
 use std::ops::Range;
 
+use harness::TIMEOUT;
 use harness::orders::brokers;
 use harness::tiered::TieredCluster;
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
@@ -11,7 +12,7 @@ use harness::tools::load::read_all;
 use harness::tools::minio;
 use oracle::Reader;
 
-use super::fixture::{TIMEOUT, value};
+use super::fixture::value;
 
 /// Starts `count` brokers with MinIO as their store.
 pub fn on_minio(count: u32) -> TieredCluster {

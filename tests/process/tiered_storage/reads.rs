@@ -7,17 +7,18 @@ use anyhow::ensure;
 use harness::cluster::broker;
 use harness::load::transactional::{TxnProducer, TxnVersion};
 use harness::orders::{ORDERS, brokers};
-use harness::raw::requests::{FetchLimits, code};
+use harness::raw::code;
+use harness::raw::requests::FetchLimits;
 use harness::raw::transactions::TxnResult;
 use harness::tiered::TieredCluster;
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::read_all;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use oracle::Reader;
 
 use super::fixture::{
-    TIMEOUT, batch, create, first_local_segment, offsets_of, on_directory, produce, set_topic_key, value,
+    batch, create, first_local_segment, offsets_of, on_directory, produce, set_topic_key, value,
     wait_for_output, wait_until_remote, write, write_remote,
 };
 #[cfg(feature = "librdkafka")]

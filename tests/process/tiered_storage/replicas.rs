@@ -3,15 +3,15 @@
 
 use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
-use harness::raw::requests::code;
+use harness::raw::code;
 use harness::tiered::partition::{OffsetSpec, reassign, wait_for_offset};
 use harness::tiered::{TieredCluster, orphans, tiered_topic};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::AlterReplicaLogDirsRequest;
 use wire::messages::alter_replica_log_dirs::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 
 use super::fixture::{
-    TIMEOUT, batch, create, first_local_segment, on_directory, produce, set_topic_key, write, write_remote,
+    batch, create, first_local_segment, on_directory, produce, set_topic_key, write, write_remote,
 };
 use super::reader::assert_reads;
 

@@ -8,9 +8,9 @@ use grpc::backup::Backup;
 use harness::cluster::{broker, controller};
 use harness::orders::{ORDERS, brokers};
 use harness::tiered::{TieredCluster, orphans};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
-use super::fixture::{TIMEOUT, create, on_directory, write, write_remote};
+use super::fixture::{create, on_directory, write, write_remote};
 use super::reader::assert_reads;
 
 /// Replaces the controller's disk with an empty one, and restores `backup`.

@@ -8,12 +8,12 @@ use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
 use harness::tiered::partition::{OffsetSpec, offset, wait_for_offset};
 use harness::tiered::{Operation, StoreFault, orphans};
-use harness::{http_probe, wait};
+use harness::{TIMEOUT, http_probe, wait};
 use wire::ErrorCode;
 
 use super::fixture::{
-    TIMEOUT, create, fetch, offsets_of, on_directory, set_topic_key, wait_for_output, wait_until_remote,
-    write, write_remote,
+    create, fetch, offsets_of, on_directory, set_topic_key, wait_for_output, wait_until_remote, write,
+    write_remote,
 };
 use super::reader::{assert_reads, on_minio};
 

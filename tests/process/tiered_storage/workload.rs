@@ -8,13 +8,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, anyhow, ensure};
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{FetchLimits, NewTopic, code};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tiered::partition::{OffsetSpec, offset, reassign, wait_for_offset};
 use harness::tiered::tiered_topic;
 use harness::tools::comparison::{median, millis};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 use crate::report::at_least;
 
@@ -33,7 +32,6 @@ const LOCAL_TOPIC: &str = "live";
 const MIB: f64 = 1_048_576.0;
 const SEGMENT_BYTES: usize = 128 << 20;
 const BATCH_RECORDS: i64 = 63;
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The defaults of the Java consumer.
 const LIMITS: FetchLimits = FetchLimits {

@@ -3,16 +3,13 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::Context as _;
 use harness::binaries::binary;
 use harness::cluster::ports;
 use harness::process::Process;
 use harness::tools::kafka;
-use harness::{apache_kafka, wait};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use harness::{TIMEOUT, apache_kafka, wait};
 
 /// Runs a handshake with the generated files. Returns the peer that each side sees, or the error.
 fn handshake(dir: &Path, server: &str, client: &str, host: &str) -> Result<String, String> {

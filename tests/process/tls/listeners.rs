@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use harness::single_broker::{Broker, Connection, application_request, cli_request, if_served};
+use harness::single_broker::{
+    Broker, Connection, application_request, cli_request, if_served, waiting_fetch,
+};
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -137,17 +139,8 @@ fn records_produced_over_tls_are_fetched_byte_for_byte() {
         );
     }
     let request = FetchRequest {
-        min_bytes: 1,
         max_bytes: i32::MAX,
-        topics: vec![FetchTopic {
-            topic: "bytes".into(),
-            partitions: vec![FetchPartition {
-                partition_max_bytes: 1 << 24,
-                ..Default::default()
-            }],
-            ..Default::default()
-        }],
-        ..Default::default()
+        ..waiting_fetch("bytes", FetchRequest::default().max_wait_ms, 1 << 24)
     };
     let records = |mut peer: Connection| match peer
         .call(11, &request)

@@ -7,9 +7,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::error_codes::expect;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{FetchLimits, NewTopic, code};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::{queries, wait};
 
 /// BC-154: invalid topics are rejected, and nothing is written outside the data directories.
@@ -84,7 +83,7 @@ fn entries(dir: &Path) -> Result<Vec<String>> {
 }
 
 /// Deleted records are gone on every replica when the response arrives, and stay deleted after a failover.
-pub fn delete_records_on_all_replicas(cluster: &mut Cluster) -> Result<String> {
+pub fn delete_records_on_all_replicas(cluster: &mut Cluster) -> Result<()> {
     let (topic, bootstrap) = ("deleted", cluster.bootstrap());
     queries::create_topic(
         &bootstrap,
@@ -128,11 +127,17 @@ pub fn delete_records_on_all_replicas(cluster: &mut Cluster) -> Result<String> {
     ensure!(earliest == 3, "the log starts at {earliest} after a failover");
     cluster.start(broker(1))?;
     queries::wait_for_full_isr(&bootstrap, topic, Duration::from_secs(60))?;
-    Ok("records below 3 are gone at the leader and at its successor".to_owned())
+    Ok(())
 }
 
 /// A topic that a client requests is auto-created with the defaults, unless its name is invalid.
-pub fn auto_created_topics(cluster: &Cluster) -> Result<String> {
+#[test]
+fn auto_created_topic_gets_the_defaults() -> Result<()> {
+    let cluster = Cluster::builder()
+        .brokers(2)
+        .set("num.partitions", 3)
+        .set("default.replication.factor", 2)
+        .start()?;
     let address = cluster.address(broker(1))?;
     let mut connection = Connection::open(&address)?;
     let first = connection.auto_create_topic("named")?;
@@ -147,11 +152,8 @@ pub fn auto_created_topics(cluster: &Cluster) -> Result<String> {
         &[code::INVALID_TOPIC_EXCEPTION],
     )?;
     let partitions = queries::partitions(&address, "named")?;
-    Ok(format!(
-        "{} partitions with {} replicas",
-        partitions.len(),
-        partitions[0].replicas.len()
-    ))
+    assert_eq!((partitions.len(), partitions[0].replicas.len()), (3, 2));
+    Ok(())
 }
 
 #[test]
@@ -173,19 +175,5 @@ fn a_topic_gets_more_partitions_and_keeps_those_it_has() {
     assert_eq!(
         connection.create_partitions("nothing", 3).unwrap(),
         code::UNKNOWN_TOPIC_OR_PARTITION
-    );
-}
-
-#[test]
-fn auto_created_topic_gets_the_defaults() {
-    let cluster = Cluster::builder()
-        .brokers(2)
-        .set("num.partitions", 3)
-        .set("default.replication.factor", 2)
-        .start()
-        .unwrap();
-    assert_eq!(
-        auto_created_topics(&cluster).unwrap(),
-        "3 partitions with 2 replicas"
     );
 }

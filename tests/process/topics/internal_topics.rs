@@ -2,18 +2,14 @@
 //! treat all topics alike leave their contents intact.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use anyhow::ensure;
 use harness::clients::{self, millrace_command};
 use harness::cluster::{Cluster, broker};
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::raw::Connection;
 use harness::raw::admin::ConfigOp;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::session::{brokers, run};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::MetadataRequest;
 use wire::messages::delete_topics::{DeleteTopicState, DeleteTopicsRequest};
 
@@ -22,7 +18,6 @@ use crate::authentication::fixture::{builder, connect, run_as};
 use crate::schema_registry::fixture::RegistryCluster;
 use crate::share_groups;
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const TOPIC_CONFIGS: i8 = 2;
 const AUDIT: &str = "__millrace_audit";
 const COORDINATOR_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];

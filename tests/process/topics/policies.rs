@@ -1,17 +1,14 @@
 //! Policies hold on every path that creates or changes a topic.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
 use anyhow::ensure;
 use harness::clients::millrace_command;
 use harness::cluster::{Cluster, broker, controller};
 use harness::console::Console;
-use harness::raw::Connection;
 use harness::raw::admin::ConfigOp;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::session::{brokers, run, run_with_input};
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::ErrorCode;
 use wire::messages::alter_configs::{AlterConfigsRequest, AlterConfigsResource, AlterableConfig};
 use wire::messages::alter_partition_reassignments::{
@@ -23,7 +20,6 @@ use crate::share_groups::member::REJECT;
 use crate::streams_groups::member::StreamsMember;
 use crate::{authentication, share_groups};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 const VIOLATION: i16 = ErrorCode::POLICY_VIOLATION.0;
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -231,10 +227,9 @@ fn streams_groups_dead_letters_and_mirrors_keep_to_a_policy() {
     let mut member = share_groups::fixture::join(&cluster, "a");
     member.wait_for_records().unwrap();
     member.fetch(&[(0..10, REJECT)]).unwrap();
-    wait::until_equal("the rejection of the dead-letter topic", TIMEOUT, true, || {
-        Ok(cluster.log(broker(1))?.contains("topic dlq.jobs breaks policy"))
-    })
-    .unwrap();
+    cluster
+        .wait_for_log(broker(1), "topic dlq.jobs breaks policy")
+        .unwrap();
 
     let source = brokers(1).start().unwrap();
     run(&source, "topic create copy-1").success();

@@ -7,8 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::process::ProcessStats;
-use harness::raw::Connection;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Connection, NewTopic, code};
 use harness::{http_probe, queries, wait};
 
 use crate::report::{Report, at_most};

@@ -8,9 +8,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::clients::{millrace, millrace_command};
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::{NewTopic, Partition, code};
+use harness::raw::requests::Partition;
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::{queries, wait};
 use serde_json::Value;
 

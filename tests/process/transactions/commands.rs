@@ -2,16 +2,13 @@
 #![cfg(feature = "ci")]
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use anyhow::ensure;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
 use harness::raw::bytes::{Reader, Writer};
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::session::{brokers, run, run_with_input};
-use harness::{clients, queries, wait};
+use harness::{TIMEOUT, clients, queries, wait};
 #[cfg(feature = "librdkafka")]
 use rdkafka::ClientConfig;
 #[cfg(feature = "librdkafka")]
@@ -47,8 +44,6 @@ fn listing_transactions_does_not_create_the_state_topic() {
     );
     assert_eq!(run_json(&cluster, "topic list").as_array().unwrap().len(), 1);
 }
-
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The transactional bit in a batch's attributes.
 const TRANSACTIONAL: i16 = 0x10;
@@ -322,8 +317,7 @@ fn transaction_with_an_offline_coordinator_is_not_reported_as_hanging() {
 #[test]
 #[cfg(feature = "librdkafka")]
 fn transaction_hidden_by_an_acl_is_not_reported_as_hanging() {
-    let authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
-    let builder = brokers(1).set("authorizer.class.name", authorizer);
+    let builder = brokers(1).authorizer();
     let cluster = start_cluster(builder.set("allow.everyone.if.no.acl.found", true));
     let billing = producer(&cluster.bootstrap(), "billing-1");
     write(&billing, &[(0, "open")]);

@@ -9,12 +9,12 @@ use harness::load::transactional::{
     LONG_TIMEOUT_MS, TxnProducer, TxnVersion, coordinator, retry_until_ok, stable_offset,
 };
 use harness::orders::{
-    OFFSETS_TOPIC, ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, configure_topic,
-    create_partition_per_broker, expect, restart_with, start_with_topic,
+    OFFSETS_TOPIC, ORDERS, TOPIC, TXN_STATE_TOPIC, brokers, configure_topic, create_partition_per_broker,
+    expect, restart_with, start_with_topic,
 };
 use harness::raw::Connection;
 use harness::raw::transactions::{TxnIdentity, TxnResult};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 #[cfg(feature = "librdkafka")]

@@ -6,11 +6,12 @@ use std::io::Write as _;
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::load::transactional::{LONG_TIMEOUT_MS, TxnProducer, TxnVersion, coordinator, retry_until_ok};
-use harness::orders::{ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, expect, start_with_topic};
-use harness::raw::batch::{Batch, now_ms};
+use harness::orders::{ORDERS, TOPIC, TXN_STATE_TOPIC, brokers, expect, start_with_topic};
+use harness::raw::Batch;
+use harness::raw::batch::now_ms;
 use harness::raw::bytes::Writer;
 use harness::raw::transactions::{TxnIdentity, TxnResult};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 use super::fixture::expect_read;

@@ -3,10 +3,10 @@
 
 use anyhow::{Result, ensure};
 use harness::cluster::NodeId;
-use harness::orders::{TIMEOUT, TOPIC};
+use harness::orders::TOPIC;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::read::for_each_record_with;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
 pub fn partition_of(id: NodeId) -> i32 {
     id.0.cast_signed() - 1

@@ -3,11 +3,11 @@
 
 use anyhow::{Result, ensure};
 use harness::load::transactional::{TxnProducer, TxnVersion, stable_offset};
-use harness::orders::{OFFSETS_TOPIC, ORDERS, TIMEOUT, TOPIC, brokers, expect, start_with_topic};
+use harness::orders::{OFFSETS_TOPIC, ORDERS, TOPIC, brokers, expect, start_with_topic};
 use harness::raw::batch::now_ms;
 use harness::raw::transactions::TxnResult;
 use harness::tools::kafka;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 
 use super::fixture::expect_read;
 

@@ -7,13 +7,13 @@ use anyhow::{Result, ensure};
 use harness::cluster::broker;
 use harness::load::transactional::{TxnProducer, TxnVersion, coordinator, retry_until_final, retry_until_ok};
 use harness::orders::{
-    ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, create_partition_per_broker, expect, restart_with,
+    ORDERS, TOPIC, TXN_STATE_TOPIC, brokers, create_partition_per_broker, expect, restart_with,
     start_with_topic,
 };
 use harness::raw::Connection;
 use harness::raw::admin::{ConfigOp, resource};
 use harness::raw::transactions::{PreparedTxn, TxnIdentity, TxnResult};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 #[cfg(feature = "librdkafka")]
@@ -22,7 +22,8 @@ use super::fixture::partition_of;
 use crate::compaction::fixture::file_sizes;
 
 /// Changes `transaction.partition.verification.enable` dynamically for all brokers.
-pub fn verification() -> Result<String> {
+#[test]
+fn verification_is_switched_while_brokers_run() -> Result<()> {
     let cluster = brokers(2).start()?;
     let bootstrap = cluster.bootstrap();
     create_partition_per_broker(&cluster, TOPIC)?;
@@ -53,12 +54,13 @@ pub fn verification() -> Result<String> {
     );
     change(ConfigOp::Delete)?;
     wait_for_stray_code(ErrorCode::TRANSACTION_ABORTABLE)?;
-    Ok("refused, taken, refused again, at both brokers".to_owned())
+    Ok(())
 }
 
 /// The `transaction.state.log.*` settings define the topic. With a minimum ISR of one, a coordinator keeps working
 /// alone.
-pub fn state_log() -> Result<String> {
+#[test]
+fn state_log_is_created_as_configured() -> Result<()> {
     let builder = brokers(2).set("transaction.state.log.num.partitions", 3);
     let (mut cluster, bootstrap) =
         start_with_topic(builder.set("transaction.state.log.segment.bytes", 1 << 20))?;
@@ -82,7 +84,7 @@ pub fn state_log() -> Result<String> {
     let mut producer = TxnProducer::start(&bootstrap, "alone", TxnVersion::Second)?;
     producer.write(ORDERS, &["committed"])?;
     producer.complete(TxnResult::Commit)?;
-    Ok("3 partitions with 2 replicas, a new segment after 1 MiB, a commit with 1 in sync".to_owned())
+    Ok(())
 }
 
 const ABORT_INTERVAL: &str = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
@@ -91,8 +93,9 @@ const HOUR_MS: &str = "3600000";
 const QUIET: Duration = Duration::from_millis(500);
 
 /// Checks `transaction.max.timeout.ms` and the interval of the timeout check.
+#[test]
 #[cfg(feature = "librdkafka")]
-pub fn timeouts() -> Result<String> {
+fn timeout_limit_and_check_interval_follow_the_config() -> Result<()> {
     let builder = brokers(1).set("transaction.max.timeout.ms", 5_000);
     let (mut cluster, bootstrap) = start_with_topic(builder.set(ABORT_INTERVAL, HOUR_MS))?;
     for (timeout_ms, expected) in [
@@ -121,12 +124,13 @@ pub fn timeouts() -> Result<String> {
     punctual.write(ORDERS, &["committed"])?;
     punctual.end(TxnResult::Commit)?;
     expect_read(&bootstrap, 1, &["committed"])?;
-    Ok("transactions time out at the configured interval".to_owned())
+    Ok(())
 }
 
 /// An id expires only after both `transactional.id.expiration.ms` and the cleanup interval have passed.
+#[test]
 #[cfg(feature = "librdkafka")]
-pub fn expiry() -> Result<String> {
+fn transactional_ids_expire_as_configured() -> Result<()> {
     let keys = |expiration, interval| {
         [
             ("transactional.id.expiration.ms", expiration),
@@ -159,7 +163,7 @@ pub fn expiry() -> Result<String> {
     )?;
     open.end(TxnResult::Commit)?;
     expect_read(&bootstrap, 1, &["committed"])?;
-    Ok("an idle id goes, one with an open transaction stays".to_owned())
+    Ok(())
 }
 
 /// With `transaction.two.phase.commit.enable`, a two-phase transaction waits indefinitely for its external coordinator.
@@ -199,8 +203,9 @@ pub fn two_phase_commit() -> Result<String> {
 
 /// `add.partitions.to.txn.retry.backoff.max.ms` limits how long a leader waits for the previous transaction to
 /// complete. Here the wait times out.
+#[test]
 #[cfg(feature = "librdkafka")]
-pub fn backoff() -> Result<String> {
+fn leader_backs_off_as_configured_for_the_previous_transaction() -> Result<()> {
     let builder = brokers(2).set("transaction.state.log.replication.factor", 1);
     let mut cluster = builder
         .set("add.partitions.to.txn.retry.backoff.max.ms", 1_200)
@@ -227,39 +232,11 @@ pub fn backoff() -> Result<String> {
     producer.write(partition, &["second"])?;
     producer.end(TxnResult::Commit)?;
     expect_read(&bootstrap, 2, &["first", "second"])?;
-    Ok(format!("CONCURRENT_TRANSACTIONS after {elapsed:.1?}"))
-}
-
-#[test]
-#[cfg(feature = "librdkafka")]
-fn timeout_limit_and_check_interval_follow_the_config() {
-    timeouts().unwrap();
-}
-
-#[test]
-#[cfg(feature = "librdkafka")]
-fn transactional_ids_expire_as_configured() {
-    expiry().unwrap();
+    Ok(())
 }
 
 #[test]
 #[cfg(feature = "librdkafka")]
 fn two_phase_transaction_has_no_timeout() {
     two_phase_commit().unwrap();
-}
-
-#[test]
-#[cfg(feature = "librdkafka")]
-fn leader_backs_off_as_configured_for_the_previous_transaction() {
-    backoff().unwrap();
-}
-
-#[test]
-fn verification_is_switched_while_brokers_run() {
-    verification().unwrap();
-}
-
-#[test]
-fn state_log_is_created_as_configured() {
-    state_log().unwrap();
 }

@@ -3,15 +3,16 @@
 
 use anyhow::{Result, ensure};
 use harness::load::transactional::{TxnProducer, TxnVersion, coordinator, group_coordinator, stable_offset};
-use harness::orders::{ORDERS, TIMEOUT, brokers, expect, restart_with, start_with_topic};
+use harness::orders::{ORDERS, brokers, expect, restart_with, start_with_topic};
 use harness::raw::transactions::TxnResult;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use wire::ErrorCode;
 
 const ABORT_INTERVAL: &str = "transaction.abort.timed.out.transaction.cleanup.interval.ms";
 
 /// Many transactions time out in one check, and their IDs expire in another. Neither fits into one batch.
-pub fn with_small_batches() -> Result<String> {
+#[test]
+fn small_batches_abort_and_expire_every_transaction() -> Result<()> {
     let builder = brokers(1)
         .set("message.max.bytes", 2_000)
         .set(ABORT_INTERVAL, 3_600_000);
@@ -36,11 +37,12 @@ pub fn with_small_batches() -> Result<String> {
     wait::until_equal("the IDs", TIMEOUT, Vec::new(), || {
         coordinator(&bootstrap, "any")?.1.list_transactions()
     })?;
-    Ok(format!("{} transactions aborted and expired", producers.len()))
+    Ok(())
 }
 
 /// The abort marker tells `__consumer_offsets` the new epoch, so the old one is rejected without verification.
-pub fn fenced_producer_commits_no_offset_without_verification() -> Result<String> {
+#[test]
+fn a_fenced_producer_commits_no_offset_without_verification() -> Result<()> {
     let (_cluster, bootstrap) =
         start_with_topic(brokers(1).set("transaction.partition.verification.enable", false))?;
     let fenced = TxnProducer::start(&bootstrap, "copier", TxnVersion::First)?;
@@ -59,15 +61,5 @@ pub fn fenced_producer_commits_no_offset_without_verification() -> Result<String
     successor.complete(TxnResult::Commit)?;
     let offset = stable_offset(&bootstrap, "readers", ORDERS)?;
     ensure!(offset == -1, "the group has offset {offset}");
-    Ok(code.to_string())
-}
-
-#[test]
-fn small_batches_abort_and_expire_every_transaction() {
-    with_small_batches().unwrap();
-}
-
-#[test]
-fn a_fenced_producer_commits_no_offset_without_verification() {
-    fenced_producer_commits_no_offset_without_verification().unwrap();
+    Ok(())
 }

@@ -4,11 +4,10 @@
 use anyhow::{Result, ensure};
 use harness::cluster::broker;
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::orders::{ORDERS, TIMEOUT, brokers, expect, start_with_topic};
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
+use harness::orders::{ORDERS, brokers, expect, start_with_topic};
 use harness::raw::transactions::TxnResult;
-use harness::{http_probe, wait};
+use harness::raw::{Batch, Connection};
+use harness::{TIMEOUT, http_probe, wait};
 use wire::ErrorCode;
 
 const LAG: &str = r#"kafka_cluster_partition_laststableoffsetlag{topic="orders",partition="0"}"#;
@@ -17,7 +16,8 @@ const LATE: &str = "kafka_server_replicamanager_partitionswithlatetransactionsco
 const NOT_VERIFIED: &str = "kafka_server_addpartitionstotxnmanager_verificationfailurerate_total";
 
 /// Each outcome is counted, and a recent transaction with old record timestamps does not count as late.
-pub fn outcomes_are_counted() -> Result<()> {
+#[test]
+fn metrics_count_transaction_outcomes() -> Result<()> {
     let builder = brokers(1).set("transaction.abort.timed.out.transaction.cleanup.interval.ms", 50);
     let (cluster, bootstrap) = start_with_topic(builder)?;
     let metrics_address = cluster.metrics_address(broker(1))?;
@@ -59,9 +59,4 @@ pub fn outcomes_are_counted() -> Result<()> {
     expect_metric("millrace_transactions_committed_total", 1.0)?;
     expect_metric("millrace_transactions_aborted_total", 2.0)?;
     expect_metric("millrace_transactions_timed_out_total", 1.0)
-}
-
-#[test]
-fn metrics_count_transaction_outcomes() {
-    outcomes_are_counted().unwrap();
 }

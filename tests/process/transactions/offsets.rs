@@ -9,13 +9,12 @@ use harness::load::transactional::{
     TxnProducer, TxnVersion, group_coordinator, retry_until_final, retry_until_ok, stable_offset,
 };
 use harness::orders::{
-    OFFSETS_TOPIC, ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, configure_topic, expect,
-    start_with_topic,
+    OFFSETS_TOPIC, ORDERS, TOPIC, TXN_STATE_TOPIC, brokers, configure_topic, expect, start_with_topic,
 };
 use harness::raw::transactions::{IsolationLevel, TxnResult};
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::keyed::read;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 use wire::messages::delete_groups::DeleteGroupsRequest;
 use wire::messages::list_groups::ListGroupsRequest;

@@ -5,14 +5,14 @@ use anyhow::{Context, Result, ensure};
 use harness::cluster::version_proxy::VersionProxy;
 use harness::cluster::{Cluster, ClusterBuilder, NodeId};
 use harness::load::transactional::{TxnProducer, TxnVersion, coordinator};
-use harness::orders::{TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, create_partition_per_broker, expect};
+use harness::orders::{TOPIC, TXN_STATE_TOPIC, brokers, create_partition_per_broker, expect};
 use harness::raw::Connection;
 use harness::raw::transactions::{TxnIdentity, TxnResult};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 use super::fixture::{expect_read, partition_of};
-use crate::acls::transactions::{ALL, AUTHORIZER, CLUSTER, DENY, create_acls, verify};
+use crate::acls::transactions::{ALL, CLUSTER, DENY, create_acls, verify};
 
 /// Denies the anonymous user all operations on the cluster resource.
 pub fn deny_cluster_operations(cluster: &Cluster) -> Result<()> {
@@ -132,7 +132,8 @@ pub fn old_coordinators_skip_verification() -> Result<String> {
 
 /// Brokers that authenticate to each other over TLS, and are the only principals with cluster ACLs, add partitions and
 /// write markers.
-pub fn with_tls_and_sasl() -> Result<String> {
+#[test]
+fn brokers_add_partitions_and_write_markers_over_tls_and_sasl() -> Result<()> {
     let users = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
                  password=\"among-us\" user_broker=\"among-us\";";
     let cluster = separate_coordinators()
@@ -145,7 +146,7 @@ pub fn with_tls_and_sasl() -> Result<String> {
         .set("sasl.enabled.mechanisms", "PLAIN")
         .set("sasl.mechanism.inter.broker.protocol", "PLAIN")
         .set("listener.name.ssl.plain.sasl.jaas.config", users)
-        .set("authorizer.class.name", AUTHORIZER)
+        .authorizer()
         .set("allow.everyone.if.no.acl.found", true)
         .set("super.users", "User:broker;User:CN=node")
         .start()?;
@@ -154,17 +155,10 @@ pub fn with_tls_and_sasl() -> Result<String> {
     let committed = write_across_brokers(&cluster, TxnVersion::First)?
         + write_across_brokers(&cluster, TxnVersion::Second)?;
     expect_read(&cluster.bootstrap(), 2, &vec!["committed"; committed])?;
-    Ok(format!(
-        "{committed} records committed, as many aborted; both versions"
-    ))
+    Ok(())
 }
 
 #[test]
 fn bc_135_old_coordinators_are_not_asked_to_verify() {
     old_coordinators_skip_verification().unwrap();
-}
-
-#[test]
-fn brokers_add_partitions_and_write_markers_over_tls_and_sasl() {
-    with_tls_and_sasl().unwrap();
 }

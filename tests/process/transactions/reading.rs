@@ -7,13 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, anyhow, ensure};
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::orders::{ORDERS, TIMEOUT, TOPIC, brokers, expect, start_with_topic};
-use harness::raw::Connection;
-use harness::raw::batch::{Batch, decode_records, now_ms};
-use harness::raw::requests::NewTopic;
+use harness::orders::{ORDERS, TOPIC, brokers, expect, start_with_topic};
+use harness::raw::batch::{decode_records, now_ms};
 use harness::raw::transactions::{IsolationLevel, TxnResult};
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::session::wait_for_values;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 #[cfg(feature = "librdkafka")]

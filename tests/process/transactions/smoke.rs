@@ -2,7 +2,7 @@
 
 use harness::load::transactional::{TxnProducer, TxnVersion};
 use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::raw::transactions::TxnResult;
 
 use crate::shared_clusters::{REPLICATED, wait_for_values};

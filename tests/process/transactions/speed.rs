@@ -5,7 +5,7 @@
 
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, Role};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::kafka;
 use harness::{clients, queries};
 

@@ -6,18 +6,18 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::load::transactional::{TxnProducer, TxnVersion, coordinator, group_coordinator, stable_offset};
-use harness::orders::{ORDERS, TIMEOUT, TOPIC, TXN_STATE_TOPIC, brokers, expect, start_with_topic};
-use harness::raw::Connection;
-use harness::raw::requests::{NewTopic, code};
+use harness::orders::{ORDERS, TOPIC, TXN_STATE_TOPIC, brokers, expect, start_with_topic};
 use harness::raw::transactions::TxnResult;
-use harness::{queries, wait};
+use harness::raw::{Connection, NewTopic, code};
+use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 #[cfg(feature = "librdkafka")]
 use super::fixture::expect_read;
 
 /// Below the minimum ISR, with one commit in the log, every later request of any group gets a response.
-pub fn stall_a_commit() -> Result<String> {
+#[test]
+fn groups_get_responses_behind_a_stalled_commit() -> Result<()> {
     let builder = brokers(2)
         .set("min.insync.replicas", 2)
         .set("offsets.commit.timeout.ms", 300);
@@ -50,7 +50,7 @@ pub fn stall_a_commit() -> Result<String> {
     wait::until_equal("a commit", TIMEOUT, vec![code::NONE], || {
         group_coordinator(&address, "later")?.commit("later", TOPIC, &[(0, 9)])
     })?;
-    Ok("commits are rejected, and stable offsets are served".to_owned())
+    Ok(())
 }
 
 const DEFER_MAX: &str = "add.partitions.to.txn.retry.backoff.max.ms";
@@ -75,8 +75,9 @@ fn create_topic_on(cluster: &Cluster, replicas: [NodeId; 2]) -> Result<()> {
 }
 
 /// A marker that waits at an unresponsive leader goes to its successor.
+#[test]
 #[cfg(feature = "librdkafka")]
-pub fn marker_follows_a_new_leader() -> Result<String> {
+fn a_marker_follows_a_new_leader() -> Result<()> {
     let (mut cluster, home, [silent, successor]) = start_three()?;
     create_topic_on(&cluster, [silent, successor])?;
     let bootstrap = cluster.address(home)?;
@@ -89,12 +90,13 @@ pub fn marker_follows_a_new_leader() -> Result<String> {
     producer.wait_for_state("CompleteCommit")?;
     expect_read(&bootstrap, 1, &["paid"])?;
     cluster.kill(silent)?;
-    Ok("committed at the new leader".to_owned())
+    Ok(())
 }
 
 /// A verification that waits at an unresponsive coordinator ends when that coordinator is replaced.
+#[test]
 #[cfg(feature = "librdkafka")]
-pub fn verification_ends_with_its_coordinator() -> Result<String> {
+fn a_verification_ends_with_its_coordinator() -> Result<()> {
     let (mut cluster, home, others) = start_three()?;
     create_topic_on(&cluster, others)?;
     let bootstrap = cluster.address(others[0])?;
@@ -120,22 +122,5 @@ pub fn verification_ends_with_its_coordinator() -> Result<String> {
     producer.write(ORDERS, &["paid"])?;
     producer.end(TxnResult::Commit)?;
     expect_read(&bootstrap, 1, &["paid"])?;
-    Ok(format!("{code}, and the retry succeeds"))
-}
-
-#[test]
-#[cfg(feature = "librdkafka")]
-fn a_marker_follows_a_new_leader() {
-    marker_follows_a_new_leader().unwrap();
-}
-
-#[test]
-#[cfg(feature = "librdkafka")]
-fn a_verification_ends_with_its_coordinator() {
-    verification_ends_with_its_coordinator().unwrap();
-}
-
-#[test]
-fn groups_get_responses_behind_a_stalled_commit() {
-    stall_a_commit().unwrap();
+    Ok(())
 }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::Result;
 use harness::cluster::Cluster;
 use harness::orders::brokers;
 use harness::tools::conformance;
@@ -13,7 +13,7 @@ use super::{coordinator, epochs, hanging, keys, kills, offsets, peers, reading, 
 use crate::acls::transactions;
 use crate::mutants::checks;
 use crate::produce_fetch::idempotence;
-use crate::report::{Report, at_least};
+use crate::report::Report;
 use crate::restarts::in_cluster;
 use crate::simulator::test_output_line;
 
@@ -31,7 +31,7 @@ const PROBES: [&str; 10] = [
     "fetch/transaction-limits-wait",
 ];
 /// The number of probes with these prefixes.
-const PROBES_MIN: u64 = 79;
+const PROBES_MIN: usize = 79;
 
 const MUTANTS: [&str; 8] = [
     "markers_before_decision",
@@ -55,17 +55,7 @@ pub fn run_suite(report: &mut Report) {
 }
 
 fn probes() -> Result<String> {
-    let cluster = conformance::cluster()?.start()?;
-    let counts = conformance::check(&cluster.bootstrap(), &PROBES)?;
-    let (same, accepted, lines) = (counts.same, counts.accepted, counts.lines.join("\n"));
-    ensure!(
-        counts.differs + counts.not_served == 0,
-        "{} differ, {} not served\n{lines}",
-        counts.differs,
-        counts.not_served
-    );
-    at_least("probes", (same + accepted) as u64, PROBES_MIN)?;
-    Ok(format!("{same} the same, {accepted} accepted\n{lines}"))
+    conformance::expect_no_difference(&PROBES, |counts| counts.same + counts.accepted >= PROBES_MIN)
 }
 
 fn scenarios(report: &mut Report) {

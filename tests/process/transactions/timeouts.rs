@@ -6,11 +6,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use harness::cluster::{Cluster, ClusterBuilder};
 use harness::load::transactional::{TxnProducer, TxnVersion};
-use harness::orders::{TIMEOUT, TOPIC, brokers};
-use harness::raw::requests::NewTopic;
+use harness::orders::{TOPIC, brokers};
+use harness::raw::NewTopic;
 use harness::raw::transactions::TxnIdentity;
 use harness::tools::{kafka, librdkafka};
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::producer::{BaseRecord, DefaultProducerContext, Producer, ThreadedProducer};
@@ -42,7 +42,9 @@ pub fn java_continues(builder: ClusterBuilder) -> Result<String> {
 }
 
 /// Runs the scenario with librdkafka.
-pub fn librdkafka_continues(builder: ClusterBuilder) -> Result<()> {
+#[test]
+fn librdkafka_continues_after_its_transaction_has_timed_out() -> Result<()> {
+    let builder = brokers(1);
     let cluster = start(builder)?;
     let bootstrap = &cluster.bootstrap();
     std::thread::scope(|scope| {
@@ -110,9 +112,4 @@ fn abort(producer: &TxnClient, result: KafkaResult<()>) -> Result<()> {
         }
         other => bail!("the error is not abortable: {other:?}"),
     }
-}
-
-#[test]
-fn librdkafka_continues_after_its_transaction_has_timed_out() {
-    librdkafka_continues(brokers(1)).unwrap();
 }

@@ -1,12 +1,13 @@
 //! `kafka-transactions` and `kafka-dump-log` print the same for Millrace as for Apache Kafka after the same requests.
 #![cfg(feature = "nightly")]
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::load::transactional::{TxnProducer, TxnVersion, stable_offset};
 use harness::orders::{ORDERS, brokers, start_with_topic};
 use harness::raw::transactions::TxnResult;
 use harness::tools::kafka;
+use harness::tools::tool_comparison::compare_with;
 use wire::ErrorCode;
 
 use crate::report::Report;
@@ -83,40 +84,10 @@ fn prepared_cluster(builder: ClusterBuilder) -> Result<Cluster> {
     Ok(cluster)
 }
 
-fn compare([ours, theirs]: &[Cluster; 2], tool: &str, all: &[(&str, usize)]) -> Result<String> {
-    let (mut different, mut lines) = (Vec::new(), 0);
-    for (arguments, min) in all {
-        let (ours_output, theirs_output) = std::thread::scope(|scope| {
-            let ours_output = scope.spawn(|| tool_output(ours, tool, arguments));
-            let theirs_output = tool_output(theirs, tool, arguments);
-            anyhow::Ok((ours_output.join().ok().context("it panicked")??, theirs_output?))
-        })?;
-        ensure!(
-            theirs_output.len() > *min,
-            "{arguments} shows too little of Apache Kafka: {theirs_output:?}"
-        );
-        lines += theirs_output.len() - 1;
-        if let Some(at) = (0..ours_output.len().max(theirs_output.len()))
-            .find(|at| ours_output.get(*at) != theirs_output.get(*at))
-        {
-            let [ours_output, theirs_output] =
-                [&ours_output, &theirs_output].map(|lines| lines.get(at).map_or("nothing", String::as_str));
-            different.push(format!(
-                "{arguments}\n  Apache Kafka: {theirs_output}\n  here:         {ours_output}"
-            ));
-        }
-    }
-    ensure!(
-        different.is_empty(),
-        "{} of {} commands differ\n{}",
-        different.len(),
-        all.len(),
-        different.join("\n")
-    );
-    Ok(format!(
-        "{} commands print the same {lines} lines, but for times, checksums and topic ids",
-        all.len()
-    ))
+fn compare(both: &[Cluster; 2], tool: &str, all: &[(&str, usize)]) -> Result<String> {
+    let output = |cluster: &Cluster, arguments: &str| tool_output(cluster, tool, arguments);
+    let is_long_enough = |lines: &[String], min: &usize| lines.len() > *min;
+    Ok(compare_with(both, all, output, is_long_enough)? + ", but for times, checksums and topic ids")
 }
 
 /// Returns a tool's exit status and output.

@@ -11,7 +11,7 @@ use harness::cluster::{Cluster, NodeId};
 use harness::diskless::diskless_topic;
 use harness::orders::brokers;
 use harness::process::Process;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tiered::{Bucket, TieredCluster, tiered_topic};
 use harness::tools::load::under_load;
 use harness::tools::load::write::{Load, LoadConfig};

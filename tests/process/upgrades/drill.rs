@@ -4,11 +4,11 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::client_config::ConnectionConfig;
 use harness::cluster::{Cluster, NodeId, broker};
-use harness::queries;
 use harness::tools::load::under_load;
+use harness::{TIMEOUT, queries};
 
 use super::feature_levels::{WHAT_IF, quota};
 use crate::quorum::faults;

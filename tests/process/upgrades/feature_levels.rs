@@ -1,10 +1,10 @@
 //! Feature levels are validated, finalized, used and lowered.
 
 use anyhow::{Context, Result, ensure};
-use harness::cli::{Cli, TIMEOUT};
+use harness::cli::Cli;
 use harness::cluster::{Cluster, broker, controller};
 use harness::raw::Connection;
-use harness::{quorum, wait};
+use harness::{TIMEOUT, quorum, wait};
 
 /// The feature levels of a cluster on the first release.
 pub const FIRST_RELEASE_LEVELS: &str = "transaction.version=0,millrace.version=0";

@@ -5,7 +5,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use harness::cluster::Cluster;
 use harness::tools::conformance;
 use sim::corpus;
@@ -59,19 +59,7 @@ fn release(variable: &str) -> Result<PathBuf> {
 }
 
 fn probes() -> Result<String> {
-    let cluster = conformance::cluster()?.start()?;
-    let counts = conformance::check(&cluster.bootstrap(), &PROBES)?;
-    let output = format!(
-        "{} the same, {} accepted\n{}",
-        counts.same,
-        counts.accepted,
-        counts.lines.join("\n")
-    );
-    ensure!(
-        counts.same >= 50 && counts.differs + counts.not_served == 0,
-        "{output}"
-    );
-    Ok(output)
+    conformance::expect_no_difference(&PROBES, |counts| counts.same >= 50)
 }
 
 fn scenarios(report: &mut Report) {

@@ -3,8 +3,7 @@
 
 use anyhow::Result;
 use harness::cluster::{Cluster, broker};
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::{clients, queries};
 
 /// One entry of a request.

@@ -3,9 +3,8 @@
 
 use anyhow::{Context as _, Result, anyhow};
 use harness::cluster::{Cluster, broker, controller};
-use harness::orders::TIMEOUT;
 use harness::raw::Connection;
-use harness::{quorum, wait};
+use harness::{TIMEOUT, quorum, wait};
 use metadata::mirror::{MirrorAction, MirrorCommand, MirrorState};
 use serde_json::json;
 use wire::messages::{

@@ -3,9 +3,8 @@
 
 use anyhow::{Result, ensure};
 use harness::cluster::Cluster;
-use harness::orders::TIMEOUT;
 use harness::raw::Connection;
-use harness::{queries, wait};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::{
     DeleteGroupsRequest, alter_share_group_offsets as alter_share,
     delete_share_group_offsets as delete_share, describe_share_group_offsets as describe_share,

@@ -10,9 +10,8 @@ mod topics;
 
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder};
-use harness::orders::TIMEOUT;
 use harness::session::run;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use serde_json::Value;
 
 use self::case::{Case, Target};

@@ -3,11 +3,8 @@
 
 use anyhow::Result;
 use harness::cluster::{Cluster, broker};
-use harness::orders::TIMEOUT;
-use harness::raw::Connection;
-use harness::raw::batch::Batch;
-use harness::raw::requests::NewTopic;
-use harness::{queries, wait};
+use harness::raw::{Batch, Connection, NewTopic};
+use harness::{TIMEOUT, queries, wait};
 use wire::messages::{
     alter_configs, alter_partition_reassignments as reassign, alter_replica_log_dirs as log_dirs,
     create_partitions, delete_records, delete_topics, elect_leaders, incremental_alter_configs,

@@ -7,9 +7,8 @@ use std::collections::BTreeSet;
 use std::process::Output;
 
 use anyhow::{Context, Result, ensure};
-use harness::orders::TIMEOUT;
 use harness::process::Process;
-use harness::wait;
+use harness::{TIMEOUT, wait};
 use serde_json::Value;
 
 use self::sandbox::Sandbox;

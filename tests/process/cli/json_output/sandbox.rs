@@ -11,9 +11,8 @@ use harness::cluster::{Cluster, broker, controller, ports};
 use harness::diskless::kill_and_wipe;
 use harness::load::transactional::{TxnProducer, TxnVersion};
 use harness::local_cluster::LocalCluster;
-use harness::orders::TIMEOUT;
-use harness::queries;
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
+use harness::{TIMEOUT, queries};
 
 use crate::quorum::faults;
 use crate::{cli, mirrors};

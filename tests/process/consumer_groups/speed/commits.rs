@@ -6,9 +6,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use harness::cluster::Cluster;
 use harness::queries;
-use harness::raw::Connection;
 use harness::raw::consumer_groups::ConsumerMember;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::tools::comparison::{Goal, WARM_UP, broker_cpu, measure_both, median, row};
 
 use super::large_group::{GROUP, LargeGroup, Pace};

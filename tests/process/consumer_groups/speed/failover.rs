@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, ClusterBuilder, NodeId, broker};
 use harness::orders::OFFSETS_TOPIC;
-use harness::raw::Connection;
-use harness::raw::requests::NewTopic;
+use harness::raw::{Connection, NewTopic};
 use harness::tools::comparison::{Goal, measure_both, median, millis, row, verdict};
 use harness::{queries, wait};
 

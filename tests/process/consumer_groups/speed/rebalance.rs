@@ -8,8 +8,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use harness::cluster::Cluster;
-use harness::raw::Connection;
-use harness::raw::requests::{NewTopic, code};
+use harness::raw::{Connection, NewTopic, code};
 use harness::tools::comparison::{Goal, WARM_UP, broker_cpu, measure_both, median, millis, row};
 use harness::{queries, wait};
 

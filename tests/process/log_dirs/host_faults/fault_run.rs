@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail, ensure};
 use harness::cluster::{Cluster, ClusterBuilder, NodeId};
-use harness::raw::requests::NewTopic;
+use harness::raw::NewTopic;
 use harness::tools::load::java::JavaLoad;
 use harness::tools::load::{Load, LoadConfig};
 use harness::{http_probe, queries, wait};

@@ -4,9 +4,9 @@
 
 use anyhow::{Result, ensure};
 use harness::queries;
-use harness::raw::Connection;
 use harness::raw::batch::decode_records;
-use harness::raw::requests::{FetchLimits, code};
+use harness::raw::requests::FetchLimits;
+use harness::raw::{Connection, code};
 use oracle::{Partition, Read, Reader};
 
 /// Small, because a corrupt batch makes the whole response unreadable.
