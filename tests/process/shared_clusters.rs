@@ -1,6 +1,7 @@
 //! The clusters that smoke tests share. Each test has its own topics and groups, and none stops a node.
 
-use std::sync::{Arc, Weak};
+use std::ffi::c_int;
+use std::sync::Arc;
 
 use harness::clients::millrace;
 use harness::cluster::Cluster;
@@ -15,37 +16,50 @@ use crate::schema_registry::fixture::RegistryCluster;
 use crate::tiered_storage::fixture::on_directory;
 use crate::{authentication, share_groups};
 
-/// A cluster that runs as long as a test uses it.
-///
-/// A static is never dropped, so the tests own the cluster: the last one stops the nodes, checks their logs and removes their
-/// directories. Tests start in the order of their paths, so those of one module overlap. One that comes later gets a new cluster.
+/// A cluster that starts with its first test, and runs until the program exits.
 pub struct Shared<T> {
-    running: Mutex<Weak<T>>,
+    running: Mutex<Option<Arc<T>>>,
     start: fn() -> T,
 }
 
 impl<T> Shared<T> {
-    /// Describes a cluster without starting it.
-    pub const fn new(start: fn() -> T) -> Self {
+    const fn new(start: fn() -> T) -> Self {
         Self {
-            running: Mutex::new(Weak::new()),
+            running: Mutex::new(None),
             start,
         }
     }
 
-    /// Returns the running cluster, or starts one.
+    /// Returns the running cluster, or starts it.
     pub fn get(&self) -> Arc<T> {
         let mut running = self.running.lock();
-        if let Some(cluster) = running.upgrade() {
-            return cluster;
-        }
-        let cluster = Arc::new((self.start)());
-        *running = Arc::downgrade(&cluster);
-        cluster
+        let cluster = running.get_or_insert_with(|| {
+            assert_eq!(atexit(stop_all), 0);
+            Arc::new((self.start)())
+        });
+        Arc::clone(cluster)
     }
 }
 
-/// One controller and three brokers.
+#[allow(
+    unsafe_code,
+    reason = "a static is never dropped, and libtest has no hook that runs after the last test"
+)]
+unsafe extern "C" {
+    safe fn atexit(callback: extern "C" fn()) -> c_int;
+}
+
+/// Stops the nodes, checks their logs and removes their directories. An alarm in a log fails the whole program.
+extern "C" fn stop_all() {
+    // The exiting thread has already lost its thread-local variables.
+    let stopping =
+        std::thread::spawn(|| drop((REPLICATED.running.lock().take(), SECURED.running.lock().take())));
+    if stopping.join().is_err() {
+        std::process::abort();
+    }
+}
+
+/// One controller and three brokers, with a directory as their object store.
 pub static REPLICATED: Shared<TieredCluster> = Shared::new(|| {
     let builder = share_groups::fixture::builder(3)
         .set("group.initial.rebalance.delay.ms", 0)
@@ -88,6 +102,7 @@ pub fn group_type(nodes: &TieredCluster, group: &str) -> String {
     coordinator.listed_group(group).unwrap().group_type
 }
 
+/// One broker with TLS, SASL, ACLs, the audit log and the schema registry.
 pub static SECURED: Shared<RegistryCluster> = Shared::new(|| {
     let protocols = "CONTROLLER:SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT";
     let builder = authentication::fixture::builder(1)

@@ -8,6 +8,7 @@ mod determinism;
 mod imports;
 mod layers;
 mod lengths;
+mod levels;
 mod links;
 mod manifests;
 mod metrics;
@@ -460,6 +461,26 @@ fn test_that_is_turned_off_is_caught() {
     assert_eq!(count("doctest = false", "#[test]\nfn f() {}\n"), 0);
     assert_eq!(count("doctest = false", "/// ```\n/// f();\n/// ```\n"), 1);
     assert_eq!(count("doctest = false", "/// ```text\n/// a -> b\n/// ```\n"), 0);
+}
+
+#[test]
+fn every_process_test_declares_its_level() {
+    assert_no_violations(levels::undeclared_levels(Tree::workspace()));
+    let planted = Tree::from_file("tests/process/acls/a.rs", "#[test]\nfn f() {}\n");
+    assert_eq!(levels::undeclared_levels(&planted).len(), 1);
+}
+
+#[test]
+fn every_bug_case_has_a_test() {
+    assert_no_violations(levels::cases_without_a_test(Tree::workspace()));
+    let planted = Tree::from_files(&[
+        (
+            "tests/README.md",
+            "| BC-001 | a bug | `a.rs` tested, helper, gone, `b.rs` |\n",
+        ),
+        ("tests/a.rs", "#[test]\nfn tested() {}\nfn helper() {}\n"),
+    ]);
+    assert_eq!(levels::cases_without_a_test(&planted).len(), 3);
 }
 
 #[test]

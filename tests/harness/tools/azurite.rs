@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use sha2::Sha256;
 use tempfile::TempDir;
 
+use super::declared::Tool;
 use crate::cluster::ports;
 use crate::process::Process;
 use crate::tiered::{BUCKET, Bucket, SECRET_ACCESS_KEY};
@@ -29,6 +30,7 @@ static INSTALLING: Mutex<()> = Mutex::new(());
 
 /// Starts a server with an empty container, which verifies the signature of every request.
 pub fn container() -> Result<Bucket> {
+    Tool::Azurite.assert_declared();
     let dir = TempDir::with_prefix("millrace-azurite-")?;
     let port = ports::free()?;
     let log = dir.path().join("azurite.log");

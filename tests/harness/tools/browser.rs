@@ -12,6 +12,7 @@ use net::http::{self, Method, Request};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+use super::declared::Tool;
 use crate::cluster::ports;
 use crate::process::Process;
 use crate::wait;
@@ -51,6 +52,7 @@ pub struct Browser {
 impl Browser {
     /// Starts a browser and opens an address.
     pub fn open(url: &str) -> Result<Browser> {
+        Tool::Chromium.assert_declared();
         let (profile, port) = (tempfile::tempdir()?, ports::free()?);
         let mut command = Command::new("chromedriver");
         command.arg(format!("--port={port}"));

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::conformance;
+use super::declared::Tool;
 use crate::binaries::workspace;
 use crate::{apache_kafka, clients};
 
@@ -25,6 +26,7 @@ pub fn path(name: &str) -> PathBuf {
 
 /// `helm` or `kubectl`: the system's, or conda-forge's in the cache if the system has none.
 pub fn tool(name: &str) -> Result<Command> {
+    Tool::Helm.assert_declared();
     let _guard = INSTALLING.lock();
     let home = apache_kafka::cache()?.join("kubernetes");
     let dirs = std::env::var_os("PATH").unwrap_or_default();

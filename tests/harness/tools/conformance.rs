@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 
 use anyhow::{Context, Result, bail, ensure};
 
+use super::declared::Tool;
 use super::kafka;
 use crate::binaries::workspace;
 use crate::cluster::{Cluster, ClusterBuilder};
@@ -40,6 +41,7 @@ pub fn python() -> Result<PathBuf> {
 
 /// A Python with a module of a package: the system's, or one in the cache if the system's lacks it.
 pub fn python_with(package: &str, module: &str) -> Result<PathBuf> {
+    Tool::Python.assert_declared();
     let has_it = |python: &PathBuf| {
         let mut command = Command::new(python);
         command

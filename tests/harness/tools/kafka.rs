@@ -6,6 +6,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
+use super::declared::Tool;
 use crate::apache_kafka::{RELEASE, cache, combined_output, fetch, jars, java};
 use crate::binaries::workspace;
 use crate::client_config::ConnectionConfig;
@@ -139,6 +140,7 @@ fn cached_jars(name: &str, choice: &[&str]) -> Result<PathBuf> {
 /// Returns the command that runs a single-file Java application. `source` is relative to `tests/`, and `more` lists
 /// extra jar directories.
 pub fn application(source: &str, more: &[PathBuf]) -> Result<Command> {
+    Tool::Java.assert_declared();
     let jars = jars()?;
     let dirs: Vec<String> = more
         .iter()
@@ -159,6 +161,7 @@ pub fn application(source: &str, more: &[PathBuf]) -> Result<Command> {
 
 /// The command of a tool, by the name of its script, without arguments.
 pub fn tool(name: &str) -> Result<Command> {
+    Tool::Java.assert_declared();
     let class = TOOLS.iter().find(|(script, _)| *script == name);
     let class = class
         .with_context(|| format!("{name} is not in the table of tools"))?

@@ -4,11 +4,13 @@ use std::process::Command;
 
 use anyhow::Result;
 
+use super::declared::Tool;
 use crate::client_config::ConnectionConfig;
 use crate::clients::run;
 
 /// Builds a kcat command with these connection settings and a one-minute timeout.
 pub fn command(client_config: &ConnectionConfig) -> Command {
+    Tool::Kcat.assert_declared();
     let mut command = Command::new("timeout");
     command.args(["60", "kcat"]);
     for (key, value) in client_config.librdkafka_settings() {

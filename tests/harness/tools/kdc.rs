@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::Result;
 use tempfile::TempDir;
 
+use super::declared::Tool;
 use crate::cluster::{ClusterBuilder, Role, ports};
 use crate::process::Process;
 use crate::{clients, wait};
@@ -27,6 +28,7 @@ pub struct Kdc {
 impl Kdc {
     /// Starts a KDC that knows [`SERVICE`].
     pub fn start() -> Result<Kdc> {
+        Tool::Kerberos.assert_declared();
         let mut kdc = Kdc {
             process: None,
             port: ports::free()?,

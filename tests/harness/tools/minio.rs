@@ -12,6 +12,7 @@ use anyhow::{Context, Result, ensure};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 
+use super::declared::Tool;
 use crate::cluster::ports;
 use crate::process::Process;
 use crate::tiered::{ACCESS_KEY_ID, BUCKET, Bucket, SECRET_ACCESS_KEY};
@@ -64,6 +65,7 @@ pub fn start() -> Result<(Process, u16, TempDir)> {
 
 /// Returns the path of MinIO in the cache, installing it if needed.
 pub fn program() -> Result<PathBuf> {
+    Tool::Minio.assert_declared();
     let _guard = INSTALLING.lock();
     let home = apache_kafka::cache()?.join("minio");
     let program = home.join("bin/minio");

@@ -7,6 +7,7 @@ pub mod comparison;
 pub mod conformance;
 pub mod connect;
 pub mod consumers;
+pub mod declared;
 pub mod gcs;
 pub mod kafka;
 pub mod kcat;

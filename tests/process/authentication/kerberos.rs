@@ -14,7 +14,7 @@ use harness::raw::{Connection, NewTopic};
 use harness::session::brokers;
 use harness::tools::kafka;
 use harness::tools::kdc::{Kdc, SERVICE};
-use harness::{TIMEOUT, queries, wait};
+use harness::{TIMEOUT, needs, queries, wait};
 use wire::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use wire::{ApiKey, Message as _, Reader, RequestHeader};
 
@@ -55,6 +55,7 @@ fn start_with_kerberos_between_nodes(kdc: &Kdc) -> Cluster {
 
 #[test]
 fn clients_nodes_and_mirrors_authenticate_through_a_key_rotation() {
+    needs!(Java, Kcat, Kerberos);
     let kdc = Kdc::start().unwrap();
     for user in ["cli", "java", "kcat", "Mirror/standby"] {
         kdc.add_principal(user, "1h").unwrap();
@@ -187,6 +188,7 @@ fn assert_fails<T: std::fmt::Debug>(result: Result<T>, cause: &str) {
 
 #[test]
 fn replayed_expired_and_stale_tickets_are_rejected() {
+    needs!(Kerberos);
     let kdc = Kdc::start().unwrap();
     kdc.add_principal("ann", "1h").unwrap();
     kdc.add_principal("brief", "4s").unwrap();
@@ -223,6 +225,7 @@ fn replayed_expired_and_stale_tickets_are_rejected() {
 
 #[test]
 fn errors_name_a_wrong_service_name_an_outdated_keytab_and_a_missing_rule() {
+    needs!(Kerberos);
     let kdc = Kdc::start().unwrap();
     for principal in ["ann", "http/localhost"] {
         kdc.add_principal(principal, "1h").unwrap();

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 use harness::cluster::{Cluster, broker};
 use harness::raw::NewTopic;
 use harness::tools::kcat;
-use harness::{TIMEOUT, clients, queries, wait};
+use harness::{TIMEOUT, clients, needs, queries, wait};
 
 /// The brokers' own credentials, and the users that they accept.
 const JAAS_CONFIG: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" \
@@ -38,6 +38,7 @@ fn authentication_count(cluster: &Cluster) -> Result<f64> {
 
 #[test]
 fn clients_and_brokers_authenticate_and_replication_survives_session_expiry() {
+    needs!(Kcat);
     let cluster = Cluster::builder()
         .brokers(2)
         .tls()

@@ -14,7 +14,7 @@ use harness::raw::transactions::TxnResult;
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::{Load, LoadConfig, read_all};
-use harness::{clients, http_probe, orders, queries, wait};
+use harness::{clients, http_probe, needs, orders, queries, wait};
 use oracle::{History, Reader, check};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -78,6 +78,7 @@ fn commit(producer: &mut TxnProducer, topic: &str, value: &str, offset: i64) {
 #[test]
 #[cfg(feature = "librdkafka")]
 fn every_acknowledged_record_survives_the_loss_of_all_controller_disks() {
+    needs!(Kcat);
     let mut cluster = orders::brokers(3).controllers(3).start().unwrap();
     cluster.expect_in_logs(ROLLBACK_ERROR);
     let (bootstrap, backup) = (cluster.bootstrap(), cluster.dir().join("metadata.backup"));
@@ -157,6 +158,7 @@ fn crash_with_a_topic_newer_than_the_backup() -> (Cluster, PathBuf) {
 /// Regression: the broker stored its lineage a second late, so the restore neither listed nor adopted the topic.
 #[test]
 fn a_topic_created_just_before_every_node_crashes_is_adopted() {
+    needs!(Kcat);
     let (mut cluster, backup) = crash_with_a_topic_newer_than_the_backup();
     cluster.start(controller(1)).unwrap();
     cluster.start(broker(1)).unwrap();
@@ -172,6 +174,7 @@ fn a_topic_created_just_before_every_node_crashes_is_adopted() {
 
 #[test]
 fn a_restore_waits_for_a_log_that_cannot_be_read() {
+    needs!(Kcat);
     let (mut cluster, backup) = crash_with_a_topic_newer_than_the_backup();
     let topic_id = cluster
         .data_dir(broker(1))
@@ -197,6 +200,7 @@ fn a_restore_waits_for_a_log_that_cannot_be_read() {
 
 #[test]
 fn a_restored_volume_is_noticed_and_its_isr_does_not_elect_the_short_log() {
+    needs!(Kcat);
     let mut cluster = Cluster::builder()
         .brokers(2)
         .set("broker.session.timeout.ms", 3_000)

@@ -5,10 +5,10 @@ use std::process::{Command, Stdio};
 
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId};
-use harness::queries;
 use harness::raw::NewTopic;
 use harness::session::{expect_success, millrace_with_input};
 use harness::tools::kcat;
+use harness::{needs, queries};
 
 fn sorted(text: &str) -> Vec<&str> {
     let mut lines: Vec<&str> = text.lines().collect();
@@ -322,6 +322,7 @@ fn idle_controller_uses_little_anonymous_memory() {
 
 #[test]
 fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
+    needs!(Kcat);
     let cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("both", 1, 1)).unwrap();

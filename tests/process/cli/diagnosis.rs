@@ -8,7 +8,7 @@ use harness::cli::Cli;
 use harness::cluster::{broker, controller};
 use harness::session::{RunningCommand, brokers, run, run_with_input};
 use harness::tools::kcat;
-use harness::{quorum, wait};
+use harness::{needs, quorum, wait};
 use serde_json::{Value, json};
 
 use super::fixture::{addresses, create_topic, wait_for};
@@ -335,6 +335,7 @@ fn restore_without_any_metadata_waits_for_the_brokers_that_the_operator_names() 
 
 #[test]
 fn controllers_that_replaced_the_brokers_cluster_are_not_believed() {
+    needs!(Kcat);
     let mut cluster = brokers(1).start().unwrap();
     cluster.expect_in_logs("has seen metadata that these controllers do not have");
     // A broker without logs has nothing to lose, and would join the new controllers.

@@ -4,11 +4,12 @@
 use harness::cluster::Cluster;
 use harness::raw::NewTopic;
 use harness::tools::{kafka, kcat};
-use harness::{clients, queries};
+use harness::{clients, needs, queries};
 
 /// Covers three TLS libraries: OpenSSL in kcat, Java's, and the nodes' own.
 #[test]
 fn kcat_and_java_exchange_records_over_tls() {
+    needs!(Java, Kcat);
     let builder = Cluster::builder().set("offsets.topic.replication.factor", 1);
     let cluster = builder.tls().start().unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 1, 1)).unwrap();

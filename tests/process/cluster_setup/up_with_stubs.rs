@@ -10,6 +10,7 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use harness::binaries::binary;
+use harness::needs;
 use rustix::process::{Pid, Signal, kill_process};
 use socket2::{Domain, Socket, Type};
 use tempfile::TempDir;
@@ -190,6 +191,7 @@ fn position(lines: &[String], part: &str) -> usize {
 
 #[tokio::test]
 async fn cluster_stops_brokers_first_and_restarts_with_the_same_id() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
 
@@ -220,6 +222,7 @@ async fn cluster_stops_brokers_first_and_restarts_with_the_same_id() {
 /// `up` queries its brokers like any client, with the file that it prints.
 #[tokio::test]
 async fn secure_cluster_serves_clients_with_the_printed_config() {
+    needs!(Python);
     let fixture = Fixture::for_nodes(4);
     let mut up = fixture.up(&["--secure"]);
 
@@ -259,6 +262,7 @@ async fn secure_cluster_serves_clients_with_the_printed_config() {
 /// These signals must not kill the command, which would take its nodes with it.
 #[tokio::test]
 async fn sighup_stops_the_cluster_gracefully_and_quit_and_usr_signals_are_ignored() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -274,6 +278,7 @@ async fn sighup_stops_the_cluster_gracefully_and_quit_and_usr_signals_are_ignore
 /// `millrace up 2>&1 | less` must be stoppable.
 #[tokio::test]
 async fn cluster_stops_even_if_stderr_is_blocked() {
+    needs!(Python);
     let fixture = Fixture::new();
     let (_reader, mut writer) = std::io::pipe().unwrap();
     let size = rustix::pipe::fcntl_getpipe_size(&writer).unwrap();
@@ -287,6 +292,7 @@ async fn cluster_stops_even_if_stderr_is_blocked() {
 
 #[tokio::test]
 async fn startup_failure_shows_the_node_log_and_stops_the_cluster() {
+    needs!(Python);
     let fixture = Fixture::new();
     let (code, lines) = fixture.up(&["--set", "broker.rack=broken"]).wait_for_exit().await;
     assert_eq!(code, Some(1), "{lines:#?}");
@@ -297,6 +303,7 @@ async fn startup_failure_shows_the_node_log_and_stops_the_cluster() {
 
 #[tokio::test]
 async fn killed_node_is_reported_and_the_others_keep_running() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
@@ -317,6 +324,7 @@ async fn killed_node_is_reported_and_the_others_keep_running() {
 
 #[tokio::test]
 async fn nodes_exit_when_up_is_killed() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -333,6 +341,7 @@ async fn nodes_exit_when_up_is_killed() {
 
 #[tokio::test]
 async fn second_up_in_the_same_directory_is_rejected() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -347,6 +356,7 @@ async fn second_up_in_the_same_directory_is_rejected() {
 
 #[tokio::test]
 async fn port_in_use_starts_nothing() {
+    needs!(Python);
     let fixture = Fixture::new();
     let port = fixture.port + 1;
     let _held = TcpListener::bind(("127.0.0.1", port)).unwrap();
@@ -371,6 +381,7 @@ async fn port_in_use_starts_nothing() {
 
 #[tokio::test]
 async fn invalid_setting_starts_nothing() {
+    needs!(Python);
     let fixture = Fixture::new();
     let (code, lines) = fixture.up(&["--set", "num.partitions=0"]).wait_for_exit().await;
     assert_eq!(code, Some(2), "{lines:#?}");
@@ -384,6 +395,7 @@ async fn invalid_setting_starts_nothing() {
 /// Starting with fewer brokers would silently leave partitions without their replicas.
 #[tokio::test]
 async fn start_is_rejected_if_it_omits_a_broker_with_data() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -403,6 +415,7 @@ async fn start_is_rejected_if_it_omits_a_broker_with_data() {
 
 #[tokio::test]
 async fn first_start_setting_warns_on_a_later_start() {
+    needs!(Python);
     const LATE: &[&str] = &["--set", "min.insync.replicas=2"];
     let fixture = Fixture::new();
     let mut first = fixture.up(LATE);
@@ -426,6 +439,7 @@ async fn first_start_setting_warns_on_a_later_start() {
 /// Brokers wait for a controller to transfer leadership, which would take long if none is running.
 #[tokio::test]
 async fn brokers_are_stopped_promptly_without_controllers() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&["--set", "broker.rack=stubborn"]);
     let serving = up.ready_line().await;
@@ -457,6 +471,7 @@ async fn brokers_are_stopped_promptly_without_controllers() {
 /// Killing them would force log recovery at the next start.
 #[tokio::test]
 async fn brokers_exit_cleanly_on_a_second_sigterm_without_controllers() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&["--set", "broker.rack=patient"]);
     let serving = up.ready_line().await;
@@ -486,6 +501,7 @@ async fn brokers_exit_cleanly_on_a_second_sigterm_without_controllers() {
 /// Otherwise Ctrl-C would leave the restarted node running, and the next start would find its port in use.
 #[tokio::test]
 async fn manually_restarted_node_is_stopped_with_the_cluster() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
@@ -512,6 +528,7 @@ async fn manually_restarted_node_is_stopped_with_the_cluster() {
 /// After its own last child exits, `up` must still track the manually started nodes.
 #[tokio::test]
 async fn exit_of_a_manually_started_last_node_is_detected() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
@@ -534,6 +551,7 @@ async fn exit_of_a_manually_started_last_node_is_detected() {
 /// Suggesting other ports would not help, because the directory is locked too.
 #[tokio::test]
 async fn leftover_nodes_of_the_same_cluster_are_reported() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     up.ready_line().await;
@@ -573,6 +591,7 @@ async fn leftover_nodes_of_the_same_cluster_are_reported() {
 /// Without the warning, writes with acks=all would stall unexpectedly once a broker is down.
 #[tokio::test]
 async fn unreachable_min_isr_warns_only_at_the_first_start() {
+    needs!(Python);
     const HIGH: &[&str] = &["--set", "min.insync.replicas=5"];
     let warning = "warning: min.insync.replicas=5: with 2 brokers";
     let fixture = Fixture::new();
@@ -597,6 +616,7 @@ async fn unreachable_min_isr_warns_only_at_the_first_start() {
 /// One controller of three cannot transfer leadership either, so the brokers must not wait the full minute.
 #[tokio::test]
 async fn brokers_are_stopped_promptly_without_a_controller_majority() {
+    needs!(Python);
     let fixture = Fixture::for_nodes(5);
     let mut up = fixture.up_with("3", &["--set", "broker.rack=stubborn"]);
     let serving = up.ready_line().await;
@@ -624,6 +644,7 @@ async fn brokers_are_stopped_promptly_without_a_controller_majority() {
 /// cluster.
 #[tokio::test]
 async fn process_that_only_mentions_a_node_in_its_arguments_is_ignored() {
+    needs!(Python);
     let fixture = Fixture::new();
     let mut up = fixture.up(&[]);
     let serving = up.ready_line().await;
@@ -658,6 +679,7 @@ async fn process_that_only_mentions_a_node_in_its_arguments_is_ignored() {
 
 #[tokio::test]
 async fn tiered_is_remembered_and_the_store_moves_with_the_directory() {
+    needs!(Python);
     let run = async |fixture: &Fixture, args: &[&str]| {
         let mut up = fixture.up(args);
         let serving = up.ready_line().await;
@@ -681,6 +703,7 @@ async fn tiered_is_remembered_and_the_store_moves_with_the_directory() {
 
 #[tokio::test]
 async fn tiered_rejects_another_store() {
+    needs!(Python);
     let fixture = Fixture::new();
     let other = format!("object.store.url=file://{}/other", fixture.dir.path().display());
 
@@ -700,6 +723,7 @@ async fn start_and_stop(fixture: &Fixture, args: &[&str]) {
 
 #[tokio::test]
 async fn diskless_is_remembered() {
+    needs!(Python);
     let fixture = Fixture::new();
     start_and_stop(&fixture, &["--diskless"]).await;
 
@@ -714,6 +738,7 @@ async fn diskless_is_remembered() {
 
 #[tokio::test]
 async fn an_existing_cluster_cannot_become_diskless() {
+    needs!(Python);
     let fixture = Fixture::new();
     start_and_stop(&fixture, &[]).await;
 

@@ -10,7 +10,7 @@ use harness::raw::admin::{ConfigOp, resource};
 use harness::raw::requests::FetchLimits;
 use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tools::kcat;
-use harness::{queries, wait};
+use harness::{needs, queries, wait};
 
 /// BC-053: a dynamic value overrides a changed config file and is reported as the source. Thread counts change only in
 /// steps.
@@ -178,6 +178,7 @@ fn dynamic_topic_configs(cluster: &Cluster) -> Result<()> {
 
 #[test]
 fn dynamic_configs_apply_at_run_time() {
+    needs!(Kcat);
     let cluster = Cluster::builder().start().unwrap();
     dynamic_topic_configs(&cluster).unwrap();
     dynamic_broker_configs(&cluster).unwrap();

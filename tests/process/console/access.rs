@@ -4,6 +4,7 @@
 use harness::client_config::SaslCredentials;
 use harness::cluster::{Cluster, broker};
 use harness::console::Console;
+use harness::needs;
 use harness::tools::browser::Browser;
 
 use super::changes::{confirm_in_browser, dry_run};
@@ -131,6 +132,7 @@ fn assert_nothing_hidden(browser: &Browser, path: &str, expected: &str) {
 
 #[test]
 fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
+    needs!(Chromium);
     let mut secure = SecureCluster::start();
     let console = secure.console();
     assert!(console.url.starts_with("https://") && !console.url.contains("token"));

@@ -1,9 +1,9 @@
 //! Changes: each shows its dry run and its command first, and happens once.
 #![cfg(feature = "ci")]
 
-use harness::binaries;
 use harness::console::{Console, HttpSession, hidden_field};
 use harness::tools::browser::Browser;
+use harness::{binaries, needs};
 
 use super::fixture::{commit, millrace, millrace_with_input, small_cluster};
 
@@ -235,6 +235,7 @@ pub fn confirm_in_browser(browser: &Browser, link: &str) {
 
 #[test]
 fn each_change_happens_only_after_its_dry_run_is_confirmed() {
+    needs!(Chromium);
     let cluster = small_cluster();
     let at = cluster.bootstrap();
     commit(&cluster, "billing", 0);

@@ -6,7 +6,7 @@ use harness::raw::Batch;
 use harness::raw::batch::now_ms;
 use harness::raw::consumer_groups::ConsumerMember;
 use harness::tools::browser::Browser;
-use harness::{queries, wait};
+use harness::{needs, queries, wait};
 
 use super::fixture::{append, commit, millrace, small_cluster};
 use crate::share_groups::member::ShareMember;
@@ -66,6 +66,7 @@ fn chart_ends(browser: &Browser) -> [f64; 2] {
 
 #[test]
 fn the_chart_of_a_lagging_group_rises_and_its_time_behind_is_the_age_of_the_next_record() {
+    needs!(Chromium);
     let cluster = small_cluster();
     let mut old = Batch::new(&[b"read", b"unread"]);
     let two_hours_ago = now_ms() - 7_200_000;

@@ -8,6 +8,7 @@ use std::process::Command;
 use harness::binaries::binary;
 use harness::cluster::ports;
 use harness::console::HttpSession;
+use harness::needs;
 use harness::tools::browser::Browser;
 use net::http::Method;
 
@@ -178,6 +179,7 @@ fn a_supplied_token_is_not_printed_and_unsafe_options_are_rejected() {
 
 #[test]
 fn a_page_of_another_origin_cannot_use_the_browsers_session() {
+    needs!(Chromium);
     let console = console_without_cluster(&[]);
     let browser = Browser::open(&console.url).unwrap();
     browser.wait_for("#verdict", "No broker responds").unwrap();

@@ -5,7 +5,7 @@ use harness::cluster::{Cluster, broker};
 use harness::console::{Console, names_a_cause};
 use harness::raw::requests::NewTopic;
 use harness::tools::browser::Browser;
-use harness::{queries, quorum};
+use harness::{needs, queries, quorum};
 
 use super::browser_watch::kill_broker_under_overview;
 
@@ -62,6 +62,7 @@ fn the_console_stays_useful_without_a_quorum_and_without_brokers() {
 /// what makes it fast; `cargo acceptance console` measures the time.
 #[test]
 fn the_open_overview_names_the_cause_when_a_broker_is_killed() {
+    needs!(Chromium);
     let mut cluster = Cluster::builder().controllers(1).brokers(3).start().unwrap();
     // The console is given only the broker that dies.
     let console = Console::start(&cluster.address(broker(3)).unwrap(), &["--interval", "300"]).unwrap();

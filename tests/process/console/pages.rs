@@ -6,7 +6,7 @@ use harness::console::{Console, HttpSession, TIMEOUT};
 use harness::process::Process;
 use harness::raw::{Batch, Connection};
 use harness::tools::browser::{Browser, ENTER, TAB};
-use harness::{binaries, wait};
+use harness::{binaries, needs, wait};
 
 use super::fixture::{append, commit, millrace, millrace_with_input, small_cluster};
 
@@ -64,6 +64,7 @@ const PAGES: [&str; 20] = [
 
 #[test]
 fn a_user_finds_a_topic_its_configuration_and_its_history() {
+    needs!(Chromium);
     let cluster = small_cluster();
     let at = cluster.bootstrap();
     millrace(&at, "topic create refunds --config cleanup.policy=compact");

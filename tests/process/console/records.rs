@@ -8,7 +8,7 @@ use harness::raw::consumer_groups::ConsumerMember;
 use harness::raw::transactions::{TxnIdentity, TxnResult};
 use harness::raw::{Batch, Connection, NewTopic, batch};
 use harness::tools::browser::Browser;
-use harness::{queries, wait};
+use harness::{needs, queries, wait};
 use wire::ErrorCode;
 
 use super::fixture::{append, commit, millrace, millrace_with_input, small_cluster, unreplicated};
@@ -107,6 +107,7 @@ fn numbered(first: i64, count: i64) -> Batch {
 
 #[test]
 fn records_are_browsed_searched_and_tailed() {
+    needs!(Chromium);
     let cluster = small_cluster();
     let at = cluster.bootstrap();
     let (first, second) = (numbered(0, 40), numbered(40, 40));
@@ -261,6 +262,7 @@ fn begin(broker: &mut Connection, bootstrap: &str, value: &str) -> TxnIdentity {
 
 #[test]
 fn transactions_are_marked_in_the_records_and_listed_with_what_they_block() {
+    needs!(Chromium);
     let cluster = cluster_with_long_sessions();
     let at = cluster.bootstrap();
     let mut broker = Connection::open(&at).unwrap();
@@ -341,6 +343,7 @@ fn check_group_problems(cluster: &Cluster, browser: &Browser) {
 
 #[test]
 fn markup_in_a_record_a_group_and_a_client_id_stays_text() {
+    needs!(Chromium);
     const MARKUP: &str = r#""><img/src=x/onerror=alert(1)><script>document.title='x'</script>"#;
     let cluster = cluster_with_long_sessions();
     let at = cluster.bootstrap();

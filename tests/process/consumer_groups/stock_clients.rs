@@ -12,7 +12,7 @@ use harness::raw::{self, Connection, NewTopic};
 use harness::tools::consumers::{ConsumerKind, ConsumerProcess, Subscription};
 use harness::tools::load::keyed::{self, KeyedProducer};
 use harness::tools::load::{Load, LoadConfig};
-use harness::{queries, wait};
+use harness::{needs, queries, wait};
 use rdkafka::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, Consumer};
 use rdkafka::message::Message;
@@ -112,6 +112,7 @@ fn librdkafka_members_share_a_topic_and_survive_a_coordinator_kill() {
 
 #[test]
 fn member_reads_everything_and_its_successor_resumes_at_the_committed_offset() {
+    needs!(Kcat);
     let cluster = minimal_cluster();
     let (bootstrap, dir) = (cluster.bootstrap(), tempfile::tempdir().unwrap());
     queries::create_topic(&bootstrap, NewTopic::new("orders", 2, 1)).unwrap();

@@ -6,7 +6,7 @@ use harness::diskless::replace_brokers;
 use harness::orders::brokers;
 use harness::tiered::Bucket;
 use harness::tools::{azurite, gcs};
-use harness::{TIMEOUT, wait};
+use harness::{TIMEOUT, needs, wait};
 
 use super::fixture::{EVICTED, start_on, write};
 use crate::tiered_storage::reader::assert_reads;
@@ -38,10 +38,12 @@ fn passes_the_check_and_keeps_records_until_their_topic_is_deleted(bucket: Bucke
 
 #[test]
 fn azure() {
+    needs!(Azurite);
     passes_the_check_and_keeps_records_until_their_topic_is_deleted(azurite::container().unwrap());
 }
 
 #[test]
 fn google() {
+    needs!(Curl, Minio, Openssl);
     passes_the_check_and_keeps_records_until_their_topic_is_deleted(gcs::bucket().unwrap());
 }

@@ -8,7 +8,7 @@ use harness::raw::{Connection, code};
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tiered::{Operation, StoreFault, TieredCluster};
 use harness::tools::minio;
-use harness::{TIMEOUT, wait};
+use harness::{TIMEOUT, needs, wait};
 use wire::ErrorCode;
 
 use super::fixture::{EVICTED, UNFLUSHED, leader, start_on, try_write, write};
@@ -19,6 +19,7 @@ use crate::tiered_storage::reader::assert_reads;
 #[test]
 #[cfg(feature = "librdkafka")]
 fn nothing_is_acknowledged_or_visible_in_an_outage_and_a_takeover_finishes_under_throttling() {
+    needs!(Minio);
     let mut tiered = start_on(minio::bucket().unwrap(), brokers(2), UNFLUSHED);
     let proxy = tiered.bucket.proxy();
     write(&tiered.bootstrap, 0..10);
@@ -46,6 +47,7 @@ fn nothing_is_acknowledged_or_visible_in_an_outage_and_a_takeover_finishes_under
 
 #[test]
 fn store_check_repeats_a_read_that_fails_after_racing_writes() {
+    needs!(Minio);
     let tiered = TieredCluster::start(brokers(1), minio::bucket().unwrap(), &[]).unwrap();
     let config = tiered.cluster.config_path(broker(1)).unwrap();
     let proxy = tiered.bucket.proxy();
@@ -64,6 +66,7 @@ fn store_check_repeats_a_read_that_fails_after_racing_writes() {
 
 #[test]
 fn a_store_that_ignores_conditional_writes_is_rejected() {
+    needs!(Minio);
     let bucket = minio::bucket().unwrap();
     bucket.proxy().inject(StoreFault::FakeSuccess, |request| {
         request.operation == Operation::Put && request.target.ends_with("/probe")
@@ -85,6 +88,7 @@ fn a_store_that_ignores_conditional_writes_is_rejected() {
 #[test]
 #[cfg(feature = "librdkafka")]
 fn a_refused_object_is_named_and_fails_only_its_reads() {
+    needs!(Minio);
     let archived: &[u8] =
         b"HTTP/1.1 403 Forbidden\r\nContent-Length: 31\r\n\r\n<Code>InvalidObjectState</Code>";
     let broken: &[u8] = b"HTTP/1.1 500 Internal Server Error\r\nContent-Length: 0\r\n\r\n";
@@ -120,6 +124,7 @@ fn a_refused_object_is_named_and_fails_only_its_reads() {
 
 #[test]
 fn a_takeover_sends_a_request_again_instead_of_waiting_for_its_timeout() {
+    needs!(Minio);
     let mut tiered = start_on(minio::bucket().unwrap(), brokers(2), UNFLUSHED);
     write(&tiered.bootstrap, 0..10);
     let (old, _) = leader(&tiered);

@@ -2,6 +2,7 @@
 #![cfg(feature = "ci")]
 
 use config::{BrokerSettings, ControllerSettings, NodeConfig, Role};
+use harness::needs;
 use harness::tools::chart::{self, helm, kustomize, objects, path, render, run_checker, values};
 use serde_json::{Value, json};
 
@@ -97,6 +98,7 @@ fn config_variables(set: &Value) -> Vec<(String, String)> {
 
 #[test]
 fn the_plain_manifests_are_what_the_chart_renders() {
+    needs!(Helm, Python);
     for (dirs, values) in [
         (&["plain"][..], json!({})),
         (&["restricted"], json!({ "ownVolumes": false })),
@@ -127,6 +129,7 @@ fn the_plain_manifests_are_what_the_chart_renders() {
 
 #[test]
 fn every_variant_passes_the_lints_and_fits_the_schemas() {
+    needs!(Helm, Python);
     let mut all = Vec::new();
     for values in variants() {
         helm("lint --strict", &values).unwrap();
@@ -192,6 +195,7 @@ fn configurations(values: &Value) -> Vec<NodeConfig> {
 
 #[test]
 fn nodes_accept_the_config_of_every_variant() {
+    needs!(Helm, Python);
     for values in variants() {
         let voters = values["controller"]["replicas"].as_u64().unwrap_or(3);
         let known = |config: NodeConfig| {
@@ -210,6 +214,7 @@ fn nodes_accept_the_config_of_every_variant() {
 
 #[test]
 fn config_values_reach_the_node_unchanged() {
+    needs!(Helm, Python);
     let rack = "a: \"b\" $(POD) $$ #c";
     let configs = configurations(&json!({
         "config": { "log.retention.bytes": 107_374_182_400_u64, "min": { "insync": { "replicas": 3 } }, "num.partitions": 4 },
@@ -234,6 +239,7 @@ fn config_values_reach_the_node_unchanged() {
 
 #[test]
 fn invalid_values_are_rejected_by_name() {
+    needs!(Helm);
     for (values, named) in [
         (json!({ "brokers": {} }), "brokers"),
         (json!({ "backup": { "keep": 0 } }), "keep"),
@@ -285,6 +291,7 @@ fn invalid_values_are_rejected_by_name() {
 
 #[test]
 fn only_brokers_get_the_store_and_its_secret() {
+    needs!(Helm, Python);
     let configs = configurations(&json!({ "tieredStorage": static_store() }));
     for (key, text) in [
         ("remote.log.storage.system.enable", "true"),
@@ -301,6 +308,7 @@ fn only_brokers_get_the_store_and_its_secret() {
 
 #[test]
 fn brokers_get_the_secrets_of_azure_and_google_and_the_label_of_a_workload_identity() {
+    needs!(Helm, Python);
     for (url, account, key, text) in [
         (
             "az://records",
@@ -332,6 +340,7 @@ fn brokers_get_the_secrets_of_azure_and_google_and_the_label_of_a_workload_ident
 
 #[test]
 fn incomplete_or_conflicting_store_values_are_rejected_by_name() {
+    needs!(Helm);
     let rejection = |values: Value| render(&values).map(drop).unwrap_err().to_string();
     for (key, value, message) in [
         ("url", "", "tieredStorage.url is required"),
@@ -404,6 +413,7 @@ fn different_value(keys: &[String], value: &Value) -> Value {
 
 #[test]
 fn every_value_changes_what_is_rendered() {
+    needs!(Helm, Python);
     let variants = variants().into_iter().skip(1);
     let mut variants: Vec<_> = variants
         .map(|values| (render(&values).unwrap(), values))
@@ -424,6 +434,7 @@ fn every_value_changes_what_is_rendered() {
 
 #[test]
 fn brokers_restart_when_their_external_addresses_change() {
+    needs!(Helm, Python);
     let brokers = |external: Value| {
         let all = objects(&render(&json!({ "external": external })).unwrap()).unwrap();
         all.into_iter()
@@ -440,6 +451,7 @@ fn brokers_restart_when_their_external_addresses_change() {
 
 #[test]
 fn the_backup_pod_can_reach_the_controllers_and_writes_to_a_claim_that_outlives_the_release() {
+    needs!(Helm, Python);
     let all = objects(&render(&json!({ "backup": { "enabled": true, "keep": 5 } })).unwrap()).unwrap();
     let find = |kind: &str, suffix: &str| {
         let is_named = |object: &Value| object["metadata"]["name"].as_str().unwrap().ends_with(suffix);
@@ -481,6 +493,7 @@ fn the_backup_pod_can_reach_the_controllers_and_writes_to_a_claim_that_outlives_
 
 #[test]
 fn scaling_between_three_and_five_replaces_no_pod_and_no_node_gets_a_token() {
+    needs!(Helm, Python);
     let pods = |replicas: u32| {
         let values = json!({ "controller": { "replicas": replicas }, "broker": { "replicas": replicas } });
         let all = objects(&render(&values).unwrap()).unwrap().into_iter();
@@ -503,6 +516,7 @@ fn scaling_between_three_and_five_replaces_no_pod_and_no_node_gets_a_token() {
 /// `helm upgrade --reuse-values` omits the defaults that the previous chart version did not have.
 #[test]
 fn missing_defaults_are_added() {
+    needs!(Helm, Python);
     assert_eq!(
         chart::values("defaults.yaml").unwrap(),
         chart::values("values.yaml").unwrap(),
@@ -515,6 +529,7 @@ fn missing_defaults_are_added() {
 
 #[test]
 fn diskless_brokers_are_ephemeral_and_only_controllers_claim_volumes() {
+    needs!(Helm, Python);
     let all = objects(&render(&diskless()).unwrap()).unwrap();
     let sets: Vec<_> = all
         .iter()
@@ -532,6 +547,7 @@ fn diskless_brokers_are_ephemeral_and_only_controllers_claim_volumes() {
 
 #[test]
 fn the_balancers_values_reach_the_controllers() {
+    needs!(Helm, Python);
     let settings = |values: Value| {
         config::balancer_settings(
             &Default::default(),
@@ -556,6 +572,7 @@ fn the_balancers_values_reach_the_controllers() {
 
 #[test]
 fn diskless_rejects_a_missing_bucket_and_settings_for_disks() {
+    needs!(Helm, Python);
     let rejection = |key: &str, value: Value| {
         let mut values = diskless();
         values[key] = value;
@@ -569,6 +586,7 @@ fn diskless_rejects_a_missing_bucket_and_settings_for_disks() {
 /// One upgrade that did both left the new pod Pending, and the old pods were never replaced.
 #[test]
 fn a_scale_up_onto_shared_worker_nodes_waits_until_the_running_pods_allow_it() {
+    needs!(Helm, Python);
     // `helm template` looks nothing up, so a copy of the chart gives the pods to the check.
     let copy = tempfile::tempdir().unwrap();
     let mut cp = std::process::Command::new("cp");

@@ -1,6 +1,7 @@
 //! Checks how the chart lets clients in: racks, TLSRoutes, given passwords, and provisioned policies and subjects.
 #![cfg(feature = "ci")]
 
+use harness::needs;
 use harness::tools::chart::{self, objects, render};
 use serde_json::{Value, json};
 
@@ -32,6 +33,7 @@ fn routed() -> Value {
 
 #[test]
 fn a_rack_of_the_user_gets_the_selector_unless_the_user_may_have_set_one() {
+    needs!(Helm, Python);
     let has_selector = |broker: Value| {
         let all = rendered(&json!({ "broker": broker }));
         broker_pod(&all).to_string().contains("RackAwareReplicaSelector")
@@ -58,6 +60,7 @@ fn a_rack_of_the_user_gets_the_selector_unless_the_user_may_have_set_one() {
 
 #[test]
 fn each_host_is_routed_to_its_broker_at_the_port_of_the_gateway() {
+    needs!(Helm, Python);
     let all = rendered(&routed());
     let hop = |route: &Value| {
         let backend = &route["spec"]["rules"][0]["backendRefs"][0];
@@ -91,6 +94,7 @@ fn each_host_is_routed_to_its_broker_at_the_port_of_the_gateway() {
 
 #[test]
 fn issued_certificates_include_the_routed_hosts() {
+    needs!(Helm, Python);
     let hosts = [
         "kafka-0.example.com",
         "kafka-1.example.com",
@@ -111,6 +115,7 @@ fn issued_certificates_include_the_routed_hosts() {
 
 #[test]
 fn a_routed_broker_waits_for_its_name_in_the_certificate_that_it_serves() {
+    needs!(Helm, Python);
     let awaits = |values: &Value, secret: &str| {
         let all = rendered(values);
         let rule = json!({ "apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": [secret] });
@@ -133,6 +138,7 @@ fn a_routed_broker_waits_for_its_name_in_the_certificate_that_it_serves() {
 
 #[test]
 fn routed_brokers_restart_for_a_new_port_but_not_for_a_scale_up() {
+    needs!(Helm, Python);
     let mut values = routed();
     let before = rendered(&values);
     values["broker"]["replicas"] = json!(4);
@@ -143,6 +149,7 @@ fn routed_brokers_restart_for_a_new_port_but_not_for_a_scale_up() {
 
 #[test]
 fn routes_that_cannot_work_are_rejected_by_name() {
+    needs!(Helm);
     for (path, value, message) in [
         ("type", json!("LoadBalancer"), "needs external.type=TLSRoute"),
         ("protocol", json!("SASL_PLAINTEXT"), "needs SSL or SASL_SSL"),
@@ -177,6 +184,7 @@ fn routes_that_cannot_work_are_rejected_by_name() {
 
 #[test]
 fn a_password_secret_can_be_read_but_is_no_part_of_the_release() {
+    needs!(Helm, Python);
     let user = json!({ "name": "shop", "namespace": "shop", "passwordSecret": { "name": "login" } });
     let all = rendered(&json!({ "provisioning": { "users": [user] } }));
 
@@ -193,6 +201,7 @@ fn a_password_secret_can_be_read_but_is_no_part_of_the_release() {
 
 #[test]
 fn a_password_secret_must_not_be_one_that_the_chart_writes() {
+    needs!(Helm);
     for name in ["kafka", "millrace-user-other", "millrace-admin"] {
         let users = json!([{ "name": "shop", "secret": "kafka", "passwordSecret": { "name": name } }, { "name": "other" }]);
         let rejected = rejection(&json!({ "provisioning": { "users": users } }));
@@ -205,6 +214,7 @@ fn a_password_secret_must_not_be_one_that_the_chart_writes() {
 
 #[test]
 fn policies_are_applied_before_topics_and_pruned_only_if_one_is_listed() {
+    needs!(Helm, Python);
     let first_steps = |policies: Value| {
         let all = rendered(&json!({ "provisioning": { "policies": policies, "prune": true } }));
         let steps =
@@ -223,6 +233,7 @@ fn policies_are_applied_before_topics_and_pruned_only_if_one_is_listed() {
 
 #[test]
 fn subjects_and_their_files_are_applied_with_the_topics_once_the_registry_serves() {
+    needs!(Helm, Python);
     let (subjects, text) = (
         json!([{ "name": "key", "schema-file": "key.avsc" }]),
         "{\n  \"type\": \"string\"\n}\n",
@@ -242,6 +253,7 @@ fn subjects_and_their_files_are_applied_with_the_topics_once_the_registry_serves
 
 #[test]
 fn subjects_without_a_registry_or_a_file_are_rejected_by_name() {
+    needs!(Helm);
     let earlier = json!([{ "version": 1, "schema-file": "old.avsc" }]);
     let subjects = json!([{ "name": "key", "schema": "\"string\"", "earlier-versions": earlier }]);
     let mut values = json!({ "provisioning": { "subjects": subjects } });
@@ -254,6 +266,7 @@ fn subjects_without_a_registry_or_a_file_are_rejected_by_name() {
 
 #[test]
 fn the_keda_example_matches_the_default_client_listener() {
+    needs!(Helm, Python);
     let example = objects(&std::fs::read(chart::path("keda/consumers.yaml")).unwrap()).unwrap();
     let trigger = &find(&example, "ScaledObject", "shop")["spec"]["triggers"][0]["metadata"];
     let all = rendered(&json!({}));

@@ -1,6 +1,7 @@
 //! Checks what the chart's optional features render.
 #![cfg(feature = "ci")]
 
+use harness::needs;
 use harness::tools::chart::{objects, render};
 use serde_json::{Value, json};
 
@@ -18,6 +19,7 @@ fn first(kind: &str, values: &Value) -> Value {
 
 #[test]
 fn as_a_dependency_every_object_has_the_given_name_and_labels() {
+    needs!(Helm, Python);
     let all = rendered(&json!({
         "enabled": true, "fullnameOverride": "events", "commonLabels": { "team": 1 },
         "console": { "enabled": true }, "drills": true, "backup": { "enabled": true }, "monitoring": { "enabled": true },
@@ -36,6 +38,7 @@ fn as_a_dependency_every_object_has_the_given_name_and_labels() {
 
 #[test]
 fn in_the_namespace_of_a_user_the_release_can_access_only_its_secret() {
+    needs!(Helm, Python);
     let mut all =
         rendered(&json!({ "provisioning": { "users": [{ "name": "Web_Shop", "namespace": "shop" }] } }));
     all.retain(|object| object["metadata"]["namespace"] == "shop");
@@ -53,6 +56,7 @@ fn in_the_namespace_of_a_user_the_release_can_access_only_its_secret() {
 
 #[test]
 fn a_changed_topic_starts_a_new_job_that_never_prunes_topics() {
+    needs!(Helm, Python);
     let job = |name| {
         first(
             "Job",
@@ -71,6 +75,7 @@ fn a_changed_topic_starts_a_new_job_that_never_prunes_topics() {
 
 #[test]
 fn added_anti_affinity_keeps_one_broker_per_worker_node() {
+    needs!(Helm, Python);
     let kind = "requiredDuringSchedulingIgnoredDuringExecution";
     let affinity = json!({ "podAntiAffinity": { kind: [{ "topologyKey": "row" }] } });
     let set = first("StatefulSet", &json!({ "broker": { "affinity": affinity } }));
@@ -81,6 +86,7 @@ fn added_anti_affinity_keeps_one_broker_per_worker_node() {
 
 #[test]
 fn each_volume_of_a_broker_is_a_log_directory() {
+    needs!(Helm, Python);
     let set = first("StatefulSet", &json!({ "broker": { "volume": { "count": 2 } } }));
     let node = &set["spec"]["template"]["spec"]["containers"][0];
     assert_eq!(
@@ -100,6 +106,7 @@ fn each_volume_of_a_broker_is_a_log_directory() {
 
 #[test]
 fn the_console_has_a_service_only_with_tls_and_sign_in() {
+    needs!(Helm, Python);
     let console = |values: Value| {
         let mut all = rendered(&values);
         all.retain(|object| object["metadata"]["name"] == "millrace-console");
@@ -135,6 +142,7 @@ fn the_console_has_a_service_only_with_tls_and_sign_in() {
 /// With `OnFailure`, Kubernetes deleted the pod of a failed backup, and the reason with it.
 #[test]
 fn the_pod_of_a_failed_backup_is_kept() {
+    needs!(Helm, Python);
     let job = first("CronJob", &json!({ "backup": { "enabled": true } }));
     assert_eq!(
         job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["restartPolicy"],
@@ -145,6 +153,7 @@ fn the_pod_of_a_failed_backup_is_kept() {
 /// `helm upgrade --reuse-values` passes the defaults of the previous chart, which lack these keys.
 #[test]
 fn values_reused_from_a_chart_with_provisioning_get_the_newer_defaults() {
+    needs!(Helm, Python);
     let older = json!({
         "external": { "tlsRoute": null },
         "monitoring": { "enabled": true, "consumerLagSeconds": null, "shareGroupLag": null },

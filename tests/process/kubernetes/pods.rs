@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use harness::cluster::hosts_file::{HostsFile, hostname, with_hosts_file};
 use harness::cluster::{Cluster, NodeId, broker, controller};
 use harness::raw::{Batch, Connection, NewTopic, code};
-use harness::{TIMEOUT, queries, quorum, wait};
+use harness::{TIMEOUT, needs, queries, quorum, wait};
 
 use crate::quorum::faults::wait_for_convergence;
 
@@ -72,6 +72,7 @@ pub fn delayed_dns(cluster: &mut Cluster, late: Duration, timeout: Duration) -> 
 /// BC-048.
 #[test]
 fn nodes_are_found_at_their_new_addresses() {
+    needs!(Unshare);
     let mut cluster = Cluster::builder()
         .controllers(3)
         .brokers(3)
@@ -84,6 +85,7 @@ fn nodes_are_found_at_their_new_addresses() {
 /// BC-049.
 #[test]
 fn nodes_wait_for_delayed_dns() {
+    needs!(Unshare);
     let mut cluster = Cluster::builder()
         .controllers(3)
         .use_hostnames()
@@ -94,6 +96,7 @@ fn nodes_wait_for_delayed_dns() {
 
 #[test]
 fn names_resolve_only_inside_the_namespace() {
+    needs!(Unshare);
     let dir = tempfile::tempdir().unwrap();
     let hosts = HostsFile::create_in(dir.path()).unwrap();
     hosts.resolve(&hostname(NodeId(7)), "127.0.0.7").unwrap();

@@ -14,7 +14,7 @@ use harness::raw::batch::decode_records;
 use harness::raw::requests::FetchLimits;
 use harness::raw::{Batch, Connection, NewTopic};
 use harness::tools::kafka;
-use harness::{http_probe, queries, wait};
+use harness::{http_probe, needs, queries, wait};
 use serde_json::json;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -297,6 +297,7 @@ fn reassign(cluster: &Cluster, to: &Path, verb: &str) -> String {
 /// the controller.
 #[test]
 fn a_log_is_moved_to_another_directory_while_it_is_written() {
+    needs!(Java);
     let mut cluster = Cluster::builder()
         .brokers(2)
         .directories(2)

@@ -11,7 +11,7 @@ use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::raw::{Batch, Connection, NewTopic};
 use harness::tools::kcat;
-use harness::{TIMEOUT, queries, wait};
+use harness::{TIMEOUT, needs, queries, wait};
 
 /// Byte positions of a batch's length and magic.
 const LENGTH_AT: usize = 8;
@@ -157,6 +157,7 @@ fn torn_tail_is_truncated_and_refetched_from_other_replicas() {
 /// BC-046: files that a file system or an operator leaves in the root of a volume are ignored.
 #[test]
 fn foreign_files_in_a_log_dir_are_ignored() {
+    needs!(Kcat);
     let mut cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 1)).unwrap();

@@ -8,7 +8,7 @@ use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId, broker, controller};
 use harness::raw::{Batch, NewTopic, code};
 use harness::tools::{chart, kcat};
-use harness::{TIMEOUT, clients, http_probe, queries, wait};
+use harness::{TIMEOUT, clients, http_probe, needs, queries, wait};
 
 /// Returns the scrapes of these nodes, one after the other.
 pub fn scrape_all(cluster: &Cluster, nodes: &[NodeId]) -> Result<String> {
@@ -140,6 +140,7 @@ const ABOVE_ZERO: &[&str] = &[
 
 #[test]
 fn metrics_used_by_dashboards_and_alerts_have_values() {
+    needs!(Kcat);
     let cluster = Cluster::builder()
         .controllers(3)
         .set("offsets.topic.replication.factor", 1)
@@ -200,6 +201,7 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
 
 #[test]
 fn every_alert_names_a_command_that_exists() {
+    needs!(Helm, Python);
     for alert in chart::values("monitoring/alerts.yaml").unwrap()["alerts"]
         .as_array()
         .unwrap()

@@ -13,7 +13,7 @@ use harness::raw::transactions::IsolationLevel;
 use harness::raw::{Connection, NewTopic};
 use harness::session::run;
 use harness::tools::{kafka, kcat};
-use harness::{apache_kafka, queries, wait};
+use harness::{apache_kafka, needs, queries, wait};
 #[cfg(feature = "librdkafka")]
 use rdkafka::consumer::Consumer;
 use serde_json::{Value, json};
@@ -66,6 +66,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 #[test]
 #[cfg(feature = "librdkafka")]
 fn java_and_librdkafka_push_metrics_and_a_consumer_that_does_not_commit_has_two_lags() {
+    needs!(Java, Kcat);
     let cluster = brokers(1)
         .set("group.initial.rebalance.delay.ms", 0)
         .start()

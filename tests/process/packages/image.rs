@@ -6,6 +6,7 @@ use std::process::Command;
 
 use harness::binaries::{binary, workspace};
 use harness::clients::run;
+use harness::needs;
 use serde_json::Value;
 
 fn output(dir: &Path, line: &str) -> String {
@@ -29,6 +30,7 @@ fn blob(dir: &Path, descriptor: &Value) -> String {
 
 #[test]
 fn a_program_runs_with_nothing_but_what_the_image_holds() {
+    needs!(Binutils, Unshare);
     let dir = tempfile::tempdir().unwrap();
     let dir = dir.path();
     let mut make = Command::new(workspace().join("deploy/image/make"));
@@ -92,6 +94,7 @@ fn first_cargo_call(script: &str) -> String {
 
 #[test]
 fn the_image_and_the_packages_share_one_build() {
+    needs!(Binutils);
     let for_image = first_cargo_call("deploy/image/make");
     assert!(for_image.starts_with("build "), "{for_image}");
     assert_eq!(first_cargo_call("deploy/package/make"), for_image);

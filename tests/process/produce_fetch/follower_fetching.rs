@@ -11,7 +11,7 @@ use harness::raw::batch::decode_records;
 use harness::raw::requests::{FetchContext, FetchLimits, FetchResult};
 use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tools::kafka;
-use harness::{TIMEOUT, queries, wait};
+use harness::{TIMEOUT, needs, queries, wait};
 #[cfg(feature = "librdkafka")]
 use rdkafka::consumer::{BaseConsumer, Consumer as _};
 #[cfg(feature = "librdkafka")]
@@ -253,5 +253,6 @@ fn librdkafka_consumer(bootstrap: &str, rack: &str) -> Result<Consumer> {
 #[test]
 #[cfg(feature = "librdkafka")]
 fn consumers_fetch_from_followers_and_fall_back_to_the_leader() {
+    needs!(Kcat);
     consumers_fall_back_to_leader([RackClient::Kcat, RackClient::Librdkafka]).unwrap();
 }

@@ -104,7 +104,7 @@ fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<()> {
     })?;
     let stop = Arc::new(AtomicBool::new(false));
     let addresses = cluster.brokers().into_iter().map(|id| cluster.address(id));
-    let pollers: Vec<JoinHandle<Result<[usize; 2]>>> = addresses
+    let pollers: Vec<JoinHandle<Result<usize>>> = addresses
         .collect::<Result<Vec<_>>>()?
         .into_iter()
         .map(|address| {
@@ -116,8 +116,7 @@ fn no_false_zero(cluster: &mut Cluster, kills: usize) -> Result<()> {
     stop.store(true, Ordering::Relaxed);
     let mut correct = 0;
     for poller in pollers {
-        let [seen, _] = poller.join().map_err(|_| anyhow::anyhow!("a watch panicked"))??;
-        correct += seen;
+        correct += poller.join().map_err(|_| anyhow::anyhow!("a watch panicked"))??;
     }
     killed?;
     ensure!(correct >= 100, "only {correct} right answers");
@@ -141,12 +140,11 @@ fn kill_in_turn(cluster: &mut Cluster, name: &str, kills: usize) -> Result<()> {
     Ok(())
 }
 
-/// Polls one broker until `stop` is set. Returns the counts of correct responses and retriable errors.
-fn poll_offsets(address: &str, name: &str, stop: &AtomicBool) -> Result<[usize; 2]> {
-    let (mut correct, mut retriable) = (0, 0);
+/// Polls one broker until `stop` is set. Returns the number of correct responses.
+fn poll_offsets(address: &str, name: &str, stop: &AtomicBool) -> Result<usize> {
+    let mut correct = 0;
     let mut check = |what: &str, (error, actual): (i16, i64), expected: i64| -> Result<()> {
         if RETRIABLE.contains(&error) {
-            retriable += 1;
             return Ok(());
         }
         expect(what, error, &[code::NONE])?;
@@ -174,7 +172,7 @@ fn poll_offsets(address: &str, name: &str, stop: &AtomicBool) -> Result<[usize; 
             }
         }
     }
-    Ok([correct, retriable])
+    Ok(correct)
 }
 
 /// BC-070: a lookup by time returns the first record, in offset order, at or after that time.

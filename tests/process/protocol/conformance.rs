@@ -8,11 +8,12 @@ use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
 use harness::raw::Connection;
 use harness::tools::conformance;
-use harness::wait;
+use harness::{needs, wait};
 use wire::messages::ApiVersionsRequest;
 
 #[test]
 fn tiered_storage_matches_apache_kafka() {
+    needs!(Python);
     let counts = conformance::check_tiered().unwrap();
 
     assert_eq!(
@@ -35,6 +36,7 @@ fn advertised_by_kafka(listeners: &[&str]) -> BTreeSet<[i16; 3]> {
 
 #[test]
 fn api_versions_streams_groups_and_telemetry_match_apache_kafka() {
+    needs!(Python);
     let cluster = conformance::cluster().unwrap().start().unwrap();
     let mut connection = Connection::open(&cluster.address(broker(1)).unwrap()).unwrap();
     let mut advertised = || {
@@ -62,6 +64,7 @@ fn api_versions_streams_groups_and_telemetry_match_apache_kafka() {
 
 #[test]
 fn every_response_decodes_exactly_at_every_version() {
+    needs!(Python);
     let cluster = Cluster::builder().start().unwrap();
     let (exact, printed) = conformance::versions(&cluster.bootstrap()).unwrap();
     assert!(exact, "{printed}");
@@ -69,6 +72,7 @@ fn every_response_decodes_exactly_at_every_version() {
 
 #[test]
 fn offset_deletion_response_details_and_invalid_membership_requests_match_apache_kafka() {
+    needs!(Python);
     let cluster = conformance::cluster().unwrap().start().unwrap();
     let details = ["groupadmin/offset-delete", "details/"];
     let quorum = ["quorum/add", "quorum/remove", "quorum/unregister"];

@@ -6,7 +6,7 @@ use harness::cluster::{Cluster, ClusterBuilder, controller};
 use harness::raw::Connection;
 use harness::raw::admin::ConfigOp;
 use harness::tools::kafka;
-use harness::{TIMEOUT, binaries, clients, quorum, wait};
+use harness::{TIMEOUT, binaries, clients, needs, quorum, wait};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
@@ -113,6 +113,7 @@ fn assert_acls_apply(cluster: &Cluster, admin: &str, client: &str, principal: &s
 
 #[test]
 fn tools_find_the_active_controller_through_a_standby() {
+    needs!(Java);
     const BROKER_RESOURCE: i8 = 4;
     const NOT_CONTROLLER: i16 = 41;
     let cluster = start(Cluster::builder().controllers(3));
@@ -150,6 +151,7 @@ fn tools_find_the_active_controller_through_a_standby() {
 
 #[test]
 fn acls_apply_to_sasl_users() {
+    needs!(Java);
     let cluster = start(with_sasl().authorizer());
     assert_acls_apply(
         &cluster,
@@ -161,6 +163,7 @@ fn acls_apply_to_sasl_users() {
 
 #[test]
 fn acls_apply_to_client_certificates() {
+    needs!(Java);
     let ca = CertificateAuthority::new("CA").unwrap();
     let dir = tempfile::tempdir().unwrap();
     let store = |kind: &str, name: &str, pem: &str| {
@@ -184,6 +187,7 @@ fn acls_apply_to_client_certificates() {
 
 #[test]
 fn without_an_authorizer_only_super_users_are_admitted() {
+    needs!(Java);
     let cluster = start(with_sasl());
     let address = wait_until_active(&cluster, &sasl_user("admin", "oak"));
     let describe = |properties: &str| run(&address, properties, "millrace features describe").unwrap_err();
@@ -197,6 +201,7 @@ fn without_an_authorizer_only_super_users_are_admitted() {
 
 #[test]
 fn oversized_and_idle_connections_are_closed() {
+    needs!(Java);
     use std::io::{Read as _, Write as _};
     let cluster = start(
         Cluster::builder()

@@ -8,7 +8,7 @@ use anyhow::ensure;
 use harness::cluster::{Cluster, NodeId, broker, controller};
 use harness::raw::NewTopic;
 use harness::tools::kcat;
-use harness::{queries, quorum, wait};
+use harness::{needs, queries, quorum, wait};
 
 use crate::restarts::readiness::wait_until_ready;
 
@@ -153,10 +153,12 @@ fn brokers_pass_over(stranger: NodeId, cluster_id: &str) {
 
 #[test]
 fn brokers_pass_over_a_first_controller_that_was_bootstrapped_again_with_the_same_cluster_id() {
+    needs!(Kcat);
     brokers_pass_over(controller(1), CLUSTER_ID);
 }
 
 #[test]
 fn brokers_pass_over_a_last_controller_with_another_cluster_id() {
+    needs!(Kcat);
     brokers_pass_over(controller(3), "");
 }

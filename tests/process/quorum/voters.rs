@@ -13,7 +13,7 @@ use harness::raw::NewTopic;
 use harness::tools::kafka;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::under_load;
-use harness::{http_probe, queries, quorum, wait};
+use harness::{http_probe, needs, queries, quorum, wait};
 
 pub const TIMEOUT: Duration = Duration::from_secs(90);
 
@@ -298,12 +298,14 @@ fn quorum_scales_and_replaces_every_disk_without_client_errors() {
 /// BC-030.
 #[test]
 fn a_controller_that_was_removed_does_not_join_again_by_itself() {
+    needs!(Java);
     removed_stays_out().unwrap();
 }
 
 /// BC-051.
 #[test]
 fn controllers_find_each_other_under_new_names() {
+    needs!(Unshare);
     renamed().unwrap();
 }
 

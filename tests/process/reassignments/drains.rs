@@ -12,7 +12,7 @@ use harness::raw::{Batch, NewTopic};
 use harness::tools::kafka;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::under_load;
-use harness::{queries, wait};
+use harness::{needs, queries, wait};
 use serde_json::json;
 
 pub const TIMEOUT: Duration = Duration::from_secs(120);
@@ -296,6 +296,7 @@ fn brokers_are_added_balanced_and_drained_without_client_errors() {
 
 #[test]
 fn kafkas_tool_moves_replicas_under_either_throttle() {
+    needs!(Java);
     with_kafka_tool().unwrap();
 }
 

@@ -15,7 +15,7 @@ use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
 use harness::tools::verified_load::{self, PARTITIONS, VerifiedLoad};
-use harness::{TIMEOUT, http_probe, queries, wait};
+use harness::{TIMEOUT, http_probe, needs, queries, wait};
 
 /// BC-002. The old session would outlast the test.
 #[test]
@@ -224,20 +224,18 @@ fn flood(
     })
 }
 
-/// Repeats rolling restarts until `enough` returns true. Returns their number and the longest duration.
-fn roll_until(cluster: &mut Cluster, enough: impl Fn() -> bool) -> Result<(u32, Duration)> {
-    let mut longest = Duration::ZERO;
-    for rolls in 1..=ROLLS_MAX {
-        longest = longest.max(rolling_restart(cluster)?);
+/// Repeats rolling restarts until `enough` returns true.
+fn roll_until(cluster: &mut Cluster, enough: impl Fn() -> bool) -> Result<()> {
+    for _ in 0..ROLLS_MAX {
+        rolling_restart(cluster)?;
         if enough() {
-            return Ok((rolls, longest));
+            return Ok(());
         }
     }
     anyhow::bail!("{ROLLS_MAX} rolls, and too little happened meanwhile")
 }
 
-fn rolling_restart(cluster: &mut Cluster) -> Result<Duration> {
-    let started = Instant::now();
+fn rolling_restart(cluster: &mut Cluster) -> Result<()> {
     for id in cluster.brokers() {
         cluster.terminate(id)?;
         cluster.start(id)?;
@@ -254,7 +252,7 @@ fn rolling_restart(cluster: &mut Cluster) -> Result<Duration> {
             );
         }
     }
-    Ok(started.elapsed())
+    Ok(())
 }
 
 /// BC-012: a broker that holds the only replica of a partition still shuts down, and no other broker becomes its leader
@@ -424,6 +422,7 @@ fn bc_013_a_broker_that_has_just_started_returns_complete_metadata() {
 /// BC-006: the liveness probe must pass from process start, long before the broker serves.
 #[test]
 fn a_broker_that_comes_back_is_alive_before_it_is_ready() {
+    needs!(Kcat);
     let mut cluster = Cluster::builder().start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 20, 1)).unwrap();
@@ -466,6 +465,7 @@ fn a_broker_that_comes_back_is_alive_before_it_is_ready() {
 /// BC-087: the directory of a deleted topic must not block a new topic of the same name.
 #[test]
 fn topic_recreated_while_a_broker_was_down_gets_its_replica_there() {
+    needs!(Kcat);
     let mut cluster = Cluster::builder().brokers(3).start().unwrap();
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("orders", 1, 3)).unwrap();

@@ -11,7 +11,7 @@ use harness::raw::NewTopic;
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::{Load, LoadConfig, read_all};
-use harness::{clients, http_probe, queries, quorum, wait};
+use harness::{clients, http_probe, needs, queries, quorum, wait};
 use oracle::{History, Reader, check};
 
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -50,6 +50,7 @@ fn replace_disk(cluster: &mut Cluster, id: NodeId) {
 
 #[test]
 fn a_broker_on_an_empty_disk_serves_but_is_not_ready_before_it_is_in_sync() {
+    needs!(Kcat);
     let mut cluster = Cluster::builder().brokers(3).partitionable().start().unwrap();
     let others = [broker(1), broker(2)];
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 3)).unwrap();
@@ -158,6 +159,7 @@ fn wait_until_rejected(cluster: &Cluster, reason: &str) {
 
 #[test]
 fn controller_recover_restores_a_quorum_from_one_surviving_disk() {
+    needs!(Kcat);
     // Without idle no-op records, the survivor has everything that the broker has seen.
     let quiet = Cluster::builder().set("metadata.max.idle.interval.ms", 0);
     let mut cluster = quiet.controllers(3).start().unwrap();
@@ -200,6 +202,7 @@ fn controller_recover_restores_a_quorum_from_one_surviving_disk() {
 /// Earlier releases told operators to remove the file, so that procedure must keep working.
 #[test]
 fn broker_ahead_of_the_recovered_quorum_is_not_ready_until_its_lineage_is_removed() {
+    needs!(Kcat);
     let mut cluster = Cluster::builder().controllers(3).start().unwrap();
     cluster.expect_in_logs("has seen metadata that these controllers do not have");
     let (bootstrap, lost) = (cluster.bootstrap(), [controller(1), controller(3)]);

@@ -5,7 +5,7 @@ use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
 use harness::tiered::partition::{OffsetSpec, offset};
 use harness::tiered::{Operation, StoreFault, TieredCluster, orphans};
-use harness::{TIMEOUT, wait};
+use harness::{TIMEOUT, needs, wait};
 
 use super::fixture::{
     create, on_directory, set_topic_key, wait_for_output, wait_until_remote, write, write_remote,
@@ -47,6 +47,7 @@ fn deleting_a_topic_or_disabling_its_tiering_deletes_its_objects() {
 #[test]
 #[cfg(feature = "librdkafka")]
 fn a_new_leader_deletes_what_the_old_leader_uploaded_but_did_not_commit() {
+    needs!(Minio);
     let mut tiered = on_minio(2);
     create(&tiered, "orders", 1, &[1, 2]);
     let proxy = tiered.bucket.proxy();
@@ -74,6 +75,7 @@ fn a_new_leader_deletes_what_the_old_leader_uploaded_but_did_not_commit() {
 
 #[test]
 fn status_names_the_deletions_that_the_store_denies_until_they_succeed() {
+    needs!(Minio);
     const DENIED: &[u8] = b"HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n";
     let tiered = on_minio(1);
     let proxy = tiered.bucket.proxy();

@@ -10,7 +10,7 @@ use harness::tiered::{Operation, StoreFault, StoreProxy, StoreRequest, TieredClu
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::read_all;
 use harness::tools::minio;
-use harness::{TIMEOUT, queries, wait};
+use harness::{TIMEOUT, needs, queries, wait};
 use oracle::Reader;
 
 use super::fixture::{
@@ -85,6 +85,7 @@ fn over_the_fetch_quota_remote_reads_are_empty_and_local_reads_are_served() {
 
 #[test]
 fn the_remote_timeouts_decide_whether_a_request_waits_for_a_slow_store() {
+    needs!(Minio);
     let tiered = on_minio(1);
     for topic in ["fetched", "searched"] {
         create(&tiered, topic, 1, &[1]);
@@ -143,6 +144,7 @@ fn concurrency(
 #[test]
 #[cfg(feature = "librdkafka")]
 fn the_pool_sizes_limit_concurrent_uploads_downloads_and_deletions() {
+    needs!(Minio);
     let frequent_sweeps = [("object.store.sweep.interval.ms", "1000")];
     let tiered = TieredCluster::start(brokers(1), minio::bucket().unwrap(), &frequent_sweeps).unwrap();
     let proxy = tiered.bucket.proxy();

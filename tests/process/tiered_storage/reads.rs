@@ -14,7 +14,7 @@ use harness::tiered::TieredCluster;
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
 use harness::tools::load::read_all;
-use harness::{TIMEOUT, queries, wait};
+use harness::{TIMEOUT, needs, queries, wait};
 use oracle::Reader;
 
 use super::fixture::{
@@ -131,12 +131,14 @@ fn read_both_tiers_before_and_after_a_restart(mut tiered: TieredCluster) {
 #[test]
 #[cfg(feature = "librdkafka")]
 fn a_consumer_reads_from_offset_0_in_a_directory() {
+    needs!(Kcat);
     read_both_tiers_before_and_after_a_restart(on_directory(brokers(2)));
 }
 
 #[test]
 #[cfg(feature = "librdkafka")]
 fn a_consumer_reads_from_offset_0_in_minio() {
+    needs!(Kcat, Minio);
     read_both_tiers_before_and_after_a_restart(on_minio(2));
 }
 
@@ -144,6 +146,7 @@ fn a_consumer_reads_from_offset_0_in_minio() {
 #[test]
 #[cfg(feature = "librdkafka")]
 fn read_committed_skips_aborted_records_without_searching_later_segments() {
+    needs!(Minio);
     let tiered = on_minio(1);
     create(&tiered, "orders", 1, &[1]);
     let mut producer = TxnProducer::start(&tiered.bootstrap, "cashier", TxnVersion::Second).unwrap();

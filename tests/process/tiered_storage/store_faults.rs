@@ -8,7 +8,7 @@ use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
 use harness::tiered::partition::{OffsetSpec, offset, wait_for_offset};
 use harness::tiered::{Operation, StoreFault, orphans};
-use harness::{TIMEOUT, http_probe, wait};
+use harness::{TIMEOUT, http_probe, needs, wait};
 use wire::ErrorCode;
 
 use super::fixture::{
@@ -65,6 +65,7 @@ fn a_damaged_object_is_a_storage_error_and_status_names_it() {
 
 #[test]
 fn an_outage_is_reported_and_stops_neither_produce_nor_local_reads_nor_retention() {
+    needs!(Minio);
     let tiered = on_minio(1);
     let (proxy, metrics) = (
         tiered.bucket.proxy(),
@@ -125,6 +126,7 @@ fn an_outage_is_reported_and_stops_neither_produce_nor_local_reads_nor_retention
 /// (Aiven-Open/tiered-storage-for-apache-kafka#404).
 #[test]
 fn a_consumer_advances_when_every_get_takes_longer_than_a_fetch_waits() {
+    needs!(Minio);
     let tiered = on_minio(1);
     create(&tiered, "orders", 1, &[1]);
     write_remote(&tiered, ORDERS, 0..10);

@@ -9,7 +9,7 @@ use harness::binaries::binary;
 use harness::cluster::ports;
 use harness::process::Process;
 use harness::tools::kafka;
-use harness::{TIMEOUT, apache_kafka, wait};
+use harness::{TIMEOUT, apache_kafka, needs, wait};
 
 /// Runs a handshake with the generated files. Returns the peer that each side sees, or the error.
 fn handshake(dir: &Path, server: &str, client: &str, host: &str) -> Result<String, String> {
@@ -29,6 +29,7 @@ fn handshake(dir: &Path, server: &str, client: &str, host: &str) -> Result<Strin
 
 #[test]
 fn kafka_accepts_generated_node_and_client_properties() {
+    needs!(Java);
     let dir = tempfile::tempdir().unwrap();
     let mut millrace = Command::new(binary("millrace").unwrap());
     millrace.args(["certificates", "create"]).arg(dir.path());
@@ -62,6 +63,7 @@ fn up(dir: &Path, port: u16, more: &[&str]) -> (Process, serde_json::Value) {
 
 #[test]
 fn tls_cluster_serves_kafkas_tools_and_can_return_to_plaintext() {
+    needs!(Java);
     let dir = tempfile::tempdir().unwrap();
     let port = ports::consecutive(5).unwrap();
     let at = format!("127.0.0.1:{port}");

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 use harness::binaries::binary;
+use harness::needs;
 use tempfile::TempDir;
 
 /// A temporary certificate directory.
@@ -276,6 +277,7 @@ fn stdout_of(program: &str, args: &[&str], file: &Path) -> String {
 
 #[test]
 fn node_certificate_has_its_own_names_and_node_uri() {
+    needs!(Openssl);
     let pki = PkiDir::with_cluster();
     let text = stdout_of(
         "openssl",
@@ -313,6 +315,7 @@ fn node_certificate_has_its_own_names_and_node_uri() {
 
 #[test]
 fn keytool_reads_the_generated_truststore() {
+    needs!(Java);
     let pki = PkiDir::with_cluster();
     let text = stdout_of(
         "keytool",
@@ -325,6 +328,7 @@ fn keytool_reads_the_generated_truststore() {
 /// At any time, some hosts may still have the folders of the previous step.
 #[test]
 fn ca_rotation_keeps_trust_at_every_step() {
+    needs!(Openssl);
     let pki = PkiDir::with_cluster();
     let former = pki.0.path().join("former");
     fs::create_dir(&former).unwrap();
@@ -360,6 +364,7 @@ fn ca_rotation_keeps_trust_at_every_step() {
 /// Simulates a power loss after the first of several keys was written.
 #[test]
 fn interrupted_rotation_step_resumes() {
+    needs!(Openssl);
     let pki = PkiDir::with_cluster();
     pki.run_ok("exchange", &["trust-both"]);
     let old = pki.text("broker-1/keystore.pem");

@@ -7,7 +7,7 @@ use harness::orders::{OFFSETS_TOPIC, ORDERS, TOPIC, brokers, expect, start_with_
 use harness::raw::batch::now_ms;
 use harness::raw::transactions::TxnResult;
 use harness::tools::kafka;
-use harness::{TIMEOUT, wait};
+use harness::{TIMEOUT, needs, wait};
 
 use super::fixture::expect_read;
 
@@ -94,5 +94,6 @@ pub fn found_and_aborted() -> Result<String> {
 
 #[test]
 fn bc_160_hanging_transactions_are_found_and_aborted() {
+    needs!(Java);
     found_and_aborted().unwrap();
 }

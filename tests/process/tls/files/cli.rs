@@ -5,6 +5,7 @@ use std::process::{Command, Output};
 
 use harness::binaries::binary;
 use harness::cluster::Cluster;
+use harness::needs;
 
 use super::pki::WorkDir;
 
@@ -18,6 +19,7 @@ fn list_topics(dir: &WorkDir, properties: &str) -> Output {
 
 #[test]
 fn pkcs12_and_jks_stores_are_read_with_their_passwords() {
+    needs!(Java, Openssl);
     let cluster = Cluster::builder()
         .tls()
         .set("ssl.client.auth", "required")

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use certificates::{IssuedCertificate, TestCa, ca_params, cert_params};
 use config::{TlsSettings, TlsVersion};
+use harness::needs;
 use rcgen::{
     BasicConstraints, CertificateParams, CustomExtension, ExtendedKeyUsagePurpose, GeneralSubtree, IsCa,
     KeyUsagePurpose, NameConstraints, date_time_ymd,
@@ -74,6 +75,7 @@ fn open_with_version(version: TlsVersion, identity: &IssuedCertificate, trusted:
 
 #[test]
 fn certificates_that_kafka_accepts_work_on_both_sides_in_each_tls_version() {
+    needs!(Openssl);
     let (dir, shop) = (WorkDir::new(), TestCa::new("shop"));
     // The command from Kafka's documentation.
     dir.run("openssl req -new -x509 -nodes -keyout ca-key -out ca-cert -days 9 -subj /CN=ca");
@@ -126,6 +128,7 @@ fn signing(issued: &IssuedCertificate) -> Arc<dyn SigningKey> {
 
 #[test]
 fn legacy_rsa_signature_is_accepted_only_from_the_key_owner() {
+    needs!(Openssl);
     let shop = TestCa::new("shop");
     let server = shop.issue(&cert_params("server", &["localhost"]));
     let server = open_with_version(TlsVersion::V1_2, &server, &shop.pem());
@@ -147,6 +150,7 @@ fn legacy_rsa_signature_is_accepted_only_from_the_key_owner() {
 
 #[test]
 fn common_name_is_the_host_when_there_is_no_san() {
+    needs!(Openssl);
     let shop = TestCa::new("shop");
     let identity = version_1(&shop.identity(), "broker-1.example", EC);
     let server = open_endpoint(&identity, &shop.pem());
@@ -177,6 +181,7 @@ fn connect_with(shop: &TestCa, presented: &IssuedCertificate) -> String {
 
 #[test]
 fn untrusted_or_non_ca_issuers_are_rejected() {
+    needs!(Openssl);
     let (shop, other) = (TestCa::new("shop"), TestCa::new("shop"));
     let untrusted = "not issued by a trusted CA";
     assert!(connect_with(&shop, &version_1(&other.identity(), "alice", EC)).contains(untrusted));
@@ -204,6 +209,7 @@ fn untrusted_or_non_ca_issuers_are_rejected() {
 /// As `openssl x509 -req -signkey` makes them.
 #[test]
 fn ca_certificate_may_be_version_1() {
+    needs!(Openssl);
     let shop = TestCa::new("shop");
     let old = version_1(&shop.identity(), "shop", EC);
     let alice = version_1(&old, "alice", EC);
@@ -216,6 +222,7 @@ fn ca_certificate_may_be_version_1() {
 
 #[test]
 fn intermediate_cas_are_held_to_their_constraints() {
+    needs!(Openssl);
     let shop = TestCa::new("shop");
     let below = |limits: fn(&mut CertificateParams)| {
         let mut params = ca_params("middle");
@@ -285,6 +292,7 @@ fn ca_certificate_used_as_a_leaf_gets_all_other_checks() {
 
 #[test]
 fn any_change_to_the_signed_data_or_signature_is_rejected() {
+    needs!(Openssl);
     let shop = TestCa::new("shop");
     let server = open_endpoint(&shop.issue(&cert_params("server", &["localhost"])), &shop.pem());
     for identity in [

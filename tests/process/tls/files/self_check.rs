@@ -2,11 +2,13 @@
 #![cfg(feature = "ci")]
 
 use certificates::IssuedCertificate;
+use harness::needs;
 
 use super::pki::{WorkDir, open_endpoint};
 
 #[test]
 fn an_unsupported_ca_key_or_digest_is_named() {
+    needs!(Openssl);
     for (curve, digest, is_supported) in [
         ("P-384", "sha384", true),
         ("P-521", "sha512", false),

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use certificates::{TestCa, cert_params};
 use config::{Secret, StoreType};
+use harness::needs;
 use tls::Tls;
 
 use super::pki::{WorkDir, file, handshake, inline, open_endpoint, open_error, self_connects, stores};
@@ -25,6 +26,7 @@ fn openssl_work_dir() -> WorkDir {
 
 #[test]
 fn openssl_keys_are_read_in_every_format() {
+    needs!(Openssl);
     let dir = openssl_work_dir();
     dir.run("openssl rsa -in rsa.key -traditional -out rsa.old");
     dir.run("openssl ec -in ec.key -out ec.old");
@@ -44,6 +46,7 @@ fn openssl_keys_are_read_in_every_format() {
 
 #[test]
 fn encrypted_keys_are_read_in_the_schemes_of_java_and_openssl_req() {
+    needs!(Openssl);
     let dir = openssl_work_dir();
     let version_1 = [
         "MD5-DES",
@@ -78,6 +81,7 @@ fn encrypted_keys_are_read_in_the_schemes_of_java_and_openssl_req() {
 
 #[test]
 fn openssl_pkcs12_is_read_in_current_and_legacy_format() {
+    needs!(Openssl);
     let dir = openssl_work_dir();
     for (name, how) in [
         ("rsa", ""),
@@ -100,6 +104,7 @@ fn openssl_pkcs12_is_read_in_current_and_legacy_format() {
 
 #[test]
 fn keytool_stores_are_read_regardless_of_the_configured_type() {
+    needs!(Java);
     let dir = WorkDir::new();
     for (made, declared, algorithm) in [
         ("PKCS12", StoreType::Jks, "EC -groupname secp256r1"),
@@ -150,6 +155,7 @@ fn keytool_stores_are_read_regardless_of_the_configured_type() {
 
 #[test]
 fn store_error_is_one_line_with_the_key_and_the_file() {
+    needs!(Openssl);
     let dir = WorkDir::new();
     let shop = TestCa::new("shop");
     let identity = shop.issue(&cert_params("server", &["localhost"]));
@@ -220,6 +226,7 @@ fn store_error_is_one_line_with_the_key_and_the_file() {
 /// A file may be read while it is being written, so any prefix can occur. A failing disk can also corrupt it.
 #[test]
 fn damaged_store_is_an_error_and_never_a_panic() {
+    needs!(Java);
     let dir = WorkDir::new();
     for kind in ["JKS", "PKCS12"] {
         let store = format!("-keystore {kind} -storetype {kind} -storepass {PASSWORD}");
@@ -249,6 +256,7 @@ fn damaged_store_is_an_error_and_never_a_panic() {
 
 #[test]
 fn no_secret_is_ever_shown() {
+    needs!(Openssl);
     let dir = WorkDir::new();
     let shop = TestCa::new("shop");
     let identity = shop.issue(&cert_params("server", &["localhost"]));
@@ -304,6 +312,7 @@ fn no_secret_is_ever_shown() {
 
 #[test]
 fn pem_and_pkcs12_endpoints_interoperate() {
+    needs!(Openssl);
     let shop = TestCa::new("shop");
     let identity = shop.issue(&cert_params("server", &["localhost"]));
     let pem = open_endpoint(&identity, &shop.pem());
