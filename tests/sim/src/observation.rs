@@ -163,8 +163,9 @@ pub enum Observation {
         leader: BrokerId,
         /// The actual log ends on disk.
         logs: Vec<(BrokerId, LogEndPosition)>,
-        /// The candidates that have the log of the last known leader and further records, if that leader is a candidate.
-        continuing: Vec<BrokerId>,
+        /// The candidates that win against the others, whatever their epochs: those that continue the longest log that had all
+        /// committed records, or else that log. Empty if no candidate had them all.
+        favoured: Vec<BrokerId>,
     },
     /// An unclean election was held while a replica's broker was registered and starting.
     ElectedDuringStartup {

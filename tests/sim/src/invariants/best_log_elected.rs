@@ -36,21 +36,26 @@ impl Invariant for BestLogElected {
             partition,
             leader,
             logs,
-            continuing,
+            favoured,
         } = observation
         else {
             return Ok(());
         };
-        let own = logs.iter().find(|(broker, _)| broker == leader);
-        // A log that continues the last leader's wins against those that do not, whatever their epochs.
-        match logs
-            .iter()
-            .filter(|(broker, _)| !continuing.contains(leader) || continuing.contains(broker))
-            .find(|(_, other)| own.is_some_and(|(_, own)| is_better(other, own)))
-        {
-            Some(better) => Err(format!("{partition} is led by {own:?}, and there is {better:?}")),
-            None => Ok(()),
+        let Some((_, elected)) = logs.iter().find(|(broker, _)| broker == leader) else {
+            return Ok(());
+        };
+        let mut rivals = logs.clone();
+        if !favoured.is_empty() {
+            rivals.retain(|(broker, _)| favoured.contains(broker));
         }
+        // A log with the same end is as good, and may be the one without a gap.
+        let is_rival = rivals.iter().any(|(_, log)| log == elected);
+        if !is_rival || rivals.iter().any(|(_, log)| is_better(log, elected)) {
+            return Err(format!(
+                "{partition} is led by broker {leader}, and the best logs are {rivals:?} of {logs:?}"
+            ));
+        }
+        Ok(())
     }
 }
 
@@ -76,7 +81,7 @@ mod tests {
     }
 
     /// Takes the broker, last epoch and end offset of each candidate.
-    fn may_be_elected(leader: i32, logs: &[(i32, i32, i64)], continuing: &[i32]) -> bool {
+    fn may_be_elected(leader: i32, logs: &[(i32, i32, i64)], favoured: &[i32]) -> bool {
         let logs = logs.iter().map(|&(broker, epoch, end_offset)| {
             let position = LogEndPosition {
                 last_epoch: Some(LeaderEpoch(epoch)),
@@ -91,7 +96,7 @@ mod tests {
             },
             leader: BrokerId(leader),
             logs: logs.collect(),
-            continuing: continuing.iter().copied().map(BrokerId).collect(),
+            favoured: favoured.iter().copied().map(BrokerId).collect(),
         };
         BestLogElected.observe(&election).is_ok()
     }
@@ -107,7 +112,7 @@ mod tests {
     #[test]
     fn the_best_continuation_of_the_last_leader_wins_against_a_later_epoch() {
         let logs = [(1, 6, 14), (2, 1, 14), (3, 2, 34), (4, 2, 20)];
-        assert!(may_be_elected(3, &logs, &[3, 4]));
-        assert!(!may_be_elected(4, &logs, &[3, 4]));
+        let accepted = [1, 2, 3, 4].map(|leader| may_be_elected(leader, &logs, &[3, 4]));
+        assert_eq!(accepted, [false, false, true, false]);
     }
 }

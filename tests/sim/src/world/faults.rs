@@ -485,11 +485,7 @@ impl World {
         match observation {
             Observation::Committed { image, .. } => self.track_image(image),
             Observation::BrokerFenced(expired) => self.track_fenced(expired),
-            Observation::UncleanElection(election) => {
-                if let Some(last_known) = self.unclean_elections.get(&election.id).copied() {
-                    self.track_election(election, last_known);
-                }
-            }
+            Observation::UncleanElection(election) => self.track_election(election),
             Observation::Tiering(event) => self.track_tiering(event),
             Observation::Appended { .. } => self.appended_at = self.now,
             Observation::CommittedKeyed { partition, .. } => {

@@ -4,6 +4,7 @@
 //! After the first such election, acknowledged records are no longer guaranteed. The choice must be right, and the
 //! replicas must agree again.
 
+use std::cmp::Reverse;
 use std::time::Duration;
 
 use broker_core::lifecycle::BrokerState;
@@ -11,7 +12,8 @@ use controller_core::command::UncleanElection;
 use ids::{BrokerId, PartitionId};
 use local_log::FirstBatch;
 use metadata::delta::Delta;
-use metadata::image::{Image, LogEndPosition};
+use metadata::image::{Image, LogEndPosition, Partition};
+use metadata::recovery_quorum::complete_before_crash;
 
 use super::steps::IsrLossStep as Step;
 use super::{World, WorldEvent};
@@ -81,14 +83,14 @@ impl World {
                 .filter(|was| change.after.was_elected_uncleanly(was))
             {
                 self.track_starting_replicas(id, &was.replicas, before);
-                self.accept_data_loss(id, was.last_known_leader);
+                self.accept_data_loss(id, Some(Partition::clone(&was)));
             }
         }
     }
 
     /// Stops the checks that acknowledged records are kept.
-    pub(super) fn accept_data_loss(&mut self, partition: PartitionId, last_known_leader: Option<BrokerId>) {
-        self.unclean_elections.insert(partition, last_known_leader);
+    pub(super) fn accept_data_loss(&mut self, partition: PartitionId, before_election: Option<Partition>) {
+        self.unclean_elections.insert(partition, before_election);
         self.invariants
             .retain(|invariant| !invariant.is_void_after_unclean_election());
     }
@@ -119,7 +121,10 @@ impl World {
     }
 
     /// Reports the actual log ends of the election's candidates to the checkers.
-    pub(super) fn track_election(&mut self, election: &UncleanElection, last_known: Option<BrokerId>) {
+    pub(super) fn track_election(&mut self, election: &UncleanElection) {
+        let (Some(was), Some(leader)) = (self.unclean_elections.get(&election.id), election.chosen) else {
+            return;
+        };
         let reported = election
             .replicas
             .iter()
@@ -132,32 +137,52 @@ impl World {
                 ))
             })
             .collect();
-        let Some(leader) = election.chosen.filter(|leader| Some(*leader) != last_known) else {
-            return;
-        };
-        if logs.first().is_some_and(|(first, _)| *first != leader) {
+        let last_known = was.as_ref().and_then(|was| was.last_known_leader);
+        let complete = Vec::from_iter(was.iter().flat_map(complete_before_crash));
+        let longest_complete = logs
+            .iter()
+            .filter(|(broker, _)| complete.contains(broker))
+            .min_by_key(|(broker, log)| Reverse((log.end_offset, Some(*broker) == last_known, *log)));
+        let mut favoured = Vec::new();
+        if let Some(&(base_broker, base)) = longest_complete {
+            favoured.extend(logs.iter().map(|(broker, _)| *broker));
+            favoured.retain(|broker| self.counts_as_continuation(election, *broker, base));
+            if favoured.is_empty() {
+                favoured.push(base_broker);
+            }
+        }
+        if Some(leader) != last_known && logs.first().is_some_and(|(first, _)| *first != leader) {
             self.coverage.hit(Mark::BetterLogElected);
         }
-        let base = logs.iter().find(|(broker, _)| Some(*broker) == last_known);
-        let continuing = logs
-            .iter()
-            .map(|(broker, _)| *broker)
-            .filter(|broker| base.is_some_and(|(_, base)| self.continues(*broker, election.id, *base)))
-            .collect();
         self.observe(&Observation::ElectionCandidates {
             partition: election.id,
             leader,
             logs,
-            continuing,
+            favoured,
         });
     }
 
     /// Returns true if the broker's log has the last record of `base` and further ones.
-    fn continues(&self, broker: BrokerId, partition: PartitionId, base: LogEndPosition) -> bool {
-        self.log_of(broker, partition).is_some_and(|log| {
-            let shared = log.view().epochs().last_written(ids::Offset(base.end_offset));
-            log.log_end().0 > base.end_offset && shared.map(|entry| entry.epoch) == base.last_epoch
-        })
+    fn counts_as_continuation(
+        &self,
+        election: &UncleanElection,
+        broker: BrokerId,
+        base: LogEndPosition,
+    ) -> bool {
+        let Some(log) = self.log_of(broker, election.id) else {
+            return false;
+        };
+        let shared = log.view().epochs().last_written(ids::Offset(base.end_offset));
+        let is_continued = base.last_epoch.is_none() || shared.map(|entry| entry.epoch) == base.last_epoch;
+        // The controller has to guess if retention has deleted that record, or if the two epochs of a report are later.
+        let report = election
+            .replicas
+            .iter()
+            .find(|candidate| candidate.broker == broker);
+        let previous = report.and_then(|candidate| candidate.before_last_epoch);
+        let is_hidden =
+            shared.is_none() || previous.is_some_and(|previous| previous.last_epoch > base.last_epoch);
+        log.log_end().0 > base.end_offset && (is_continued || (is_hidden && election.chosen == Some(broker)))
     }
 
     pub(super) fn log_of(&self, broker: BrokerId, partition: PartitionId) -> Option<&local_log::Log> {

@@ -208,8 +208,8 @@ pub struct World {
     compacted: BTreeSet<PartitionId>,
     /// True for each broker that the operator has upgraded.
     upgraded: BTreeMap<i32, bool>,
-    /// The last known leaders of the partitions that had an unclean election, in a run that allows them.
-    unclean_elections: BTreeMap<PartitionId, Option<BrokerId>>,
+    /// The partitions that may have lost records, each with its state before its latest unclean election.
+    unclean_elections: BTreeMap<PartitionId, Option<metadata::image::Partition>>,
     /// `None` unless the run has exceeded the guarantee.
     loss_witnesses: Option<loss_witnesses::LossWitnesses>,
     /// The high watermark of each partition when its latest change was committed.
