@@ -27,6 +27,8 @@ pub struct Bucket {
 #[derive(Default)]
 pub struct ResolvedLog {
     pub keys: Vec<String>,
+    /// The sizes of the manifest and its pages.
+    pub manifest_sizes: Vec<u32>,
     /// Each segment with its whole object, oldest first.
     pub segments: Vec<(SegmentEntry, Bytes)>,
     /// The cleaner has rewritten segments.
@@ -99,8 +101,10 @@ impl Bucket {
         )?;
         let manifest = Manifest::decode(&bytes).map_err(invalid)?;
         resolved.is_compacted = manifest.cleaned != Cleaned::default();
+        resolved.manifest_sizes.push(object.size_bytes);
         let mut entries = Vec::new();
         for entry in &manifest.pages {
+            resolved.manifest_sizes.push(entry.object.size_bytes);
             let page =
                 Page::decode(&get(ObjectKind::Page.named(entry.object.id), None, 0)?).map_err(invalid)?;
             entries.extend_from_slice(page.live_segments(entry));

@@ -317,7 +317,16 @@ fn a_cache_a_segment_or_a_request_above_its_limit_is_rejected() {
         })
     };
     assert_eq!(check(cache(100, 50, 2)), ACCEPTED);
-    assert_eq!(check(cache(101, 51, 1)), ACCEPTED);
+    assert_eq!(check(cache(101, 50, 1)), ACCEPTED);
+    // A lookup needs the manifest and one index, which count 512 bytes each.
+    let alone = |index_bytes| {
+        after_copy(&[
+            Tiering(TieringEvent::Configured(settings)),
+            cache(0, index_bytes, 1),
+        ])
+    };
+    assert_eq!(alone(50 + 1024), ACCEPTED);
+    assert_eq!(alone(50 + 1025), expected);
     assert_eq!(check(cache(101, 50, 2)), expected);
     assert_eq!(check(cache(100, 51, 2)), expected);
     assert_eq!(check(segment([0, 1, 2])), expected);
