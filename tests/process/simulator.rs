@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use harness::binaries::optimising_cargo;
 use sim::corpus;
 use sim::coverage::{Coverage, Mark};
-use sim::plan::Constraints;
+use sim::plan::{Constraints, Feature};
 use sim::run::run;
 use sim::seed_search::{SearchConfig, SeedSearch, search_seeds};
 
@@ -39,10 +39,8 @@ pub fn run_suite(report: &mut Report, minutes: Option<u64>) {
 
 fn same_hash_twice() -> Result<String> {
     for seed in HASHED {
-        let (one, other) = (
-            run(seed, &Constraints::default()),
-            run(seed, &Constraints::default()),
-        );
+        let limits = Constraints::from_features(Feature::BASE);
+        let (one, other) = (run(seed, &limits), run(seed, &limits));
         ensure!(
             one.stats == other.stats,
             "seed {seed}: {:?} and {:?}",
@@ -60,7 +58,7 @@ fn same_hash_twice() -> Result<String> {
 fn same_hash_in_both_builds() -> Result<String> {
     let count = HASHED.end - HASHED.start;
     let (first, seeds) = (HASHED.start.to_string(), count.to_string());
-    let arguments = [first.as_str(), "--seeds", &seeds, "--hashes"];
+    let arguments = [first.as_str(), "--seeds", &seeds, "--features=base", "--hashes"];
     let hashes = |profile: &[&str]| -> Result<Vec<String>> {
         let text = cargo(
             &[
@@ -91,7 +89,7 @@ fn corpus_coverage() -> Result<String> {
         count: corpus::SEEDS.end - corpus::SEEDS.start,
         until: None,
         jobs: CORES,
-        limits: Constraints::default(),
+        limits: Constraints::from_features(Feature::BASE),
     });
     expect_no_failure(&found)?;
     let missing = corpus::missing(&found.coverage);

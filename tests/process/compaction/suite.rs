@@ -11,7 +11,7 @@ use harness::tools::load::keyed::{
     KeyedProducer, expect_same, latest_per_key, read, round, wait_for_records,
 };
 use sim::coverage::Mark;
-use sim::plan::{Constraints, FaultKind};
+use sim::plan::{Constraints, FaultKind, Feature};
 use sim::seed_search::{SearchConfig, search_seeds};
 
 use super::fixture::fast_cleaner;
@@ -155,7 +155,7 @@ fn simulate_cleaner_crashes() -> Result<String> {
         jobs: 2,
         limits: Constraints {
             only: Some(vec![FaultKind::CleanerCrash]),
-            ..Constraints::default()
+            ..Constraints::from_features(Feature::BASE)
         },
     });
     expect_no_failure(&found)?;

@@ -11,7 +11,7 @@ use harness::hooks::{partition_hook, run_with_hook, signal_hook};
 use harness::local_cluster::LocalCluster;
 use serde_json::Value;
 use sim::coverage::Mark;
-use sim::plan::{Constraints, Plan};
+use sim::plan::{Constraints, Feature, Plan};
 use sim::seed_search::{SearchConfig, search_seeds};
 
 use super::page::{self, PHASES};
@@ -123,7 +123,7 @@ fn summarize(report: &Value, has_goal: bool) -> Result<String> {
 fn simulate_one_hour() -> Result<String> {
     let limits = Constraints {
         benign_faults: true,
-        ..Constraints::default()
+        ..Constraints::from_features(Feature::BASE)
     };
     let found = search_seeds(&SearchConfig {
         first: 1,

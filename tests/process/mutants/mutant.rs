@@ -4,6 +4,9 @@
 use anyhow::Result;
 use harness::cluster::{Cluster, Role};
 
+/// The features that the seeds of every mutant draw from, so that a new one changes none of their plans.
+pub const FEATURES: &str = "--features base";
+
 /// A mutant and the checker that must catch it.
 pub struct Mutant {
     pub name: &'static str,
@@ -64,7 +67,7 @@ impl Checker {
             } => {
                 let options = format!(" {options}");
                 format!(
-                    "cargo run --release -p sim --example sim --features mutants -- 1 --seeds {max_seeds} --mutant {mutant}{}",
+                    "cargo run --release -p sim --example sim --features mutants -- 1 --seeds {max_seeds} --mutant {mutant} {FEATURES}{}",
                     options.trim_end()
                 )
             }

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, bail, ensure};
 use harness::binaries::{mutants, workspace};
 use harness::cluster::{Cluster, Role};
 
-use super::mutant::{Checker, Mutant};
+use super::mutant::{Checker, FEATURES, Mutant};
 
 /// Describes how a mutant was caught.
 ///
@@ -83,6 +83,7 @@ fn run_seeds(name: &str, (max_seeds, options): (u64, &str), invariant: &str) -> 
 fn simulator(seed: u64, options: &str) -> Result<Command> {
     let mut command = program("sim")?;
     command.arg(seed.to_string()).arg("--brief");
+    command.args(FEATURES.split_whitespace());
     command.args(options.split_whitespace());
     Ok(command)
 }

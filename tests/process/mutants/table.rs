@@ -4,13 +4,12 @@
 use super::mutant::{Checker, Mutant};
 
 /// Options for tiered runs in which uploads fail and leave orphans.
-const FLAKY_STORE: &str = "--tiered --only flaky-store,crash --topology 1+3";
+const FLAKY_STORE: &str = "--with tiering --only flaky-store,crash --topology 1+3";
 /// Options for tiered runs in which a leader acts on old metadata.
 const DEPOSED_LEADERS: &str =
-    "--tiered --only cut-controllers,pause,clean-stop,alter-tiering --topology 1+3 --without groups";
+    "--with tiering --only cut-controllers,pause,clean-stop,alter-tiering --topology 1+3 --without groups";
 /// Options for diskless runs in which deposed leaders keep writing their write-ahead logs.
-const WAL_RACES: &str =
-    "--diskless --only cut-controllers,reassign,flaky-store,pause-leader --topology 1+3 --without groups";
+const WAL_RACES: &str = "--with diskless --only cut-controllers,reassign,flaky-store,pause-leader --topology 1+3 --without groups";
 const WAL_END: &str = "all readers of a WAL agree on its end";
 const DISKLESS_STORED: &str = "the store has every committed diskless record";
 
@@ -82,7 +81,11 @@ const fn by_share_group_sim(name: &'static str, property: &'static str) -> Mutan
 }
 
 const fn by_mirror_sim(name: &'static str, property: &'static str) -> Mutant {
-    by_sim_with(name, "--mirror --only crash,hand-over --without groups", property)
+    by_sim_with(
+        name,
+        "--with mirror --only crash,hand-over --without groups",
+        property,
+    )
 }
 
 /// A mutant that a test catches. `package` and `program` are as in `cargo test -p PACKAGE --test PROGRAM`.
@@ -186,7 +189,7 @@ pub const ALL: &[Mutant] = &[
         name: "parked_reply_released_by_index",
         checker: Checker::Seeds {
             max_seeds: MANY,
-            // With these extensions, a starting broker may wait for a reply that went to another broker.
+            // With these features, a starting broker may wait for a reply that went to another broker.
             options: "--without stop-all,reassign",
             invariant: "controllers grant only committed changes",
         },
@@ -315,7 +318,7 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "copied_past_last_stable",
-        "--tiered --only flaky-store --topology 1+1",
+        "--with tiering --only flaky-store --topology 1+1",
         "no aborted read",
     ),
     by_sim_with("remote_aborts_omitted", FLAKY_STORE, "no aborted read"),
@@ -351,7 +354,7 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "leader_ignores_remote_log",
-        "--tiered --only lose-in-sync --topology 1+3",
+        "--with tiering --only lose-in-sync --topology 1+3",
         "the remote log is the committed log",
     ),
     by_sim_with("wal_not_sealed", WAL_RACES, WAL_END),
@@ -363,39 +366,39 @@ pub const ALL: &[Mutant] = &[
     by_sim_with("handed_over_early", WAL_RACES, WAL_END),
     by_sim_with(
         "not_written_again",
-        "--diskless --only reassign,store-outage --topology 1+3 --without groups",
+        "--with diskless --only reassign,store-outage --topology 1+3 --without groups",
         "convergence after healing",
     ),
     by_sim_with("wal_deleted_before_metadata_copy", WAL_RACES, DISKLESS_STORED),
     by_sim_with("closed_wal_trimmed", WAL_RACES, DISKLESS_STORED),
     by_sim_with(
         "unknown_wals_released",
-        "--diskless --only reassign --topology 1+2 --without groups",
+        "--with diskless --only reassign --topology 1+2 --without groups",
         DISKLESS_STORED,
     ),
     by_sim_with(
         "read_past_seal",
-        "--diskless --only flaky-store,wipe-all --topology 1+1 --without groups",
+        "--with diskless --only flaky-store,wipe-all --topology 1+1 --without groups",
         DISKLESS_STORED,
     ),
     by_sim_with(
         "log_kept_across_epochs",
-        "--diskless --only cut-controllers,store-outage --topology 1+1 --without groups",
+        "--with diskless --only cut-controllers,store-outage --topology 1+1 --without groups",
         WAL_END,
     ),
     by_sim_with(
         "merge_omits_aborts",
-        "--diskless --only wipe-all --topology 1+2",
+        "--with diskless --only wipe-all --topology 1+2",
         "no aborted read",
     ),
     by_sim_with(
         "packed_manifests_ignored",
-        "--diskless --topology 1+1 --without groups --script rollback@7500+300,wipe-all@7500+300",
+        "--with diskless --topology 1+1 --without groups --script rollback@7500+300,wipe-all@7500+300",
         DISKLESS_STORED,
     ),
     by_sim_with(
         "pack_cutoff_ignored",
-        "--diskless --only pause,busy-controller --topology 1+3 --without groups",
+        "--with diskless --only pause,busy-controller --topology 1+3 --without groups",
         "every pointer leads to objects that exist",
     ),
     by_mirror_sim("mirror_skips_comparison", MIRROR_HISTORY),
@@ -403,7 +406,7 @@ pub const ALL: &[Mutant] = &[
     by_mirror_sim("mirror_trusts_stale_leader", MIRROR_HISTORY),
     by_sim_with(
         "mirror_ignores_tombstone_expiry",
-        "--compacted-mirror --only crash,hand-over --without groups",
+        "--with compacted-mirror --only crash,hand-over --without groups",
         "a promoted mirror has the state of its source",
     ),
     by_mirror_sim("mirror_ignores_topic_id", "convergence after healing"),
@@ -425,12 +428,12 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "failed_requests_not_reported",
-        "--only long-outage --diskless",
+        "--only long-outage --with diskless",
         "the status names every lasting failure",
     ),
     by_sim_with(
         "mirror_topic_writable",
-        "--mirror --only write-to-mirror --without groups",
+        "--with mirror --only write-to-mirror --without groups",
         MIRROR_HISTORY,
     ),
     by_share_group_sim(
@@ -469,7 +472,7 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "unknown_producer_overtakes",
-        "--librdkafka --only isolate,cut-brokers,crash --topology 1+3 --without groups",
+        "--with librdkafka --only isolate,cut-brokers,crash --topology 1+3 --without groups",
         "no producer sequence gap",
     ),
     by_sim_with(
@@ -506,7 +509,7 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "recovery_ignores_segments",
-        "--tiered --only rollback --topology 1+2 --without groups",
+        "--with tiering --only rollback --topology 1+2 --without groups",
         "no intact committed record is deleted before its retention",
     ),
     by_rollback_sim(
@@ -553,17 +556,17 @@ pub const ALL: &[Mutant] = &[
     ),
     by_sim_with(
         "balancer_ignores_racks",
-        "--balancer --only crash --without groups",
+        "--with balancer --only crash --without groups",
         "the balancer weakens no partition",
     ),
     by_sim_with(
         "balancer_trusts_its_plan",
-        "--balancer --only reassign,crash --without groups",
+        "--with balancer --only reassign,crash --without groups",
         "no process raises an alarm",
     ),
     by_long_search(
         "time_index_not_confirmed",
-        "--tiered --only damage-file --topology 1+3 --without groups",
+        "--with tiering --only damage-file --topology 1+3 --without groups",
         "no log start passes retained records",
     ),
     by_long_search(

@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use harness::cluster::Cluster;
 use harness::tools::conformance;
 use sim::corpus;
-use sim::plan::{Constraints, FaultKind};
+use sim::plan::{Constraints, FaultKind, Feature};
 use sim::seed_search::{SearchConfig, search_seeds};
 
 use super::{all_features, drill, feature_levels, private_apis};
@@ -110,7 +110,7 @@ fn simulate_upgrades() -> Result<String> {
             FaultKind::LoseIsr,
             FaultKind::TransferLeadership,
         ]),
-        ..Constraints::default()
+        ..Constraints::from_features(Feature::BASE)
     };
     let found = search_seeds(&SearchConfig {
         first: 1,

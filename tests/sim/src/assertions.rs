@@ -71,6 +71,10 @@ pub fn assert_covers<Goal: Debug>(
 #[must_use]
 pub fn parse_runs(arguments: &str) -> Vec<(u64, Constraints)> {
     let runs = Runs::try_parse_from(arguments.split_whitespace()).expect("a test has valid options");
+    assert!(
+        runs.plan.features.is_some(),
+        "{arguments} needs --features, or a new feature could change its plan"
+    );
     let limits = runs.plan.constraints().expect("a test has valid values");
     let seeds = runs.first..runs.first + runs.seeds;
     seeds.map(|seed| (seed, limits.clone())).collect()
@@ -94,25 +98,36 @@ fn passing_run(seed: u64, limits: &Constraints) -> RunOutcome {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::{FaultKind, Feature};
+
+    fn plan_of(arguments: &str) -> Plan {
+        let (seed, limits) = parse_runs(arguments).remove(0);
+        Plan::generate(seed, &limits)
+    }
 
     #[test]
     fn a_replay_command_selects_the_same_run() {
-        let runs = parse_runs("7 --topology 1+3 --script crash@3000+500/102,rollback@4000+100 --order 4");
-        let command = replay_command(runs[0].0, &runs[0].1);
-        assert_eq!(parse_runs(command.trim_start_matches("cargo sim")), runs);
+        let scripted = "7 --topology 1+3 --script crash@3000+500/102,rollback@4000+100 --order 4 --with mirror --features base";
+        let mut runs = parse_runs(scripted);
+        runs.extend(parse_runs("7 --only crash --faults= --trouble --features none"));
+        runs.extend((1..20).map(|seed| (seed, Constraints::default())));
+        for (seed, limits) in runs {
+            let command = replay_command(seed, &limits);
+            let replayed = plan_of(command.trim_start_matches("cargo sim"));
+            assert_eq!(replayed, Plan::generate(seed, &limits), "{command}");
+        }
+    }
+
+    /// Every pinned run may have what these lists contain.
+    #[test]
+    fn a_new_feature_or_kind_of_fault_is_in_no_pinned_run() {
+        let without_feature = FaultKind::ALL.iter().filter(|kind| kind.feature().is_none());
+        assert_eq!((Feature::BASE.len(), without_feature.count()), (20, 18));
     }
 
     #[test]
     fn another_order_keeps_the_plan() {
-        let plan = |order| {
-            Plan::generate(
-                7,
-                &Constraints {
-                    order,
-                    ..Constraints::default()
-                },
-            )
-        };
+        let plan = |order| plan_of(&format!("7 --features base --order {order}"));
         assert_ne!(plan(1).order_seed(), 7);
         assert_eq!(Plan { order: 0, ..plan(1) }, plan(0));
     }

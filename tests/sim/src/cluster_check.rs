@@ -47,15 +47,15 @@ struct Effects {
     stops_quorum: bool,
 }
 
-/// Causes every single failure in the placement of each seed, each in a cluster of its own.
+/// Causes every single failure in each placement, each in a cluster of its own.
 ///
 /// # Panics
 /// If a failure has an effect that was not predicted, or lacks one that was.
-pub fn assert_forecasts(seeds: impl IntoIterator<Item = u64>) -> Tally {
+pub fn assert_forecasts(placements: impl IntoIterator<Item = Placement>) -> Tally {
     let mut tally = Tally::default();
     let mut mismatches = Vec::new();
-    for seed in seeds {
-        let placement = Placement::generate(seed);
+    for placement in placements {
+        let seed = placement.plan.seed;
         for (target, ending) in failures(&placement) {
             let (predicted, observed) = run(&placement, &target, ending);
             if predicted != observed {
@@ -202,7 +202,7 @@ fn node_facts(placement: &Placement) -> NodeFacts {
     let voter = |id: i32| {
         let rack = placement.controller_racks.iter().find(|(other, _)| *other == id);
         let voter = Voter {
-            is_available: placement.degradation != Degradation::ControllerDown(id),
+            is_available: (placement.degradation, placement.degraded) != (Degradation::ControllerDown, id),
             rack: rack.map(|(_, rack)| rack.clone()),
         };
         (ControllerId(id), voter)

@@ -1,6 +1,6 @@
 //! Enums whose variants have names in reports and on the command line.
 
-/// Defines an enum with `ALL`, `name` and `from_name`.
+/// Defines an enum with `ALL`, `name` and `FromStr`.
 macro_rules! named_enum {
     ($(#[$enum_doc:meta])* $type:ident { $($(#[$doc:meta])* $variant:ident = $name:literal,)+ }) => {
         $(#[$enum_doc])*
@@ -22,11 +22,17 @@ macro_rules! named_enum {
                     $(Self::$variant => $name),+
                 }
             }
+        }
 
-            /// Returns the variant with this name.
-            #[must_use]
-            pub fn from_name(name: &str) -> Option<Self> {
-                Self::ALL.iter().copied().find(|variant| variant.name() == name)
+        impl std::str::FromStr for $type {
+            type Err = String;
+
+            fn from_str(name: &str) -> Result<Self, String> {
+                let found = Self::ALL.iter().copied().find(|variant| variant.name() == name);
+                found.ok_or_else(|| {
+                    let names: Vec<&str> = Self::ALL.iter().map(|variant| variant.name()).collect();
+                    format!("{name} is none of {}", names.join(", "))
+                })
             }
         }
     };

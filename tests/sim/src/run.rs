@@ -4,7 +4,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use crate::coverage::Coverage;
-use crate::plan::{Constraints, Extension, Plan};
+use crate::plan::{Constraints, Feature, Plan};
 use crate::timeline::TimelineEntry;
 use crate::watch::log_lines;
 use crate::world::{RunStats, Violation, World};
@@ -120,12 +120,10 @@ pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constrain
         }
         size /= 2;
     }
-    for extra in Extension::ALL
-        .iter()
-        .filter(|extra| !limits.without.contains(extra))
-    {
+    best = Plan::pin(seed, &best);
+    for feature in best.clone().features() {
         let mut limits = best.clone();
-        limits.without.push(*extra);
+        limits.without.push(feature);
         if let Some(outcome) = attempt(&limits) {
             best = limits;
             shortest = outcome;
@@ -143,55 +141,43 @@ pub fn shrink(seed: u64, limits: &Constraints, first: &RunOutcome) -> (Constrain
     (best, shortest)
 }
 
-/// Returns the command that replays a seed under the given constraints.
+/// Returns the command that replays a seed under the given constraints. It names its features, so a test can keep it.
 #[must_use]
 pub fn replay_command(seed: u64, limits: &Constraints) -> String {
     let mut command = format!("cargo sim {seed}");
     if let Some(only) = &limits.only {
-        let names: Vec<&str> = only.iter().map(|kind| kind.name()).collect();
-        command += &format!(" --only {}", names.join(","));
+        command += &format!(" --only {}", list(only.iter().map(|kind| kind.name())));
     }
     if let Some(topology) = limits.topology {
         command += &format!(" --topology {}+{}", topology.controllers, topology.brokers);
     }
     if let Some(faults) = &limits.faults {
-        let indexes: Vec<String> = faults.iter().map(ToString::to_string).collect();
-        command += &format!(" --faults {}", indexes.join(","));
+        command += &format!(" --faults={}", list(faults));
     }
     if let Some(longest) = limits.safety_max {
         command += &format!(" --safety-ms {}", longest.as_millis());
     }
     if !limits.script.is_empty() {
-        let faults: Vec<String> = limits.script.iter().map(ToString::to_string).collect();
-        command += &format!(" --script {}", faults.join(","));
+        command += &format!(" --script {}", list(&limits.script));
     }
     if limits.order > 0 {
         command += &format!(" --order {}", limits.order);
     }
-    if limits.tiered {
-        command += " --tiered";
-    }
-    if limits.compacted_mirror {
-        command += " --compacted-mirror";
-    }
-    if limits.balancer {
-        command += " --balancer";
-    }
-    if limits.librdkafka {
-        command += " --librdkafka";
-    }
-    if limits.mirror {
-        command += " --mirror";
-    }
-    if limits.diskless {
-        command += " --diskless";
-    }
     if limits.benign_faults {
         command += " --trouble";
     }
-    if !limits.without.is_empty() {
-        let names: Vec<&str> = limits.without.iter().map(|extra| extra.name()).collect();
-        command += &format!(" --without {}", names.join(","));
+    if !limits.with.is_empty() {
+        command += &format!(
+            " --with {}",
+            list(limits.with.iter().map(|feature| feature.name()))
+        );
     }
-    command
+    let features = list(Plan::pin(seed, limits).features().map(Feature::name));
+    let features = if features.is_empty() { "none" } else { &features };
+    format!("{command} --features {features}")
+}
+
+fn list(items: impl IntoIterator<Item = impl ToString>) -> String {
+    let texts: Vec<String> = items.into_iter().map(|item| item.to_string()).collect();
+    texts.join(",")
 }

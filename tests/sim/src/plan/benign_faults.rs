@@ -30,6 +30,7 @@ impl Plan {
         }
         self.has_benign_faults = true;
         self.witnesses = true;
+        self.has_fast_fencing = true;
         self.upgrades = false;
         self.unclean = false;
         self.groups = None;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Constraints, FIRST_LIBRDKAFKA_SEED, Fault, FaultKind, Plan, is_enabled};
+use super::{Constraints, Fault, FaultKind, Feature, Plan};
 use crate::rng::Rng;
 
 /// These faults kill no broker, which could forget a loss that it has not reported yet.
@@ -17,11 +17,10 @@ const OTHER_FAULTS: [FaultKind; 6] = [
 
 impl Plan {
     pub(super) fn exceeds_guarantee(&self, limits: &Constraints) -> bool {
-        let is_allowed =
-            (self.seed >= FIRST_LIBRDKAFKA_SEED && !limits.benign_faults) || limits.only.is_some();
-        let wants_other_workload =
-            limits.tiered || limits.diskless || limits.mirror || limits.compacted_mirror || limits.balancer;
-        is_allowed && !wants_other_workload && is_enabled(self.seed, limits, FaultKind::ExcessPowerLoss, 60)
+        let wants_other_workload = limits.with.iter().any(|feature| *feature != Feature::Librdkafka);
+        !limits.benign_faults
+            && !wants_other_workload
+            && limits.draws_fault(self.seed, FaultKind::ExcessPowerLoss, 60)
     }
 
     /// Allows unclean elections, with short timeouts.

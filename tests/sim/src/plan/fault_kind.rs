@@ -1,10 +1,10 @@
 //! The kinds of fault, and their names on the command line.
 
-use super::extension::Extension;
+use super::feature::Feature;
 use crate::named_enum::named_enum;
 
 named_enum! {
-    /// A kind of fault. Plans depend on the order, so a new kind goes last.
+    /// A kind of fault. Plans depend on the order, so a new kind goes last. It must belong to a new [`Feature`].
     FaultKind {
         /// A process is killed while its host stays up.
         Crash = "crash",
@@ -120,55 +120,47 @@ named_enum! {
     }
 }
 
-impl std::str::FromStr for FaultKind {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        Self::from_name(name).ok_or_else(|| {
-            let names: Vec<&str> = Self::ALL.iter().map(|kind| kind.name()).collect();
-            format!("no fault {name}; there are {}", names.join(", "))
-        })
-    }
-}
-
 impl FaultKind {
     /// Returns true for an operator's action. These are selected from their own random stream.
     pub(super) fn is_operator_action(self) -> bool {
         self == Self::DeleteTopic
     }
 
-    /// Returns the extension that enables this kind, if it belongs to one.
-    pub(super) fn extension(self) -> Option<Extension> {
+    /// Returns the feature that enables this kind, if it belongs to one.
+    pub(crate) fn feature(self) -> Option<Feature> {
         match self {
-            Self::BitRot => Some(Extension::BitRot),
-            Self::AlterConfigs => Some(Extension::Configs),
-            Self::FailedSync | Self::NoSpaceAtSync => Some(Extension::FailedSyncs),
-            Self::DeleteRecords => Some(Extension::Deletions),
-            Self::WriteToMirror => Some(Extension::Mirror),
-            Self::NearlyFullDisk => Some(Extension::NearlyFullDisks),
-            Self::BrokenDisk => Some(Extension::Directories),
-            Self::LongOutage => Some(Extension::LongOutages),
-            Self::StopAll => Some(Extension::StopAll),
-            Self::CrashAll | Self::PowerLossAll => Some(Extension::CrashAll),
-            Self::ExcessPowerLoss => Some(Extension::ExcessPowerLoss),
-            Self::Reassign | Self::CancelStuckMove => Some(Extension::Reassign),
-            Self::CleanerCrash => Some(Extension::Compaction),
-            Self::Upgrade => Some(Extension::Upgrades),
-            Self::DamageFile => Some(Extension::FileDamage),
-            Self::Rollback | Self::LossyRecovery => Some(Extension::Rollback),
-            Self::LoseCheckpoints => Some(Extension::Retention),
-            Self::MoveLogs => Some(Extension::Moves),
-            Self::MemberCrash => Some(Extension::ConsumerProtocol),
-            Self::WorkerCrash => Some(Extension::ShareGroups),
-            Self::ThreadCrash => Some(Extension::StreamsGroups),
-            Self::StoreOutage
-            | Self::FlakyStore
-            | Self::DamageObjects
-            | Self::AlterTiering
-            | Self::RestoreTiered => Some(Extension::Tiering),
-            Self::WipeAll | Self::PauseLeader | Self::Restore => Some(Extension::Diskless),
-            Self::LoseIsr => Some(Extension::Unclean),
-            Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Extension::Witnesses),
+            Self::BitRot => Some(Feature::BitRot),
+            Self::AlterConfigs => Some(Feature::Configs),
+            Self::FailedSync => Some(Feature::FailedSyncs),
+            Self::NoSpaceAtSync => Some(Feature::NoSpaceAtSync),
+            Self::DeleteRecords => Some(Feature::Deletions),
+            Self::WriteToMirror => Some(Feature::WriteToMirror),
+            Self::NearlyFullDisk => Some(Feature::NearlyFullDisks),
+            Self::BrokenDisk => Some(Feature::Directories),
+            Self::LongOutage => Some(Feature::LongOutages),
+            Self::StopAll => Some(Feature::StopAll),
+            Self::CrashAll => Some(Feature::CrashAll),
+            Self::PowerLossAll => Some(Feature::PowerLossAll),
+            Self::ExcessPowerLoss => Some(Feature::ExcessPowerLoss),
+            Self::Reassign => Some(Feature::Reassign),
+            Self::CancelStuckMove => Some(Feature::CancelStuckMove),
+            Self::CleanerCrash => Some(Feature::Compaction),
+            Self::Upgrade => Some(Feature::Upgrades),
+            Self::DamageFile => Some(Feature::FileDamage),
+            Self::Rollback => Some(Feature::Rollback),
+            Self::LossyRecovery => Some(Feature::LossyRecovery),
+            Self::LoseCheckpoints => Some(Feature::Retention),
+            Self::MoveLogs => Some(Feature::Moves),
+            Self::MemberCrash => Some(Feature::ConsumerProtocol),
+            Self::WorkerCrash => Some(Feature::ShareGroups),
+            Self::ThreadCrash => Some(Feature::StreamsGroups),
+            Self::StoreOutage | Self::FlakyStore | Self::DamageObjects | Self::AlterTiering => {
+                Some(Feature::Tiering)
+            }
+            Self::RestoreTiered => Some(Feature::RestoreTiered),
+            Self::WipeAll | Self::PauseLeader | Self::Restore => Some(Feature::Diskless),
+            Self::LoseIsr => Some(Feature::Unclean),
+            Self::PartitionHosts | Self::BusyController | Self::RestartHalf => Some(Feature::Witnesses),
             _ => None,
         }
     }

@@ -2,11 +2,8 @@
 
 use std::time::Duration;
 
-use super::{Constraints, Fault, FaultKind, Plan, is_enabled};
+use super::{Constraints, Fault, FaultKind, Plan};
 use crate::rng::Rng;
-
-/// The plans of lower seeds have a long outage only on request.
-const FIRST_SEED: u64 = 20_200_000;
 
 const DURATION: Duration = Duration::from_secs(36);
 
@@ -14,8 +11,7 @@ impl Plan {
     /// Extends the safety phase of some runs by one long fault.
     pub(super) fn add_long_outage(&mut self, limits: &Constraints) {
         self.faults.retain(|fault| fault.kind != FaultKind::LongOutage);
-        let is_allowed = self.seed >= FIRST_SEED || limits.only.is_some();
-        if !is_allowed || !is_enabled(self.seed, limits, FaultKind::LongOutage, 80) {
+        if !limits.draws_fault(self.seed, FaultKind::LongOutage, 80) {
             return;
         }
         let mut kinds = vec![FaultKind::FullDisk, FaultKind::PartitionBrokers];

@@ -3,12 +3,13 @@
 
 mod balancer;
 mod benign_faults;
+mod constraints;
 mod consumer_group;
 mod deletions;
 mod diskless;
 mod excess_power_loss;
-mod extension;
 mod fault_kind;
+mod feature;
 mod long_outage;
 mod mirror;
 mod overrides;
@@ -26,13 +27,14 @@ use coordinators::transaction::TransactionVersion;
 use local_log::{CleanerLimits, OffsetMapSize};
 
 pub use self::balancer::BalancerPlan;
+pub use self::constraints::{Constraints, Topology};
 pub use self::consumer_group::ConsumerGroupPlan;
 pub use self::deletions::DeletionPlan;
 pub use self::diskless::{DisklessPlan, TopicKind};
-pub use self::extension::Extension;
 pub use self::fault_kind::FaultKind;
+pub use self::feature::Feature;
 pub use self::mirror::MirrorPlan;
-pub use self::placement::{Degradation, Placement};
+pub use self::placement::{Degradation, Placement, Storage};
 pub use self::retention::RetentionPlan;
 pub use self::script::{FIRST_BROKER_ID, ScriptedFault};
 pub use self::share_group::ShareGroupPlan;
@@ -42,29 +44,6 @@ use crate::client::{MemberConfig, TxnProducerConfig};
 use crate::network::LinkProfile;
 use crate::rng::Rng;
 
-/// The corpus and the mutants rely on the plans of lower seeds, which are therefore tiered only on request.
-const FIRST_TIERED_SEED: u64 = 1000;
-/// The same for diskless topics.
-const FIRST_DISKLESS_SEED: u64 = 15_900_000;
-/// The same for mirrors.
-const FIRST_MIRROR_SEED: u64 = 20_108_000;
-/// The same for mirrors of compacted topics.
-const FIRST_COMPACTED_MIRROR_SEED: u64 = 20_170_000;
-/// The same for streams groups.
-const FIRST_STREAMS_SEED: u64 = 20_110_300;
-/// The same for crashes of all brokers.
-const FIRST_CRASH_ALL_SEED: u64 = 20_120_000;
-/// The same for `acks=1`, deletions from plain topics, transactional members and the faults from `no-space-at-sync` on.
-const FIRST_ACKS_ONE_SEED: u64 = 20_175_000;
-/// The first seed that may have lazily created logs or late syncs, or cut the power of all brokers.
-const FIRST_LAZY_LOGS_SEED: u64 = 20_207_100;
-/// The first seed that may have a balancer, or fence a killed broker at once.
-const FIRST_BALANCER_SEED: u64 = 20_226_000;
-/// The first seed that may have a producer like librdkafka's, cancel a stuck move, or exceed the guarantee.
-const FIRST_LIBRDKAFKA_SEED: u64 = 20_300_000;
-/// The first seed with damaged files, and with losses during a recovery of the quorum.
-const FIRST_FILE_DAMAGE_SEED: u64 = 20_400_000;
-
 /// A scheduled fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fault {
@@ -73,23 +52,6 @@ pub struct Fault {
     pub duration: Duration,
     /// Randomness that selects the target and the details.
     pub entropy: u64,
-}
-
-/// The number of nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Topology {
-    /// Controllers: 1 to 5.
-    pub controllers: usize,
-    /// Brokers: 1 to 7.
-    pub brokers: usize,
-}
-
-impl Topology {
-    /// Creates a topology.
-    #[must_use]
-    pub const fn new(controllers: usize, brokers: usize) -> Self {
-        Self { controllers, brokers }
-    }
 }
 
 /// Consumer groups, and the topic of their coordinators.
@@ -127,44 +89,8 @@ pub struct CompactionPlan {
     pub policy: local_log::CompactionConfig,
     /// The cleaner's memory limits.
     pub limits: CleanerLimits,
-}
-
-/// Overrides of what the seed would generate.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Constraints {
-    /// Only these kinds of faults.
-    pub only: Option<Vec<FaultKind>>,
-    pub topology: Option<Topology>,
-    /// Only the faults at these indexes of the plan.
-    pub faults: Option<Vec<usize>>,
-    /// Maximum duration of the safety phase.
-    pub safety_max: Option<Duration>,
-    /// Extensions to leave out.
-    pub without: Vec<Extension>,
-    /// Replace the seed's faults with a minute of benign faults that lose no host.
-    pub benign_faults: bool,
-    /// Give every run tiered topics.
-    pub tiered: bool,
-    /// Give every run diskless topics.
-    pub diskless: bool,
-    /// Give every run a mirror.
-    pub mirror: bool,
-    /// Give every run a mirror of a compacted topic.
-    pub compacted_mirror: bool,
-    /// Give every run a balancer, and enough brokers for it.
-    pub balancer: bool,
-    /// Give every run a producer that follows librdkafka's rules.
-    pub librdkafka: bool,
-    /// These faults replace the seed's, unless the list is empty.
-    pub script: Vec<ScriptedFault>,
-    /// Selects one of the orders in which the events of the same plan can happen.
-    pub order: u64,
-}
-
-impl Constraints {
-    fn requires(&self, kind: FaultKind) -> bool {
-        self.only.as_ref().is_some_and(|only| only.contains(&kind))
-    }
+    /// If set, every third crash of the cleaner waits for a sync.
+    pub crashes_at_syncs: bool,
 }
 
 /// The plan of a whole run.
@@ -258,7 +184,6 @@ impl Plan {
         let mut rng = Rng::new(seed, "plan");
         let topology = topology(&mut rng, limits);
         let replication = topology.brokers.min(3);
-        let count = |rng: &mut Rng, from, to| usize::try_from(rng.between(from, to)).expect("few");
         let millis = Duration::from_millis;
         let mut plan = Self {
             seed,
@@ -289,19 +214,15 @@ impl Plan {
             idempotent: count(&mut rng, 1, 3),
             non_idempotent: count(&mut rng, 0, 1),
             has_acks_one: false,
-            has_librdkafka: has_librdkafka(seed, limits),
+            has_librdkafka: limits.draws(seed, Feature::Librdkafka, 600),
             consumers: count(&mut rng, 1, 2),
             produce_interval: millis(*rng.pick(&[20, 50, 100])),
             follower_reads_per_mille: *rng.pick(&[0, 100, 500]),
-            groups: if limits.without.contains(&Extension::Groups) {
-                None
-            } else {
-                groups(seed, limits)
-            },
+            groups: groups(seed, limits),
             compaction: compaction(seed, limits),
             transactions: transactions(seed, limits),
             retention: has_retention(seed, limits).then(|| RetentionPlan::generate(seed)),
-            upgrades: is_enabled(seed, limits, FaultKind::Upgrade, 150),
+            upgrades: limits.draws_fault(seed, FaultKind::Upgrade, 150),
             unclean: false,
             deletions: None,
             tiering: None,
@@ -309,8 +230,8 @@ impl Plan {
             balancer: None,
             racks: Vec::new(),
             has_fast_fencing: false,
-            witnesses: !limits.without.contains(&Extension::Witnesses),
-            leases: !limits.without.contains(&Extension::Leases) && Rng::new(seed, "leases").per_mille(600),
+            witnesses: limits.allows(Feature::Witnesses),
+            leases: limits.draws(seed, Feature::Leases, 600),
             has_benign_faults: false,
             link_profile: link_profile(&mut rng),
             refused_per_mille: *rng.pick(&[0, 0, 20, 100]),
@@ -321,6 +242,20 @@ impl Plan {
         plan.add_workloads(limits);
         plan.add_faults(limits);
         plan.restricted(limits)
+    }
+
+    /// Returns constraints with the same plan that allow only the features that it needs, so that no new one can change it.
+    #[must_use]
+    pub fn pin(seed: u64, limits: &Constraints) -> Constraints {
+        let plan = Self::generate(seed, limits);
+        let mut pinned = limits.clone();
+        for feature in limits.features() {
+            pinned.without.push(feature);
+            if Self::generate(seed, &pinned) != plan {
+                pinned.without.pop();
+            }
+        }
+        pinned
     }
 
     fn add_faults(&mut self, limits: &Constraints) {
@@ -339,30 +274,21 @@ impl Plan {
         if self.exceeds_guarantee(limits) {
             return self.prepare_excess_power_loss();
         }
-        if self.seed >= FIRST_LAZY_LOGS_SEED {
-            self.has_lazy_logs = is_drawn(self.seed, limits, Extension::LazyLogs, 500);
-            self.has_late_syncs =
-                self.flush_every_batch && is_drawn(self.seed, limits, Extension::LateSyncs, 500);
-        }
-        if is_drawn(self.seed, limits, Extension::AcksOne, 300) {
+        self.has_lazy_logs = limits.draws(self.seed, Feature::LazyLogs, 500);
+        self.has_late_syncs = self.flush_every_batch && limits.draws(self.seed, Feature::LateSyncs, 500);
+        if limits.draws(self.seed, Feature::AcksOne, 300) {
             self.has_acks_one = true;
             self.non_idempotent += 1;
         }
-        if is_enabled(self.seed, limits, FaultKind::LoseIsr, 60) || restores_tiered_topics(self.seed, limits)
+        if limits.draws_fault(self.seed, FaultKind::LoseIsr, 60) || restores_tiered_topics(self.seed, limits)
         {
             self.allow_unclean();
         }
         self.add_object_store(limits);
         self.add_deletions(limits);
         self.add_mirror(limits);
-        self.add_balancer(limits);
-    }
-
-    fn add_balancer(&mut self, limits: &Constraints) {
-        let is_recent = self.seed >= FIRST_BALANCER_SEED;
-        self.has_fast_fencing =
-            (is_recent || limits.benign_faults) && !limits.without.contains(&Extension::FastFencing);
-        if limits.balancer || (is_recent && is_drawn(self.seed, limits, Extension::Balancer, 300)) {
+        self.has_fast_fencing = limits.allows(Feature::FastFencing);
+        if limits.draws(self.seed, Feature::Balancer, 300) {
             self.balancer = Some(BalancerPlan::generate(self.seed));
         }
     }
@@ -374,10 +300,7 @@ impl Plan {
     }
 
     fn add_deletions(&mut self, limits: &Constraints) {
-        let is_wanted = match &limits.only {
-            Some(only) => only.contains(&FaultKind::DeleteRecords),
-            None => is_drawn(self.seed, limits, Extension::Deletions, 200),
-        };
+        let is_wanted = limits.draws_workload(self.seed, Feature::Deletions, 200);
         if is_wanted && self.tiering.is_none() && !self.unclean {
             self.deletions = Some(DeletionPlan::generate(self.seed));
             self.compaction = None;
@@ -424,15 +347,12 @@ impl Plan {
     }
 
     fn add_mirror(&mut self, limits: &Constraints) {
-        let is_selected =
-            self.seed >= FIRST_MIRROR_SEED && Rng::new(self.seed, "with a mirror").per_mille(250);
-        let is_wanted = limits.mirror || limits.compacted_mirror || is_selected;
-        if !is_wanted || self.unclean || limits.without.contains(&Extension::Mirror) {
+        let is_wanted =
+            limits.with.contains(&Feature::CompactedMirror) || limits.draws(self.seed, Feature::Mirror, 250);
+        if !is_wanted || self.unclean {
             return;
         }
-        let is_compacted = self.seed >= FIRST_COMPACTED_MIRROR_SEED
-            && Rng::new(self.seed, "a compacted source").per_mille(500);
-        self.mirror = Some(if limits.compacted_mirror || is_compacted {
+        self.mirror = Some(if limits.draws(self.seed, Feature::CompactedMirror, 500) {
             MirrorPlan::generate_compacted(self.seed)
         } else {
             MirrorPlan::generate(self.seed, self.safety)
@@ -481,7 +401,7 @@ impl Plan {
         let (operators, others): (Vec<FaultKind>, Vec<FaultKind>) = FaultKind::ALL
             .iter()
             .copied()
-            .filter(|kind| kind.extension().is_none())
+            .filter(|kind| kind.feature().is_none())
             .partition(|kind| kind.is_operator_action());
         let mut kinds: Vec<FaultKind> = others.into_iter().filter(|_| rng.per_mille(share)).collect();
         let mut operator_rng = Rng::new(seed, "operators");
@@ -503,38 +423,35 @@ impl Plan {
         }
         self.faults.sort_by_key(|fault| fault.at);
         if limits.only.is_none() {
-            self.generate_extension_faults(seed, limits);
+            self.generate_feature_faults(seed, limits);
         }
     }
 
-    /// Appends the faults of extensions after the others, so that existing fault indexes do not change.
-    fn generate_extension_faults(&mut self, seed: u64, limits: &Constraints) {
-        let extras = FaultKind::ALL
-            .iter()
-            .filter_map(|kind| Some((*kind, kind.extension()?)))
-            .filter(|(_, extra)| !limits.without.contains(extra));
-        for (kind, extension) in extras {
+    /// Appends the faults of features after the others, so that existing fault indexes do not change.
+    fn generate_feature_faults(&mut self, seed: u64, limits: &Constraints) {
+        for &kind in FaultKind::ALL {
+            let Some(feature) = kind.feature() else { continue };
             let mut rng = Rng::new(seed, kind.name());
             let is_selected = match kind {
-                _ if extension == Extension::Tiering && self.tiering.is_none() => false,
-                _ if extension == Extension::Diskless => self.diskless().is_some() && rng.per_mille(300),
+                _ if feature == Feature::Tiering => self.tiering.is_some() && rng.per_mille(500),
+                _ if feature == Feature::Diskless => self.diskless().is_some() && rng.per_mille(300),
+                _ if !limits.allows(feature) => false,
                 FaultKind::CleanerCrash => self.compaction.is_some(),
                 FaultKind::LoseCheckpoints => self.retention.is_some(),
                 FaultKind::MoveLogs => self.directories > 1 && rng.per_mille(500),
                 FaultKind::MemberCrash => self.consumer_group().is_some(),
                 FaultKind::WorkerCrash => self.share_group().is_some(),
                 FaultKind::ThreadCrash => self.streams_group().is_some(),
-                FaultKind::CrashAll => seed >= FIRST_CRASH_ALL_SEED && rng.per_mille(400),
-                FaultKind::PowerLossAll => seed >= FIRST_LAZY_LOGS_SEED && self.flush_every_batch,
-                FaultKind::NoSpaceAtSync => seed >= FIRST_ACKS_ONE_SEED && rng.per_mille(300),
-                FaultKind::DeleteRecords => seed >= FIRST_ACKS_ONE_SEED && self.deletes_plain_records(),
-                FaultKind::WriteToMirror => seed >= FIRST_ACKS_ONE_SEED && self.mirror.is_some(),
+                FaultKind::CrashAll => rng.per_mille(400),
+                FaultKind::PowerLossAll => self.flush_every_batch,
+                FaultKind::NoSpaceAtSync => rng.per_mille(300),
+                FaultKind::DeleteRecords => self.deletes_plain_records(),
+                FaultKind::WriteToMirror => self.mirror.is_some(),
                 FaultKind::RestoreTiered => restores_tiered_topics(seed, limits),
-                FaultKind::CancelStuckMove => seed >= FIRST_LIBRDKAFKA_SEED && rng.per_mille(300),
+                FaultKind::CancelStuckMove => rng.per_mille(300),
                 FaultKind::ExcessPowerLoss => false,
-                FaultKind::DamageFile => seed >= FIRST_FILE_DAMAGE_SEED && rng.per_mille(600),
-                FaultKind::LossyRecovery if limits.without.contains(&Extension::FileDamage) => false,
-                FaultKind::LossyRecovery => seed >= FIRST_FILE_DAMAGE_SEED && rng.per_mille(100),
+                FaultKind::DamageFile => rng.per_mille(600),
+                FaultKind::LossyRecovery => rng.per_mille(100),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,
                 FaultKind::Rollback => rng.per_mille(200),
@@ -619,69 +536,29 @@ impl Plan {
     }
 }
 
-/// Returns true if this is one of the few runs with a fault kind that shapes the whole run.
-fn is_enabled(seed: u64, limits: &Constraints, kind: FaultKind, per_mille: u64) -> bool {
-    let is_allowed = kind
-        .extension()
-        .is_some_and(|extra| !limits.without.contains(&extra));
-    match &limits.only {
-        Some(only) => only.contains(&kind),
-        None => is_allowed && Rng::new(seed, &format!("with {}", kind.name())).per_mille(per_mille),
-    }
-}
-
-/// Returns true if this is one of the runs with an extension that lower seeds never have.
-fn is_drawn(seed: u64, limits: &Constraints, extension: Extension, per_mille: u64) -> bool {
-    seed >= FIRST_ACKS_ONE_SEED
-        && !limits.without.contains(&extension)
-        && Rng::new(seed, &format!("with {}", extension.name())).per_mille(per_mille)
-}
-
 /// Such a run loses acknowledged records, like one with unclean elections.
 fn restores_tiered_topics(seed: u64, limits: &Constraints) -> bool {
-    let is_wanted = match &limits.only {
-        Some(only) => only.contains(&FaultKind::RestoreTiered),
-        None => !limits.benign_faults && is_drawn(seed, limits, Extension::Unclean, 120),
-    };
+    let is_wanted = !limits.benign_faults && limits.draws_workload(seed, Feature::RestoreTiered, 120);
     is_wanted && is_tiered(seed, limits) && !is_diskless(seed, limits)
 }
 
 fn is_tiered(seed: u64, limits: &Constraints) -> bool {
-    let is_selected = match &limits.only {
-        Some(only) => only
-            .iter()
-            .any(|kind| kind.extension() == Some(Extension::Tiering)),
-        None => {
-            seed >= FIRST_TIERED_SEED
-                && !limits.benign_faults
-                && Rng::new(seed, "with tiering").per_mille(250)
-        }
-    };
-    (limits.tiered || is_selected) && !limits.without.contains(&Extension::Tiering)
+    let per_mille = if limits.benign_faults { 0 } else { 250 };
+    limits.draws_workload(seed, Feature::Tiering, per_mille) || limits.requires(FaultKind::RestoreTiered)
 }
 
 fn is_diskless(seed: u64, limits: &Constraints) -> bool {
-    let is_selected = match &limits.only {
-        Some(only) => only
-            .iter()
-            .any(|kind| kind.extension() == Some(Extension::Diskless)),
-        None => {
-            seed >= FIRST_DISKLESS_SEED
-                && !limits.benign_faults
-                && !limits.tiered
-                && Rng::new(seed, "with diskless").per_mille(250)
-        }
+    let is_tiering_drawn = limits.allows(Feature::Tiering) && !limits.with.contains(&Feature::Tiering);
+    let per_mille = if is_tiering_drawn && !limits.benign_faults {
+        250
+    } else {
+        0
     };
-    let is_left_out = |extension: &Extension| matches!(extension, Extension::Tiering | Extension::Diskless);
-    (limits.diskless || is_selected) && !limits.without.iter().any(is_left_out)
-}
-
-fn has_librdkafka(seed: u64, limits: &Constraints) -> bool {
-    limits.librdkafka || (seed >= FIRST_LIBRDKAFKA_SEED && is_drawn(seed, limits, Extension::Librdkafka, 600))
+    limits.draws_workload(seed, Feature::Diskless, per_mille)
 }
 
 fn topology(rng: &mut Rng, limits: &Constraints) -> Topology {
-    let brokers: &[usize] = if limits.balancer {
+    let brokers: &[usize] = if limits.with.contains(&Feature::Balancer) {
         &[4, 4, 5, 6]
     } else {
         &[1, 2, 3, 3, 3, 4, 5, 7]
@@ -694,21 +571,22 @@ fn topology(rng: &mut Rng, limits: &Constraints) -> Topology {
 }
 
 fn has_retention(seed: u64, limits: &Constraints) -> bool {
-    is_enabled(seed, limits, FaultKind::LoseCheckpoints, 400)
+    limits.draws_fault(seed, FaultKind::LoseCheckpoints, 400)
 }
 
 fn directories(seed: u64, limits: &Constraints) -> usize {
-    if limits.without.contains(&Extension::Directories) {
-        1
-    } else {
-        usize::try_from(Rng::new(seed, "directories").between(1, 3)).expect("few")
-    }
+    let max = if limits.allows(Feature::Directories) { 3 } else { 1 };
+    count(&mut Rng::new(seed, "directories"), 1, max)
+}
+
+fn count(rng: &mut Rng, from: u64, to: u64) -> usize {
+    usize::try_from(rng.between(from, to)).expect("few")
 }
 
 fn groups(seed: u64, limits: &Constraints) -> Option<GroupPlan> {
     let mut rng = Rng::new(seed, "groups");
-    let count = |rng: &mut Rng, from, to| usize::try_from(rng.between(from, to)).expect("few");
-    rng.per_mille(700).then(|| GroupPlan {
+    let is_selected = limits.allows(Feature::Groups) && rng.per_mille(700);
+    is_selected.then(|| GroupPlan {
         members: (0..count(&mut rng, 1, 2))
             .map(|_| count(&mut rng, 1, 3))
             .collect(),
@@ -719,26 +597,21 @@ fn groups(seed: u64, limits: &Constraints) -> Option<GroupPlan> {
             commit_interval: Duration::from_millis(*rng.pick(&[50, 100, 300])),
             disruption_per_mille: *rng.pick(&[10, 30, 100]),
         },
-        consumer_group: is_enabled(seed, limits, FaultKind::MemberCrash, 400)
+        consumer_group: limits
+            .draws_fault(seed, FaultKind::MemberCrash, 400)
             .then(|| ConsumerGroupPlan::generate(seed)),
-        share_group: is_enabled(seed, limits, FaultKind::WorkerCrash, 400)
+        share_group: limits
+            .draws_fault(seed, FaultKind::WorkerCrash, 400)
             .then(|| ShareGroupPlan::generate(seed)),
-        streams_group: is_enabled(
-            seed,
-            limits,
-            FaultKind::ThreadCrash,
-            if seed >= FIRST_STREAMS_SEED { 400 } else { 0 },
-        )
-        .then(|| StreamsGroupPlan::generate(seed)),
+        streams_group: limits
+            .draws_fault(seed, FaultKind::ThreadCrash, 400)
+            .then(|| StreamsGroupPlan::generate(seed)),
     })
 }
 
 fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
-    let is_enabled = [Extension::Groups, Extension::Transactions]
-        .iter()
-        .all(|extra| !limits.without.contains(extra));
     let mut rng = Rng::new(seed, "transactions");
-    if groups(seed, limits).is_none() || !is_enabled || !rng.per_mille(700) {
+    if groups(seed, limits).is_none() || !limits.allows(Feature::Transactions) || !rng.per_mille(700) {
         return None;
     }
     let count = u32::try_from(rng.between(1, 3)).expect("few");
@@ -753,21 +626,20 @@ fn transactions(seed: u64, limits: &Constraints) -> Option<TransactionPlan> {
         pause: Duration::from_millis(*rng.pick(&[30, 100, 400])),
         early_abort_per_mille: *rng.pick(&[30, 100, 200]),
         changes_id: has_retention(seed, limits) && id.is_multiple_of(2),
-        is_member: is_drawn(seed, limits, Extension::TxnMembers, 500),
+        is_member: limits.draws(seed, Feature::TxnMembers, 500),
     };
     Some(TransactionPlan {
         producers: (0..count).map(txn_config).collect(),
         partitions: *rng.pick(&[1, 2]),
-        skips_verification: !limits.without.contains(&Extension::Unverified) && rng.per_mille(500),
+        skips_verification: limits.allows(Feature::Unverified) && rng.per_mille(500),
     })
 }
 
 fn compaction(seed: u64, limits: &Constraints) -> Option<CompactionPlan> {
     let mut rng = Rng::new(seed, "compaction");
-    let is_requested = (limits.only.as_ref()).is_some_and(|only| {
-        only.contains(&FaultKind::CleanerCrash) || only.contains(&FaultKind::LoseCheckpoints)
-    });
-    let is_selected = rng.per_mille(400) && !limits.without.contains(&Extension::Compaction);
+    let is_requested =
+        limits.requires(FaultKind::CleanerCrash) || limits.requires(FaultKind::LoseCheckpoints);
+    let is_selected = rng.per_mille(400) && limits.allows(Feature::Compaction);
     (is_requested || is_selected).then(|| CompactionPlan {
         segment_bytes: *rng.pick(&[1024, 2048]),
         policy: local_log::CompactionConfig {
@@ -784,6 +656,7 @@ fn compaction(seed: u64, limits: &Constraints) -> Option<CompactionPlan> {
             },
             buffer_bytes: *rng.pick(&[200, 4096]),
         },
+        crashes_at_syncs: limits.allows(Feature::CleanerSyncs),
     })
 }
 

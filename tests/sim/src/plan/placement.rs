@@ -5,7 +5,7 @@ use std::time::Duration;
 use controller_core::command::{NewTopic, ReplicaAssignment};
 use ids::BrokerId;
 
-use super::{Constraints, DisklessPlan, Extension, Plan, TieringPlan, Topology};
+use super::{Constraints, DisklessPlan, Plan, TieringPlan, Topology};
 use crate::network::LinkProfile;
 use crate::rng::Rng;
 use crate::setup::{self, FLUSH_MESSAGES, MIN_ISR};
@@ -17,10 +17,18 @@ const PARTITIONS: i32 = 2;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Degradation {
     None,
-    BrokerDown(i32),
+    BrokerDown,
     /// The broker runs, but reaches no other broker. Some partitions are moving to it.
-    BrokerCutOff(i32),
-    ControllerDown(i32),
+    BrokerCutOff,
+    /// Unless it is the only one.
+    ControllerDown,
+}
+
+/// The stores in which the topics of a placement keep their records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Storage {
+    Disks,
+    DisksAndObjectStore,
 }
 
 /// A cluster without a workload or faults of its own.
@@ -30,14 +38,19 @@ pub struct Placement {
     pub controller_racks: Vec<(i32, String)>,
     pub topics: Vec<NewTopic>,
     pub degradation: Degradation,
+    /// The ID of the node that the degradation affects.
+    pub degraded: i32,
 }
 
 impl Placement {
-    /// Generates the placement of a seed. Every third one has an object store.
+    /// Generates the placement of a seed.
     #[must_use]
-    pub fn generate(seed: u64) -> Self {
+    pub fn generate(seed: u64, storage: Storage, mut degradation: Degradation) -> Self {
         let mut rng = Rng::new(seed, "placement");
-        let topology = Topology::new(*rng.pick(&[1, 3, 3, 3]), *rng.pick(&[3, 3, 4, 5]));
+        let topology = Topology {
+            controllers: *rng.pick(&[1, 3, 3, 3]),
+            brokers: *rng.pick(&[3, 3, 4, 5]),
+        };
         let mut plan = quiet_plan(seed, topology);
         plan.directories = *rng.pick(&[1, 2]);
         plan.flush_every_batch = rng.per_mille(150);
@@ -54,7 +67,7 @@ impl Placement {
         let controller_racks = in_racks(&controllers);
         let mut topics =
             Vec::from_iter((0..LOCAL_TOPICS).map(|index| local_topic(index, &brokers, &mut rng)));
-        if seed.is_multiple_of(3) {
+        if storage == Storage::DisksAndObjectStore {
             let mut tiering = TieringPlan::generate(seed);
             tiering.diskless = Some(DisklessPlan::generate(seed).with_classic_topic());
             tiering.failed_per_mille = 0;
@@ -62,17 +75,19 @@ impl Placement {
             plan.tiering = Some(tiering);
             topics.extend(store_topics(&brokers, &mut rng));
         }
-        let degradation = match seed % 5 {
-            1 => Degradation::BrokerDown(*rng.pick(&brokers)),
-            2 | 4 => Degradation::BrokerCutOff(*rng.pick(&brokers)),
-            3 if controllers.len() > 1 => Degradation::ControllerDown(*rng.pick(&controllers)),
-            _ => Degradation::None,
+        let degraded = match degradation {
+            Degradation::ControllerDown => *rng.pick(&controllers),
+            _ => *rng.pick(&brokers),
         };
+        if degradation == Degradation::ControllerDown && controllers.len() == 1 {
+            degradation = Degradation::None;
+        }
         Self {
             plan,
             controller_racks,
             topics,
             degradation,
+            degraded,
         }
     }
 }
@@ -80,8 +95,7 @@ impl Placement {
 fn quiet_plan(seed: u64, topology: Topology) -> Plan {
     let limits = Constraints {
         topology: Some(topology),
-        without: Extension::ALL.to_vec(),
-        ..Constraints::default()
+        ..Constraints::from_features(&[])
     };
     Plan {
         topics: Vec::new(),

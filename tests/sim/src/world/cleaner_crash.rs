@@ -10,10 +10,6 @@ use super::World;
 /// About as many changes as it takes to replace two groups of segments.
 const CHANGES_MAX: u64 = 70;
 
-/// Few changes are syncs, so from this seed on, every third crash waits for one. The corpus and the mutants rely on the runs of
-/// lower seeds.
-const FIRST_SEED_FOR_SYNCS: u64 = 20_400_000;
-
 /// About as many syncs as it takes to replace two groups of segments.
 const SYNCS_MAX: u32 = 8;
 
@@ -33,7 +29,7 @@ impl World {
             return None;
         }
         let changes = u32::try_from((fault.entropy >> 32) % CHANGES_MAX).expect("few");
-        let (stopped_at, progress) = if self.plan.seed >= FIRST_SEED_FOR_SYNCS && changes % 3 == 0 {
+        let (stopped_at, progress) = if self.plan.compaction?.crashes_at_syncs && changes % 3 == 0 {
             let syncs = changes % SYNCS_MAX;
             let stopped_at = process.clean_until(at, |disk| disk.fail_after_only(DiskOp::Sync, syncs));
             (stopped_at, format!("{syncs} syncs"))

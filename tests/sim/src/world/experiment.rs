@@ -62,7 +62,7 @@ impl Experiment {
             stopped: Vec::new(),
         };
         experiment.create_topics(&placement.topics);
-        experiment.degrade(placement.degradation);
+        experiment.degrade(placement.degradation, placement.degraded);
         experiment
     }
 
@@ -238,12 +238,12 @@ impl Experiment {
         panic!("the topics do not accept writes:\n{}", self.trace());
     }
 
-    fn degrade(&mut self, degradation: Degradation) {
+    fn degrade(&mut self, degradation: Degradation, id: i32) {
         match degradation {
             Degradation::None => {}
-            Degradation::BrokerDown(id) => _ = self.world.crash(NodeId::Broker(id), NEVER),
-            Degradation::ControllerDown(id) => _ = self.world.crash(NodeId::Controller(id), NEVER),
-            Degradation::BrokerCutOff(id) => {
+            Degradation::BrokerDown => _ = self.world.crash(NodeId::Broker(id), NEVER),
+            Degradation::ControllerDown => _ = self.world.crash(NodeId::Controller(id), NEVER),
+            Degradation::BrokerCutOff => {
                 for other in self.world.brokers.keys().filter(|other| **other != id) {
                     self.world
                         .network

@@ -183,7 +183,7 @@ mod tests {
     use ids::{BrokerId, PartitionIndex, TopicId};
 
     use super::*;
-    use crate::plan::{Constraints, Plan};
+    use crate::plan::{Constraints, Feature, Plan};
 
     /// A rollback lost a log start offset that had moved past unflushed records, so a rebuild left them out.
     #[test]
@@ -197,7 +197,7 @@ mod tests {
             offset,
             payload: Vec::new(),
         };
-        let mut world = World::new(Plan::generate(1, &Constraints::default()));
+        let mut world = World::new(Plan::generate(1, &Constraints::from_features(Feature::BASE)));
         world.tiering.committed = (0..4).map(|offset| ((partition, offset), Vec::new())).collect();
         world.tiering.deleted_below.insert(partition, Offset(2));
         world

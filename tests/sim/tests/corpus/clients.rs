@@ -9,7 +9,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn a_consumer_catches_up_beside_idle_partitions() {
     assert_reaches(
-        "1683 --topology 1+1 --without groups,directories,leases --script store-outage@4000+2000",
+        "1683 --topology 1+1 --features witnesses --script store-outage@4000+2000",
         Pattern::of(IdlePartitionPostponed),
     );
 }
@@ -18,7 +18,7 @@ fn a_consumer_catches_up_beside_idle_partitions() {
 #[test]
 fn readers_outlive_the_broker_that_they_read_from() {
     assert_reaches(
-        "269 --topology 1+3 --without groups,directories,leases --script crash@3000+1000/101",
+        "269 --topology 1+3 --features witnesses --script crash@3000+1000/101",
         Pattern::of(KilledDuringFetch),
     );
 }
@@ -28,8 +28,7 @@ fn readers_outlive_the_broker_that_they_read_from() {
 #[test]
 fn requests_that_wait_for_an_election_do_not_multiply() {
     assert_reaches(
-        "179 --topology 1+3 --without groups,directories,leases \
-         --script isolate@3000+3000/101,crash@7000+1000/102",
+        "179 --topology 1+3 --features witnesses --script isolate@3000+3000/101,crash@7000+1000/102",
         Pattern::of(ProduceFailedAfterWait)
             .unless(Leader)
             .then(ProduceFailedAfterWait)
@@ -42,7 +41,7 @@ fn requests_that_wait_for_an_election_do_not_multiply() {
 #[test]
 fn responses_that_complete_together_are_sent_in_order() {
     assert_reaches(
-        "269 --topology 1+3 --without groups,directories,leases --script pause@3000+600/101",
+        "269 --topology 1+3 --features witnesses --script pause@3000+600/101",
         Pattern::of(ResponsesSentTogether),
     );
 }

@@ -10,7 +10,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
     assert_reaches(
-        "992 --topology 1+3 --without groups,directories,leases \
+        "992 --topology 1+3 --features compaction,witnesses \
          --script wipe@4000+200/101,pause@6000+600/103,crash@6400+2000/102",
         Pattern::of(EmptyBatchCopied)
             .during(Compacted)
@@ -24,8 +24,7 @@ fn new_replica_recognizes_a_duplicate_of_a_compacted_batch() {
 #[test]
 fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
     assert_reaches(
-        "578 --topology 1+3 --without groups,directories,leases \
-         --script wipe@5000+300/101,isolate@8000+3000/102",
+        "578 --topology 1+3 --features compaction,witnesses --script wipe@5000+300/101,isolate@8000+3000/102",
         Pattern::of(GapCopied)
             .during(Compacted)
             .then(BecameLeader)
@@ -39,7 +38,7 @@ fn a_leader_that_copied_a_compacted_log_finds_where_a_follower_diverges() {
 #[test]
 fn a_segment_has_no_batch_below_its_base_offset() {
     assert_reaches(
-        "446 --topology 1+3 --without groups,directories,leases \
+        "446 --topology 1+3 --features compaction,witnesses \
          --script isolate@2500+4000/101,full-disk@6000+2500/101",
         Pattern::of(GapCopied)
             .then(logged("a follower write failed"))

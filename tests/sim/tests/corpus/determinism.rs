@@ -24,7 +24,14 @@ fn assert_repeats(arguments: &str, mark: Mark) {
 
 #[test]
 fn runs_are_deterministic_for_a_seed() {
-    for seed in ["3", "7", "21", "20175002", "20175132"] {
+    for seed in [
+        "3 --features bit-rot,reassign,witnesses,rollback",
+        "7 --features stop-all,witnesses,rollback,leases",
+        "21 --features base",
+        "20175002 --features base,tiering,crash-all,acks-one,no-space-at-sync",
+        "20175132 --features base,tiering,diskless,mirror,streams-groups,crash-all,deletions,no-space-at-sync,\
+         write-to-mirror",
+    ] {
         assert_repeats(seed, Mark::PipelineHeld);
     }
 }
@@ -32,7 +39,7 @@ fn runs_are_deterministic_for_a_seed() {
 #[test]
 fn tiered_runs_are_deterministic_for_a_seed() {
     assert_repeats(
-        "1 --tiered --topology 1+2 --only flaky-store,crash --without groups",
+        "1 --topology 1+2 --only flaky-store,crash --with tiering --features witnesses",
         Mark::StoreChangedLate,
     );
 }
@@ -40,18 +47,14 @@ fn tiered_runs_are_deterministic_for_a_seed() {
 #[test]
 fn diskless_runs_are_deterministic_for_a_seed() {
     assert_repeats(
-        "1 --diskless --topology 1+2 --only flaky-store,crash --without groups",
+        "1 --topology 1+2 --only flaky-store,crash --with diskless --features witnesses",
         Mark::WalDeleted,
     );
 }
 
 #[test]
-fn only_high_seeds_are_diskless_by_chance() {
-    let is_diskless = |seed: &u64| {
-        Plan::generate(*seed, &Constraints::default())
-            .diskless()
-            .is_some()
-    };
-    assert_eq!((15_899_800..15_900_000).filter(is_diskless).count(), 0);
-    assert!((30..70).contains(&(15_900_000..15_900_200).filter(is_diskless).count()));
+fn a_quarter_of_the_lowest_seeds_are_diskless() {
+    let plans = (0..200).map(|seed| Plan::generate(seed, &Constraints::default()));
+    let diskless = plans.filter(|plan| plan.diskless().is_some());
+    assert!((30..70).contains(&diskless.count()));
 }

@@ -11,7 +11,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn recreated_topic_keeps_its_log() {
     assert_reaches(
-        "715 --topology 1+4 --without groups,directories,leases \
+        "715 --topology 1+4 --features compaction,witnesses \
          --script cut-controllers@3000+2000/101,delete-topic@3100+300",
         Pattern::of(TopicReplacedAtOnce).then(Opened).without(Started),
     );
@@ -22,8 +22,7 @@ fn recreated_topic_keeps_its_log() {
 #[test]
 fn truncated_records_do_not_return_after_a_power_loss() {
     assert_reaches(
-        "541 --topology 1+3 --without groups,directories,leases \
-         --script isolate@3000+3000/101,power-loss@7300+500/101",
+        "541 --topology 1+3 --features witnesses --script isolate@3000+3000/101,power-loss@7300+500/101",
         Pattern::of(Truncated)
             .unless(SyncsEveryBatch)
             .then(Replicated)
@@ -39,7 +38,7 @@ fn truncated_records_do_not_return_after_a_power_loss() {
 #[test]
 fn truncation_on_a_full_disk_updates_the_replica() {
     assert_reaches(
-        "454 --topology 1+3 --without groups,directories,leases \
+        "454 --topology 1+3 --features witnesses \
          --script isolate@3000+3000/101,full-disk@5500+2500/101,clean-stop@10000+1000/102",
         Pattern::of(Truncated)
             .during(DiskWithoutSpace)
@@ -54,7 +53,7 @@ fn truncation_on_a_full_disk_updates_the_replica() {
 #[test]
 fn truncation_on_a_full_disk_also_resets_producer_state() {
     assert_reaches(
-        "454 --topology 1+3 --without groups,directories,leases \
+        "454 --topology 1+3 --features witnesses \
          --script isolate@3000+3000/101,full-disk@5500+2500/101,clean-stop@10000+1000/102",
         Pattern::of(Truncated)
             .during(DiskWithoutSpace)
@@ -70,7 +69,7 @@ fn truncation_on_a_full_disk_also_resets_producer_state() {
 #[test]
 fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
     assert_reaches(
-        "20207141 --topology 1+1 --without groups,leases,mirror \
+        "20207141 --topology 1+1 --features directories,witnesses,late-syncs \
          --script slow-disk@2500+3000,failed-sync@4000+4000",
         Pattern::of(ClosedWithQueuedSync)
             .then(Stopped)
@@ -84,7 +83,7 @@ fn a_clean_shutdown_with_a_queued_sync_job_survives_a_power_loss() {
 #[test]
 fn a_full_truncation_on_a_full_disk_keeps_the_log_directory_online() {
     assert_reaches(
-        "12 --topology 1+3 --without groups,directories,leases \
+        "12 --topology 1+3 --features witnesses \
          --script isolate@3000+4000/101,delete-records@6000+100,delete-records@6300+100,\
          cramped-disk@6800+6000/101",
         Pattern::of(RestartedAtLogStart).during(DiskWithoutInodes),
@@ -95,8 +94,7 @@ fn a_full_truncation_on_a_full_disk_keeps_the_log_directory_online() {
 #[test]
 fn a_deletion_that_failed_on_a_full_disk_is_retried() {
     assert_reaches(
-        "71 --topology 1+1 --without groups,directories,leases \
-         --script cramped-disk@3000+1500,delete-topic@3300+3000",
+        "71 --topology 1+1 --features witnesses --script cramped-disk@3000+1500,delete-topic@3300+3000",
         Pattern::of(logged("cannot delete a log"))
             .then(logged("log deleted"))
             .without(Started),
@@ -108,8 +106,7 @@ fn a_deletion_that_failed_on_a_full_disk_is_retried() {
 #[test]
 fn retention_completes_on_a_full_disk() {
     assert_reaches(
-        "189 --topology 1+2 --only delete-records --without groups,directories,leases \
-         --script cramped-disk@5000+4000/101",
+        "189 --topology 1+2 --only delete-records --features witnesses --script cramped-disk@5000+4000/101",
         Pattern::of(logged("deleting old segments")).during(DiskWithoutInodes),
     );
 }
@@ -118,7 +115,7 @@ fn retention_completes_on_a_full_disk() {
 #[test]
 fn a_log_that_is_opened_again_is_recovered() {
     assert_reaches(
-        "269 --topology 1+4 --without groups,directories,leases \
+        "269 --topology 1+4 --features witnesses \
          --script clean-stop@2500+100/101,cramped-disk@6500+6000/101,reassign@6600+500,reassign@7200+500,\
          reassign@7800+500",
         Pattern::of(logged("cannot delete a log"))
@@ -132,7 +129,7 @@ fn a_log_that_is_opened_again_is_recovered() {
 #[test]
 fn a_leader_knows_the_epochs_of_all_its_records() {
     assert_reaches(
-        "205 --topology 1+1 --without groups,directories,leases \
+        "205 --topology 1+1 --features witnesses \
          --script delete-records@4000+100,full-disk@3950+300,power-loss@4100+500",
         Pattern::of(LogStartLost).then(BecameLeader).without(Started),
     );
@@ -142,7 +139,7 @@ fn a_leader_knows_the_epochs_of_all_its_records() {
 #[test]
 fn a_failed_sync_is_retried_while_the_cleaner_asks_for_more() {
     assert_reaches(
-        "92 --topology 1+1 --without groups,directories,leases \
+        "92 --topology 1+1 --features compaction,witnesses \
          --script no-space-at-sync@3000+100,no-space-at-sync@7000+1000",
         Pattern::of(LogSyncFailed)
             .during(Compacted)
@@ -156,7 +153,7 @@ fn a_failed_sync_is_retried_while_the_cleaner_asks_for_more() {
 #[test]
 fn a_follower_gets_the_high_watermark_again_after_a_failed_sync() {
     assert_reaches(
-        "267 --topology 1+3 --without groups,directories,leases \
+        "267 --topology 1+3 --features witnesses \
          --script no-space-at-sync@3000+1000/101,no-space-at-sync@4500+1000/102",
         Pattern::of(LogSyncFailed)
             .unless(Leader)
@@ -171,7 +168,7 @@ fn a_follower_gets_the_high_watermark_again_after_a_failed_sync() {
 #[test]
 fn a_batch_is_not_committed_when_its_sync_takes_the_replica_offline() {
     assert_reaches(
-        "308 --topology 1+1 --without groups,directories,leases --script failed-sync@3000+5000",
+        "308 --topology 1+1 --features witnesses --script failed-sync@3000+5000",
         Pattern::of(Appended)
             .during(SyncsEveryBatch)
             .then(LogSyncFailed)
@@ -186,7 +183,7 @@ fn a_batch_is_not_committed_when_its_sync_takes_the_replica_offline() {
 #[test]
 fn an_append_that_waits_for_its_sync_fails_when_its_partition_is_removed() {
     assert_reaches(
-        "2912 --topology 1+1 --without groups,directories,leases \
+        "2912 --topology 1+1 --features compaction,witnesses \
          --script slow-disk@2500+1500,delete-topic@3200+500",
         Pattern::of(RemovedBeforeSync).during(SyncsEveryBatch),
     );
@@ -196,8 +193,7 @@ fn an_append_that_waits_for_its_sync_fails_when_its_partition_is_removed() {
 #[test]
 fn two_syncs_without_space_that_are_far_apart_do_not_fail_the_disk() {
     assert_reaches(
-        "299 --topology 1+1 --without groups,directories,leases \
-         --script no-space-at-sync@3000+100,no-space-at-sync@7000+2000",
+        "299 --topology 1+1 --features witnesses --script no-space-at-sync@3000+100,no-space-at-sync@7000+2000",
         Pattern::of(LogSyncFailed)
             .unless(DiskWithoutSpace)
             .then(LogSyncFailed)
@@ -209,7 +205,7 @@ fn two_syncs_without_space_that_are_far_apart_do_not_fail_the_disk() {
 
 #[test]
 fn a_replica_with_a_damaged_file_copies_what_it_lacks() {
-    let runs = "20 --seeds 8 --only damage-file --topology 1+3 --without groups";
+    let runs = "20 --seeds 8 --only damage-file --topology 1+3 --features directories,witnesses,leases";
     assert_marks(&[runs], corpus::FILE_DAMAGE_MARKS);
 }
 
@@ -217,7 +213,8 @@ fn a_replica_with_a_damaged_file_copies_what_it_lacks() {
 #[test]
 fn an_intact_log_that_ends_within_the_gap_of_a_longer_one_leads() {
     assert_reaches(
-        "20410100",
+        "20410100 --features base,acks-one,long-outages,lazy-logs,fast-fencing,librdkafka,file-damage,\
+         cleaner-syncs,power-loss-all",
         Pattern::of(logged("a segment is missing or damaged"))
             .then(ElectedByItsLog)
             .during(AnotherLogShorter),

@@ -12,8 +12,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn broker_back_from_a_power_loss_is_not_relied_on_to_lead() {
     assert_reaches(
-        "269 --topology 1+3 --without groups,directories,leases \
-         --script power-loss@3000+2000/101,wipe@5050+500/102",
+        "269 --topology 1+3 --features witnesses --script power-loss@3000+2000/101,wipe@5050+500/102",
         Pattern::of(PowerLost)
             .during(SyncsEveryBatch)
             .then(WipeAttempted)
@@ -26,7 +25,7 @@ fn broker_back_from_a_power_loss_is_not_relied_on_to_lead() {
 #[test]
 fn broker_that_exits_on_a_full_disk_is_not_relied_on_to_lead() {
     assert_reaches(
-        "269 --topology 1+3 --without groups,directories,leases \
+        "269 --topology 1+3 --features witnesses \
          --script full-disk@3000+3000/101,clean-stop@3200+100/101,wipe@5500+500/102",
         Pattern::of(Failed)
             .during(DiskWithoutSpace)
@@ -41,7 +40,7 @@ fn broker_that_exits_on_a_full_disk_is_not_relied_on_to_lead() {
 #[test]
 fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
     assert_reaches(
-        "1341 --topology 1+3 --without groups,leases \
+        "1341 --topology 1+3 --features directories,witnesses \
          --script full-disk@3000+500/101,full-disk@3100+2000/101,wipe@4000+500/102",
         Pattern::of(SpaceFreed)
             .during(DiskWithoutSpace)
@@ -56,7 +55,7 @@ fn no_disk_is_wiped_while_another_broker_has_one_of_two_disk_faults_left() {
 #[test]
 fn shutdown_before_registration_keeps_the_clean_shutdown_marker() {
     assert_reaches(
-        "71 --topology 1+1 --without groups,directories,leases \
+        "71 --topology 1+1 --features witnesses \
          --script clean-stop@3000+100,crash@3300+4000/controller,clean-stop@6500+100",
         Pattern::of(Stopped)
             .unless(Unregistered)
@@ -73,7 +72,7 @@ fn shutdown_before_registration_keeps_the_clean_shutdown_marker() {
 #[test]
 fn registration_committed_after_shutdown_does_not_count_as_unclean() {
     assert_reaches(
-        "71 --topology 1+1 --without groups,directories,leases \
+        "71 --topology 1+1 --features witnesses \
          --script clean-stop@3000+100,busy-controller@3300+2000,clean-stop@5200+100",
         Pattern::of(Stopped)
             .during(Unregistered)
@@ -88,7 +87,7 @@ fn registration_committed_after_shutdown_does_not_count_as_unclean() {
 #[test]
 fn changing_min_isr_while_leaderless_keeps_an_electable_replica() {
     assert_reaches(
-        "401 --topology 1+2 --without groups,directories,leases \
+        "401 --topology 1+2 --features witnesses \
          --script crash@2500+4000/102,clean-stop@4500+100/101,alter-configs@4800+100,alter-configs@4900+100",
         Pattern::of(MinIsrRaised)
             .during(WithoutLeader)
@@ -100,7 +99,7 @@ fn changing_min_isr_while_leaderless_keeps_an_electable_replica() {
 #[test]
 fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
     assert_reaches(
-        "188 --topology 1+3 --without groups,directories,leases \
+        "188 --topology 1+3 --features witnesses \
          --script delete-topic@3000+500,slow-disk@3200+2000/101,broken-disk@3400+2000/101",
         Pattern::of(CreatedOnBrokerWithoutDirectory),
     );
@@ -110,7 +109,7 @@ fn a_topic_created_while_a_broker_has_no_log_directory_gets_a_leader() {
 #[test]
 fn a_failure_during_the_wait_for_a_lease_is_not_a_graceful_restart() {
     assert_reaches(
-        "541 --topology 1+3 --without groups,directories \
+        "541 --topology 1+3 --features witnesses,leases \
          --script crash@3000+5000/102,clean-stop@5000+100/101,broken-disk@5500+2000/101",
         Pattern::of(Mark::RestartLeaseDenied)
             .then(Failed)
@@ -123,7 +122,7 @@ fn a_failure_during_the_wait_for_a_lease_is_not_a_graceful_restart() {
 #[test]
 fn a_cancelled_reassignment_elects_the_best_log() {
     assert_reaches(
-        "88 --topology 1+5 --only lose-in-sync --without groups,directories,leases \
+        "88 --topology 1+5 --only lose-in-sync --features witnesses \
          --script crash-all@3000+5000,reassign@4600+300",
         Pattern::of(CancelledWithoutLeader).then(ElectedByItsLog),
     );
@@ -133,7 +132,7 @@ fn a_cancelled_reassignment_elects_the_best_log() {
 #[test]
 fn an_emptied_log_wins_after_all_brokers_have_crashed() {
     assert_reaches(
-        "361 --topology 1+3 --tiered --without groups,directories,leases \
+        "361 --topology 1+3 --with tiering --features witnesses \
          --script crash@2500+10000/103,clean-stop@4500+100/102,cut-brokers@4600+6000/102,\
          cut-brokers@4600+6000/102,cut-brokers@4600+6000/101,crash-all@9500+500/101",
         Pattern::of(FaultKind::CrashAll)
@@ -147,7 +146,7 @@ fn an_emptied_log_wins_after_all_brokers_have_crashed() {
 #[test]
 fn an_emptied_log_wins_an_election_against_a_shorter_log() {
     assert_reaches(
-        "361 --topology 1+3 --tiered --without groups,directories,leases \
+        "361 --topology 1+3 --with tiering --features witnesses \
          --script crash@2500+10000/103,clean-stop@4500+100/102,cut-brokers@4600+6000/102,\
          cut-brokers@4600+6000/102,cut-brokers@4600+6000/101,crash-all@9500+500/101",
         Pattern::of(ElectedByItsLog)
@@ -160,7 +159,7 @@ fn an_emptied_log_wins_an_election_against_a_shorter_log() {
 #[test]
 fn an_emptied_log_keeps_its_epoch_through_a_restart() {
     assert_reaches(
-        "361 --topology 1+3 --tiered --without groups,directories,leases \
+        "361 --topology 1+3 --with tiering --features witnesses \
          --script crash@2500+10000/103,clean-stop@4500+100/102,cut-brokers@4600+6000/102,\
          cut-brokers@4600+6000/102,cut-brokers@4600+6000/101,crash-all@9500+500/101",
         Pattern::of(Opened)
@@ -175,7 +174,7 @@ fn an_emptied_log_keeps_its_epoch_through_a_restart() {
 #[test]
 fn a_partition_that_lost_its_only_in_sync_disk_gets_an_unclean_election() {
     assert_reaches(
-        "20132069",
+        "20132069 --features base,mirror,streams-groups,crash-all",
         Pattern::of(UncleanElectionRequested).then(ElectedByItsLog),
     );
 }
@@ -184,7 +183,7 @@ fn a_partition_that_lost_its_only_in_sync_disk_gets_an_unclean_election() {
 #[test]
 fn a_log_that_continues_the_last_leaders_wins_against_a_later_epoch() {
     assert_reaches(
-        "1957801584 --without file-damage",
+        "1957801584 --features base,acks-one,balancer,fast-fencing,librdkafka",
         Pattern::of(FaultKind::LoseCheckpoints)
             .then(ElectedByItsLog)
             .during(AnotherLogShorter),

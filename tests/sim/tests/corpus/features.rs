@@ -5,52 +5,58 @@ use std::time::Duration;
 use sim::assertions::{assert_covers, assert_marks};
 use sim::corpus;
 use sim::coverage::Mark;
-use sim::plan::{Extension, FaultKind, Plan};
+use sim::plan::{FaultKind, Feature, Plan};
 use sim::run::RunOutcome;
 
-/// Features are enabled from certain seeds on, so a new one usually needs a higher seed here.
+/// A new feature needs a run here that names it.
 const SEEDS: &[&str] = &[
-    "20226000",
-    "20226047",
-    "20226116",
-    "20226211",
-    "20226270",
-    "20226530",
-    "20226847",
-    "20226908",
-    "20227025",
-    "20227186",
-    "20300000",
-    "20300003",
-    "20300012 --only failed-sync",
-    "20300045",
-    "20400007",
-    "317 --only lossy-recovery --topology 1+3 --without groups",
+    "20226000 --features base,tiering,diskless,mirror,crash-all,acks-one,deletions,txn-members,fast-fencing,\
+     no-space-at-sync,write-to-mirror",
+    "20226047 --features base,tiering,diskless,mirror,acks-one,fast-fencing,write-to-mirror",
+    "20226116 --features base,mirror,balancer,fast-fencing,write-to-mirror,power-loss-all",
+    "20226211 --features base,tiering,streams-groups,fast-fencing",
+    "20226270 --features base,mirror,deletions,lazy-logs,fast-fencing,compacted-mirror,write-to-mirror",
+    "20226530 --features base,tiering,diskless,mirror,streams-groups,crash-all,acks-one,deletions,balancer,\
+     fast-fencing,compacted-mirror,write-to-mirror",
+    "20226847 --features base,mirror,streams-groups,deletions,late-syncs,fast-fencing,compacted-mirror,\
+     write-to-mirror,power-loss-all",
+    "20226908 --features base,tiering,deletions,long-outages,lazy-logs,fast-fencing,restore-tiered",
+    "20227025 --features base,tiering,diskless,mirror,streams-groups,crash-all,late-syncs,balancer,\
+     fast-fencing,write-to-mirror,power-loss-all",
+    "20227186 --features base,tiering,diskless,streams-groups,acks-one,txn-members,lazy-logs,fast-fencing",
+    "20300000 --features witnesses,retention,librdkafka,excess-power-loss",
+    "20300003 --features base,crash-all,lazy-logs,fast-fencing,librdkafka,cancel-stuck-move",
+    "20300012 --only failed-sync --features groups,directories,witnesses,leases,lazy-logs,fast-fencing",
+    "20300045 --features base,txn-members,balancer,fast-fencing,cancel-stuck-move",
+    "20400007 --features base,crash-all,acks-one,lazy-logs,fast-fencing,file-damage",
+    "4 --topology 1+1 --only cleaner-crash --features cleaner-syncs",
+    "317 --only lossy-recovery --topology 1+3 --features directories,compaction,witnesses",
 ];
 
 #[derive(Debug)]
-enum Feature {
-    Extension(Extension),
+enum Goal {
+    Feature(Feature),
     Fault(FaultKind),
-    CompactedMirror,
 }
 
 #[test]
 fn fixed_corpus_passes_and_reaches_every_required_mark() {
-    let seeds = format!("{} --seeds {}", corpus::SEEDS.start, corpus::SEEDS.count());
-    assert_marks(&[&seeds, "65 --seeds 2"], &corpus::required());
+    let seeds = format!(
+        "{} --seeds {} --features base",
+        corpus::SEEDS.start,
+        corpus::SEEDS.count()
+    );
+    assert_marks(&[&seeds, "65 --seeds 2 --features base"], &corpus::required());
 }
 
 #[test]
-fn the_fixed_seeds_exercise_every_extension_and_every_kind_of_fault() {
-    let mut features = vec![Feature::CompactedMirror];
-    features.extend(Extension::ALL.iter().copied().map(Feature::Extension));
-    features.extend(FaultKind::ALL.iter().copied().map(Feature::Fault));
+fn the_fixed_seeds_exercise_every_feature_and_every_kind_of_fault() {
+    let mut goals = Vec::from_iter(Feature::ALL.iter().copied().map(Goal::Feature));
+    goals.extend(FaultKind::ALL.iter().copied().map(Goal::Fault));
 
-    assert_covers(SEEDS, &features, |feature, plan, outcome| match feature {
-        Feature::Extension(extension) => is_exercised(*extension, plan, outcome),
-        Feature::Fault(kind) => took_effect(*kind, plan, outcome),
-        Feature::CompactedMirror => outcome.coverage.count(Mark::MirrorPromotedWithoutForce) > 0,
+    assert_covers(SEEDS, &goals, |goal, plan, outcome| match goal {
+        Goal::Feature(feature) => is_exercised(*feature, plan, outcome),
+        Goal::Fault(kind) => took_effect(*kind, plan, outcome),
     });
 }
 
@@ -66,50 +72,62 @@ fn took_effect(kind: FaultKind, plan: &Plan, outcome: &RunOutcome) -> bool {
     })
 }
 
-fn is_exercised(extension: Extension, plan: &Plan, outcome: &RunOutcome) -> bool {
+fn is_exercised(feature: Feature, plan: &Plan, outcome: &RunOutcome) -> bool {
     let reached = |mark| outcome.coverage.count(mark) > 0;
     let injected = |kind| took_effect(kind, plan, outcome);
     let has_records = outcome.stats.acknowledged > 0;
-    match extension {
-        Extension::Groups => reached(Mark::OffsetReadBackElsewhere),
-        Extension::BitRot => injected(FaultKind::BitRot),
-        Extension::Configs => injected(FaultKind::AlterConfigs) && reached(Mark::LogConfigured),
-        Extension::FailedSyncs => reached(Mark::SyncFailed),
-        Extension::NearlyFullDisks => injected(FaultKind::NearlyFullDisk) && reached(Mark::DiskFull),
-        Extension::Directories => plan.directories > 1 && reached(Mark::DirectoryFailed),
-        Extension::StopAll => injected(FaultKind::StopAll) && reached(Mark::AllStopped),
-        Extension::Reassign => reached(Mark::Reassigned),
-        Extension::Compaction => reached(Mark::LogCleaned),
-        Extension::Transactions => reached(Mark::AbortedSkipped),
-        Extension::Upgrades => plan.upgrades && reached(Mark::LevelRaised),
-        Extension::Unclean => injected(FaultKind::LoseIsr),
-        Extension::Witnesses => reached(Mark::FencedForClosedPort),
-        Extension::Rollback => injected(FaultKind::Rollback),
-        Extension::Unverified => {
+    match feature {
+        Feature::Groups => reached(Mark::OffsetReadBackElsewhere),
+        Feature::BitRot => injected(FaultKind::BitRot),
+        Feature::Configs => injected(FaultKind::AlterConfigs) && reached(Mark::LogConfigured),
+        Feature::FailedSyncs => reached(Mark::SyncFailed),
+        Feature::NearlyFullDisks => injected(FaultKind::NearlyFullDisk) && reached(Mark::DiskFull),
+        Feature::Directories => plan.directories > 1 && reached(Mark::DirectoryFailed),
+        Feature::StopAll => injected(FaultKind::StopAll) && reached(Mark::AllStopped),
+        Feature::Reassign => reached(Mark::Reassigned),
+        Feature::Compaction => reached(Mark::LogCleaned),
+        Feature::Transactions => reached(Mark::AbortedSkipped),
+        Feature::Upgrades => plan.upgrades && reached(Mark::LevelRaised),
+        Feature::Unclean => injected(FaultKind::LoseIsr),
+        Feature::Witnesses => reached(Mark::FencedForClosedPort),
+        Feature::Rollback => injected(FaultKind::Rollback),
+        Feature::Unverified => {
             let transactions = plan.transactions.as_ref();
             transactions.is_some_and(|transactions| transactions.skips_verification)
                 && reached(Mark::ProducerFenced)
         }
-        Extension::Retention => plan.retention.is_some() && reached(Mark::OffsetExpired),
-        Extension::Moves => reached(Mark::LogMoved),
-        Extension::Leases => reached(Mark::RestartLeaseDenied),
-        Extension::ConsumerProtocol => reached(Mark::PartitionsRevoked),
-        Extension::ShareGroups => reached(Mark::ShareRedelivered),
-        Extension::Tiering => plan.diskless().is_none() && reached(Mark::RemoteRead),
-        Extension::Diskless => reached(Mark::WalReplayed),
-        Extension::Mirror => reached(Mark::MirrorLogStartMoved),
-        Extension::StreamsGroups => reached(Mark::TasksRevoked),
-        Extension::CrashAll => injected(FaultKind::CrashAll),
-        Extension::AcksOne => plan.has_acks_one && has_records,
-        Extension::Deletions => plan.deletions.is_some() && reached(Mark::RecordsDeletedByClient),
-        Extension::TxnMembers => reached(Mark::TxnOffsetOfMember),
-        Extension::LongOutages => injected(FaultKind::LongOutage),
-        Extension::LazyLogs => plan.has_lazy_logs && has_records,
-        Extension::LateSyncs => plan.has_late_syncs && has_records,
-        Extension::Balancer => reached(Mark::BalancerMoveEnded),
-        Extension::FastFencing => plan.has_fast_fencing && reached(Mark::FencedForClosedPort),
-        Extension::Librdkafka => plan.has_librdkafka && plan.idempotent > 0 && has_records,
-        Extension::FileDamage => reached(Mark::FileDamaged),
-        Extension::ExcessPowerLoss => injected(FaultKind::ExcessPowerLoss),
+        Feature::Retention => plan.retention.is_some() && reached(Mark::OffsetExpired),
+        Feature::Moves => reached(Mark::LogMoved),
+        Feature::Leases => reached(Mark::RestartLeaseDenied),
+        Feature::ConsumerProtocol => reached(Mark::PartitionsRevoked),
+        Feature::ShareGroups => reached(Mark::ShareRedelivered),
+        Feature::Tiering => plan.diskless().is_none() && reached(Mark::RemoteRead),
+        Feature::Diskless => reached(Mark::WalReplayed),
+        Feature::Mirror => reached(Mark::MirrorLogStartMoved),
+        Feature::StreamsGroups => reached(Mark::TasksRevoked),
+        Feature::CrashAll => injected(FaultKind::CrashAll),
+        Feature::AcksOne => plan.has_acks_one && has_records,
+        Feature::Deletions => plan.deletions.is_some() && reached(Mark::RecordsDeletedByClient),
+        Feature::TxnMembers => reached(Mark::TxnOffsetOfMember),
+        Feature::LongOutages => injected(FaultKind::LongOutage),
+        Feature::LazyLogs => plan.has_lazy_logs && has_records,
+        Feature::LateSyncs => plan.has_late_syncs && has_records,
+        Feature::Balancer => reached(Mark::BalancerMoveEnded),
+        Feature::FastFencing => plan.has_fast_fencing && reached(Mark::FencedForClosedPort),
+        Feature::Librdkafka => plan.has_librdkafka && plan.idempotent > 0 && has_records,
+        Feature::FileDamage => reached(Mark::FileDamaged),
+        Feature::ExcessPowerLoss => injected(FaultKind::ExcessPowerLoss),
+        Feature::CompactedMirror => reached(Mark::MirrorPromotedWithoutForce),
+        Feature::CleanerSyncs => {
+            plan.compaction
+                .is_some_and(|compaction| compaction.crashes_at_syncs)
+                && reached(Mark::CrashAtCleanerSync)
+        }
+        Feature::NoSpaceAtSync => injected(FaultKind::NoSpaceAtSync),
+        Feature::WriteToMirror => injected(FaultKind::WriteToMirror),
+        Feature::RestoreTiered => injected(FaultKind::RestoreTiered),
+        Feature::PowerLossAll => injected(FaultKind::PowerLossAll),
+        Feature::CancelStuckMove => injected(FaultKind::CancelStuckMove),
+        Feature::LossyRecovery => injected(FaultKind::LossyRecovery),
     }
 }

@@ -12,7 +12,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn a_removal_around_a_failover_releases_partitions() {
     assert_reaches(
-        "4585 --topology 1+2 --without directories,leases,transactions \
+        "4585 --topology 1+2 --features groups,witnesses \
          --script cut-controllers@3000+6000/101,member-crash@4000+100",
         Pattern::of(MemberRemoved).during(LeadsInEndedEpoch),
     );
@@ -22,7 +22,7 @@ fn a_removal_around_a_failover_releases_partitions() {
 #[test]
 fn a_coordinator_loads_again_after_a_failed_read() {
     assert_reaches(
-        "2174 --topology 1+2 --without directories,leases,transactions \
+        "2174 --topology 1+2 --features groups,witnesses \
          --script clean-stop@4000+1000/101,broken-disk@4010+30/102",
         Pattern::of(logged("cannot read the log while loading"))
             .then(logged("coordinator loaded"))
@@ -34,7 +34,7 @@ fn a_coordinator_loads_again_after_a_failed_read() {
 #[test]
 fn a_streams_heartbeat_fails_at_the_commit_timeout() {
     assert_reaches(
-        "2432 --topology 1+2 --without directories,leases,transactions \
+        "2432 --topology 1+2 --features groups,compaction,witnesses \
          --script pause@3000+1200/101,thread-crash@3100+100,pause@5000+1200/102,thread-crash@5100+100",
         Pattern::of(StreamsHeartbeatTimedOut),
     );
@@ -46,7 +46,7 @@ fn a_streams_heartbeat_fails_at_the_commit_timeout() {
 #[test]
 fn joined_coordinator_writes_fit_into_a_segment() {
     assert_reaches(
-        "924 --topology 1+1 --only member-crash,thread-crash --without directories,leases,transactions \
+        "924 --topology 1+1 --only member-crash,thread-crash --features groups,witnesses \
          --script crash@4000+2000/101,crash@7000+1000/101",
         Pattern::of(logged("group coordinator loaded"))
             .unless(NeverWritten)
@@ -60,7 +60,7 @@ fn joined_coordinator_writes_fit_into_a_segment() {
 #[test]
 fn a_new_coordinator_does_not_reset_an_assigned_partition() {
     assert_reaches(
-        "1873 --topology 1+2 --only worker-crash --without directories,leases,transactions \
+        "1873 --topology 1+2 --only worker-crash --features groups,witnesses \
          --script cut-brokers@1300+3000/101,cut-brokers@1300+3000/102,crash@3500+2000/101",
         Pattern::of(ShareStateRequested)
             .then(ShareHeartbeatFailed)

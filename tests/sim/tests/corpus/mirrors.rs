@@ -9,8 +9,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn a_diskless_mirror_writes_gaps_and_empty_batches_to_its_wal() {
     assert_reaches(
-        "10 --topology 1+1 --diskless --mirror --without groups,directories,leases \
-         --script pause@2000+12000/101",
+        "10 --topology 1+1 --with diskless,mirror --features witnesses --script pause@2000+12000/101",
         Pattern::of(GapCopied).during(Mirrored).during(Diskless),
     );
 }
@@ -19,7 +18,7 @@ fn a_diskless_mirror_writes_gaps_and_empty_batches_to_its_wal() {
 #[test]
 fn a_clock_that_jumps_back_hides_no_missed_tombstone() {
     assert_reaches(
-        "2555 --topology 1+1 --diskless --compacted-mirror --without groups,directories,leases \
+        "2555 --topology 1+1 --with diskless,compacted-mirror --features witnesses \
          --script pause@4000+4000/101,clock-jump@5000+100/101",
         Pattern::of(ClockJumpedBack)
             .during(Paused)
@@ -31,8 +30,7 @@ fn a_clock_that_jumps_back_hides_no_missed_tombstone() {
 #[test]
 fn a_mirror_continues_after_a_last_batch_that_is_remote() {
     assert_reaches(
-        "540 --topology 1+1 --diskless --mirror --without groups,directories,leases \
-         --script clean-stop@5000+4000",
+        "540 --topology 1+1 --with diskless,mirror --features witnesses --script clean-stop@5000+4000",
         Pattern::of(BecameLeader)
             .during(Mirrored)
             .during(OnlyRemote)

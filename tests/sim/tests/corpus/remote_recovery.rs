@@ -10,8 +10,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn a_remote_log_without_a_manifest_recovers() {
     assert_reaches(
-        "198 --topology 1+1 --without groups,directories,leases \
-         --script flaky-store@2000+2500,rollback@4000+500",
+        "198 --topology 1+1 --features witnesses --script flaky-store@2000+2500,rollback@4000+500",
         Pattern::of(RecoveryStarted).during(SegmentsWithoutManifest),
     );
 }
@@ -20,7 +19,7 @@ fn a_remote_log_without_a_manifest_recovers() {
 #[test]
 fn a_follower_catches_up_with_a_tiered_mirror_after_a_rollback() {
     assert_reaches(
-        "137 --topology 1+2 --tiered --mirror --without groups,directories,leases \
+        "137 --topology 1+2 --with tiering,mirror --features witnesses \
          --script rollback@8000+500,crash-all@8000+300",
         Pattern::of(RolledBack)
             .then(LogStartLost)
@@ -34,8 +33,7 @@ fn a_follower_catches_up_with_a_tiered_mirror_after_a_rollback() {
 #[test]
 fn a_recovered_producer_snapshot_restores_the_log_start_offset() {
     assert_reaches(
-        "368 --topology 1+1 --without groups,directories,leases \
-         --script clock-jump@4000+100/101,restore@7000+500",
+        "368 --topology 1+1 --features witnesses --script clock-jump@4000+100/101,restore@7000+500",
         Pattern::of(RecoveryStarted).during(OnlyProducersInManifest),
     );
 }
@@ -44,8 +42,7 @@ fn a_recovered_producer_snapshot_restores_the_log_start_offset() {
 #[test]
 fn a_recovery_finds_no_partly_swept_manifest() {
     assert_reaches(
-        "198 --topology 1+2 --without groups,directories,leases \
-         --script flaky-store@4000+4000,restore@8000+500",
+        "198 --topology 1+2 --features compaction,witnesses --script flaky-store@4000+4000,restore@8000+500",
         Pattern::of(FaultKind::Restore)
             .then(RecoveryStarted)
             .during(UncommittedPackedManifest),
@@ -56,8 +53,7 @@ fn a_recovery_finds_no_partly_swept_manifest() {
 #[test]
 fn records_that_were_deleted_with_tiering_do_not_count_as_lost() {
     assert_reaches(
-        "283 --topology 1+1 --without groups,directories,leases \
-         --script alter-tiering@5000+300,rollback@5500+500",
+        "283 --topology 1+1 --features witnesses --script alter-tiering@5000+300,rollback@5500+500",
         Pattern::of(TieringTurnedOff)
             .then(RolledBack)
             .then(RecoveryStarted)
@@ -69,7 +65,7 @@ fn records_that_were_deleted_with_tiering_do_not_count_as_lost() {
 #[test]
 fn the_objects_of_a_formerly_tiered_topic_are_deleted_after_a_rollback() {
     assert_reaches(
-        "4 --tiered --topology 1+1 --only rollback,alter-tiering --without groups",
+        "4 --topology 1+1 --only rollback,alter-tiering --with tiering --features witnesses,leases",
         Pattern::of(TieringTurnedOff)
             .then(EveryPointerLost)
             .then(Started)
@@ -82,7 +78,7 @@ fn the_objects_of_a_formerly_tiered_topic_are_deleted_after_a_rollback() {
 #[test]
 fn dropped_segments_do_not_stop_the_recovery_from_a_rollback() {
     assert_reaches(
-        "283 --topology 1+1 --without groups,directories,leases \
+        "283 --topology 1+1 --features witnesses \
          --script alter-tiering@4000+100,store-outage@4000+3000,clean-stop@4300+100,rollback@7000+500",
         Pattern::of(RecoveryStarted).during(DroppedSegments),
     );
@@ -92,9 +88,8 @@ fn dropped_segments_do_not_stop_the_recovery_from_a_rollback() {
 #[test]
 fn followers_keep_their_log_start_when_a_manifest_is_unreadable_after_a_rollback() {
     assert_reaches(
-        "71 --topology 1+2 --without groups,directories,leases \
-         --script rollback@5000+500,damage-objects@5100+6000,damage-objects@5200+6000,\
-         damage-objects@5300+6000",
+        "71 --topology 1+2 --features witnesses \
+         --script rollback@5000+500,damage-objects@5100+6000,damage-objects@5200+6000,damage-objects@5300+6000",
         Pattern::of(RecoveryStarted)
             .during(Tiered)
             .during(DamagedManifest)

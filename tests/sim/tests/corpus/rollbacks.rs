@@ -9,7 +9,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn an_unreadable_log_keeps_the_election_after_a_rollback_waiting() {
     assert_reaches(
-        "20124479",
+        "20124479 --features base,tiering,diskless,streams-groups",
         Pattern::of(IncompleteLogsReported)
             .then(Registered)
             .without(Started)
@@ -22,7 +22,7 @@ fn an_unreadable_log_keeps_the_election_after_a_rollback_waiting() {
 #[test]
 fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
     assert_reaches(
-        "71 --topology 1+1 --without groups,directories,leases \
+        "71 --topology 1+1 --features witnesses \
          --script cramped-disk@3000+4000,delete-topic@3300+300,rollback@4500+500",
         Pattern::of(LeftoverLogReported).then(RollbackAccepted),
     );
@@ -32,7 +32,7 @@ fn a_deleted_topic_is_not_adopted_from_a_leftover_log() {
 #[test]
 fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
     assert_reaches(
-        "1451 --topology 1+3 --without groups,directories,leases \
+        "1451 --topology 1+3 --features witnesses \
          --script rollback@4000+500,crash@4000+4000/101,alter-configs@5500+100,alter-configs@6000+100,\
          alter-configs@6500+100",
         Pattern::of(MinIsrRaised).during(DeferredElection),
@@ -44,8 +44,7 @@ fn a_minimum_isr_raised_after_a_rollback_elects_no_short_log() {
 #[test]
 fn stale_registrations_do_not_block_the_acceptance_of_a_rollback() {
     assert_reaches(
-        "2145 --topology 1+2 --only upgrade --without groups,directories,leases \
-         --script rollback@3000+300,rollback@7000+2000",
+        "2145 --topology 1+2 --only upgrade --features witnesses --script rollback@3000+300,rollback@7000+2000",
         Pattern::of(OlderReleaseRestored)
             .then(EpochsRaised)
             .then(EpochsRaised)
@@ -58,7 +57,7 @@ fn stale_registrations_do_not_block_the_acceptance_of_a_rollback() {
 #[test]
 fn a_rollback_is_not_accepted_while_a_disk_may_hide_topics() {
     assert_reaches(
-        "401 --topology 1+1 --without groups,leases \
+        "401 --topology 1+1 --features directories,witnesses \
          --script rollback@4000+1500,crash@4000+300/101,broken-disk@5490+1000",
         Pattern::of(AcceptancePostponed)
             .during(OfflineDirectory)
@@ -70,7 +69,7 @@ fn a_rollback_is_not_accepted_while_a_disk_may_hide_topics() {
 #[test]
 fn a_rollback_is_not_accepted_while_topic_ids_are_unreadable() {
     assert_reaches(
-        "401 --topology 1+1 --without groups,leases \
+        "401 --topology 1+1 --features directories,witnesses \
          --script rollback@4000+1500,crash@4000+300/101,broken-disk@5490+1000",
         Pattern::of(AcceptancePostponed)
             .during(DiskUnresponsive)
@@ -84,8 +83,7 @@ fn a_rollback_is_not_accepted_while_topic_ids_are_unreadable() {
 #[test]
 fn an_internal_topic_keeps_its_partition_count_after_a_rollback() {
     assert_reaches(
-        "4585 --topology 1+1 --without directories,leases,transactions \
-         --script rollback@2500+1500,power-loss@2500+300",
+        "4585 --topology 1+1 --features groups,witnesses --script rollback@2500+1500,power-loss@2500+300",
         Pattern::of(PowerLost)
             .then(Adopted)
             .during(LastOffsetsPartition)
@@ -98,7 +96,7 @@ fn an_internal_topic_keeps_its_partition_count_after_a_rollback() {
 #[test]
 fn a_lost_reassignment_drops_no_replica_that_has_a_log() {
     assert_reaches(
-        "22 --topology 1+4 --without groups,directories,leases \
+        "22 --topology 1+4 --features witnesses \
          --script crash@2000+5000/101,crash@2500+100/102,crash@3000+100/103,reassign@5000+3000,\
          rollback@5100+2500,crash-all@5110+300/102",
         Pattern::of(LostReassignmentMissed).then(RollbackAccepted),
@@ -111,7 +109,7 @@ fn a_lost_reassignment_drops_no_replica_that_has_a_log() {
 #[test]
 fn a_broker_that_has_metadata_restarts_before_it_rejoins() {
     assert_reaches(
-        "71 --topology 1+1 --without groups,directories,leases --script rollback@3500+500",
+        "71 --topology 1+1 --features witnesses --script rollback@3500+500",
         Pattern::of(RejoinRequiredWithMetadata)
             .then(Stopped)
             .without(Registered)
@@ -124,8 +122,7 @@ fn a_broker_that_has_metadata_restarts_before_it_rejoins() {
 #[test]
 fn records_from_before_a_rollback_are_copied_before_a_truncation() {
     assert_reaches(
-        "4 --topology 1+2 --without groups,directories,leases \
-         --script lose-in-sync@2500+100,rollback@8000+1500",
+        "4 --topology 1+2 --features witnesses --script lose-in-sync@2500+100,rollback@8000+1500",
         Pattern::of(UncleanElectionLost).then(logged("kept a copy of the records to truncate")),
     );
 }
@@ -134,7 +131,7 @@ fn records_from_before_a_rollback_are_copied_before_a_truncation() {
 #[test]
 fn a_broker_keeps_the_checkpoints_of_logs_that_it_has_not_opened() {
     assert_reaches(
-        "71 --topology 1+2 --without groups,directories,leases \
+        "71 --topology 1+2 --features witnesses \
          --script rollback@4000+4000,crash@4000+300/101,clean-stop@4900+100/101",
         Pattern::of(Started)
             .during(UnacceptedRollback)
@@ -151,7 +148,8 @@ fn a_broker_keeps_the_checkpoints_of_logs_that_it_has_not_opened() {
 #[test]
 fn a_broker_with_a_damaged_topic_id_rejoins_after_a_rollback() {
     assert_reaches(
-        "20430059",
+        "20430059 --features base,tiering,crash-all,acks-one,deletions,lazy-logs,fast-fencing,librdkafka,\
+         file-damage,lossy-recovery",
         Pattern::of(AcceptancePostponed)
             .then(RollbackAccepted)
             .then(IncompleteLogsReported),

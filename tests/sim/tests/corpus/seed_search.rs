@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use sim::plan::Constraints;
+use sim::plan::{Constraints, Feature};
 use sim::run::{RunOutcome, run};
 use sim::seed_search::{SearchConfig, search_seeds, search_seeds_with};
 use sim::world::Violation;
@@ -16,7 +16,7 @@ fn four_short_runs() -> SearchConfig {
         jobs: 2,
         limits: Constraints {
             safety_max: Some(Duration::from_millis(100)),
-            ..Constraints::default()
+            ..Constraints::from_features(Feature::BASE)
         },
     }
 }
@@ -47,8 +47,10 @@ fn the_search_continues_after_a_failure_and_lists_each_with_its_replay_command()
     assert_eq!(
         listed,
         [
-            "seed 1 BROKEN: even seeds: this one is odd\n  replay: cargo sim 1 --safety-ms 100",
-            "seed 3 BROKEN: even seeds: this one is odd\n  replay: cargo sim 3 --safety-ms 100",
+            "seed 1 BROKEN: even seeds: this one is odd\n  replay: cargo sim 1 --safety-ms 100 --features \
+             groups,configs,failed-syncs,directories,reassign,transactions,witnesses,unverified,consumer-protocol",
+            "seed 3 BROKEN: even seeds: this one is odd\n  replay: cargo sim 3 --safety-ms 100 --features \
+             bit-rot,reassign,witnesses,rollback",
         ]
     );
 }

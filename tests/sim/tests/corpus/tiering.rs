@@ -10,7 +10,7 @@ use sim::timeline::Fact::*;
 #[test]
 fn a_segment_keeps_its_max_timestamp_through_a_power_loss() {
     assert_reaches(
-        "4044 --topology 1+1 --tiered --without groups,directories,leases \
+        "4044 --topology 1+1 --with tiering --features witnesses \
          --script clean-stop@4000+100,power-loss@7500+300",
         Pattern::of(AppendedAtRecoveryPoint)
             .during(SegmentAtRecoveryPoint)
@@ -21,7 +21,7 @@ fn a_segment_keeps_its_max_timestamp_through_a_power_loss() {
 #[test]
 fn remote_records_expire_before_a_restarted_leader_has_its_high_watermark() {
     assert_reaches(
-        "1414 --topology 1+3 --tiered --without groups,directories,leases \
+        "1414 --topology 1+3 --with tiering --features witnesses \
          --script crash-all@4900+4000,cut-brokers@6000+6000/101,cut-brokers@6000+6000/101,\
          cut-brokers@6000+6000/102,cut-brokers@6000+6000/102,cut-brokers@6000+6000/103,\
          cut-brokers@6000+6000/103",
@@ -35,7 +35,8 @@ fn remote_records_expire_before_a_restarted_leader_has_its_high_watermark() {
 #[test]
 fn records_that_were_only_remote_are_no_gap_after_tiering_is_turned_off() {
     assert_reaches(
-        "20421243",
+        "20421243 --features base,tiering,crash-all,acks-one,deletions,txn-members,lazy-logs,balancer,\
+         fast-fencing,librdkafka,file-damage,power-loss-all,cancel-stuck-move",
         Pattern::of(FaultKind::AlterTiering).then(Opened).during(Emptied),
     );
 }

@@ -11,7 +11,8 @@ use sim::timeline::Fact::*;
 #[test]
 fn abort_on_a_full_disk_is_reported_to_consumers() {
     assert_reaches(
-        "3896 --topology 1+2 --without directories,leases --script cramped-disk@2500+3000/101",
+        "3896 --topology 1+2 --features groups,transactions,witnesses,unverified \
+         --script cramped-disk@2500+3000/101",
         Pattern::of(AbortReplicated)
             .during(Transactional)
             .during(DiskWithoutInodes)
@@ -24,7 +25,7 @@ fn abort_on_a_full_disk_is_reported_to_consumers() {
 #[test]
 fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
     assert_reaches(
-        "755 --topology 1+1 --without directories,leases \
+        "755 --topology 1+1 --features groups,transactions,witnesses \
          --script lose-checkpoints@5000+300,full-disk@5301+1500",
         Pattern::of(FaultKind::LoseCheckpoints)
             .then(logged("rebuilt transaction indexes"))
@@ -36,7 +37,7 @@ fn a_transaction_index_rebuild_on_a_full_disk_exposes_no_aborted_record() {
 #[test]
 fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
     assert_reaches(
-        "10535 --topology 1+1 --without directories,leases --script slow-disk@3000+6000",
+        "10535 --topology 1+1 --features groups,transactions,witnesses --script slow-disk@3000+6000",
         Pattern::of(OldTransactionEnded)
             .during(SharedTransactionalId)
             .then(EndTxnFenced)
@@ -51,7 +52,7 @@ fn a_fenced_producer_never_shares_the_epoch_of_its_successor() {
 #[test]
 fn a_replica_that_missed_a_marker_copies_the_log_again() {
     assert_reaches(
-        "1594 --topology 1+3 --only lose-checkpoints --without directories,leases \
+        "1594 --topology 1+3 --only lose-checkpoints --features groups,transactions,witnesses,unverified \
          --script isolate@3000+6000/101,isolate@4000+5000/102",
         Pattern::of(GapCopied).during(Transactional).during(Compacted),
     );

@@ -1,11 +1,25 @@
 //! The forecast of `millrace cluster check`, for twenty placements.
 
-use std::ops::RangeInclusive;
-
 use sim::cluster_check::assert_forecasts;
+use sim::plan::Degradation::{self, BrokerCutOff, BrokerDown, ControllerDown};
+use sim::plan::Placement;
+use sim::plan::Storage::{Disks, DisksAndObjectStore};
 
-fn assert_every_effect(seeds: RangeInclusive<u64>) {
-    let tally = assert_forecasts(seeds);
+fn placements() -> impl Iterator<Item = Placement> {
+    let storages = [Disks, Disks, DisksAndObjectStore].into_iter().cycle();
+    let degradations = [
+        BrokerDown,
+        BrokerCutOff,
+        ControllerDown,
+        BrokerCutOff,
+        Degradation::None,
+    ];
+    let runs = (1..=20).zip(storages).zip(degradations.into_iter().cycle());
+    runs.map(|((seed, storage), degradation)| Placement::generate(seed, storage, degradation))
+}
+
+fn assert_every_effect(placements: impl Iterator<Item = Placement>) {
+    let tally = assert_forecasts(placements);
     let effects = [
         tally.harmless,
         tally.offline,
@@ -19,10 +33,10 @@ fn assert_every_effect(seeds: RangeInclusive<u64>) {
 
 #[test]
 fn each_failure_of_the_first_ten_placements_costs_what_was_predicted() {
-    assert_every_effect(1..=10);
+    assert_every_effect(placements().take(10));
 }
 
 #[test]
 fn each_failure_of_the_next_ten_placements_costs_what_was_predicted() {
-    assert_every_effect(11..=20);
+    assert_every_effect(placements().skip(10));
 }

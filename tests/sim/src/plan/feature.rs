@@ -3,8 +3,8 @@
 use crate::named_enum::named_enum;
 
 named_enum! {
-    /// A later addition to plans. Each has its own random stream, so without it a seed behaves as it did before.
-    Extension {
+    /// An optional part of a plan. Each has its own random stream, so it changes no plan that does not have it. A new one goes last.
+    Feature {
         /// Consumer groups, and the topic of their coordinators.
         Groups = "groups",
         /// Disks that corrupt written data.
@@ -77,5 +77,33 @@ named_enum! {
         ExcessPowerLoss = "excess-power-loss",
         /// Files that are missing or damaged.
         FileDamage = "file-damage",
+        /// A mirror whose source compacts by key.
+        CompactedMirror = "compacted-mirror",
+        /// Cleaner crashes that wait for a sync, because few of its changes are syncs.
+        CleanerSyncs = "cleaner-syncs",
+        // Each of these is the kind of fault with the same name.
+        NoSpaceAtSync = "no-space-at-sync",
+        WriteToMirror = "write-to-mirror",
+        RestoreTiered = "restore-tiered",
+        PowerLossAll = "power-loss-all",
+        CancelStuckMove = "cancel-stuck-move",
+        LossyRecovery = "lossy-recovery",
+    }
+}
+
+impl Feature {
+    /// The features from `groups` to `share-groups`, which `--features` calls `base`. Pinned runs rely on this list.
+    pub const BASE: &[Self] = Self::ALL.split_at(Self::Tiering as usize).0;
+
+    /// Returns the name of the random stream that decides whether a run has this feature.
+    pub(super) fn stream(self) -> String {
+        match self {
+            // Another name would change the plans of pinned runs.
+            Self::Leases => "leases".to_owned(),
+            Self::Mirror => "with a mirror".to_owned(),
+            Self::CompactedMirror => "a compacted source".to_owned(),
+            Self::RestoreTiered => "with unclean".to_owned(),
+            _ => format!("with {}", self.name()),
+        }
     }
 }
