@@ -16,13 +16,14 @@ use host::{Clock as _, OsClock};
 use ids::Moment;
 use task::OwnedTask;
 use tokio::io::AsyncReadExt as _;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use wire::messages::metadata::MetadataResponseBroker;
 use wire::messages::{ApiVersionsRequest, MetadataRequest};
 use wire::{ApiKey, ApiVersion, ErrorCode, Message as _, Reader, Request};
 
 use super::connection_config::ConnectionConfig;
 use super::errors::SASL_HINT;
+use super::timeout::timeout;
 
 /// The timeout for connecting to a broker and negotiating API versions.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);

@@ -10,7 +10,8 @@ use cli_io::address::Address;
 use net::Stream;
 use sasl::SaslClient;
 use tls::Tls;
-use tokio::time::timeout;
+
+use super::timeout::timeout;
 
 /// The broker addresses and the security settings.
 #[derive(Debug, Clone)]

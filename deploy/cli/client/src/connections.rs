@@ -8,7 +8,6 @@ use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
 use futures::future::{Either, select};
 use ids::Uuid;
-use tokio::time::timeout;
 use wire::messages::metadata::{MetadataResponse, MetadataResponseTopic};
 use wire::{ApiVersion, ErrorCode, Request};
 
@@ -17,6 +16,7 @@ use super::connection_config::ConnectionConfig;
 use super::describe::metadata_request;
 use super::errors::{check_authenticated, check_error, only_entry};
 use super::retry::{RETRY_BACKOFF, Retry};
+use super::timeout::timeout;
 
 /// The time to wait for one broker before also sending the request to another.
 const HEDGE_DELAY: Duration = Duration::from_millis(500);

@@ -16,6 +16,7 @@ use super::connection_config::ConnectionConfig;
 use super::controllers::{self, StatusResponses, is_other_cluster};
 use super::describe;
 use super::node_report::{RoundTrip, timed};
+use super::timeout::timeout;
 
 /// Commands that are given the controllers must work without a broker, so they wait only briefly for one.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(3);
@@ -47,7 +48,7 @@ impl ClusterIdentity {
             let cluster = describe::describe_cluster(&mut client).await.ok()?;
             Some(Self::from_cluster_id(&cluster.cluster_id))
         };
-        tokio::time::timeout(IDENTITY_TIMEOUT, query).await.ok()?
+        timeout(IDENTITY_TIMEOUT, query).await.ok()?
     }
 
     /// Returns the identity of a broker that reports only its cluster ID.

@@ -12,11 +12,12 @@ use grpc::v1::metadata_client::MetadataClient;
 use grpc::v1::{StatusReply, StatusRequest};
 use hyper_util::rt::TokioIo;
 use net::{ChannelTimeouts, Stream};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use tonic::transport::{Channel, Uri};
 use tower::service_fn;
 
 use super::connection_config::ConnectionConfig;
+use super::timeout::timeout;
 
 /// The timeout of a status request.
 const TIMEOUT: Duration = Duration::from_secs(3);

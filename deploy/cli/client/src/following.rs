@@ -6,7 +6,6 @@ use std::time::Duration;
 use futures::future::join_all;
 use grpc::v1::BrokerReport;
 use ids::PartitionId;
-use tokio::time::timeout;
 
 use super::broker_report::{self, ReportScope};
 use super::client::Client;
@@ -15,6 +14,7 @@ use super::describe::{self, BrokerView, CoordinatorProblem, TieringProblem, api_
 use super::mirrors;
 use super::node_report::{NodeView, timed};
 use super::retry::{RETRY_BACKOFF, Retry};
+use super::timeout::timeout;
 
 /// Timeout for each step. A broker that does not respond is skipped, because it is fenced when its session expires.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);

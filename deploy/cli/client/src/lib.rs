@@ -2,7 +2,7 @@
 //!
 //! Each layer imports only from those before it:
 //!
-//! 1. `connection_config`, `client` (one connection), `errors` and `retry`.
+//! 1. `timeout`, `connection_config`, `client` (one connection), `errors` and `retry`.
 //! 2. `describe`, `topic_requests`, `acls`, `users`, `quotas`, `connections` (one per broker) and `fan_out`
 //!    (several brokers at once).
 //! 3. Requests that need a specific broker: `temp_topic`, `unavailable`, `sizes`, `offsets`, `end_offsets`,
@@ -64,6 +64,7 @@ pub mod stalls;
 pub mod streams_groups;
 pub mod takeover;
 pub mod temp_topic;
+pub mod timeout;
 pub mod topic_requests;
 pub mod transactions;
 pub mod unavailable;

@@ -19,6 +19,7 @@ use tonic::Streaming;
 use super::connection_config::ConnectionConfig;
 use super::controllers;
 use super::quorum::Quorum;
+use super::timeout::timeout;
 
 /// A controller sends an event twice a second.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15);
@@ -181,7 +182,7 @@ impl MetadataHistory {
             return Ok(first);
         }
         loop {
-            match tokio::time::timeout(IDLE_TIMEOUT, self.events.message()).await {
+            match timeout(IDLE_TIMEOUT, self.events.message()).await {
                 Ok(Ok(Some(FollowEvent {
                     event: None | Some(Event::Hello(_)),
                 }))) => {}

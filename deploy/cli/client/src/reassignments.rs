@@ -13,6 +13,7 @@ use wire::messages::ListPartitionReassignmentsRequest;
 use super::client::Client;
 use super::describe::{self, PartitionView, TopicView};
 use super::permissions;
+use super::timeout::timeout;
 
 /// The list needs an active controller, and a command that only describes topics must work without one.
 const LIST_TIMEOUT: Duration = Duration::from_secs(2);
@@ -65,7 +66,7 @@ impl Reassignments {
                 .ok()?;
             client.call(0, &request).await.ok()
         };
-        let (_, response) = tokio::time::timeout(LIST_TIMEOUT, list).await.ok()??;
+        let (_, response) = timeout(LIST_TIMEOUT, list).await.ok()??;
         if response.error_code.is_error() {
             return None;
         }

@@ -14,6 +14,7 @@ use super::client::Client;
 use super::connections::Cluster;
 use super::describe::TopicView;
 use super::errors::check_error;
+use super::timeout::timeout;
 
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -171,7 +172,7 @@ pub async fn query(
 /// # Errors
 /// The error of `measure`, or the timeout.
 pub async fn within_timeout<T>(measure: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
-    let result = tokio::time::timeout(MEASURE_TIMEOUT, measure).await;
+    let result = timeout(MEASURE_TIMEOUT, measure).await;
     result.unwrap_or_else(|_| Err(CliError::Failed("a broker does not respond".to_owned())))
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use cli_admin::cluster::check::report::CheckReport;
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::timeout::timeout;
 use percent_encoding::percent_decode_str;
 
 use cli_io::error::CliError;
@@ -228,5 +229,5 @@ pub async fn within<T>(
         );
         PageError::new(StatusCode::GATEWAY_TIMEOUT, message)
     };
-    Ok(tokio::time::timeout(limit, query).await.map_err(timed_out)??)
+    Ok(timeout(limit, query).await.map_err(timed_out)??)
 }

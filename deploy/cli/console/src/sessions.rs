@@ -10,6 +10,7 @@ use cli_admin::report::Losses;
 use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::timeout::timeout;
 use cli_io::error::{CliError, ClientError};
 use cli_records::produce::single::EncodedRecord;
 use cli_records::replay::PartitionProgress;
@@ -231,7 +232,7 @@ impl Sessions {
         let now = self.clock.now();
         let is_due = now.since(verified.0) >= VERIFY_INTERVAL || verified.1 < security_version;
         if is_due && let Some(user) = &session.user {
-            let connected = tokio::time::timeout(VERIFY_TIMEOUT, Client::connect(&user.conn_config)).await;
+            let connected = timeout(VERIFY_TIMEOUT, Client::connect(&user.conn_config)).await;
             if let Ok(Err(ClientError::AuthFailed { .. })) = connected {
                 self.close(id);
             }

@@ -8,11 +8,11 @@ use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::BrokerView;
 use cli_client::errors::check_error;
+use cli_client::timeout::timeout;
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
 use cli_io::terminal::table::format_bytes;
 use serde::Serialize;
-use tokio::time::timeout;
 use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs::DescribeLogDirsResult;
 

@@ -12,6 +12,7 @@ use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
 use cli_client::node_report::timed;
 use cli_client::quorum::Quorum;
 use cli_client::quorum_status::{self, QuorumView};
+use cli_client::timeout::timeout;
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
 use cli_io::parse::flatten_lists;
@@ -209,9 +210,7 @@ async fn paused_retention(
 ) -> Option<PausedRetention> {
     let topics = brokers.iter().find_map(|broker| broker.paused_topics.as_ref())?;
     let what = "how much the paused retention would delete";
-    let Ok(paused) =
-        tokio::time::timeout(2 * REQUEST_TIMEOUT, PausedRetention::query(conn_config, topics)).await
-    else {
+    let Ok(paused) = timeout(2 * REQUEST_TIMEOUT, PausedRetention::query(conn_config, topics)).await else {
         unknown.push(format!("{what}: a broker does not respond"));
         return None;
     };
@@ -238,7 +237,7 @@ async fn explain_problems(
         let query = query.await?;
         explain::explain_cluster(&query, &query.run().await, None).await
     };
-    tokio::time::timeout(REQUEST_TIMEOUT, explained).await.ok()?.ok()
+    timeout(REQUEST_TIMEOUT, explained).await.ok()?.ok()
 }
 
 async fn partitions(

@@ -7,11 +7,12 @@ use cli_admin::config::get;
 use cli_admin::config::target::ConfigTarget;
 use cli_admin::status::gather::collect_unexplained;
 use cli_client::fan_out::BrokerFanOut;
+use cli_client::timeout::timeout;
 use cli_client::{Cluster, acls, mirrors, policies, quotas, sizes, users};
 use cli_io::error::CliError;
 use metadata::security::{AclFilter, Acls};
 use tokio::sync::Notify;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::state::{Authorization, Monitor};
 
@@ -152,6 +153,6 @@ async fn authorization(cluster: &mut Cluster) -> Result<Option<Authorization>, C
 
 /// Waits for the interval or for a change. A broker needs a moment to apply the change, so the pause comes last.
 async fn pause(interval: Duration, changed: &Notify) {
-    let _ = timeout(interval.saturating_sub(PAUSE_MIN), changed.notified()).await;
+    let _ = tokio::time::timeout(interval.saturating_sub(PAUSE_MIN), changed.notified()).await;
     sleep(PAUSE_MIN).await;
 }

@@ -14,6 +14,7 @@ use cli_client::Cluster;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::groups::{self, GroupDescription};
 use cli_client::share_groups::{self, SharePartition};
+use cli_client::timeout::timeout;
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::shell_operand;
@@ -85,7 +86,7 @@ async fn describe(
             groups::describe(&mut Cluster::connect(conn_config).await?, name).await?;
         description.check(name).map(|()| (description, coordinator))
     };
-    let described = tokio::time::timeout(COORDINATOR_TIMEOUT, query).await;
+    let described = timeout(COORDINATOR_TIMEOUT, query).await;
     described.map_err(|_| CliError::Failed("the group coordinator is not responding".to_owned()))?
 }
 
@@ -107,7 +108,7 @@ async fn add_report(
         return report;
     };
     let query = async { share_groups::partitions(&mut Cluster::connect(conn_config).await?, name).await };
-    let (lines, next_step) = match tokio::time::timeout(COORDINATOR_TIMEOUT, query).await {
+    let (lines, next_step) = match timeout(COORDINATOR_TIMEOUT, query).await {
         Ok(Ok(partitions)) => {
             add_share_partitions(explanation, group, report.partitions.insert(partitions));
             return report;

@@ -9,13 +9,13 @@ use cli_client::offsets::bounds;
 use cli_client::options::BootstrapArgs;
 use cli_client::schema_versions::StoredVersion;
 use cli_client::schemas::Registry;
+use cli_client::timeout::timeout;
 use cli_client::{Cluster, describe, mirrors};
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_records::range::records::RecordReader;
 use metadata::mirror::{MirrorSettings, MirrorState};
 use metadata::schema_registry::SCHEMAS_TOPIC;
-use tokio::time::timeout;
 
 use super::catalog::{Catalog, topic_of};
 use super::read::{has_schemas_topic, read_catalog, read_topic, schema_ids};
