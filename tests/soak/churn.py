@@ -83,6 +83,7 @@ class Churn:
         self.serials = itertools.count()
         self.deletions: list[tuple[float, int, Callable[[], object]]] = []
         self.topic = "classic"
+        self.deleted_topics: set[str] = set()
         self.successes: Counter[str] = Counter()
         self.failures: Counter[str] = Counter()
         self.steps = (self.new_topic, self.producer, self.transaction, self.classic_group, self.consumer_group, self.share_group,
@@ -151,6 +152,7 @@ class Churn:
         self.call("CreateTopics", 7, topics=[topic], timeoutMs=10000)
 
     def delete_topic(self, name: str, broker: int) -> None:
+        self.deleted_topics.add(name)
         self.call("DeleteTopics", 6, "UNKNOWN_TOPIC_OR_PARTITION", broker, topics=[{"name": name}], timeoutMs=10000)
 
     def produce(self, topic: str, producer: Any, transactional_id: str | None = None) -> None:

@@ -24,7 +24,6 @@ LIMITS = {
         "memory KiB": Limit(2048),
         "disk KiB": Limit(512),
         "journal KiB": Limit(256, returns=True),
-        "stray logs": Limit(0, returns=True),
     },
     "controller": NODE_LIMITS | {
         # At this load, the 4 MiB of recent batches for brokers and the store's cache fill slowly.
@@ -48,6 +47,11 @@ def file_sizes(root: Path) -> dict[str, int]:
     return sizes
 
 
+def strays(node: Node) -> list[Path]:
+    """Returns the folders `TOPIC-PARTITION.ID-stray`."""
+    return list(node.data.glob("*-stray"))
+
+
 def cpu_seconds(node: Node) -> float:
     fields = Path(f"/proc/{node.pid()}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
@@ -61,8 +65,19 @@ class Sampler:
         self.minio = minio
         self.churn = churn
         self.log_positions: dict[str, int] = {}
+        self.expected_strays: set[Path] = set()
         owners = [(node.name, node.role) for node in nodes] + [("store", "store"), ("listed", "listed")]
         self.limits = {f"{owner} {name}": limit for owner, kind in owners for name, limit in LIMITS[kind].items()}
+
+    def expect_strays(self, started: Node) -> None:
+        """A broker that starts has no evidence that a topic was deleted while it was down, so it keeps that log until an operator
+        removes it. These logs grow with the number of outages on purpose, and are the only files that the measurements leave out."""
+        self.expected_strays |= {path for path in strays(started) if path.name.partition(".")[0].rpartition("-")[0] in self.churn.deleted_topics}
+
+    def problems(self) -> list[str]:
+        found = {path for node in self.nodes for path in strays(node)}
+        return [*(f"no outage explains the stray log {path}" for path in sorted(found - self.expected_strays)),
+                *(f"the stray log {path} was deleted" for path in sorted(self.expected_strays - found))]
 
     def sample(self) -> Sample:
         time.sleep(1)
@@ -89,12 +104,11 @@ class Sampler:
         return sample
 
     def disk(self, node: Node) -> Sample:
-        sizes = file_sizes(node.data)
+        sizes = {path: size for path, size in file_sizes(node.data).items() if Path(path).parent not in self.expected_strays}
         total = sum(sizes.values())
         if node.role == "broker":
             journal = sum(size for path, size in sizes.items() if path.endswith(".journal"))
-            return {"files": len(sizes), "disk KiB": (total - journal) // 1024, "journal KiB": journal // 1024,
-                    "stray logs": len(list(node.data.glob("*-stray")))}
+            return {"files": len(sizes), "disk KiB": (total - journal) // 1024, "journal KiB": journal // 1024}
         snapshots = [size for path, size in sorted(sizes.items()) if path.endswith(".snapshot")]
         reserve = sum(size for path, size in sizes.items() if path.endswith(".reserve"))
         return {"files": len(sizes), "disk KiB": (total - reserve) // 1024, "snapshot KiB": sum(snapshots[-1:]) // 1024}

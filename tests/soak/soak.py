@@ -5,6 +5,7 @@ Broker 3 and controller 103 are stopped or killed in turns. The other nodes stay
 import argparse
 import itertools
 import json
+import os
 import shutil
 import signal
 import sys
@@ -29,6 +30,7 @@ SAMPLE_INTERVAL_S, CHECK_INTERVAL_S, DOWNTIME_S = 30, 60, 12
 EXPIRY_S = RETENTION_S + 150
 # Below this, the warm-up quarter ends before the first records have expired and their objects are deleted.
 JUDGED_MINUTES_MIN = 25
+CORES = 2
 
 # The interval, the action, and the lock that it holds.
 Job = tuple[float, Callable[[], None], AbstractContextManager[object]]
@@ -82,10 +84,11 @@ class Soak:
             return
         self.check_all()
         self.take_sample()
-        self.problems += self.churn.problems() + self.ledger.problems()
+        self.problems += self.churn.problems() + self.ledger.problems() + self.sampler.problems()
         if not any(sample["store objects"] for sample in self.samples):
             self.problems.append("the store never had an object")
         self.print_measurements(under_load)
+        print(f"The restarted broker has kept {len(self.sampler.expected_strays)} stray logs.")
         if is_judged:
             self.judge(under_load)
         else:
@@ -120,9 +123,6 @@ class Soak:
                 thread.join()
 
     def take_sample(self) -> None:
-        # A broker keeps the logs that were deleted while it was down, and leaves their removal to the operator.
-        for stray in list(self.primary.brokers[-1].data.glob("*-stray")):
-            shutil.rmtree(stray)
         with self.load_lock:
             self.samples.append(self.sampler.sample())
         with open(self.samples_file, "a") as file:
@@ -137,6 +137,7 @@ class Soak:
         time.sleep(DOWNTIME_S)
         node.start()
         node.wait_until_ready()
+        self.sampler.expect_strays(node)
 
     def check(self, name: str, cluster: Cluster) -> None:
         for problem in self.ledger.check(cluster)[:5]:
@@ -176,6 +177,8 @@ def main() -> int:
     parser.add_argument("--round", type=float, default=1, help="the seconds from one round of the load to the next (1)")
     parser.add_argument("--minio", type=Path, required=True, help=argparse.SUPPRESS)
     arguments = parser.parse_args()
+    # A broker has threads and arenas for each core, and more of them need longer to warm up. The verdict must not depend on that.
+    os.sched_setaffinity(0, sorted(os.sched_getaffinity(0))[:CORES])
     # The nodes must not outlive this program.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     folder = Path(tempfile.mkdtemp(prefix="millrace-soak-"))

@@ -1,4 +1,4 @@
-//! The memory limit of this process: the machine's memory, or a container's lower limit.
+//! The memory limit of this process, which is the machine's memory or a container's lower limit, and the allocator's settings.
 //!
 //! This module must not decide what the memory is used for.
 
@@ -68,6 +68,26 @@ fn cgroup_mount(mounts: &str, controllers: &str) -> Option<(PathBuf, PathBuf)> {
         let mut mount_fields = mount_fields.split(' ').skip(3);
         is_match.then_some((mount_fields.next()?.into(), mount_fields.next()?.into()))
     })
+}
+
+/// Limits the allocator to one arena for each core that this process may use, unless the environment sets a limit. Call it
+/// before starting a thread.
+///
+/// By default, glibc creates up to eight arenas for each core of the machine. Memory that is freed in one cannot be used in
+/// another, and tasks move between threads, so each arena slowly grows to the most that it ever held.
+#[allow(unsafe_code, reason = "neither rustix nor nix has this call")]
+pub fn limit_allocator_arenas() {
+    let tunables = crate::env_var("GLIBC_TUNABLES").unwrap_or_default();
+    if crate::env_var("MALLOC_ARENA_MAX").is_some() || tunables.contains("glibc.malloc.arena_max") {
+        return;
+    }
+    #[cfg(target_env = "gnu")]
+    {
+        // With a CPU quota of one core, threads still run in parallel.
+        let arenas = std::thread::available_parallelism().map_or(2, |cores| cores.get().max(2));
+        // SAFETY: the call takes numbers only.
+        unsafe { libc::mallopt(libc::M_ARENA_MAX, arenas.try_into().unwrap_or(i32::MAX)) };
+    }
 }
 
 /// Makes the allocator return every freed block of 1 MiB or more to the kernel. By default, glibc raises that threshold

@@ -19,6 +19,7 @@ struct Arguments {
 }
 
 fn main() -> ExitCode {
+    host::limit_allocator_arenas();
     observe::abort_on_task_panic();
     observe::install_panic_hook();
     let arguments = Arguments::parse();
