@@ -52,9 +52,9 @@ pub struct Broker {
 }
 
 impl Broker {
-    /// Returns the contents of `/proc/PID/status`.
-    pub fn proc_status(&self) -> String {
-        std::fs::read_to_string(format!("/proc/{}/status", self.process.id())).unwrap()
+    /// Reads one of the files that `/proc` has for the broker.
+    pub fn proc_file(&self, name: &str) -> String {
+        std::fs::read_to_string(format!("/proc/{}/{name}", self.process.id())).unwrap()
     }
 
     /// Starts a broker and waits until it is ready.

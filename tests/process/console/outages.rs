@@ -1,13 +1,16 @@
 //! The console while brokers and controllers fail.
 #![cfg(feature = "ci")]
 
+use std::time::Duration;
+
 use harness::cluster::{Cluster, broker};
 use harness::console::{Console, names_a_cause};
 use harness::raw::requests::NewTopic;
 use harness::tools::browser::Browser;
-use harness::{needs, queries, quorum};
+use harness::{needs, queries, quorum, wait};
 
 use super::browser_watch::kill_broker_under_overview;
+use super::fixture::small_cluster;
 
 #[test]
 fn the_console_stays_useful_without_a_quorum_and_without_brokers() {
@@ -105,4 +108,25 @@ fn the_open_overview_names_the_cause_when_a_broker_is_killed() {
     browser
         .wait_for("#offline:not([hidden])", "The console does not respond")
         .unwrap();
+}
+
+/// Regression: on a busy machine, the console took its own delays for a broker that does not respond within 5 s.
+#[test]
+fn a_stalled_console_does_not_blame_the_broker() {
+    let mut cluster = small_cluster();
+    let mut console = Console::start(&cluster.bootstrap(), &[]).unwrap();
+    let session = console.session().unwrap();
+    session.wait_for("/topics", "orders").unwrap();
+
+    // The paused broker holds the page in its first round trip until the console is paused too.
+    cluster.pause(broker(1)).unwrap();
+    let page = std::thread::spawn(move || session.get("/config?target=topic:orders"));
+    wait::sleep(Duration::from_millis(500));
+    console.process.pause().unwrap();
+    cluster.resume(broker(1)).unwrap();
+    wait::sleep(Duration::from_secs(6));
+    console.process.resume().unwrap();
+
+    let html = page.join().unwrap().unwrap().into_body();
+    assert!(html.contains("retention.ms") && !html.contains("within 5 s"), "{html}");
 }

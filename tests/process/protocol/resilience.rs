@@ -115,7 +115,7 @@ fn broker_started_with_nohup_ignores_sighup() {
     let broker = Broker::start_with_shell("trap '' HUP; exec \"$0\" \"$@\"", &[]);
     broker.signal(Signal::HUP);
     assert!(gets_response(broker.connect()));
-    let ignored = broker.proc_status();
+    let ignored = broker.proc_file("status");
     let ignored = ignored
         .lines()
         .find_map(|line| line.strip_prefix("SigIgn:\t"))

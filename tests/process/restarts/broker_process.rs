@@ -17,8 +17,23 @@ pub fn failure(data_dir: &Path, overrides: &[String]) -> String {
 #[test]
 fn no_memory_is_backed_by_huge_pages() {
     let broker = Broker::start(&[]);
-    let status = broker.proc_status();
+    let status = broker.proc_file("status");
     assert!(status.lines().any(|line| line == "THP_enabled:\t0"), "{status}");
+}
+
+/// Regression: with glibc's eight arenas for each core, a broker's memory still grew after an hour of steady load.
+#[test]
+fn the_allocator_has_at_most_one_arena_for_each_core() {
+    let maps = Broker::start(&[]).proc_file("maps");
+    // Each arena except the first reserves 64 MiB, aligned to that size. Their unused end is inaccessible.
+    let is_end_of_arena = |line: &&str| {
+        let mut addresses = line.split(['-', ' ']).map(|hex| u64::from_str_radix(hex, 16).unwrap());
+        let (start, end) = (addresses.next().unwrap(), addresses.next().unwrap());
+        line.contains(" ---p ") && end % (64 << 20) == 0 && end - start > 32 << 20
+    };
+    let arenas = 1 + maps.lines().filter(is_end_of_arena).count();
+    let cores = std::thread::available_parallelism().unwrap().get();
+    assert!(arenas <= cores.max(2), "{arenas} arenas on {cores} cores");
 }
 
 #[test]
