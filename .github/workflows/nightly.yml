@@ -70,7 +70,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-          # The suites with upgrades build older commits.
+          # The suites with upgrades or measurements build older commits.
           fetch-depth: 0
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v2
@@ -102,6 +102,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0
       - run: .ci/nightly kubernetes
       - if: always()
         uses: actions/upload-artifact@v4

@@ -4,7 +4,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock};
 
 use anyhow::{Context, Result, ensure};
 
@@ -15,14 +15,36 @@ pub fn workspace() -> &'static Path {
         .expect("the tests folder has a parent")
 }
 
+/// The directory that [`with_programs`] has selected.
+static SELECTED: Mutex<Option<PathBuf>> = Mutex::new(None);
+
+/// Runs `action`, which must not panic, with the binaries in `dir`. This affects all threads, so only a suite may call it.
+pub fn with_programs<T>(dir: &Path, action: impl FnOnce() -> T) -> T {
+    *SELECTED.lock().expect("no holder panics") = Some(dir.to_owned());
+    let result = action();
+    *SELECTED.lock().expect("no holder panics") = None;
+    result
+}
+
 /// Returns the path of the binary `name`, building it if needed.
 pub fn binary(name: &str) -> Result<PathBuf> {
     static DIR: OnceLock<Result<PathBuf, String>> = OnceLock::new();
+    if let Some(dir) = &*SELECTED.lock().expect("no holder panics") {
+        return Ok(dir.join(name));
+    }
     let dir = DIR.get_or_init(|| build().map_err(|error| format!("{error:#}")));
     let dir = dir.as_ref().map_err(|error| anyhow::anyhow!("{error}"))?;
     let path = dir.join(name);
     ensure!(path.exists(), "{} was not built", path.display());
     Ok(path)
+}
+
+/// Returns the paths of the three programs that a release ships.
+pub fn programs() -> Result<Vec<PathBuf>> {
+    ["millrace", "millrace-broker", "millrace-controller"]
+        .into_iter()
+        .map(binary)
+        .collect()
 }
 
 /// Returns a Cargo command whose dev profile optimises the simulated crates, as in `.ci/run`.

@@ -6,7 +6,13 @@
 use std::fmt::Display;
 use std::time::Instant;
 
-use anyhow::Result;
+use anyhow::{Context as _, Result, ensure};
+use harness::binaries::{programs, with_programs};
+
+use crate::measurement::{self, Measurement};
+
+/// The variable that names a folder with the previous release's programs, built with the same profile as those under test.
+const BASELINE: &str = "MILLRACE_ACCEPTANCE_BASELINE";
 
 /// The results of the checks so far.
 pub struct Report {
@@ -59,21 +65,34 @@ impl Report {
     }
 
     /// Runs one check if it is selected. A failed check prints its error in place of the measurement.
-    pub fn check(&mut self, name: &str, measure: impl FnOnce() -> Result<String>) {
+    pub fn check(&mut self, name: &str, run: impl FnOnce() -> Result<String>) {
         if !self.is_selected(name) {
             return;
         }
         let started = Instant::now();
-        let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(measure));
-        let summary = caught.unwrap_or_else(|panic| {
-            let text = panic.downcast_ref::<String>().map_or("a panic", String::as_str);
-            Err(anyhow::anyhow!("{text}"))
-        });
-        let (passed, summary) = match summary {
+        let (passed, summary) = match catch_panic(run) {
             Ok(summary) => (true, summary),
             Err(error) => (false, format!("{error:#}")),
         };
         self.record(name, &summary, passed, started);
+    }
+
+    /// Runs a check that measures times or sizes, and [compares](measurement::compare) them with the previous release's.
+    pub fn measure(&mut self, name: &str, run: impl Fn() -> Result<Measurement>) {
+        self.check(name, || {
+            let baseline = std::env::var_os(BASELINE).map(std::path::PathBuf::from);
+            if let Some(dir) = &baseline {
+                for program in with_programs(dir, programs)? {
+                    ensure!(program.exists(), "{BASELINE} lacks {}", program.display());
+                }
+            }
+            measurement::compare(&run, || {
+                let dir = baseline
+                    .as_ref()
+                    .with_context(|| format!("{BASELINE} is not set"))?;
+                with_programs(dir, || catch_panic(&run))
+            })
+        });
     }
 
     /// Runs a step that other checks depend on, whether selected or not, and returns its result.
@@ -116,16 +135,23 @@ impl Report {
     }
 }
 
+fn catch_panic<T>(run: impl FnOnce() -> Result<T>) -> Result<T> {
+    std::panic::catch_unwind(std::panic::AssertUnwindSafe(run)).unwrap_or_else(|panic| {
+        let text = panic.downcast_ref::<String>().map_or("a panic", String::as_str);
+        Err(anyhow::anyhow!("{text}"))
+    })
+}
+
 /// Fails unless `actual` is at least `min`, because a check that did less proves nothing.
 pub fn at_least(name: &str, actual: impl Into<u64>, min: u64) -> Result<u64> {
     let actual = actual.into();
-    anyhow::ensure!(actual >= min, "only {actual} {name}, at least {min} are needed");
+    ensure!(actual >= min, "only {actual} {name}, at least {min} are needed");
     Ok(actual)
 }
 
 /// Fails unless `actual` is at most `max`.
 pub fn at_most<T: PartialOrd + Display>(name: &str, actual: T, max: &T) -> Result<T> {
-    anyhow::ensure!(actual <= *max, "{name}: {actual}, at most {max} is allowed");
+    ensure!(actual <= *max, "{name}: {actual}, at most {max} is allowed");
     Ok(actual)
 }
 

@@ -3,7 +3,7 @@
 //! ```text
 //! cargo acceptance path                      every check
 //! cargo acceptance path --only kill          checks whose name has this prefix
-//! cargo acceptance path --skip clean         all but the checks whose name has this prefix
+//! cargo acceptance path --skip mutant        all but the checks whose name has this prefix
 //! cargo acceptance path --mutant NAME        the tests that must catch a mutant
 //! cargo acceptance whole                     what a user's first application needs, including its mutants
 //! cargo acceptance access                    every SASL mechanism, and tool output compared with Apache Kafka
@@ -45,7 +45,7 @@ use crate::consumer_groups::{self, classic_faults, librdkafka_member};
 use crate::kubernetes::{self, in_pod};
 use crate::log_dirs::{host_faults, journal_speed, segment_format};
 use crate::mutants::{application, checks, data_path, table};
-use crate::packages::{self, clean_clone};
+use crate::packages::{self, programs};
 use crate::protocol::{all_probes, hostile};
 use crate::quorum::{self, store_crashes};
 use crate::replication::kill_script;
@@ -54,7 +54,7 @@ use crate::restarts::{self, stock_clients};
 use crate::tls::network;
 use crate::topics::{self, scale};
 use crate::{
-    authentication, balancer, cases, ci_cases, cluster_setup, compaction, console, diskless, drills, mirrors,
+    authentication, balancer, cases, cluster_setup, compaction, console, diskless, drills, mirrors,
     schema_registry, share_groups, simulator, streams_groups, tiered_storage, transactions, upgrades,
 };
 
@@ -161,7 +161,7 @@ fn usage() -> ExitCode {
 
 /// Runs all checks, the quick ones first.
 pub fn path(report: &mut Report) {
-    clean_clone::checks(report);
+    programs::checks(report);
     data_tools::checks(report);
     speed::checks(report);
     all_probes::checks(report);
@@ -181,7 +181,6 @@ pub fn whole(report: &mut Report) {
     scale::checks(report);
     admin_tools::checks(report);
     all_probes::checks(report);
-    ci_cases::checks(report);
     journal_speed::checks(report);
     bench::checks(report);
 }

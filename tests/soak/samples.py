@@ -22,6 +22,8 @@ NODE_LIMITS = {
 LIMITS = {
     "broker": NODE_LIMITS | {
         "memory KiB": Limit(2048),
+        # A part of that memory. The soak allows the object store's records 1 MiB, and its indexes always have 32 MiB.
+        "cache KiB": Limit(256, bound=33 << 10),
         "disk KiB": Limit(512),
         "journal KiB": Limit(256, returns=True),
     },
@@ -101,6 +103,8 @@ class Sampler:
             self.log_positions[node.name] = log.tell()
         if metrics := http_get(node.http_port, "/metrics"):
             sample["series"] = sum(line[:1].isalpha() for line in metrics.splitlines())
+            caches = [line for line in metrics.splitlines() if line.startswith("millrace_broker_object_store_cache_bytes")]
+            sample["cache KiB"] = sum(float(line.split()[-1]) for line in caches) // 1024
         return sample
 
     def disk(self, node: Node) -> Sample:

@@ -128,5 +128,8 @@ fn a_stalled_console_does_not_blame_the_broker() {
     console.process.resume().unwrap();
 
     let html = page.join().unwrap().unwrap().into_body();
-    assert!(html.contains("retention.ms") && !html.contains("within 5 s"), "{html}");
+    assert!(
+        html.contains("retention.ms") && !html.contains("within 5 s"),
+        "{html}"
+    );
 }

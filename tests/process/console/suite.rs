@@ -15,7 +15,8 @@ use harness::tools::browser::Browser;
 use harness::{http_probe, queries, wait};
 
 use super::browser_watch::kill_broker_under_overview;
-use crate::report::{Report, at_least, at_most};
+use crate::measurement::Measurement;
+use crate::report::{Report, at_least};
 
 const TOPICS: usize = 1_000;
 const PARTITIONS: i32 = 10;
@@ -50,47 +51,52 @@ const OTHER_PAGES: [&str; 7] = [
 
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
-    report.check("kill", time_to_cause);
-    report.check("records", search_and_export);
-    if !report.selects_any("large") {
-        return;
-    }
-    let Some(mut large) = report.setup("large: create", LargeCluster::create) else {
-        return;
-    };
-    report.check("large: pages", || large.page_times());
-    report.check("large: load", || large.broker_load());
-    report.check("large: pages after a failover", || {
-        large.page_times_after_failover()
-    });
-    report.check("large: memory", || large.peak_memory());
+    report.measure("kill", || Measurement::median_of(5, time_to_cause));
+    report.measure("records", search_and_export);
+    report.measure("large", pages_and_memory);
 }
 
-fn time_to_cause() -> Result<String> {
-    let mut times = Vec::new();
-    for _ in 0..5 {
-        let mut cluster = Cluster::builder().controllers(3).brokers(3).start()?;
-        let console = Console::start(&cluster.bootstrap(), &["--interval", "5"])?;
-        times.push(kill_broker_under_overview(&mut cluster, &Browser::open(&console.url)?)?.as_secs_f64());
-    }
-    times.sort_by(f64::total_cmp);
-    at_most("seconds until the overview names the cause", times[4], &3.0)?;
-    Ok(format!(
-        "the open overview names the cause after {:.2} s (median of 5), at worst {:.2} s",
-        times[2], times[4]
-    ))
+fn time_to_cause() -> Result<Measurement> {
+    let mut cluster = Cluster::builder().controllers(3).brokers(3).start()?;
+    let console = Console::start(&cluster.bootstrap(), &["--interval", "5"])?;
+    let time = kill_broker_under_overview(&mut cluster, &Browser::open(&console.url)?)?;
+    Ok(Measurement::new("").with("s until the open overview names the cause", time.as_secs_f64()))
 }
 
-fn peak_mib(console: &Console) -> Result<u64> {
+/// Also checks that the load on the brokers does not grow with the number of open pages.
+fn pages_and_memory() -> Result<Measurement> {
+    let (mut large, created) = LargeCluster::create()?;
+    let healthy = large.page_times()?;
+    let load = large.broker_load()?;
+    let degraded = large.page_times_after_failover()?;
+    let cpu = large.console.process.stats()?.cpu.as_secs_f64();
+    let summary = format!(
+        "{created}\n{load}\n{cpu:.0} s of CPU in {:.0} s\n{}\nafter a failover:\n{}",
+        large.console.process.started().elapsed().as_secs_f64(),
+        healthy.rows,
+        degraded.rows
+    );
+    Ok(Measurement::new(summary)
+        .with("median ms of the slowest page", healthy.slowest_median_ms)
+        .with("p99 ms of all pages", healthy.p99_ms)
+        .with(
+            "median ms of the slowest page after a failover",
+            degraded.slowest_median_ms,
+        )
+        .with("p99 ms of all pages after a failover", degraded.p99_ms)
+        .with("peak resident MiB", peak_mib(&large.console)?))
+}
+
+fn peak_mib(console: &Console) -> Result<f64> {
     let status = std::fs::read_to_string(format!("/proc/{}/status", console.process.id()))?;
     let peak = status
         .lines()
         .find_map(|line| line.strip_prefix("VmHWM:")?.trim().strip_suffix(" kB"));
-    Ok(peak.context("no VmHWM")?.parse::<u64>()? >> 10)
+    Ok(peak.context("no VmHWM")?.parse::<f64>()? / 1024.0)
 }
 
 /// Searches five partitions of 1 GiB for a record that has 2,560 newer ones, and exports one partition.
-fn search_and_export() -> Result<String> {
+fn search_and_export() -> Result<Measurement> {
     let cluster = Cluster::builder().controllers(1).brokers(1).start()?;
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("large", 5, 1))?;
     let mut leader = queries::leader(&cluster.bootstrap(), "large", 0)?;
@@ -107,16 +113,14 @@ fn search_and_export() -> Result<String> {
     let console = Console::start(&cluster.bootstrap(), &["--interval", "5"])?;
     let session = console.session()?;
     session.wait_for("/topics", "large")?;
-    let mut rows = Vec::new();
+    let mut measured = Measurement::new("each export has 1,048,576 records");
     for filter in ["value=4711", "field=id=4711"] {
         let started = Instant::now();
         session.wait_for(&format!("/records?topic=large&{filter}"), "id=\"record-4-")?;
-        let seconds = at_most(
-            "seconds until the first result",
+        measured = measured.with(
+            &format!("s until the first result of {filter}"),
             started.elapsed().as_secs_f64(),
-            &1.0,
-        )?;
-        rows.push(format!("{filter}: the first result after {seconds:.2} s"));
+        );
     }
     for (format, heading_lines) in [("json", 0), ("csv", 1)] {
         let started = Instant::now();
@@ -133,13 +137,15 @@ fn search_and_export() -> Result<String> {
             lines == (1 << 20) + heading_lines && output.stderr.is_empty(),
             "{output:?}"
         );
-        let peak = at_most("peak resident MiB", peak_mib(&console)?, &100)?;
-        rows.push(format!(
-            "{format}: 1,048,576 records in {:.1} s, with at most {peak} MiB",
-            started.elapsed().as_secs_f64()
-        ));
+        measured = measured.with(&format!("s to export {format}"), started.elapsed().as_secs_f64());
     }
-    Ok(rows.join("\n"))
+    Ok(measured.with("peak resident MiB", peak_mib(&console)?))
+}
+
+struct PageTimes {
+    slowest_median_ms: f64,
+    p99_ms: f64,
+    rows: String,
 }
 
 struct LargeCluster {
@@ -195,7 +201,7 @@ impl LargeCluster {
     }
 
     /// Requests each page for longer than a sample interval, so that some requests meet a sample.
-    fn page_times(&self) -> Result<String> {
+    fn page_times(&self) -> Result<PageTimes> {
         let pages: Vec<&str> = LIVE_PAGES.into_iter().chain(OTHER_PAGES).collect();
         let mut times = vec![Vec::new(); pages.len()];
         let started = Instant::now();
@@ -204,28 +210,28 @@ impl LargeCluster {
                 let sent = Instant::now();
                 let status = self.session.get(path)?.status();
                 ensure!(status == 200, "{path}: {status}");
-                times.push(sent.elapsed().as_millis());
+                times.push(sent.elapsed());
             }
         }
         times.iter_mut().for_each(|times| times.sort_unstable());
-        let worst = times.iter().flatten().copied().max().unwrap_or(0);
-        let rows = pages.iter().zip(&times).map(|(path, all)| {
+        let median = |sorted: &Vec<Duration>| sorted[sorted.len() / 2];
+        let rows = pages.iter().zip(&times).map(|(path, sorted)| {
             format!(
-                "{path}: median {} ms, worst {} ms",
-                all[all.len() / 2],
-                all[all.len() - 1]
+                "{path}: median {:.1?}, worst {:.1?}",
+                median(sorted),
+                sorted[sorted.len() - 1]
             )
         });
-        let summary = format!(
-            "worst {worst} ms in {} rounds\n{}",
-            times[0].len(),
-            Vec::from_iter(rows).join("\n")
-        );
-        ensure!(worst <= 300, "{summary}");
-        Ok(summary)
+        let mut all = times.concat();
+        all.sort_unstable();
+        Ok(PageTimes {
+            slowest_median_ms: times.iter().map(median).max().unwrap_or_default().as_secs_f64() * 1e3,
+            p99_ms: all[all.len() * 99 / 100].as_secs_f64() * 1e3,
+            rows: Vec::from_iter(rows).join("\n"),
+        })
     }
 
-    fn page_times_after_failover(&mut self) -> Result<String> {
+    fn page_times_after_failover(&mut self) -> Result<PageTimes> {
         self.cluster.kill(broker(3))?;
         self.session.wait_for("/", "broker 3 is fenced")?;
         self.session.wait_for("/records?topic=topic-7", "20 records")?;
@@ -283,14 +289,5 @@ impl LargeCluster {
             }
         }
         Ok(total as u64)
-    }
-
-    fn peak_memory(&self) -> Result<String> {
-        let peak_mib = at_most("peak resident MiB", peak_mib(&self.console)?, &100)?;
-        let cpu = self.console.process.stats()?.cpu.as_secs_f64();
-        Ok(format!(
-            "at most {peak_mib} MiB resident; {cpu:.0} s of CPU in {:.0} s",
-            self.console.process.started().elapsed().as_secs_f64()
-        ))
     }
 }

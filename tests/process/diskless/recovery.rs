@@ -11,11 +11,13 @@ use harness::tiered::partition::{OffsetSpec, offset};
 use harness::tiered::{Bucket, StoreFault, orphans};
 use harness::wait;
 
-use super::goals::{goals, start, start_on};
+use super::goals::{start, start_on};
 use super::workload::{TOPIC, Workload, wait_until_writable, write_until_refused};
+use crate::measurement::Measurement;
 
 /// Half of the flush interval, after which the WAL has its average length.
 const LOAD_TIME: Duration = Duration::from_secs(15);
+const UNTIL_WRITABLE: &str = "s until writable";
 
 /// A fault of broker 3 or of the store.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -28,7 +30,7 @@ pub enum Fault {
 
 /// Measures until every affected partition acknowledges a write: from a broker's fault, from the last acknowledgement of
 /// a broker that shuts down, or from the end of a store outage.
-pub fn failover(fault: Fault, seconds_max: f64) -> Result<String> {
+pub fn failover(fault: Fault) -> Result<Measurement> {
     let (mut tiered, workload) = (
         start(Cluster::builder().brokers(3), 100, &[])?,
         Workload::moderate(100),
@@ -65,12 +67,12 @@ pub fn failover(fault: Fault, seconds_max: f64) -> Result<String> {
     }
     proxy.heal();
     let records = workload.verify(survivors, &load.finish()?)?;
-    let unit = format!("s until {count} partitions are writable, with all {records} records");
-    goals(&[(seconds, unit.as_str(), seconds_max)])
+    let summary = format!("{count} partitions, with all {records} records");
+    Ok(Measurement::new(summary).with(UNTIL_WRITABLE, seconds))
 }
 
 /// Measures from the start of an empty third broker until it acknowledges writes to four of twelve partitions.
-pub fn new_broker(stored_mib: i64) -> Result<String> {
+pub fn new_broker(stored_mib: i64) -> Result<Measurement> {
     // A small cache only saves disk space here.
     let mut tiered = start(
         Cluster::builder().brokers(3),
@@ -92,16 +94,16 @@ pub fn new_broker(stored_mib: i64) -> Result<String> {
         Ok(())
     })?;
     load.finish()?;
-    let unit = format!("s with {} MiB stored", stored()?);
+    let summary = format!("with {} MiB stored", stored()?);
     tiered.bucket.proxy().inject(StoreFault::S3Latency, |_| true);
     let started = Instant::now();
     tiered.cluster.start(broker(3))?;
     wait_until_writable(&tiered.cluster.address(broker(3))?, (0..12).collect(), 8)?;
-    goals(&[(started.elapsed().as_secs_f64(), unit.as_str(), 5.0)])
+    Ok(Measurement::new(summary).with(UNTIL_WRITABLE, started.elapsed().as_secs_f64()))
 }
 
 /// Deletes all nodes under load, and measures from the start of empty controllers until every partition is writable.
-pub fn restore(bucket: Bucket) -> Result<String> {
+pub fn restore(bucket: Bucket) -> Result<Measurement> {
     let builder = Cluster::builder().controllers(3).brokers(3);
     let mut tiered = start_on(
         bucket,
@@ -128,6 +130,6 @@ pub fn restore(bucket: Bucket) -> Result<String> {
     tiered.cli.run("metadata resume-retention --execute")?;
     wait::until("no orphan", Duration::from_secs(180), || orphans::check(&tiered))
         .with_context(|| format!("restored in {seconds:.1} s"))?;
-    let unit = format!("s until 1,000 partitions are writable, with all {records} records and no orphan");
-    goals(&[(seconds, unit.as_str(), 30.0)])
+    let summary = format!("1,000 partitions, with all {records} records and no orphan");
+    Ok(Measurement::new(summary).with(UNTIL_WRITABLE, seconds))
 }

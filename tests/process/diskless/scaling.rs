@@ -11,14 +11,18 @@ use harness::tiered::TieredCluster;
 use harness::tools::load::under_load::{Latencies, measure_latency};
 use harness::{queries, wait};
 
-use super::goals::{goals, start};
+use super::goals::start;
+use crate::measurement::Measurement;
+
+/// The name of the value that scaling is judged by.
+pub const SLOWEST_ACK: &str = "slowest acknowledgement in s";
 
 const TOPIC: &str = "scaled";
 const PARTITIONS: usize = 100;
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Scales from 3 brokers to 6 and to 2, and restarts those two with empty disks.
-pub fn scale_and_roll() -> Result<String> {
+pub fn scale_and_roll() -> Result<Measurement> {
     let mut tiered = start(Cluster::builder().brokers(6), 1, &[])?;
     for id in [4, 5, 6].map(broker) {
         tiered.cluster.terminate(id)?;
@@ -43,20 +47,16 @@ pub fn scale_and_roll() -> Result<String> {
         }
         Ok(())
     })?;
-    Ok(format!(
-        "{}\n{moved:?} partitions moved, each once",
-        judge(&latencies)?
-    ))
+    let summary = format!("{}; {moved:?} partitions moved, each once", describe(&latencies));
+    Ok(Measurement::new(summary).with(SLOWEST_ACK, latencies.during.as_secs_f64()))
 }
 
-/// Compares the slowest acknowledgement with the goal.
-pub fn judge(latencies: &Latencies) -> Result<String> {
-    let unit = format!(
-        "s for the slowest acknowledgement ({:.2} s before the first move); each of {} records is there once",
-        latencies.before.as_secs_f64(),
-        latencies.acknowledged
-    );
-    goals(&[(latencies.during.as_secs_f64(), unit.as_str(), 1.0)])
+/// Describes the load, apart from its slowest acknowledgement.
+pub fn describe(latencies: &Latencies) -> String {
+    format!(
+        "each of {} records is there once; {:.2?} for the slowest before the first move",
+        latencies.acknowledged, latencies.before
+    )
 }
 
 fn drain(tiered: &mut TieredCluster) -> Result<()> {

@@ -7,6 +7,7 @@ use harness::tools::{azurite, minio};
 use super::costs::{self, Period};
 use super::recovery::{self, Fault};
 use super::{exactly_once, goals, scaling, speed};
+use crate::measurement::Measurement;
 use crate::report::Report;
 
 /// Runs all checks, each on its own cluster.
@@ -19,15 +20,13 @@ pub fn run_suite(report: &mut Report) {
     report.check("latency: transaction", speed::transaction_latency);
     report.check("latency: default Java producer", speed::default_java_producer);
     report.check("throughput", speed::throughput);
-    report.check("failover: kill", || recovery::failover(Fault::KillAndWipe, 3.0));
-    report.check("failover: pause", || recovery::failover(Fault::Pause, 4.5));
-    report.check("failover: SIGTERM", || recovery::failover(Fault::Sigterm, 1.5));
-    report.check("failover: store", || recovery::failover(Fault::StoreOutage, 6.0));
-    report.check("new broker: 100 MiB", || recovery::new_broker(100));
-    report.check("new broker: 5 GiB", || recovery::new_broker(5 << 10));
-    for run in 1..=5 {
-        report.check(&format!("scaling: run {run}"), scaling::scale_and_roll);
-    }
+    report.measure("failover: kill", || recovery::failover(Fault::KillAndWipe));
+    report.measure("failover: pause", || recovery::failover(Fault::Pause));
+    report.measure("failover: SIGTERM", || recovery::failover(Fault::Sigterm));
+    report.measure("failover: store", || recovery::failover(Fault::StoreOutage));
+    report.measure("new broker: 100 MiB", || recovery::new_broker(100));
+    report.measure("new broker: 5 GiB", || recovery::new_broker(5 << 10));
+    report.measure("scaling", || Measurement::median_of(5, scaling::scale_and_roll));
     report.check("cost: network", costs::network);
     report.check("cost: 12 partitions", || costs::per_gib(12, Period::FLUSH, 0.002));
     report.check("cost: 1000 partitions", || {
@@ -35,10 +34,10 @@ pub fn run_suite(report: &mut Report) {
     });
     report.check("cost: trickle", costs::trickle);
     report.check("cost: idle", costs::idle);
-    report.check("restore", || recovery::restore(minio::bucket()?));
+    report.measure("restore", || recovery::restore(minio::bucket()?));
     report.check("Azurite: exactly-once", || {
         let tiered = goals::start_on(azurite::container()?, Cluster::builder().brokers(3), 3, &[])?;
         exactly_once::run(tiered.cluster)
     });
-    report.check("Azurite: restore", || recovery::restore(azurite::container()?));
+    report.measure("Azurite: restore", || recovery::restore(azurite::container()?));
 }

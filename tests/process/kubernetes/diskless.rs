@@ -5,6 +5,7 @@
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
+use harness::binaries::programs;
 use harness::http_probe;
 use harness::tiered::{ACCESS_KEY_ID, BUCKET, SECRET_ACCESS_KEY};
 use harness::tools::{chart, minio};
@@ -15,14 +16,23 @@ use super::in_pod::{self, SLOW_STORE_PORT, STORE_PORT};
 use super::kube_cluster::{KubeCluster, publish_image, until};
 use super::pod_client::PodClient;
 use super::release::{Release, pods};
+use crate::diskless::scaling::SLOWEST_ACK;
+use crate::measurement::Measurement;
 
 const LEADERS: &str = "kafka_server_replicamanager_leadercount";
 const TRAFFIC: &str = "kafka_server_brokertopicmetrics";
 
-/// Scales from 3 brokers to 6 and then to 2, and restarts those.
-pub fn scaled(kube: &KubeCluster) -> Result<String> {
+/// Scales from 3 brokers to 6 and then to 2, and restarts those, three times.
+pub fn scaled(kube: &KubeCluster) -> Result<Measurement> {
+    // The programs are those of the release that is being measured.
+    let mut kube = kube.clone();
+    kube.image = publish_image("diskless", &programs()?)?;
+    Measurement::median_of(3, || scale_and_restart(&kube))
+}
+
+fn scale_and_restart(kube: &KubeCluster) -> Result<Measurement> {
     let release = Release::create_namespaces(kube)?;
-    let summary = install(&release).and_then(|first| {
+    let measured = install(&release).and_then(|first| {
         release.wait_until_ready()?;
         let client = PodClient::start(&release, "latency", "")?;
         let steps = [scale(&release, 6)?, scale(&release, 2)?];
@@ -36,10 +46,11 @@ pub fn scaled(kube: &KubeCluster) -> Result<String> {
             steps.join(", then ")
         );
         let verdict = client.verdict().with_context(|| steps.clone())?;
-        Ok(format!("{steps}\n{verdict}"))
+        let (seconds, verdict) = verdict.split_once(' ').context("the client printed no latency")?;
+        Ok(Measurement::new(format!("{steps}\n{verdict}")).with(SLOWEST_ACK, seconds.parse()?))
     });
     helm::uninstall(&release.namespace);
-    summary
+    measured
 }
 
 fn install(release: &Release) -> Result<String> {
@@ -66,7 +77,7 @@ fn install(release: &Release) -> Result<String> {
 
 /// Returns the endpoint of the server.
 fn start_minio(release: &Release) -> Result<String> {
-    let (image, _) = publish_image("minio", &[minio::program()?])?;
+    let image = publish_image("minio", &[minio::program()?])?;
     let environment = minio::ENVIRONMENT.iter().chain(&[("HOME", "/data")]);
     let spec = json!({
         "containers": [{

@@ -75,14 +75,15 @@ fn load(bootstrap: &str, topic: &str, partitions: i32) -> Result<String> {
     under_load::run(&admin_config(bootstrap)?, topic, partitions, wait_for_drill)
 }
 
-/// Measures the slowest acknowledgement of a drill on diskless topics.
+/// Measures the slowest acknowledgement of a drill on diskless topics. The output starts with its seconds.
 fn latency(bootstrap: &str, topic: &str) -> Result<String> {
     let client_config = admin_config(bootstrap)?;
-    scaling::judge(&under_load::measure_latency(
-        &client_config,
-        topic,
-        wait_for_drill,
-    )?)
+    let latencies = under_load::measure_latency(&client_config, topic, wait_for_drill)?;
+    Ok(format!(
+        "{} {}",
+        latencies.during.as_secs_f64(),
+        scaling::describe(&latencies)
+    ))
 }
 
 /// Reads `count` records of partition 0 as a consumer with this `client.rack`.

@@ -6,12 +6,12 @@ use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
-use harness::binaries::{binary, workspace};
+use harness::binaries::programs;
 use harness::tools::chart;
 use harness::{clients, wait};
 use serde_json::Value;
 
-use crate::report::at_most;
+use crate::packages::programs::make_image;
 
 /// Only a broken step takes longer than this.
 pub const TIMEOUT: Duration = Duration::from_secs(240);
@@ -25,37 +25,22 @@ pub struct KubeCluster {
     pub next_image: String,
     /// This program.
     pub tools_image: String,
-    /// The compressed size of `image`.
-    image_bytes: u64,
 }
 
 impl KubeCluster {
     /// Builds the images and publishes them to the nodes.
     pub fn prepare() -> Result<(KubeCluster, String)> {
-        let programs = [
-            binary("millrace")?,
-            binary("millrace-broker")?,
-            binary("millrace-controller")?,
-        ];
-        let (image, image_bytes) = publish_image("first", &programs)?;
         let kube = KubeCluster {
-            tools_image: publish_image("tools", &[std::env::current_exe()?])?.0,
-            next_image: publish_image("next", &programs)?.0,
-            image,
-            image_bytes,
+            image: publish_image("first", &programs()?)?,
+            next_image: publish_image("next", &programs()?)?,
+            tools_image: publish_image("tools", &[std::env::current_exe()?])?,
         };
         Ok((kube, "built and published".to_owned()))
     }
-
-    /// Checks the size of the image.
-    pub fn check_image_size(&self) -> Result<String> {
-        let megabytes = at_most("MB", self.image_bytes as f64 / 1e6, &30.0)?;
-        Ok(format!("{megabytes:.1} MB compressed"))
-    }
 }
 
-/// Builds an image of these programs and publishes it to the nodes. Returns its name and its compressed size.
-pub fn publish_image(tag: &str, programs: &[PathBuf]) -> Result<(String, u64)> {
+/// Builds an image of these programs and publishes it to the nodes. Returns its name.
+pub fn publish_image(tag: &str, programs: &[PathBuf]) -> Result<String> {
     let publish = Hook::named("PUBLISH")?;
     let repository =
         std::env::var("MILLRACE_ACCEPTANCE_REPOSITORY").unwrap_or_else(|_| "localhost/millrace".into());
@@ -63,15 +48,9 @@ pub fn publish_image(tag: &str, programs: &[PathBuf]) -> Result<(String, u64)> {
         "{repository}:test-{}-{tag}",
         SystemTime::UNIX_EPOCH.elapsed()?.as_secs()
     );
-    let archive = tempfile::NamedTempFile::new()?;
-    let mut make = Command::new(workspace().join("deploy/image/make"));
-    make.args(["--name", &name, "--to"]).arg(archive.path());
-    for program in programs {
-        make.arg("--program").arg(program);
-    }
-    clients::run(make, &[])?;
+    let archive = make_image(&name, programs)?;
     publish.run(&[&archive.path().to_string_lossy(), &name])?;
-    Ok((name, archive.path().metadata()?.len()))
+    Ok(name)
 }
 
 /// A shell command from a `MILLRACE_ACCEPTANCE_…` variable.

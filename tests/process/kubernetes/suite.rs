@@ -46,9 +46,6 @@ const VARIANTS: &[Check<KubeCluster>] = &[
     ("helm: password Secret", provisioning::password_secret),
     ("helm: policies and subjects", provisioning::policies_and_subjects),
     ("helm: backups", backups::scheduled),
-    ("helm: diskless, run 1", diskless::scaled),
-    ("helm: diskless, run 2", diskless::scaled),
-    ("helm: diskless, run 3", diskless::scaled),
 ];
 
 /// Runs all checks.
@@ -60,7 +57,6 @@ pub fn run_suite(report: &mut Report) {
     let Some(kube) = report.setup("image", KubeCluster::prepare) else {
         return;
     };
-    report.check("image size", || kube.check_image_size());
     if (report.is_selected("first record") || DRILLS.iter().any(|(what, _)| report.is_selected(what)))
         && let Some(release) = report.setup("first record", || Release::install(&kube, 3))
     {
@@ -72,6 +68,7 @@ pub fn run_suite(report: &mut Report) {
     for (what, variant) in VARIANTS {
         report.check(what, || variant(&kube));
     }
+    report.measure("helm: diskless", || diskless::scaled(&kube));
 }
 
 /// Runs the checks of `cargo acceptance membership` that need Kubernetes, with five worker nodes.

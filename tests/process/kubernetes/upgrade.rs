@@ -101,7 +101,7 @@ fn publish_older_image() -> Result<String> {
         dir.join("millrace-broker"),
         dir.join("millrace-controller"),
     ];
-    Ok(publish_image("older", &programs)?.0)
+    publish_image("older", &programs)
 }
 
 /// Reads one partition with the `client.rack` of each broker. Two of the three brokers are followers.

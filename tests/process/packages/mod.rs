@@ -1,11 +1,11 @@
 //! What a release ships: the installed programs, the packages and the container images.
 
-pub mod clean_clone;
 mod container;
 mod exercises;
 mod image;
 mod image_exercises;
 mod podman;
+pub mod programs;
 mod start_sequences;
 mod startup;
 pub mod suite;

@@ -27,7 +27,9 @@ fn the_allocator_has_at_most_one_arena_for_each_core() {
     let maps = Broker::start(&[]).proc_file("maps");
     // Each arena except the first reserves 64 MiB, aligned to that size. Their unused end is inaccessible.
     let is_end_of_arena = |line: &&str| {
-        let mut addresses = line.split(['-', ' ']).map(|hex| u64::from_str_radix(hex, 16).unwrap());
+        let mut addresses = line
+            .split(['-', ' '])
+            .map(|hex| u64::from_str_radix(hex, 16).unwrap());
         let (start, end) = (addresses.next().unwrap(), addresses.next().unwrap());
         line.contains(" ---p ") && end % (64 << 20) == 0 && end - start > 32 << 20
     };

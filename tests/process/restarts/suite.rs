@@ -1,20 +1,20 @@
 //! `cargo acceptance roll`: rolling restarts of 300 partitions under load, in batches and one by one.
 #![cfg(feature = "nightly")]
 
-use std::time::Duration;
-
-use anyhow::{Result, ensure};
+use anyhow::Result;
 
 use super::roll_under_load::{RollTiming, roll, roll_with_second_operator, start_cluster, with_load};
+use crate::measurement::Measurement;
 use crate::report::Report;
 
 const PARTITIONS: i32 = 300;
-const GAP_GOAL: Duration = Duration::from_millis(200);
 
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
     for brokers in [3, 6] {
-        report.check(&format!("roll of 3 + {brokers}"), || compare(brokers));
+        report.measure(&format!("roll of 3 + {brokers}"), || {
+            Measurement::median_of(3, || roll_twice(brokers))
+        });
         report.check(&format!("second operator on 3 + {brokers}"), || {
             let (told, verdict) = with_load(
                 &mut start_cluster(brokers, PARTITIONS)?,
@@ -26,7 +26,7 @@ pub fn run_suite(report: &mut Report) {
     }
 }
 
-fn compare(brokers: u32) -> Result<String> {
+fn roll_twice(brokers: u32) -> Result<Measurement> {
     let both =
         |cluster: &mut _, load: &_| Ok([roll(cluster, load, "")?, roll(cluster, load, "--max-batch 1")?]);
     let ([batched, single], verdict) = with_load(&mut start_cluster(brokers, PARTITIONS)?, PARTITIONS, both)?;
@@ -37,10 +37,10 @@ fn compare(brokers: u32) -> Result<String> {
         )
     };
     let text = format!(
-        "as planned: {}\none by one: {}\nno ISR under its minimum; {verdict}",
+        "as planned: {}; one by one: {}\nno ISR under its minimum; {verdict}",
         describe(&batched),
         describe(&single)
     );
-    ensure!(batched.longest_gap.max(single.longest_gap) <= GAP_GOAL, "{text}");
-    Ok(text)
+    let gap = batched.longest_gap.max(single.longest_gap);
+    Ok(Measurement::new(text).with("longest gap in s", gap.as_secs_f64()))
 }
