@@ -1,7 +1,6 @@
 //! The harness for diskless topics, in addition to that for tiered storage: leaders, wiped nodes, and restores.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use grpc::backup::Backup;
@@ -9,9 +8,7 @@ use grpc::backup::Backup;
 use crate::cluster::{Cluster, NodeId, broker};
 use crate::raw::requests::NewTopic;
 use crate::tiered::TieredCluster;
-use crate::{queries, wait};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{TIMEOUT, queries, wait};
 
 /// Describes a diskless topic. Its replication factor of 3 must be accepted with any number of brokers.
 pub fn diskless_topic(name: &str, partitions: i32) -> NewTopic {

@@ -6,16 +6,13 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::ops::Range;
-use std::process::{Child, ChildStdout, Command, Output, Stdio};
-use std::time::Duration;
+use std::process::{Child, ChildStdout, Command, Stdio};
 
 use crate::binaries::binary;
-use crate::clients::{millrace, millrace_command};
+use crate::clients::{self, millrace, millrace_command};
 use crate::cluster::{Cluster, ClusterBuilder};
 use crate::raw::requests::NewTopic;
-use crate::{queries, wait};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{TIMEOUT, queries, wait};
 
 /// Returns a builder for `count` brokers with no initial rebalance delay.
 pub fn brokers(count: u32) -> ClusterBuilder {
@@ -157,27 +154,22 @@ pub fn wait_for_values(cluster: &Cluster, expected: &str) {
     wait::until_equal("the values of orders", TIMEOUT, expected.to_owned(), read).unwrap();
 }
 
-/// Runs a command with this input.
-pub fn millrace_with_input(bootstrap: &str, arguments: &[&str], input: &[u8]) -> Output {
+/// Runs a command whose arguments may have spaces. Asserts success and returns stdout.
+#[track_caller]
+pub fn millrace_with_input(bootstrap: &str, arguments: &[&str], input: &[u8]) -> String {
     let mut command = Command::new(binary("millrace").unwrap());
     command.args(arguments).env("MILLRACE_BOOTSTRAP", bootstrap);
-    let mut child = command
-        .stdin(Stdio::piped())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::piped())
-        .spawn()
-        .unwrap();
-    let mut stdin = child.stdin.take().unwrap();
-    let input = input.to_vec();
-    let writer = std::thread::spawn(move || drop(stdin.write_all(&input)));
-    let output = child.wait_with_output().unwrap();
-    writer.join().unwrap();
-    output
+    String::from_utf8(clients::run(command, input).unwrap()).unwrap()
 }
 
-/// Asserts success and returns standard output.
-pub fn expect_success(output: Output) -> String {
-    let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(output.status.success(), "{stderr}");
-    String::from_utf8(output.stdout).unwrap()
+/// Repeats a command until its stdout or stderr has `part`, whatever its exit code. Returns both.
+#[track_caller]
+pub fn wait_for_output(cluster: &Cluster, line: &str, part: &str) -> String {
+    let poll = || {
+        let output = millrace_command(&cluster.bootstrap(), line)?.output()?;
+        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
+        anyhow::ensure!(text.contains(part), "no {part:?} in:\n{text}");
+        Ok(text)
+    };
+    wait::until(line, TIMEOUT, poll).unwrap()
 }

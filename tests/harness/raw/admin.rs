@@ -114,21 +114,12 @@ impl Connection {
         let mut reader = Reader::new(&response);
         reader.i32()?;
         reader.i16()?;
-        let codes = reader.list(|reader| {
+        reader.first_partition(|reader| {
+            reader.i32()?;
+            let code = reader.i16()?;
             reader.string()?;
-            reader.list(|reader| {
-                reader.i32()?;
-                let code = reader.i16()?;
-                reader.string()?;
-                Ok(code)
-            })
-        })?;
-        reader.end()?;
-        codes
-            .concat()
-            .first()
-            .copied()
-            .context("an answer for the partition")
+            Ok(code)
+        })
     }
 
     /// DeleteRecords v1 of one partition: the error code, and the low watermark.
@@ -143,20 +134,11 @@ impl Connection {
         let response = self.request(21, 1, body.bytes())?;
         let mut reader = Reader::new(&response);
         reader.i32()?;
-        let results = reader.list(|reader| {
-            reader.string()?;
-            reader.list(|reader| {
-                reader.i32()?;
-                let low = reader.i64()?;
-                Ok((reader.i16()?, low))
-            })
-        })?;
-        reader.end()?;
-        results
-            .concat()
-            .first()
-            .copied()
-            .context("an answer for the partition")
+        reader.first_partition(|reader| {
+            reader.i32()?;
+            let low = reader.i64()?;
+            Ok((reader.i16()?, low))
+        })
     }
 
     /// Metadata v4 of one topic that may be created by being named: its error code.

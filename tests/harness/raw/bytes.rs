@@ -141,6 +141,25 @@ impl<'a> Reader<'a> {
         (0..count).map(|_| element(self)).collect()
     }
 
+    /// Reads a list of topics, each with its name and a list of partitions, and returns all partitions.
+    pub fn partitions<T>(&mut self, mut partition: impl FnMut(&mut Self) -> Result<T>) -> Result<Vec<T>> {
+        let topics = self.list(|reader| {
+            reader.string()?;
+            reader.list(&mut partition)
+        })?;
+        Ok(topics.into_iter().flatten().collect())
+    }
+
+    /// Like `partitions`, for a response that ends with them. Returns the first.
+    pub fn first_partition<T>(&mut self, partition: impl FnMut(&mut Self) -> Result<T>) -> Result<T> {
+        let partitions = self.partitions(partition)?;
+        self.end()?;
+        partitions
+            .into_iter()
+            .next()
+            .context("no partition in the response")
+    }
+
     /// Reads a zigzag varint, as used in records.
     pub fn varint(&mut self) -> Result<i64> {
         let mut zigzag = 0_u64;

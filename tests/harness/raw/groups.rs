@@ -1,6 +1,6 @@
 //! Hand-encoded requests to group coordinators.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
 use super::Connection;
 use super::bytes::{Reader, Writer};
@@ -57,20 +57,16 @@ impl Connection {
         });
         let response = self.request(OFFSET_FETCH, 1, body.bytes())?;
         let mut reader = Reader::new(&response);
-        let topics = reader.list(|reader| {
+        reader.partitions(|reader| {
+            let (partition, offset) = (reader.i32()?, reader.i64()?);
             reader.string()?;
-            reader.list(|reader| {
-                let (partition, offset) = (reader.i32()?, reader.i64()?);
-                reader.string()?;
-                let error = reader.i16()?;
-                Ok(CommittedOffset {
-                    partition,
-                    offset,
-                    error,
-                })
+            let error = reader.i16()?;
+            Ok(CommittedOffset {
+                partition,
+                offset,
+                error,
             })
-        })?;
-        Ok(topics.into_iter().flatten().collect())
+        })
     }
 
     /// Commits offsets of a topic as a non-member, and returns each error code.
@@ -115,19 +111,10 @@ impl Connection {
         let response = self.request(OFFSET_COMMIT, 6, body.bytes())?;
         let mut reader = Reader::new(&response);
         reader.i32()?;
-        let codes = reader.list(|reader| {
-            reader.string()?;
-            reader.list(|reader| {
-                reader.i32()?;
-                reader.i16()
-            })
-        })?;
-        reader.end()?;
-        codes
-            .concat()
-            .first()
-            .copied()
-            .context("a code for the partition")
+        reader.first_partition(|reader| {
+            reader.i32()?;
+            reader.i16()
+        })
     }
 
     /// OffsetFetch v1 to v5 of some partitions of a topic, or of everything that the group has committed.

@@ -1,6 +1,6 @@
 //! The few requests that the tests send by hand, in the last versions before the compact encoding.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
 use super::Connection;
 use super::bytes::{Reader, Writer};
@@ -206,26 +206,22 @@ impl Connection {
     pub fn produce_many(&mut self, acks: i16, parts: &[(&str, i32, &[u8])]) -> Result<Vec<ProduceResult>> {
         let response = self.request(0, 8, produce_body(acks, parts).bytes())?;
         let mut reader = Reader::new(&response);
-        let topics = reader.list(|reader| {
+        let mut responses = reader.partitions(|reader| {
+            let index = reader.i32()?;
+            let (error, base_offset, log_append_time) = (reader.i16()?, reader.i64()?, reader.i64()?);
+            reader.i64()?;
+            let record_errors = reader.list(|reader| Ok((reader.i32()?, reader.string()?)))?;
             reader.string()?;
-            reader.list(|reader| {
-                let index = reader.i32()?;
-                let (error, base_offset, log_append_time) = (reader.i16()?, reader.i64()?, reader.i64()?);
-                reader.i64()?;
-                let record_errors = reader.list(|reader| Ok((reader.i32()?, reader.string()?)))?;
-                reader.string()?;
-                Ok(ProduceResult {
-                    index,
-                    error,
-                    base_offset,
-                    log_append_time,
-                    record_errors,
-                })
+            Ok(ProduceResult {
+                index,
+                error,
+                base_offset,
+                log_append_time,
+                record_errors,
             })
         })?;
         reader.i32()?;
         reader.end()?;
-        let mut responses: Vec<ProduceResult> = topics.into_iter().flatten().collect();
         responses.sort_by_key(|response| response.index);
         Ok(responses)
     }
@@ -297,12 +293,9 @@ impl Connection {
         ensure!(error == 0, "Fetch failed with error {error}");
         fetcher.session_id = reader.i32()?;
         fetcher.epoch += i32::from(fetcher.session_id != 0);
-        let topics = reader.list(|reader| {
-            reader.string()?;
-            reader.list(read_fetch_result)
-        })?;
+        let results = reader.partitions(read_fetch_result)?;
         reader.end()?;
-        Ok(topics.into_iter().flatten().collect())
+        Ok(results)
     }
 
     /// ListOffsets v5 of one partition: error, timestamp, offset. −1 requests the latest, −2 the earliest.
@@ -319,21 +312,12 @@ impl Connection {
         let response = self.request(2, 5, body.bytes())?;
         let mut reader = Reader::new(&response);
         reader.i32()?;
-        let topics = reader.list(|reader| {
-            reader.string()?;
-            reader.list(|reader| {
-                reader.i32()?;
-                let found = (reader.i16()?, reader.i64()?, reader.i64()?);
-                reader.i32()?;
-                Ok(found)
-            })
-        })?;
-        reader.end()?;
-        topics
-            .into_iter()
-            .flatten()
-            .next()
-            .context("no partition in the answer")
+        reader.first_partition(|reader| {
+            reader.i32()?;
+            let found = (reader.i16()?, reader.i64()?, reader.i64()?);
+            reader.i32()?;
+            Ok(found)
+        })
     }
 
     /// OffsetForLeaderEpoch v3 of one partition, as a consumer sends it: error, epoch, where that epoch ends.
@@ -355,20 +339,11 @@ impl Connection {
         let response = self.request(23, 3, body.bytes())?;
         let mut reader = Reader::new(&response);
         reader.i32()?;
-        let topics = reader.list(|reader| {
-            reader.string()?;
-            reader.list(|reader| {
-                let error = reader.i16()?;
-                reader.i32()?;
-                Ok((error, reader.i32()?, reader.i64()?))
-            })
-        })?;
-        reader.end()?;
-        topics
-            .concat()
-            .first()
-            .copied()
-            .context("no partition in the answer")
+        reader.first_partition(|reader| {
+            let error = reader.i16()?;
+            reader.i32()?;
+            Ok((error, reader.i32()?, reader.i64()?))
+        })
     }
 
     /// Sends CreateTopics v4 and returns each topic's error code and message, in response order.

@@ -1,16 +1,12 @@
 //! Queries and changes of one tiered partition. They work on Millrace and on Apache Kafka.
 
-use std::time::Duration;
-
 use anyhow::{Context, Result, ensure};
 use wire::messages::alter_partition_reassignments::{ReassignablePartition, ReassignableTopic};
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::{AlterPartitionReassignmentsRequest, ListOffsetsRequest};
 
 use crate::raw::transactions::TopicPartition;
-use crate::{queries, wait};
-
-const TIMEOUT: Duration = Duration::from_secs(60);
+use crate::{TIMEOUT, queries, wait};
 
 /// The offsets that ListOffsets can request, with their special timestamps.
 #[derive(Clone, Copy, Debug)]

@@ -5,7 +5,6 @@
 )]
 
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use net::http::{self, Method, Request};
@@ -15,9 +14,8 @@ use tempfile::TempDir;
 use super::declared::Tool;
 use crate::cluster::ports;
 use crate::process::Process;
-use crate::wait;
+use crate::{TIMEOUT, wait};
 
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// WebDriver's name for the reference to an element.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 

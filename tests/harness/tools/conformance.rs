@@ -4,10 +4,11 @@
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 
 use super::declared::Tool;
 use super::kafka;
+use crate::apache_kafka;
 use crate::binaries::workspace;
 use crate::cluster::{Cluster, ClusterBuilder};
 
@@ -53,11 +54,7 @@ pub fn python_with(package: &str, module: &str) -> Result<PathBuf> {
     if has_it(&system) {
         return Ok(system);
     }
-    let cache = match std::env::var_os("XDG_CACHE_HOME") {
-        Some(cache) => PathBuf::from(cache),
-        None => PathBuf::from(std::env::var_os("HOME").context("HOME, for a cache folder")?).join(".cache"),
-    };
-    let home = cache.join("millrace/python");
+    let home = apache_kafka::cache()?.join("python");
     let own = home.join("bin/python3");
     if !own.exists() {
         let created = Command::new(&system).args(["-m", "venv"]).arg(&home).status()?;

@@ -3,12 +3,14 @@
 
 use std::process::Command;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId, broker};
 use harness::raw::bytes::{Reader, Writer};
 use harness::raw::{Batch, Connection, NewTopic};
 use harness::{TIMEOUT, clients, queries, wait};
+
+use super::storage::count_acls;
 
 const NONE: i16 = 0;
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
@@ -134,29 +136,6 @@ fn create_acl(address: &str) -> Result<i16> {
     reader.i32()?;
     let codes = reader.list(|reader| Ok((reader.i16()?, reader.nullable_string()?)))?;
     Ok(codes.first().context("an answer for the rule")?.0)
-}
-
-/// Counts a broker's ACLs, using DescribeAcls v1.
-fn count_acls(connection: &mut Connection) -> Result<usize> {
-    let mut body = Writer::new();
-    body.i8(1).null_string().i8(1);
-    body.null_string().null_string().i8(1).i8(1);
-    let response = connection.request(29, 1, body.bytes())?;
-    let mut reader = Reader::new(&response);
-    reader.i32()?;
-    ensure!(reader.i16()? == NONE, "an error");
-    reader.nullable_string()?;
-    let acl = |reader: &mut Reader<'_>| {
-        let (_, _) = (reader.string()?, reader.string()?);
-        Ok((reader.i8()?, reader.i8()?))
-    };
-    let resources = reader.list(|reader| {
-        reader.i8()?;
-        reader.string()?;
-        reader.i8()?;
-        reader.list(acl)
-    })?;
-    Ok(resources.iter().map(Vec::len).sum())
 }
 
 /// Number of repeat queries after a broker first returns the ACL.

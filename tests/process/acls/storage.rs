@@ -1,15 +1,15 @@
 //! Scenarios that change ACLs and quotas: BC-147, BC-157.
 #![cfg(feature = "ci")]
 
-use anyhow::{Context, Result, bail, ensure};
-use harness::cluster::Cluster;
-use harness::raw::{Connection, RawResponse};
+use anyhow::{Context, Result, ensure};
+use harness::cluster::{Cluster, broker};
+use harness::raw::Connection;
 use wire::messages::alter_client_quotas::{AlterClientQuotasRequest, EntityData, OpData, RequestEntryData};
 use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use wire::messages::delete_acls::{DeleteAclsFilter, DeleteAclsRequest};
 use wire::messages::describe_acls::DescribeAclsRequest;
 use wire::messages::describe_client_quotas::DescribeClientQuotasRequest;
-use wire::{ApiVersion, CorrelationId, ErrorCode, Request, frame};
+use wire::{ErrorCode, Request};
 
 /// Kafka's code for the topic resource type.
 const TOPIC: i8 = 2;
@@ -23,15 +23,7 @@ const ALLOW: i8 = 3;
 const ANY: i8 = 1;
 
 fn call<R: Request>(cluster: &Cluster, request: &R) -> Result<R::Response> {
-    let bootstrap = cluster.bootstrap();
-    let mut connection = Connection::open(bootstrap.split(',').next().context("an address")?)?;
-    let version = ApiVersion(1);
-    let bytes = frame::request(version, CorrelationId(1), Some("tests"), request)?.into_bytes();
-    connection.send_bytes(&bytes)?;
-    match connection.receive()? {
-        RawResponse::Frame(response) => Ok(frame::parse_response::<R>(version, response.into())?.1),
-        other => bail!("no answer to {}: {other:?}", R::NAME),
-    }
+    Connection::open(&cluster.address(broker(1))?)?.call(1, request)
 }
 
 fn filter(principal: Option<&str>) -> DeleteAclsFilter {
@@ -46,7 +38,13 @@ fn filter(principal: Option<&str>) -> DeleteAclsFilter {
     }
 }
 
-fn count_acls(cluster: &Cluster) -> Result<usize> {
+fn expect_acls(cluster: &Cluster, expected: usize) -> Result<()> {
+    let count = count_acls(&mut Connection::open(&cluster.address(broker(1))?)?)?;
+    ensure!(count == expected, "{count} ACLs instead of {expected}");
+    Ok(())
+}
+
+pub fn count_acls(connection: &mut Connection) -> Result<usize> {
     let everything = DescribeAclsRequest {
         resource_type_filter: ANY,
         resource_name_filter: None,
@@ -56,7 +54,7 @@ fn count_acls(cluster: &Cluster) -> Result<usize> {
         operation: ANY,
         permission_type: ANY,
     };
-    let response = call(cluster, &everything)?;
+    let response = connection.call(1, &everything)?;
     ensure!(response.error_code == ErrorCode::NONE, "describe: {response:?}");
     Ok(response
         .resources
@@ -97,11 +95,7 @@ fn too_many_acls(cluster: &Cluster) -> Result<()> {
             .find(|result| result.error_code != ErrorCode::NONE);
         ensure!(rejected.is_none(), "create: {rejected:?}");
     }
-    ensure!(
-        count_acls(cluster)? == 10_500,
-        "{} rules are described",
-        count_acls(cluster)?
-    );
+    expect_acls(cluster, 10_500)?;
     let by_user: Vec<DeleteAclsFilter> = USERS.into_iter().map(|user| filter(Some(user))).collect();
     for filters in [vec![filter(None)], by_user.clone()] {
         for (code, reason, removed) in delete_acls(cluster, filters)? {
@@ -111,11 +105,7 @@ fn too_many_acls(cluster: &Cluster) -> Result<()> {
                 "an oversized removal: {code} {reason:?}, {removed} removed"
             );
         }
-        ensure!(
-            count_acls(cluster)? == 10_500,
-            "{} rules are left",
-            count_acls(cluster)?
-        );
+        expect_acls(cluster, 10_500)?;
     }
     for filter in by_user {
         let results = delete_acls(cluster, vec![filter])?;
@@ -124,11 +114,7 @@ fn too_many_acls(cluster: &Cluster) -> Result<()> {
             "{results:?}"
         );
     }
-    ensure!(
-        count_acls(cluster)? == 0,
-        "{} rules are left",
-        count_acls(cluster)?
-    );
+    expect_acls(cluster, 0)?;
     Ok(())
 }
 

@@ -5,13 +5,14 @@ use harness::cluster::Cluster;
 use harness::diskless::replace_brokers;
 use harness::orders::ORDERS;
 use harness::raw::code;
+use harness::session::wait_for_output;
 use harness::tiered::partition::{OffsetSpec, offset};
 use harness::{TIMEOUT, queries, wait};
 use wire::ErrorCode;
 
 use super::lost_objects::{Loss, LostCluster, RECORDS};
 use crate::diskless;
-use crate::tiered_storage::fixture::{value_lines, wait_for_output};
+use crate::tiered_storage::fixture::value_lines;
 
 fn find_key(lost: &LostCluster, prefix: &str, suffix: &str) -> String {
     let mut keys = lost.keys().into_iter();
@@ -53,7 +54,7 @@ fn an_operator_rebuilds_the_identity_and_the_manifests() {
         .unwrap();
     lost.restore().unwrap();
     wait_for_output(
-        &lost.tiered,
+        &lost.tiered.cluster,
         "status",
         "millrace store rebuild-manifest archive-0",
     );
@@ -82,7 +83,7 @@ fn consumers_reach_the_end_offset_after_the_last_segments_are_discarded() {
     let last_segment = find_key(&lost, &lost.archive_prefix, ".segment");
     lost.reset_bucket(&last_segment, Loss::Removed).unwrap();
     lost.restore().unwrap();
-    wait_for_output(&lost.tiered, "status", &last_segment);
+    wait_for_output(&lost.tiered.cluster, "status", &last_segment);
 
     let (cli, store) = (&lost.tiered.cli, lost.store_option().unwrap());
     let rebuild = format!("store rebuild-manifest archive-0 {store} --execute --accept-gaps");
@@ -114,7 +115,7 @@ fn nothing_is_acknowledged_into_a_store_that_was_replaced() {
 
     let (_, mut leader) = diskless::fixture::leader(&tiered);
     assert_ne!(diskless::fixture::try_write(&mut leader, 10), ErrorCode::NONE);
-    wait_for_output(&tiered, "status", "may have been replaced");
+    wait_for_output(&tiered.cluster, "status", "may have been replaced");
 
     std::fs::copy(&away, &identity).unwrap();
     diskless::fixture::write(&tiered.bootstrap, 10..30);

@@ -4,11 +4,12 @@
 use harness::cluster::Cluster;
 use harness::orders::ORDERS;
 use harness::raw::NewTopic;
+use harness::session::wait_for_output;
 use harness::tiered::TieredCluster;
 use harness::tiered::partition::{OffsetSpec, offset, wait_for_offset};
 use harness::{TIMEOUT, queries, wait};
 
-use crate::tiered_storage::fixture::{on_directory, set_broker_key, wait_for_output, write};
+use crate::tiered_storage::fixture::{on_directory, set_broker_key, write};
 
 /// Starts a broker with the classic topic `orders`.
 fn start(topic: NewTopic) -> TieredCluster {
@@ -74,7 +75,11 @@ fn commands_report_how_much_they_delete() {
     ];
     tiered.cli.expect_exit(&dry_run, 0, &effects).unwrap();
     std::fs::write(&file, "topics: []\n").unwrap();
-    wait_for_output(&tiered, &dry_run, "deleting topic orders deletes its records: 2.");
+    wait_for_output(
+        &tiered.cluster,
+        &dry_run,
+        "deleting topic orders deletes its records: 2.",
+    );
     let compact = "config set topic:orders cleanup.policy=compact";
     tiered
         .cli

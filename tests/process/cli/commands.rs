@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use harness::binaries::binary;
 use harness::cluster::{Cluster, NodeId};
 use harness::raw::NewTopic;
-use harness::session::{expect_success, millrace_with_input};
+use harness::session::{millrace_with_input, run, run_with_input};
 use harness::tools::kcat;
 use harness::{needs, queries};
 
@@ -26,26 +26,17 @@ fn records_round_trip_with_each_codec_and_appear_in_log_dump() {
         .collect();
 
     for codec in ["none", "gzip", "snappy", "lz4", "zstd"] {
-        let written = expect_success(millrace_with_input(
-            &bootstrap,
-            &["produce", "orders", "--compression", codec, "--json"],
-            lines.as_bytes(),
-        ));
+        let written = run_with_input(
+            &cluster,
+            &format!("produce orders --compression {codec} --json"),
+            &lines,
+        )
+        .success();
         let written: serde_json::Value = serde_json::from_str(&written).unwrap();
         assert_eq!(written["records"], 20_000);
     }
 
-    let read = expect_success(millrace_with_input(
-        &bootstrap,
-        &[
-            "consume",
-            "orders",
-            "--from-beginning",
-            "--max-messages",
-            "100000",
-        ],
-        b"",
-    ));
+    let read = run(&cluster, "consume orders --from-beginning --max-messages 100000").success();
     let mut expected: Vec<&str> = std::iter::repeat_n(lines.lines(), 5).flatten().collect();
     expected.sort_unstable();
     assert!(
@@ -62,11 +53,11 @@ fn records_round_trip_with_each_codec_and_appear_in_log_dump() {
             .data_dir(leader)
             .unwrap()
             .join(format!("orders-{partition}/00000000000000000000.log"));
-        let output = expect_success(millrace_with_input(
+        let output = millrace_with_input(
             &bootstrap,
             &["log", "dump", "--json", segment.to_str().unwrap()],
             b"",
-        ));
+        );
         let batches = output
             .lines()
             .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap());
@@ -74,11 +65,7 @@ fn records_round_trip_with_each_codec_and_appear_in_log_dump() {
             assert_eq!(batch["valid"], true);
             dumped += batch["count"].as_u64().unwrap();
         }
-        let text = expect_success(millrace_with_input(
-            &bootstrap,
-            &["log", "dump", segment.to_str().unwrap()],
-            b"",
-        ));
+        let text = millrace_with_input(&bootstrap, &["log", "dump", segment.to_str().unwrap()], b"");
         assert!(text.contains("isvalid: true"), "{text}");
     }
     assert_eq!(dumped, 100_000);
@@ -93,11 +80,7 @@ fn consume_does_not_commit_records_it_could_not_print() {
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("pages", 1, 1)).unwrap();
     let lines: String = (0..20_000).map(|n| format!("{n:0100}\n")).collect();
-    expect_success(millrace_with_input(
-        &bootstrap,
-        &["produce", "pages"],
-        lines.as_bytes(),
-    ));
+    run_with_input(&cluster, "produce pages", &lines).success();
 
     let mut command = Command::new(binary("millrace").unwrap());
     let arguments = ["consume", "pages", "--from-beginning", "--group", "readers"];
@@ -113,18 +96,11 @@ fn consume_does_not_commit_records_it_could_not_print() {
     drop(stdout);
     assert!(child.wait().unwrap().success());
 
-    let rest = expect_success(millrace_with_input(
-        &bootstrap,
-        &[
-            "consume",
-            "pages",
-            "--from-beginning",
-            "--group",
-            "readers",
-            "--exit-at-end",
-        ],
-        b"",
-    ));
+    let rest = run(
+        &cluster,
+        "consume pages --from-beginning --group readers --exit-at-end",
+    )
+    .success();
     // A pipe holds 64 KiB, so that much may count as consumed.
     assert!(
         rest.lines().count() > 19_000,
@@ -135,11 +111,7 @@ fn consume_does_not_commit_records_it_could_not_print() {
 
 /// Returns the partition leader as the CLI reports it.
 fn leader(cluster: &Cluster, topic: &str, partition: usize) -> (NodeId, serde_json::Value) {
-    let described = expect_success(millrace_with_input(
-        &cluster.bootstrap(),
-        &["topic", "describe", topic, "--json"],
-        b"",
-    ));
+    let described = run(cluster, &format!("topic describe {topic} --json")).success();
     let described: serde_json::Value = serde_json::from_str(&described).unwrap();
     let leader = described[0]["partitions"][partition]["leader"].as_u64().unwrap();
     let id = cluster
@@ -157,14 +129,10 @@ fn keyed_records_stay_in_one_partition_and_in_order() {
     queries::create_topic(&bootstrap, NewTopic::new("keyed", 6, 1)).unwrap();
     let lines: String = (0..600).map(|n| format!("key-{}:value {n}\n", n % 20)).collect();
 
-    expect_success(millrace_with_input(
-        &bootstrap,
-        &["produce", "keyed", "--key-separator", ":"],
-        lines.as_bytes(),
-    ));
+    run_with_input(&cluster, "produce keyed --key-separator :", &lines).success();
 
     let format = r"%p %k %v\n";
-    let read = expect_success(millrace_with_input(
+    let read = millrace_with_input(
         &bootstrap,
         &[
             "consume",
@@ -175,7 +143,7 @@ fn keyed_records_stay_in_one_partition_and_in_order() {
             format,
         ],
         b"",
-    ));
+    );
     assert_eq!(read.lines().count(), 600);
     for key in 0..20 {
         let of_key = format!(" key-{key} ");
@@ -200,22 +168,10 @@ fn failures_exit_with_a_nonzero_code() {
     let bootstrap = cluster.bootstrap();
     queries::create_topic(&bootstrap, NewTopic::new("empty", 1, 1)).unwrap();
 
-    let missing = millrace_with_input(&bootstrap, &["produce", "nowhere"], b"x\n");
-    assert_eq!(missing.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&missing.stderr).contains("nowhere: UNKNOWN_TOPIC_OR_PARTITION"));
-    let silent = millrace_with_input(
-        &bootstrap,
-        &["consume", "empty", "--from-beginning", "--timeout", "0.3"],
-        b"",
-    );
-    assert_eq!(silent.status.code(), Some(1));
-    let keyless = millrace_with_input(
-        &bootstrap,
-        &["produce", "empty", "--key-separator", ":"],
-        b"no key\n",
-    );
-    assert_eq!(keyless.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&keyless.stderr).contains("line 1 has no key"));
+    run_with_input(&cluster, "produce nowhere", "x\n").expect_exit(1, "nowhere: UNKNOWN_TOPIC_OR_PARTITION");
+    run(&cluster, "consume empty --from-beginning --timeout 0.3").expect_exit(1, "");
+    run_with_input(&cluster, "produce empty --key-separator :", "no key\n")
+        .expect_exit(1, "line 1 has no key");
 }
 
 #[test]
@@ -230,7 +186,7 @@ fn status_succeeds_while_the_first_bootstrap_broker_is_paused() {
     );
     cluster.pause(first).unwrap();
 
-    let output = expect_success(millrace_with_input(&bootstrap, &["status"], b""));
+    let output = run(&cluster, "status").success();
 
     cluster.resume(first).unwrap();
     assert!(output.contains("brokers: 3"), "{output}");
@@ -239,23 +195,13 @@ fn status_succeeds_while_the_first_bootstrap_broker_is_paused() {
 #[test]
 fn bench_reports_throughput_latency_and_cpu() {
     let cluster = Cluster::builder().start().unwrap();
-    let bootstrap = cluster.bootstrap();
-    let run = |extra: &[&str]| -> serde_json::Value {
-        let line = [
-            "bench",
-            "--seconds",
-            "2",
-            "--warm-up",
-            "0",
-            "--record-size",
-            "100",
-            "--json",
-        ];
-        let output = expect_success(millrace_with_input(&bootstrap, &[&line[..], extra].concat(), b""));
+    let bench = |extra: &[&str]| -> serde_json::Value {
+        let line = "bench --seconds 2 --warm-up 0 --record-size 100 --json";
+        let output = run(&cluster, &[&[line], extra].concat().join(" ")).success();
         serde_json::from_str(&output).unwrap()
     };
 
-    let full = run(&[]);
+    let full = bench(&[]);
     let summary = |output: &serde_json::Value, name: &str| output["figures"][name].as_f64().unwrap();
     assert!(summary(&full, "records/s acknowledged") > 1000.0, "{full}");
     assert!(summary(&full, "records/s read") > 1000.0, "{full}");
@@ -264,7 +210,7 @@ fn bench_reports_throughput_latency_and_cpu() {
         "{full}"
     );
 
-    let half = run(&["--rate", "1000"]);
+    let half = bench(&["--rate", "1000"]);
     let rate = summary(&half, "records/s acknowledged");
     assert!((900.0..=1100.0).contains(&rate), "{half}");
     assert!(
@@ -286,10 +232,10 @@ fn bench_reports_throughput_latency_and_cpu() {
     let inside: f64 = stages.iter().map(mean).sum();
     assert!(inside <= summary(&half, "ack max ms, from due"), "{half}");
 
-    let unread = run(&["--rate", "1000", "--write-only", "--acks", "0"]);
+    let unread = bench(&["--rate", "1000", "--write-only", "--acks", "0"]);
     assert!(summary(&unread, "records/s acknowledged") > 0.0, "{unread}");
     assert!(unread["figures"]["end to end p99 ms"].is_null(), "{unread}");
-    let topics = expect_success(millrace_with_input(&bootstrap, &["topic", "list"], b""));
+    let topics = run(&cluster, "topic list").success();
     assert_eq!(topics, "no topics\n", "what a bench makes it takes away");
 }
 
@@ -301,7 +247,7 @@ fn bench_floor_runs_and_leaves_no_files() {
     line.extend(dir.path().to_str());
 
     let output: serde_json::Value =
-        serde_json::from_str(&expect_success(millrace_with_input("127.0.0.1:1", &line, b""))).unwrap();
+        serde_json::from_str(&millrace_with_input("127.0.0.1:1", &line, b"")).unwrap();
 
     let summary = |name: &str| output["figures"][name].as_f64().unwrap();
     assert!(summary("records/s acknowledged") > 0.0, "{output}");
@@ -328,28 +274,16 @@ fn kcat_reads_what_the_command_writes_and_the_other_way_round() {
     queries::create_topic(&bootstrap, NewTopic::new("both", 1, 1)).unwrap();
     let lines: String = (0..1000).map(|n| format!("line {n}\n")).collect();
 
-    expect_success(millrace_with_input(
-        &bootstrap,
-        &["produce", "both", "--acks", "1"],
-        lines.as_bytes(),
-    ));
+    run_with_input(&cluster, "produce both --acks 1", &lines).success();
     assert_eq!(
         kcat::consume(&bootstrap, "both", 0, 1000).unwrap(),
         lines.as_bytes()
     );
 
     kcat::produce(&bootstrap, "both", "lz4", lines.as_bytes()).unwrap();
-    let read = expect_success(millrace_with_input(
-        &bootstrap,
-        &["consume", "both", "--offset", "1000", "--max-messages", "1000"],
-        b"",
-    ));
+    let read = run(&cluster, "consume both --offset 1000 --max-messages 1000").success();
     assert_eq!(read, lines);
-    let last = expect_success(millrace_with_input(
-        &bootstrap,
-        &["consume", "both", "--offset", "-1", "--max-messages", "1"],
-        b"",
-    ));
+    let last = run(&cluster, "consume both --offset -1 --max-messages 1").success();
     assert_eq!(last, "line 999\n");
 
     kcat::produce(&bootstrap, "both", "none", b"one\ntwo\n").unwrap();

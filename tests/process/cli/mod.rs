@@ -12,7 +12,6 @@ pub mod explained;
 mod files;
 pub mod fixture;
 mod json_output;
-mod managing;
 mod outages;
 mod reading;
 mod records;

@@ -5,10 +5,11 @@ use harness::client_config::SaslCredentials;
 use harness::cluster::{Cluster, broker};
 use harness::console::Console;
 use harness::needs;
+use harness::session::millrace_with_input;
 use harness::tools::browser::Browser;
 
 use super::changes::{confirm_in_browser, dry_run};
-use super::fixture::{millrace_with_input, unreplicated};
+use super::fixture::unreplicated;
 
 const HIDDEN: [&str; 3] = ["salaries", "payroll", "top-secret"];
 

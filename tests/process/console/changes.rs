@@ -2,10 +2,11 @@
 #![cfg(feature = "ci")]
 
 use harness::console::{Console, HttpSession, hidden_field};
+use harness::session::millrace_with_input;
 use harness::tools::browser::Browser;
 use harness::{binaries, needs};
 
-use super::fixture::{commit, millrace, millrace_with_input, small_cluster};
+use super::fixture::{commit, millrace, small_cluster};
 
 #[test]
 fn a_dry_run_names_what_would_fail_and_a_read_only_console_offers_no_change() {

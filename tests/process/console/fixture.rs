@@ -2,8 +2,9 @@
 
 use harness::cluster::{Cluster, ClusterBuilder, ports};
 use harness::console::Console;
+use harness::queries;
 use harness::raw::{Batch, NewTopic};
-use harness::{queries, session};
+use harness::session::millrace_with_input;
 
 /// Configures one controller, and internal topics with one partition and one replica.
 pub fn unreplicated(builder: ClusterBuilder) -> ClusterBuilder {
@@ -27,13 +28,6 @@ pub fn small_cluster() -> Cluster {
     let cluster = unreplicated(Cluster::builder().brokers(1)).start().unwrap();
     queries::create_topic(&cluster.bootstrap(), NewTopic::new("orders", 2, 1)).unwrap();
     cluster
-}
-
-/// Runs a command that must succeed, with this input, and returns its output.
-pub fn millrace_with_input(bootstrap: &str, args: &[&str], input: &[u8]) -> String {
-    let output = session::millrace_with_input(bootstrap, args, input);
-    assert!(output.status.success(), "{args:?}: {output:?}");
-    String::from_utf8(output.stdout).unwrap()
 }
 
 /// Runs a command whose arguments have no spaces.

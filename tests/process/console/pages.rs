@@ -5,10 +5,11 @@ use harness::cluster::ports;
 use harness::console::{Console, HttpSession, TIMEOUT};
 use harness::process::Process;
 use harness::raw::{Batch, Connection};
+use harness::session::millrace_with_input;
 use harness::tools::browser::{Browser, ENTER, TAB};
 use harness::{binaries, needs, wait};
 
-use super::fixture::{append, commit, millrace, millrace_with_input, small_cluster};
+use super::fixture::{append, commit, millrace, small_cluster};
 
 #[test]
 fn up_starts_a_console_even_if_its_port_is_taken() {

@@ -7,11 +7,12 @@ use harness::raw::admin::ConfigOp;
 use harness::raw::consumer_groups::ConsumerMember;
 use harness::raw::transactions::{TxnIdentity, TxnResult};
 use harness::raw::{Batch, Connection, NewTopic, batch};
+use harness::session::millrace_with_input;
 use harness::tools::browser::Browser;
 use harness::{needs, queries, wait};
 use wire::ErrorCode;
 
-use super::fixture::{append, commit, millrace, millrace_with_input, small_cluster, unreplicated};
+use super::fixture::{append, commit, millrace, small_cluster, unreplicated};
 
 #[test]
 fn a_search_stops_at_its_limit_and_can_be_continued() {

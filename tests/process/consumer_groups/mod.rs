@@ -15,6 +15,7 @@ pub mod librdkafka_member;
 mod member;
 mod migration;
 mod mixed;
+mod offset_commands;
 pub mod offset_expiry;
 mod records;
 mod smoke;

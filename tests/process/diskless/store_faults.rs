@@ -5,6 +5,7 @@ use harness::cluster::broker;
 use harness::diskless::{diskless_topic, kill_and_wipe};
 use harness::orders::{ORDERS, brokers};
 use harness::raw::{Connection, code};
+use harness::session::wait_for_output;
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tiered::{Operation, StoreFault, TieredCluster};
 use harness::tools::minio;
@@ -12,7 +13,7 @@ use harness::{TIMEOUT, needs, wait};
 use wire::ErrorCode;
 
 use super::fixture::{EVICTED, UNFLUSHED, leader, start_on, try_write, write};
-use crate::tiered_storage::fixture::{fetch, offsets_of, wait_for_output};
+use crate::tiered_storage::fixture::{fetch, offsets_of};
 #[cfg(feature = "librdkafka")]
 use crate::tiered_storage::reader::assert_reads;
 
@@ -80,7 +81,7 @@ fn a_store_that_ignores_conditional_writes_is_rejected() {
         code::NONE
     );
 
-    wait_for_output(&tiered, "status", "ignores conditional writes");
+    wait_for_output(&tiered.cluster, "status", "ignores conditional writes");
     assert_ne!(try_write(&mut connection, 0), ErrorCode::NONE);
     assert_eq!(tiered.bucket.list("wal/").unwrap().first(), None);
 }

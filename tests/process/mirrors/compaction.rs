@@ -4,13 +4,13 @@
 use anyhow::ensure;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::raw::NewTopic;
-use harness::session::run;
+use harness::session::{run, wait_for_output};
 use harness::{TIMEOUT, queries, wait};
 use host::{Clock as _, OsClock};
 use wire::batch::BatchBuilder;
 use wire::codec::Codec;
 
-use super::fixture::{builder, catch_up, create_mirror, wait_for_output};
+use super::fixture::{builder, catch_up, create_mirror};
 
 fn cleaning(brokers: u32) -> ClusterBuilder {
     builder(brokers).set("log.cleaner.backoff.ms", 50)

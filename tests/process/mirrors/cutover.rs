@@ -6,15 +6,13 @@ use harness::console::Console;
 use harness::load::transactional::{TxnProducer, TxnVersion};
 use harness::raw::transactions::{IsolationLevel, TxnResult};
 use harness::raw::{Batch, NewTopic};
-use harness::session::run;
+use harness::session::{run, wait_for_output};
 use harness::{TIMEOUT, http_probe, queries, wait};
 use wire::ErrorCode;
 
 #[cfg(feature = "librdkafka")]
 use super::comparison::{self, assert_same};
-use super::fixture::{
-    builder, catch_up, commit, committed, create_mirror, start_source, try_write, wait_for_output, write,
-};
+use super::fixture::{builder, catch_up, commit, committed, create_mirror, start_source, try_write, write};
 
 #[test]
 fn topics_partitions_configs_log_starts_and_offsets_follow() {

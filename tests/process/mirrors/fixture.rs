@@ -4,11 +4,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::Result;
-use harness::clients::{self, millrace};
+use harness::clients::millrace;
 use harness::cluster::{Cluster, ClusterBuilder};
+use harness::queries;
 use harness::raw::{Batch, NewTopic};
 use harness::session::run;
-use harness::{TIMEOUT, queries, wait};
 
 use crate::console::fixture::unreplicated;
 
@@ -87,14 +87,18 @@ pub fn committed(cluster: &Cluster, group: &str) -> (i64, Option<i32>, Option<St
     (found.offset, found.leader_epoch, found.metadata)
 }
 
-/// Runs a command until its output has `part`, and returns that output.
-#[track_caller]
-pub fn wait_for_output(cluster: &Cluster, line: &str, part: &str) -> String {
-    let poll = || {
-        let output = clients::millrace_command(&cluster.bootstrap(), line)?.output()?;
-        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-        anyhow::ensure!(text.contains(part), "{text}");
-        Ok(text)
-    };
-    wait::until(part, TIMEOUT, poll).unwrap()
+/// The password of the user `mirror` at a secured source.
+pub const PASSWORD: &str = "correct-horse";
+
+/// Adds TLS, SASL and ACLs to a source.
+pub fn secured(builder: ClusterBuilder) -> ClusterBuilder {
+    let login = format!(
+        "org.apache.kafka.common.security.plain.PlainLoginModule required user_mirror=\"{PASSWORD}\";"
+    );
+    (builder.tls().sasl())
+        .authorizer()
+        .set("super.users", "User:CN=node;User:ANONYMOUS")
+        .set("sasl.enabled.mechanisms", "PLAIN")
+        .set("listener.name.sasl_ssl.plain.sasl.jaas.config", &login)
+        .set("listener.name.sasl_plaintext.plain.sasl.jaas.config", &login)
 }

@@ -17,11 +17,11 @@ use harness::{queries, wait};
 use wire::batch::Batches;
 
 use super::comparison::{ConsumedRecord, ensure_same_records, read_topic};
+use super::fixture::{PASSWORD, secured};
 use super::groups::Groups;
 use super::load::{CODECS, COMPACTED, Load, PLAIN, TRANSACTIONAL};
 use crate::report::at_least;
 
-const PASSWORD: &str = "correct-horse";
 const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Three brokers on each side, each of which is killed once. The mirror's user may only read and describe.
@@ -66,18 +66,6 @@ pub fn cluster(brokers: u32) -> ClusterBuilder {
         .set("transaction.state.log.num.partitions", 5)
         .set("group.initial.rebalance.delay.ms", 0)
         .set("log.cleaner.backoff.ms", 500)
-}
-
-fn secured(builder: ClusterBuilder) -> ClusterBuilder {
-    let login = format!(
-        "org.apache.kafka.common.security.plain.PlainLoginModule required user_mirror=\"{PASSWORD}\";"
-    );
-    (builder.tls().sasl())
-        .authorizer()
-        .set("super.users", "User:CN=node;User:ANONYMOUS")
-        .set("sasl.enabled.mechanisms", "PLAIN")
-        .set("listener.name.sasl_ssl.plain.sasl.jaas.config", &login)
-        .set("listener.name.sasl_plaintext.plain.sasl.jaas.config", &login)
 }
 
 /// Adds the ACLs that the manual names, and returns the options with which `millrace mirror` reaches the source.

@@ -1,9 +1,9 @@
 //! What this cluster has or lacks before a mirror is created.
 #![cfg(feature = "ci")]
 
-use harness::session::{RunningCommand, run, run_with_input};
+use harness::session::{RunningCommand, run, run_with_input, wait_for_output};
 
-use super::fixture::{builder, commit, create_mirror, start_source, wait_for_output};
+use super::fixture::{builder, commit, create_mirror, start_source};
 
 #[test]
 fn a_plan_is_blocked_by_what_keeps_the_mirror_from_storing_anything() {

@@ -2,26 +2,11 @@
 #![cfg(all(feature = "ci", feature = "librdkafka"))]
 
 use harness::client_config::SaslCredentials;
-use harness::cluster::{Cluster, ClusterBuilder, broker, controller};
+use harness::cluster::{Cluster, broker, controller};
 use harness::session::run;
 
 use super::comparison::assert_same;
-use super::fixture::{builder, catch_up, commit, committed, start_source};
-
-const PASSWORD: &str = "correct-horse";
-
-/// The plaintext listener is for the operator, and the SASL listeners know the user `mirror`.
-fn secured() -> ClusterBuilder {
-    let login = format!(
-        "org.apache.kafka.common.security.plain.PlainLoginModule required user_mirror=\"{PASSWORD}\";"
-    );
-    (builder(1).tls().sasl())
-        .authorizer()
-        .set("super.users", "User:CN=node;User:ANONYMOUS")
-        .set("sasl.enabled.mechanisms", "PLAIN")
-        .set("listener.name.sasl_ssl.plain.sasl.jaas.config", &login)
-        .set("listener.name.sasl_plaintext.plain.sasl.jaas.config", &login)
-}
+use super::fixture::{PASSWORD, builder, catch_up, commit, committed, secured, start_source};
 
 /// Writes a client.properties file for the user `mirror`, and returns the address and the path.
 fn client_file(cluster: &Cluster, password: &str) -> (String, String) {
@@ -37,7 +22,10 @@ fn client_file(cluster: &Cluster, password: &str) -> (String, String) {
 
 #[test]
 fn a_mirror_needs_only_read_and_describe_copies_acls_and_keeps_its_secrets() {
-    let (source, mut standby) = (start_source(secured()), secured().start().unwrap());
+    let (source, mut standby) = (
+        start_source(secured(builder(1))),
+        secured(builder(1)).start().unwrap(),
+    );
     let create = |password| {
         let (address, file) = client_file(&source, password);
         format!("mirror create m --topic orders --acls --source {address} --source-config {file}")

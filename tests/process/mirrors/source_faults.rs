@@ -3,14 +3,12 @@
 
 use harness::cluster::broker;
 use harness::raw::{Connection, NewTopic};
-use harness::session::run;
+use harness::session::{run, wait_for_output};
 use harness::{TIMEOUT, queries, wait};
 
 #[cfg(feature = "librdkafka")]
 use super::comparison::assert_same;
-use super::fixture::{
-    builder, catch_up, commit, committed, create_mirror, start_source, try_write, wait_for_output, write,
-};
+use super::fixture::{builder, catch_up, commit, committed, create_mirror, start_source, try_write, write};
 
 #[test]
 fn a_forced_promotion_reports_what_may_be_missing() {

@@ -8,5 +8,6 @@ pub mod idempotence;
 mod leader_hints;
 mod offset_resets;
 mod offsets;
+mod pipelining;
 mod smoke;
 pub mod validation;

@@ -5,6 +5,7 @@ mod elections;
 pub mod faults;
 pub mod history;
 mod identity;
+mod learners;
 pub mod overload;
 mod private_files;
 pub mod scale;

@@ -149,18 +149,7 @@ fn kill_active(load: &mut VerifiedLoad) -> Result<String> {
         load.wait_for_acks(2_000)?;
         load.cluster.start(id)
     })?;
-    let commit = commit.context("a commit")?;
-    ensure!(
-        commit <= COMMIT_AFTER_KILL_MAX,
-        "the next commit came after {} ms",
-        commit.as_millis()
-    );
-    ensure_controller_gap(load, timing)?;
-    Ok(format!(
-        "commit after {} ms; {}",
-        commit.as_millis(),
-        summarize(load, timing)?
-    ))
+    judge_takeover(load, timing, commit, COMMIT_AFTER_KILL_MAX)
 }
 
 fn terminate_active(load: &mut VerifiedLoad) -> Result<String> {
@@ -173,18 +162,7 @@ fn terminate_active(load: &mut VerifiedLoad) -> Result<String> {
         load.cluster.wait_for_exit(id)?;
         load.cluster.start(id)
     })?;
-    let commit = commit.context("a commit")?;
-    ensure!(
-        commit <= COMMIT_AFTER_TERM_MAX,
-        "the next commit came after {} ms",
-        commit.as_millis()
-    );
-    ensure_controller_gap(load, timing)?;
-    Ok(format!(
-        "commit after {} ms; {}",
-        commit.as_millis(),
-        summarize(load, timing)?
-    ))
+    judge_takeover(load, timing, commit, COMMIT_AFTER_TERM_MAX)
 }
 
 /// Partitions the active controller from the others, then heals the partition.
@@ -217,5 +195,26 @@ fn isolate_active() -> Result<String> {
     Ok(format!(
         "commit after {} ms; {summary}; {verdict}",
         commit.as_millis()
+    ))
+}
+
+/// Checks the time until the next commit, and the gap in the writes, after the active controller has gone.
+fn judge_takeover(
+    load: &mut VerifiedLoad,
+    timing: FaultTiming,
+    commit: Option<Duration>,
+    max: Duration,
+) -> Result<String> {
+    let commit = commit.context("a commit")?;
+    ensure!(
+        commit <= max,
+        "the next commit came after {} ms",
+        commit.as_millis()
+    );
+    ensure_controller_gap(load, timing)?;
+    Ok(format!(
+        "commit after {} ms; {}",
+        commit.as_millis(),
+        summarize(load, timing)?
     ))
 }

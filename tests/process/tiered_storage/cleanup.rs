@@ -3,13 +3,12 @@
 
 use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
+use harness::session::wait_for_output;
 use harness::tiered::partition::{OffsetSpec, offset};
 use harness::tiered::{Operation, StoreFault, TieredCluster, orphans};
 use harness::{TIMEOUT, needs, wait};
 
-use super::fixture::{
-    create, on_directory, set_topic_key, wait_for_output, wait_until_remote, write, write_remote,
-};
+use super::fixture::{create, on_directory, set_topic_key, wait_until_remote, write, write_remote};
 #[cfg(feature = "librdkafka")]
 use super::reader::assert_reads;
 use super::reader::on_minio;
@@ -88,11 +87,11 @@ fn status_names_the_deletions_that_the_store_denies_until_they_succeed() {
     set_topic_key(&tiered, "orders", "retention.ms", "1");
 
     wait_for_output(
-        &tiered,
+        &tiered.cluster,
         "explain partition orders-0",
         "remote segments of orders-0 has been stalled",
     );
-    wait_for_output(&tiered, "status", "s3:DeleteObject");
+    wait_for_output(&tiered.cluster, "status", "s3:DeleteObject");
     proxy.heal();
     orphans::wait_for_none(&tiered).unwrap();
     wait::until("a healthy cluster", TIMEOUT, || tiered.cli.run("status --check")).unwrap();
@@ -124,7 +123,7 @@ fn the_bucket_of_another_cluster_is_neither_written_nor_deleted() {
     create(&other, "scratch", 1, &[1]);
     other.cli.run("topic delete scratch").unwrap();
 
-    wait_for_output(&other, "status", "another cluster");
+    wait_for_output(&other.cluster, "status", "another cluster");
     assert_reads(&other, "orders", 0..60);
     assert_eq!(
         offset(&other.bootstrap, ORDERS, OffsetSpec::EarliestLocal).unwrap(),

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use harness::cluster::ClusterBuilder;
 use harness::raw::admin::resource;
 use harness::raw::batch::decode_records;
@@ -12,7 +12,7 @@ use harness::raw::transactions::TopicPartition;
 use harness::raw::{Batch, Connection, NewTopic, code};
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::tiered::{Bucket, TieredCluster, tiered_topic};
-use harness::{TIMEOUT, clients, queries, wait};
+use harness::{TIMEOUT, queries, wait};
 
 /// Starts a cluster with a directory as its store.
 pub fn on_directory(builder: ClusterBuilder) -> TieredCluster {
@@ -108,18 +108,6 @@ fn wait_for_key(tiered: &TieredCluster, (kind, name): (i8, &str), key: &str, val
         let current = || Ok(broker.describe_config(kind, name, key)?.value);
         wait::until_equal(key, TIMEOUT, value.to_owned(), current).unwrap();
     }
-}
-
-/// Waits until a command prints `part`, whatever its exit code.
-#[track_caller]
-pub fn wait_for_output(tiered: &TieredCluster, line: &str, part: &str) {
-    let check = || {
-        let output = clients::millrace_command(&tiered.bootstrap, line)?.output()?;
-        let text = String::from_utf8([output.stdout, output.stderr].concat())?;
-        ensure!(text.contains(part), "no {part:?} in:\n{text}");
-        Ok(())
-    };
-    wait::until(line, TIMEOUT, check).unwrap();
 }
 
 /// Returns the base offset of the first segment file of `orders-0` in a log directory.

@@ -10,6 +10,7 @@ use harness::orders::{ORDERS, brokers};
 use harness::raw::code;
 use harness::raw::requests::FetchLimits;
 use harness::raw::transactions::TxnResult;
+use harness::session::wait_for_output;
 use harness::tiered::TieredCluster;
 use harness::tools::kcat;
 #[cfg(feature = "librdkafka")]
@@ -19,7 +20,7 @@ use oracle::Reader;
 
 use super::fixture::{
     batch, create, first_local_segment, offsets_of, on_directory, produce, set_topic_key, value,
-    wait_for_output, wait_until_remote, write, write_remote,
+    wait_until_remote, write, write_remote,
 };
 #[cfg(feature = "librdkafka")]
 use super::reader::assert_reads;
@@ -102,7 +103,7 @@ fn share_groups_start_in_the_remote_log_and_copy_dead_letters_from_it() {
         .fetch(&[(0..43, ACCEPT), (43..44, REJECT), (44..90, ACCEPT)])
         .unwrap();
     wait_for_output(
-        &tiered,
+        &tiered.cluster,
         "consume dlq.orders --from-beginning --max-messages 1 --timeout 30",
         &value(43),
     );

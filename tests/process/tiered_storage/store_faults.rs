@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use harness::cluster::broker;
 use harness::orders::{ORDERS, brokers};
+use harness::session::wait_for_output;
 use harness::tiered::partition::{OffsetSpec, offset, wait_for_offset};
 use harness::tiered::{Operation, StoreFault, orphans};
 use harness::{TIMEOUT, http_probe, needs, wait};
 use wire::ErrorCode;
 
 use super::fixture::{
-    create, fetch, offsets_of, on_directory, set_topic_key, wait_for_output, wait_until_remote, write,
-    write_remote,
+    create, fetch, offsets_of, on_directory, set_topic_key, wait_until_remote, write, write_remote,
 };
 use super::reader::{assert_reads, on_minio};
 
@@ -41,7 +41,7 @@ fn read_after_breaking_the_first_segment(break_file: fn(&Path)) {
         Ok(result.error)
     })
     .unwrap();
-    wait_for_output(&tiered, "status", &key);
+    wait_for_output(&tiered.cluster, "status", &key);
     let next_segment = || Ok(offsets_of(&fetch(&tiered, "orders", 10)?));
     wait::until_equal("the next segment", TIMEOUT, (10..20).collect(), next_segment).unwrap();
 
@@ -106,8 +106,8 @@ fn an_outage_is_reported_and_stops_neither_produce_nor_local_reads_nor_retention
     .unwrap();
 
     wait::until_equal("the metric", TIMEOUT, 1.0, failing).unwrap();
-    wait_for_output(&tiered, "status", "object store");
-    wait_for_output(&tiered, "explain partition orders-0", "object store");
+    wait_for_output(&tiered.cluster, "status", "object store");
+    wait_for_output(&tiered.cluster, "explain partition orders-0", "object store");
     assert!(offsets_of(&fetch(&tiered, "orders", 0).unwrap()).is_empty());
     assert_eq!(
         offset(&tiered.bootstrap, ORDERS, OffsetSpec::EarliestLocal).unwrap(),

@@ -9,6 +9,7 @@ use harness::cluster::{Cluster, broker};
 use harness::error_codes::expect;
 use harness::raw::requests::FetchLimits;
 use harness::raw::{Batch, Connection, NewTopic, code};
+use harness::session::{cluster_with_records, run};
 use harness::{queries, wait};
 
 /// BC-154: invalid topics are rejected, and nothing is written outside the data directories.
@@ -176,4 +177,18 @@ fn a_topic_gets_more_partitions_and_keeps_those_it_has() {
         connection.create_partitions("nothing", 3).unwrap(),
         code::UNKNOWN_TOPIC_OR_PARTITION
     );
+}
+
+#[test]
+fn a_topic_gets_more_partitions_and_never_fewer() {
+    let cluster = cluster_with_records(&[0, 0]);
+    run(&cluster, "topic alter t --partitions 9 --validate-only").success();
+    assert_eq!(
+        run(&cluster, "topic alter t --partitions 5").success(),
+        "t has 5 partitions instead of 2\n"
+    );
+    run(&cluster, "topic alter t --partitions 3").expect_exit(1, "INVALID_PARTITIONS");
+    run(&cluster, "topic alter __consumer_offsets --partitions 99")
+        .expect_exit(1, "cannot change the partition count");
+    assert_eq!(queries::partitions(&cluster.bootstrap(), "t").unwrap().len(), 5);
 }

@@ -1,16 +1,10 @@
-//! Adding partitions, managing group offsets, and a controller stuck as a learner.
+//! Listing, resetting and deleting the offsets of a group with `millrace group`.
 #![cfg(feature = "ci")]
 
-use std::time::Duration;
-
-use anyhow::ensure;
-use harness::clients::millrace;
-use harness::cluster::{Cluster, controller};
+use harness::cluster::Cluster;
+use harness::queries;
 use harness::raw::NewTopic;
 use harness::session::{RunningCommand, cluster_with_records, numbers, run, run_with_input};
-use harness::{queries, quorum, wait};
-
-const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Returns the committed offsets of group `g`, ordered by topic and partition.
 fn committed(cluster: &Cluster) -> Vec<i64> {
@@ -22,20 +16,6 @@ fn committed(cluster: &Cluster) -> Vec<i64> {
         .iter()
         .filter_map(|one| one["committed"].as_i64())
         .collect()
-}
-
-#[test]
-fn a_topic_gets_more_partitions_and_never_fewer() {
-    let cluster = cluster_with_records(&[0, 0]);
-    run(&cluster, "topic alter t --partitions 9 --validate-only").success();
-    assert_eq!(
-        run(&cluster, "topic alter t --partitions 5").success(),
-        "t has 5 partitions instead of 2\n"
-    );
-    run(&cluster, "topic alter t --partitions 3").expect_exit(1, "INVALID_PARTITIONS");
-    run(&cluster, "topic alter __consumer_offsets --partitions 99")
-        .expect_exit(1, "cannot change the partition count");
-    assert_eq!(queries::partitions(&cluster.bootstrap(), "t").unwrap().len(), 5);
 }
 
 #[test]
@@ -136,45 +116,4 @@ fn offsets_of_an_active_group_cannot_be_reset_or_deleted() {
         run(&cluster, "group delete g --if-exists").success(),
         "no such group: g\n"
     );
-}
-
-#[test]
-fn status_check_fails_until_a_stuck_learner_is_removed() {
-    let mut cluster = Cluster::builder().controllers(3).start().unwrap();
-    let (third, bootstrap) = (controller(3), cluster.bootstrap());
-    let status = |cluster: &Cluster| quorum::status(&cluster.address(quorum::active_now(cluster)?)?);
-    wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check")).unwrap();
-    // The controller is a learner only briefly, and must be paused in that window.
-    let catch = || {
-        cluster.kill(third)?;
-        cluster.wipe(third)?;
-        let before = wait::until("a leader", TIMEOUT, || status(&cluster))?
-            .voters
-            .pop()
-            .map(|voter| voter.directory);
-        cluster.start(third)?;
-        wait::until("its old vote is withdrawn", TIMEOUT, || {
-            ensure!(status(&cluster)?.voters.pop().map(|voter| voter.directory) != before);
-            Ok(())
-        })?;
-        cluster.pause(third)?;
-        // Once it is reported unresponsive, no promotion is in flight.
-        wait::until("it is missed", TIMEOUT, || {
-            ensure!(millrace(&bootstrap, "status")?.contains("unresponsive"));
-            Ok(())
-        })?;
-        ensure!(!status(&cluster)?.learners.is_empty());
-        Ok(())
-    };
-    wait::until("it hangs without a vote", TIMEOUT, catch).unwrap();
-
-    let first = cluster.address(controller(1)).unwrap();
-    for line in [
-        "status --check".to_owned(),
-        format!("status --check --controllers {first}"),
-    ] {
-        run(&cluster, &line).expect_exit(1, "controller 103: is not a voter until it has caught up");
-    }
-    run(&cluster, "controller remove 103").success();
-    wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check")).unwrap();
 }
