@@ -3,40 +3,32 @@
 //! This module must not repeat the rules for all shipped code: `purity` covers clocks and files, and `spawning` covers
 //! Tokio's own spawn functions.
 
+use crate::imports::BROKER_SHELLS;
 use crate::modules::{Import, Module, tokens};
 use crate::source::{File, Tree, lines_with};
 
-/// New files below these folders count as simulated unless `NOT_SIMULATED` lists them.
-const SIMULATED: &[&str] = &[
-    "broker/src/",
-    "broker/node/src/",
-    "broker/services/src/",
-    "broker/data-path/src/",
-    "broker/handlers/src/",
-    "broker/partitions/src/",
-];
-
+/// Files of the broker's shells and partitions count as simulated unless they are listed here.
 const NOT_SIMULATED: &[&str] = &[
     // The simulator drives the lanes and the compaction passes without these threads.
-    "broker/data-path/src/lanes/",
-    "broker/services/src/cleaner/",
+    "broker/partitions/src/lanes/",
+    "broker/log-maintenance/src/cleaner/",
     // It passes frames to the handlers without a socket.
-    "broker/data-path/src/connections/",
-    "broker/node/src/sockets/connection_limits.rs",
-    "broker/node/src/sockets/reader.rs",
+    "broker/network/connections/",
+    "broker/network/src/sockets/reader.rs",
     // It has its own streams to the controllers.
-    "broker/services/src/lifecycle/lifecycle_manager.rs",
-    "broker/services/src/lifecycle/metadata_loader.rs",
+    "broker/lifecycle/src/lifecycle_manager.rs",
+    "broker/lifecycle/src/metadata_loader.rs",
     // It scrapes no metrics, and assembles the broker itself.
-    "broker/services/src/gauges/",
+    "broker/metrics/gauges/",
+    "broker/groups/src/sampled.rs",
     "broker/src/run/",
 ];
 
 /// A file, and the forbidden name that it may use. An entry that is no longer needed is a violation.
 pub const EXCEPTIONS: &[(&str, &str)] = &[
     // `Coordinators::start` starts the threads. The simulator calls `Coordinators::new` instead.
-    ("broker/node/src/coordinator/mod.rs", "Handle::current"),
-    ("broker/node/src/coordinator/mod.rs", "spawn_thread"),
+    ("broker/coordinator/src/lib.rs", "Handle::current"),
+    ("broker/coordinator/src/lib.rs", "spawn_thread"),
     // No simulated client sends DescribeLogDirs.
     (
         "broker/src/admin_apis/cluster/describe_log_dirs.rs",
@@ -44,12 +36,12 @@ pub const EXCEPTIONS: &[(&str, &str)] = &[
     ),
     // A client's regular expression must not be able to abort the broker. The simulator does not use this handler.
     (
-        "broker/handlers/src/groups/consumer_group_heartbeat.rs",
+        "broker/groups/src/handlers/consumer_group_heartbeat.rs",
         "spawn_isolated",
     ),
     // A client's schema must not be able to abort the broker. No simulated broker has a schema registry.
-    ("broker/services/src/schema_registry/http.rs", "spawn_isolated"),
-    ("broker/services/src/schema_registry/service.rs", "spawn_isolated"),
+    ("broker/schema-registry/src/http.rs", "spawn_isolated"),
+    ("broker/schema-registry/src/service.rs", "spawn_isolated"),
     // The simulator sets `close_parallelism` to 1, which starts no thread.
     ("broker/partitions/src/closing.rs", "spawn"),
 ];
@@ -104,7 +96,10 @@ impl<'a> Finding<'a> {
 /// Returns violations for everything in simulated code that a seed does not control, and for stale `exceptions`.
 pub fn nondeterministic_code(tree: &Tree, exceptions: &[(&str, &str)]) -> Vec<String> {
     let mut findings = Vec::new();
-    for file in tree.rust_below(SIMULATED) {
+    let crates = BROKER_SHELLS.iter().chain(&["broker/partitions"]);
+    let dirs: Vec<String> = crates.map(|dir| format!("{dir}/src/")).collect();
+    let dirs: Vec<&str> = dirs.iter().map(String::as_str).collect();
+    for file in tree.rust_below(&dirs) {
         if !NOT_SIMULATED.iter().any(|prefix| file.path.starts_with(prefix)) {
             findings.extend(forbidden_names(file));
             findings.extend(grouped_timer_import(file));

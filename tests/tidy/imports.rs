@@ -64,127 +64,37 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ),
     ("broker/local-log", "local-log", &["host", "wire"]),
     ("broker/core", "broker-core", &["metadata", "config"]),
+    ("broker/coordinator/shard", "coordinator-shard", &["wire"]),
     (
-        "broker/coordinators",
-        "coordinators",
-        &["metadata", "broker-core", "config"],
+        "broker/transactions/core",
+        "transactions-core",
+        COORDINATOR_IMPORTS,
+    ),
+    ("broker/groups/core", "groups-core", COORDINATOR_IMPORTS),
+    (
+        "broker/share-groups/core",
+        "share-groups-core",
+        COORDINATOR_IMPORTS,
+    ),
+    ("broker/coordinator/core", "coordinator-core", COORDINATOR_IMPORTS),
+    (
+        "broker/remote-log/object-store-client",
+        "object-store-client",
+        &["config"],
     ),
     (
-        "broker/coordinator-records",
-        "coordinator-records",
-        &["wire", "coordinators"],
-    ),
-    ("broker/object-store-client", "object-store-client", &["config"]),
-    (
-        "broker/node",
-        "broker-node",
-        &[
-            "config",
-            "coordinators",
-            "metadata",
-            "host",
-            "net",
-            "tls",
-            "sasl",
-            "observe",
-            "audit",
-            "grpc",
-            "wire",
-            "connection",
-            "server",
-            "local-log",
-            "broker-core",
-            "broker-partitions",
-            "remote-log",
-            "coordinator-records",
-        ],
-    ),
-    (
-        "broker/services",
-        "broker-services",
-        &[
-            "config",
-            "coordinators",
-            "broker-node",
-            "metadata",
-            "host",
-            "net",
-            "tls",
-            "sasl",
-            "observe",
-            "audit",
-            "grpc",
-            "wire",
-            "server",
-            "local-log",
-            "broker-core",
-            "broker-partitions",
-            "remote-log",
-            "mirror",
-            "object-store-client",
-            "coordinator-records",
-            "schema-registry",
-        ],
-    ),
-    (
-        "broker/data-path",
-        "broker-data-path",
-        &[
-            "config",
-            "coordinators",
-            "broker-node",
-            "broker-services",
-            "metadata",
-            "host",
-            "net",
-            "tls",
-            "sasl",
-            "observe",
-            "audit",
-            "grpc",
-            "wire",
-            "server",
-            "local-log",
-            "broker-core",
-            "broker-partitions",
-            "remote-log",
-            "schema-formats",
-            "schema-registry",
-        ],
-    ),
-    (
-        "broker/handlers",
-        "broker-handlers",
-        &[
-            "config",
-            "coordinators",
-            "broker-node",
-            "broker-services",
-            "broker-data-path",
-            "metadata",
-            "net",
-            "grpc",
-            "wire",
-            "server",
-            "local-log",
-            "broker-core",
-            "broker-partitions",
-            "coordinator-records",
-        ],
-    ),
-    (
-        "broker/remote-log",
+        "broker/remote-log/core",
         "remote-log",
         &["metadata", "local-log", "config"],
     ),
-    ("broker/schema-formats", "schema-formats", &[]),
+    ("broker/schema-registry/formats", "schema-formats", &[]),
     (
-        "broker/schema-registry",
+        "broker/schema-registry/core",
         "schema-registry",
         &["metadata", "schema-formats"],
     ),
     (
-        "broker/mirror",
+        "broker/mirrors/core",
         "mirror",
         &["metadata", "wire", "local-log", "config"],
     ),
@@ -200,33 +110,6 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
             "broker-core",
             "remote-log",
             "config",
-        ],
-    ),
-    (
-        "broker",
-        "broker",
-        &[
-            "broker-partitions",
-            "grpc",
-            "metadata",
-            "host",
-            "tls",
-            "sasl",
-            "net",
-            "observe",
-            "audit",
-            "wire",
-            "schema-registry",
-            "server",
-            "local-log",
-            "broker-core",
-            "remote-log",
-            "config",
-            "coordinators",
-            "broker-node",
-            "broker-services",
-            "broker-data-path",
-            "broker-handlers",
         ],
     ),
     (
@@ -388,36 +271,48 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ),
     ("tests/certificates", "certificates", &[]),
     ("tests/oracle", "oracle", &[]),
-    (
-        "tests/sim",
-        "sim",
-        &[
-            "metadata",
-            "metadata-history",
-            "controller-core",
-            "broker-core",
-            "coordinator-records",
-            "remote-log",
-            "mirror",
-            "local-log",
-            "host",
-            "wire",
-            "grpc",
-            "object-store-client",
-            "broker-partitions",
-            "broker",
-            "oracle",
-            "config",
-            "coordinators",
-            "broker-node",
-            "broker-services",
-            "broker-data-path",
-        ],
-    ),
+];
+
+/// Only their encodings may use `wire`: see `wire_in_coordinators`.
+const COORDINATOR_IMPORTS: &[&str] = &[
+    "metadata",
+    "config",
+    "wire",
+    "broker-core",
+    "coordinator-shard",
+    "transactions-core",
+    "groups-core",
+    "share-groups-core",
+];
+
+/// The broker's crates that execute. Each may depend on the earlier ones, and on the table's packages in `proto/` and `broker/`.
+pub const BROKER_SHELLS: &[&str] = &[
+    "broker/metrics",
+    "broker/network",
+    "broker/controller-client",
+    "broker/coordinator",
+    "broker/state",
+    "broker/log-maintenance",
+    "broker/lifecycle",
+    "broker/remote-log",
+    "broker/replication",
+    "broker/requests",
+    "broker/network/connections",
+    "broker/topics",
+    "broker/transactions",
+    "broker/groups",
+    "broker/share-groups",
+    "broker/mirrors",
+    "broker/schema-registry",
+    "broker/telemetry",
+    "broker/produce-fetch",
+    "broker/status",
+    "broker/metrics/gauges",
+    "broker",
 ];
 
 /// The test harnesses, which may depend on any package.
-const HARNESSES: &[&str] = &["tests", "tests/process", "tests/fuzz"];
+const HARNESSES: &[&str] = &["tests", "tests/sim", "tests/process", "tests/fuzz"];
 
 /// The external crates that a pure crate may use: data structures, bytes and error derivation.
 const PURE_DEPENDENCIES: &[&str] = &[
@@ -439,7 +334,11 @@ const PURE: &[&str] = &[
     "controller/planner",
     "controller/core",
     "broker/core",
-    "broker/coordinators",
+    "broker/coordinator/shard",
+    "broker/coordinator/core",
+    "broker/groups/core",
+    "broker/share-groups/core",
+    "broker/transactions/core",
 ];
 
 /// Returns violations for dependencies that are not in the table.
@@ -451,28 +350,62 @@ pub fn forbidden_dependencies(tree: &Tree) -> Vec<String> {
         .filter(|file| file.path.ends_with("/Cargo.toml"))
     {
         let dir = file.path.trim_end_matches("/Cargo.toml");
-        let Some((_, name, allowed)) = ALLOWED_IMPORTS.iter().find(|(path, ..)| *path == dir) else {
+        let Some(allowed) = allowed_dirs(dir) else {
             if !HARNESSES.contains(&dir) {
                 violations.push(format!("{}: no row in the design's table", file.path));
             }
             continue;
         };
+        let is_pure = PURE.contains(&dir);
         for dependency in shipped_dependencies(&file.text) {
-            let ours = ALLOWED_IMPORTS
-                .iter()
-                .any(|(_, package, _)| *package == dependency)
-                || dependency == "tests";
             // Every package may use the ID types, and must use `task` if it starts any.
-            let is_basic = dependency == "ids" || (dependency == "task" && !PURE.contains(&dir));
-            if ours && !is_basic && !allowed.contains(&dependency.as_str()) {
-                violations.push(format!("{}: {name} must not import {dependency}", file.path));
+            let is_basic = dependency == "ids" || (dependency == "task" && !is_pure);
+            let is_allowed = match dir_of(&dependency) {
+                Some(dependency_dir) => is_basic || allowed.contains(&dependency_dir),
+                None => !is_pure || PURE_DEPENDENCIES.contains(&dependency.as_str()),
+            };
+            if !is_allowed {
+                violations.push(format!("{}: must not import {dependency}", file.path));
             }
-            if !ours && PURE.contains(&dir) && !PURE_DEPENDENCIES.contains(&dependency.as_str()) {
-                violations.push(format!(
-                    "{}: {name} is pure and must not import {dependency}",
-                    file.path
-                ));
-            }
+        }
+    }
+    violations
+}
+
+/// Returns the directories of the packages on which the one in `dir` may depend.
+fn allowed_dirs(dir: &str) -> Option<Vec<&'static str>> {
+    if let Some(position) = BROKER_SHELLS.iter().position(|shell| *shell == dir) {
+        let dirs = ALLOWED_IMPORTS.iter().map(|(path, ..)| *path);
+        let below = dirs.filter(|path| path.starts_with("proto/") || path.starts_with("broker/"));
+        return Some(below.chain(BROKER_SHELLS[..position].iter().copied()).collect());
+    }
+    let (.., packages) = ALLOWED_IMPORTS.iter().find(|(path, ..)| *path == dir)?;
+    Some(packages.iter().filter_map(|package| dir_of(package)).collect())
+}
+
+/// Returns the directory of a package of this workspace.
+fn dir_of(package: &str) -> Option<&'static str> {
+    let manifest = Tree::workspace()
+        .files
+        .iter()
+        .find(|file| file.path == "Cargo.toml")?;
+    let start = format!("{package} = {{ path = \"");
+    let rest = manifest.text.lines().find_map(|line| line.strip_prefix(&start))?;
+    rest.split('"').next()
+}
+
+/// Returns violations for Kafka's wire types in the decisions of the coordinators.
+pub fn wire_in_coordinators(tree: &Tree) -> Vec<String> {
+    let mut violations = Vec::new();
+    for file in tree.rust_below(PURE) {
+        if file.path.contains("/src/encoding") || file.path.ends_with("/src/error_codes.rs") {
+            continue;
+        }
+        for line in lines_with(&file.shipped, "wire::") {
+            violations.push(format!(
+                "{}:{line}: wire belongs to `encoding` and `error_codes`",
+                file.path
+            ));
         }
     }
     violations
@@ -498,7 +431,7 @@ pub fn protobuf_outside_its_crates(tree: &Tree) -> Vec<String> {
     let mut violations = Vec::new();
     let files = tree.rust_below(&["broker/", "deploy/", "controller/core/", "tests/"]);
     // Protobuf is also one of the formats of users' schemas.
-    for file in files.filter(|file| !file.path.starts_with("broker/schema-formats/")) {
+    for file in files.filter(|file| !file.path.starts_with("broker/schema-registry/formats/")) {
         for line in lines_with(&file.code, "prost") {
             violations.push(format!(
                 "{}:{line}: protobuf stops at the contract folder",

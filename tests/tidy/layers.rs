@@ -8,12 +8,7 @@ use crate::modules::{Module, Path, tokens};
 use crate::source::{File, Tree};
 
 /// The source directories of the crates that consist of layers.
-pub const SOURCE_DIRS: &[&str] = &[
-    "broker/node/src/",
-    "broker/services/src/",
-    "broker/data-path/src/",
-    "broker/src/",
-];
+pub const SOURCE_DIRS: &[&str] = &["broker/src/", "broker/network/src/"];
 
 /// Returns violations for files outside the declared folders, and for imports from any but an earlier folder.
 pub fn misplaced_files_and_imports(tree: &Tree, source_dir: &str) -> Vec<String> {

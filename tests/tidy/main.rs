@@ -51,6 +51,21 @@ fn forbidden_dependency_is_caught() {
 }
 
 #[test]
+fn later_broker_crate_is_caught() {
+    let manifest = "[dependencies]\nbroker-state.workspace = true\n";
+    let count = |path| imports::forbidden_dependencies(&Tree::from_file(path, manifest)).len();
+    assert_eq!(count("broker/network/Cargo.toml"), 1);
+    assert_eq!(count("broker/groups/Cargo.toml"), 0);
+}
+
+#[test]
+fn coordinators_decide_without_wire_types() {
+    assert_no_violations(imports::wire_in_coordinators(Tree::workspace()));
+    let planted = Tree::from_file("broker/groups/core/src/a.rs", "use wire::ErrorCode;\n");
+    assert_eq!(imports::wire_in_coordinators(&planted).len(), 1);
+}
+
+#[test]
 fn crates_have_no_import_cycles() {
     assert_no_violations(cycles::import_cycles(Tree::workspace()));
 }
@@ -317,10 +332,10 @@ fn nondeterministic_code_is_caught_only_where_it_is_simulated() {
         "use std::collections::{BTreeMap, HashMap};",
         "struct Members(HashSet<u8>);",
     ] {
-        assert_eq!(count("broker/services/src/share/a.rs", planted), 1, "{planted}");
+        assert_eq!(count("broker/share-groups/src/a.rs", planted), 1, "{planted}");
         assert_eq!(count("broker/partitions/src/a.rs", planted), 1, "{planted}");
         assert_eq!(
-            count("broker/data-path/src/connections/a.rs", planted),
+            count("broker/network/connections/src/a.rs", planted),
             0,
             "{planted}"
         );
@@ -334,13 +349,13 @@ fn nondeterministic_code_is_caught_only_where_it_is_simulated() {
         "tokio::select! {\n    // Shutdown comes first.\n    biased;\n    () = work => {}\n}",
         "#[cfg(test)]\nmod tests { use std::collections::HashMap; }",
     ] {
-        assert_eq!(count("broker/services/src/share/a.rs", allowed), 0, "{allowed}");
+        assert_eq!(count("broker/share-groups/src/a.rs", allowed), 0, "{allowed}");
     }
 }
 
 #[test]
 fn determinism_exception_covers_one_name_and_must_be_needed() {
-    let path = "broker/services/src/share/a.rs";
+    let path = "broker/share-groups/src/a.rs";
     let count =
         |code| determinism::nondeterministic_code(&Tree::from_file(path, code), &[(path, "HashMap")]).len();
     assert_eq!(count("use std::collections::HashMap;"), 0);

@@ -10,36 +10,32 @@ const PURE: &[&str] = &[
     "proto/metadata-history/src",
     "controller/core/src",
     "controller/planner/src",
-    "broker/schema-formats/src",
-    "broker/coordinator-records/src",
-    "broker/schema-registry/src",
-    "broker/remote-log/src",
-    "broker/mirror/src",
     "broker/core/src",
-    "broker/coordinators/src",
+    "broker/coordinator/core/src",
+    "broker/coordinator/shard/src",
+    "broker/groups/core/src",
+    "broker/mirrors/core/src",
+    "broker/remote-log/core/src",
+    "broker/schema-registry/core/src",
+    "broker/schema-registry/formats/src",
+    "broker/share-groups/core/src",
+    "broker/transactions/core/src",
 ];
 
-/// Crates without an event loop: the pure crates and the synchronous ones.
-const WITHOUT_ASYNC: &[&str] = &[
-    "proto/libs/ids/src",
-    "proto/metadata/src",
-    "proto/libs/config/src",
-    "proto/metadata-history/src",
+/// Crates that do I/O without an event loop.
+const SYNCHRONOUS: &[&str] = &[
     "proto/libs/host/src",
-    "controller/core/src",
-    "controller/planner/src",
-    "broker/core/src",
-    "broker/coordinators/src",
     "proto/kafka/wire/src",
     "broker/local-log/src",
-    "broker/schema-formats/src",
-    "broker/coordinator-records/src",
-    "broker/schema-registry/src",
-    "broker/remote-log/src",
-    "broker/mirror/src",
 ];
 
-/// All shipped code except `host` and the object store's client, which the simulator replaces as a whole.
+/// The simulator replaces the object store's client as a whole, and examples are not shipped.
+const MAY_USE_HOST_APIS: &[&str] = &[
+    "broker/remote-log/object-store-client/",
+    "broker/local-log/examples/",
+];
+
+/// The shipped code outside `host`.
 const OUTSIDE_HOST: &[&str] = &[
     "proto/grpc/src",
     "proto/libs/ids/src",
@@ -53,21 +49,8 @@ const OUTSIDE_HOST: &[&str] = &[
     "controller/src",
     "controller/core/src",
     "controller/planner/src",
-    "broker/src",
-    "broker/node/src",
-    "broker/services/src",
-    "broker/data-path/src",
-    "broker/handlers/src",
-    "broker/partitions/src",
-    "broker/core/src",
-    "broker/coordinators/src",
     "proto/kafka/wire/src",
-    "broker/local-log/src",
-    "broker/schema-formats/src",
-    "broker/coordinator-records/src",
-    "broker/schema-registry/src",
-    "broker/remote-log/src",
-    "broker/mirror/src",
+    "broker/",
     "deploy/cli/",
 ];
 
@@ -95,14 +78,14 @@ const IMPURE: &[&str] = &[
 /// Kafka's quotas are floats. These files only store them and check their bounds, so nothing is computed that could
 /// differ between nodes. Schemas and their data have floats too, which are only converted and compared.
 const FLOATS_ALLOWED: &[&str] = &[
-    "broker/schema-formats/src/avro/decode.rs",
-    "broker/schema-formats/src/avro/float.rs",
-    "broker/schema-formats/src/json/number.rs",
-    "broker/schema-formats/src/json/read.rs",
-    "broker/schema-formats/src/protobuf/decode.rs",
-    "broker/schema-formats/src/protobuf/defaults.rs",
-    "broker/schema-formats/src/protobuf/encode.rs",
-    "broker/schema-formats/src/protobuf/numbers.rs",
+    "broker/schema-registry/formats/src/avro/decode.rs",
+    "broker/schema-registry/formats/src/avro/float.rs",
+    "broker/schema-registry/formats/src/json/number.rs",
+    "broker/schema-registry/formats/src/json/read.rs",
+    "broker/schema-registry/formats/src/protobuf/decode.rs",
+    "broker/schema-registry/formats/src/protobuf/defaults.rs",
+    "broker/schema-registry/formats/src/protobuf/encode.rs",
+    "broker/schema-registry/formats/src/protobuf/numbers.rs",
     "proto/metadata/src/security/quota.rs",
     "proto/metadata/src/codec/messages.rs",
     "controller/core/src/security/alter_client_quotas.rs",
@@ -142,12 +125,19 @@ pub fn impure_names(tree: &Tree) -> Vec<String> {
     violations
 }
 
-/// Returns violations for `async` in the crates of `WITHOUT_ASYNC`.
+/// Returns violations for `async` in the pure and the synchronous crates.
 pub fn async_outside_shells(tree: &Tree) -> Vec<String> {
-    find_names(tree, WITHOUT_ASYNC, &["async", ".await"], "belongs to the shells")
+    find_names(
+        tree,
+        &[PURE, SYNCHRONOUS].concat(),
+        &["async", ".await"],
+        "belongs to the shells",
+    )
 }
 
 /// Returns violations for file and clock access outside `host`.
 pub fn host_apis_outside_host(tree: &Tree) -> Vec<String> {
-    find_names(tree, OUTSIDE_HOST, HOST_APIS, "belongs to host")
+    let mut violations = find_names(tree, OUTSIDE_HOST, HOST_APIS, "belongs to host");
+    violations.retain(|violation| !MAY_USE_HOST_APIS.iter().any(|dir| violation.starts_with(dir)));
+    violations
 }

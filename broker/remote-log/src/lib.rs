@@ -1,58 +1,31 @@
-//! Tiered storage without I/O: the formats in the object store, and the decisions about what to copy, read and delete.
-//! Kafka's equivalent is `RemoteLogManager`.
+//! Tiered storage and diskless topics: executes the steps of the `remote-log` crate, and reads across both tiers.
 //!
 //! ```text
-//!  metadata image          object store
-//!  pointer ──────────────► manifest ─┬─► newest segments
-//!                                    └─► pages ─► older segments
+//!  supervisor ─► leader (one task for each partition), wal, collector ─► commits, packs
+//!  reads, scan, restart ── readers of the remote log
+//!    └─► remote_storage (the cache) ─► client ─► identity_guard ─► the object store
 //! ```
-//!
-//! Objects never change. A leader uploads segments and a new manifest, and then commits the pointer.
-//!
-//! - [`LeaderTask`] copies one partition, applies its retention and deletes its orphans.
-//! - [`Collector`] verifies the store, keeps a copy of the metadata in it, and deletes the objects of deleted topics.
-//! - [`WalManager`] writes the write-ahead log of a broker's diskless partitions, and takes them over.
-//! - [`PackQueue`] combines the small uploads of diskless partitions into shared objects.
-//! - [`RebuildPlan`] rebuilds a lost manifest from the segments.
-//! - [`RemoteReader`] serves reads from the [`RemoteCache`], which lists the downloads that they need.
-//!
-//! This crate is pure. The broker and the simulator execute its steps.
-
 #![deny(clippy::unwrap_used)]
 
-mod cache;
+mod backoffs;
+mod client;
 mod collector;
-mod commit_queue;
-pub mod format;
-mod health;
-pub mod keys;
+mod commits;
+pub mod gauges;
+mod identity_guard;
 mod leader;
-pub mod mutants;
-mod pack_catalog;
-mod pack_queue;
-mod reader;
-mod rebuild;
-mod replica;
-mod segment_chain;
-mod settings;
-mod stalled_deletions;
-mod step;
+mod limits;
+mod object_store;
+mod packs;
+pub mod problems;
+pub mod reads;
+mod remote_storage;
+pub mod restart;
+pub mod scan;
+mod storage;
+pub mod supervisor;
 mod wal;
 
-pub use cache::{Download, Downloaded, RemoteCache, RemoteError, UnreadableObject};
-pub use collector::{ClusterName, Collector, CollectorContext, CollectorStep};
-pub use commit_queue::CommitQueue;
-pub use health::{RequestKind, StoreHealth};
-pub use leader::{CompactionStep, LeaderContext, LeaderStep, LeaderTask};
-pub use pack_catalog::PackCatalog;
-pub use pack_queue::PackQueue;
-pub use reader::{Expiry, RemoteBatches, RemoteRead, RemoteReader};
-pub use rebuild::{RebuildClient, RebuildError, RebuildPlan, VerifiedSegments};
-pub use replica::{LocalLog, may_lead, remote_tier};
-pub use settings::{CompactionPolicy, PackSettings, RemoteSettings, TopicPolicy, WalSettings};
-pub use stalled_deletions::{StalledDeletion, StalledDeletions};
-pub use step::{Outcome, StoreRequest, UndeletedObject};
-pub use wal::{
-    Appended, EncodeJob, FULL_BATCH_BYTES_MIN, LeadershipCheck, LocalReplica, LogCommand, REQUESTS_IN_FLIGHT,
-    WalContext, WalManager, WalStatus, WalStep, WalTicket,
-};
+pub use self::object_store::{ObjectStore, OpenStore};
+pub use self::remote_storage::RemoteStorage;
+pub use self::storage::Storage;

@@ -1,31 +1,30 @@
-//! The rules of the schema registry: Confluent's REST API over the records of the topic `_schemas`.
+//! The shell of the schema registry, whose rules are in the crate [`schema_registry`].
 //!
 //! ```text
-//!  records of _schemas ─apply─► Registry ─┐
-//!                                         ├─ api::handle ─► the response, and the records to append first
-//!  a request and its permissions ─────────┘
+//!  http ─┐                ┌─ follower ◄─ log: the committed records of _schemas, from its leader
+//!        ├─► service ─────┤
+//!  CLI ──┘   (any broker) └─ writer (the leader only; the others forward) ─► append, acks=all
 //! ```
-//! This crate is pure. Only applying a record changes the state, so every broker that has read the topic gives the same responses.
+//! Every broker decides a request on its own copy of the state, after catching up. Only a request that needs records goes to the
+//! leader, which decides it again, one at a time.
 #![deny(clippy::unwrap_used)]
 
-pub mod api;
-mod contract;
-mod error;
-mod highest_ids;
-mod lost_ids;
-mod permissions;
-mod printed;
-mod record;
-mod schema;
-mod scopes;
-mod settings;
-mod state;
-mod subject;
-mod validation;
+mod audit_events;
+mod authentication;
+mod checker;
+mod client;
+mod follower;
+pub mod gauges;
+pub mod handlers;
+pub mod http;
+pub mod log;
+mod losses;
+mod peers;
+pub mod problems;
+mod seen_ids;
+mod service;
+mod topic;
+mod writer;
 
-pub use error::{ApiError, ErrorKind};
-pub use highest_ids::HighestIds;
-pub use permissions::Permissions;
-pub use record::Record;
-pub use state::{Damage, Registry};
-pub use validation::IdCheck;
+pub use self::client::SchemaClient;
+pub use self::service::{SchemaRegistry, to_response};

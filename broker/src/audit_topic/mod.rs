@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::WRITE_INTERVAL;
-use broker_node::node::Node;
-use broker_node::peers::PeerQueues;
-use broker_node::peers::broker_client::BrokerAddress;
-use broker_node::peers::produce::ProduceBatch;
-use broker_services::auto_create;
+use broker_network::peers::PeerQueues;
+use broker_network::peers::broker_client::BrokerAddress;
+use broker_network::peers::produce::ProduceBatch;
+use broker_state::Node;
+use broker_topics::new_topics;
 use futures::future::{join, join_all};
 use grpc::v1;
 use grpc::v1::admin_client::AdminClient;
@@ -106,7 +106,7 @@ impl TopicWriter {
         let node = &self.node;
         let mut image = Arc::clone(&node.published.load().image);
         if image.topic_by_name(AUDIT_TOPIC).is_none() {
-            auto_create::create_for_write(node, InternalTopic::Audit, TIMEOUT).await?;
+            new_topics::create_internal(node, InternalTopic::Audit, TIMEOUT).await?;
             task::sleep(WRITE_INTERVAL).await;
             image = Arc::clone(&node.published.load().image);
         }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use broker_node::node::Node;
+use broker_log_maintenance::log_mover::start_move_or_report;
 use broker_partitions::dirs::DirIndex;
 use broker_partitions::partition_handle::PartitionHandle;
-use broker_services::log_mover::start_move_or_report;
+use broker_state::Node;
 use ids::PartitionId;
 use local_log::LogDir;
 use metadata::image::Image;

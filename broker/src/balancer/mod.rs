@@ -9,8 +9,8 @@ mod report;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_node::controller_client::forwarding;
-use broker_node::node::Node;
+use broker_controller_client::forwarding;
+use broker_state::Node;
 use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use metadata::record::ConfigResource;

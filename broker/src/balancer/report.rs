@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use broker_node::node::Node;
+use broker_state::Node;
 use grpc::v1;
 use ids::{LeaderEpoch, Moment, PartitionId};
 

@@ -8,23 +8,22 @@
 
 mod addresses;
 mod exit;
+mod gauges;
 mod running;
 mod security;
 mod start;
 
 use std::sync::Arc;
 
-use broker_data_path::connections::credentials;
-use broker_node::controller_client::{ControllerClient, cluster_id};
-use broker_node::coordinator::Coordinators;
-use broker_node::metrics::BrokerMonitor;
-use broker_node::node::{Node, NodeParts};
-use broker_node::peers::identity;
+use broker_connections::credentials;
+use broker_controller_client::{ControllerClient, cluster_id};
+use broker_coordinator::Coordinators;
+use broker_metrics::BrokerMonitor;
+use broker_network::peers::identity;
 use broker_partitions::dirs::{self, LogDirs, LogDirsError};
 use broker_partitions::settings::TopicConfigs;
-use broker_services::gauges::register_gauges;
-use broker_services::remote_log::{OpenStore, RemoteStorage};
-use broker_services::services::Services;
+use broker_remote_log::{OpenStore, RemoteStorage};
+use broker_state::{Node, NodeParts};
 use config::{BrokerSettings, NodeConfig, ReplicaSelector};
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use local_log::{DirOwner, LogHost};
@@ -35,6 +34,7 @@ use tracing::{info, warn};
 use self::addresses::{ClientPorts, advertised_endpoints, bind, bind_metrics, local_hostname};
 use self::running::RunningBroker;
 use self::security::Security;
+use crate::components::Components;
 
 /// Runs a broker until a stop is requested.
 pub fn run(config: NodeConfig) -> ExitReason {
@@ -102,9 +102,12 @@ fn select(name: &str) -> Result<(), String> {
     // Each crate has its own mutants, and one name may exist in several.
     let known = [
         broker_core::mutants::select(name),
-        coordinators::mutants::select(name),
+        coordinator_core::mutants::select(name),
+        groups_core::mutants::select(name),
+        transactions_core::mutants::select(name),
+        share_groups_core::mutants::select(name),
         broker_partitions::mutants::select(name),
-        broker_services::share::mutants::select(name),
+        broker_share_groups::mutants::select(name),
         local_log::mutants::select(name),
         metadata::mutants::select(name),
     ];
@@ -229,8 +232,8 @@ fn start_node(
     security: Security,
 ) -> Result<RunningBroker, ExitReason> {
     let remote = store.map(|store| RemoteStorage::new(&node, store));
-    let services = Services::new(Arc::clone(&node), remote, None);
-    register_gauges(&node.metrics.metrics, &services);
+    let components = Components::new(Arc::clone(&node), remote, None);
+    gauges::register(&components);
     let authenticators = credentials::build_authenticators(&node, &net::fetcher());
     let authenticators =
         authenticators.map_err(|error| ExitReason::StartupFailed(vec![error.to_string()]))?;
@@ -248,7 +251,7 @@ fn start_node(
         &node.metrics.metrics,
     );
     started.map_err(|problem| ExitReason::StartupFailed(vec![problem]))?;
-    let running = RunningBroker::start(services, security, authenticators);
+    let running = RunningBroker::start(components, security, authenticators);
     running.map_err(|error| ExitReason::Failed(format!("cannot start threads: {error}")))
 }
 

@@ -5,20 +5,18 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_connections::authenticator::SaslAuthenticator;
+use broker_connections::listener::ClientListener;
+use broker_connections::{accept, cpu_load};
 use broker_core::lifecycle::StopCause;
-use broker_data_path::connections::authenticator::SaslAuthenticator;
-use broker_data_path::connections::listener::ClientListener;
-use broker_data_path::connections::{accept, cpu_load};
-use broker_data_path::replica_fetcher;
-use broker_node::metrics::HealthStatus;
-use broker_node::node::Node;
-use broker_node::node::stop::StopReason;
+use broker_lifecycle::events::LifecycleInput;
+use broker_lifecycle::lifecycle_manager::LifecycleStatus;
+use broker_log_maintenance::cleaner;
+use broker_metrics::HealthStatus;
 use broker_partitions::event::LaneHandle;
-use broker_services::cleaner;
-use broker_services::lifecycle::events::LifecycleInput;
-use broker_services::lifecycle::lifecycle_manager::LifecycleStatus;
-use broker_services::schema_registry::http::HttpListener;
-use broker_services::services::{self, Services};
+use broker_schema_registry::http::HttpListener;
+use broker_state::Node;
+use broker_state::stop::StopReason;
 use host::ExitReason;
 use ids::Moment;
 use net::BoundSockets;
@@ -29,12 +27,10 @@ use tokio::sync::watch;
 use tracing::{error, info, warn};
 
 use super::addresses::ClientPorts;
-use super::exit;
 use super::security::Security;
-use super::start;
-use crate::admin_apis;
-use crate::audit_topic;
-use crate::balancer;
+use super::{exit, start};
+use crate::components::Components;
+use crate::{admin_apis, audit_topic, balancer};
 
 /// The interval for checkpointing recovery points and log start offsets (L-23).
 const RECOVERY_POINT_INTERVAL: Duration = Duration::from_secs(60);
@@ -49,7 +45,7 @@ const UNFENCED_IMAGE_TIMEOUT: Duration = Duration::from_secs(1);
 #[doc(alias = "BrokerServer")]
 pub struct RunningBroker {
     node: Arc<Node>,
-    services: Arc<Services>,
+    components: Arc<Components>,
     security: Security,
     /// The SASL authenticator of each listener.
     authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
@@ -70,11 +66,11 @@ impl RunningBroker {
     /// # Errors
     /// A thread cannot be spawned.
     pub fn start(
-        services: Arc<Services>,
+        components: Arc<Components>,
         security: Security,
         authenticators: Vec<Option<Arc<SaslAuthenticator>>>,
     ) -> std::io::Result<RunningBroker> {
-        let node = Arc::clone(&services.node);
+        let node = Arc::clone(&components.node);
         let watchdog = StallWatchdog::start(tokio::runtime::Handle::current())?;
         let run_queue = cpu_load::start_run_queue(&watchdog, &node.clock);
         let (lanes, outbox) = start::lanes(&node, &watchdog)?;
@@ -82,10 +78,9 @@ impl RunningBroker {
         let (status, status_rx) = watch::channel(LifecycleStatus::Starting);
         start::session(&node, lifecycle_rx, status);
         start::metadata_loader(&node, &lanes, &lifecycle_tx);
-        let mut housekeeping = services.start_tasks(
+        let mut housekeeping = components.start_tasks(
             &lanes,
             outbox,
-            replica_fetcher::start,
             Some(Arc::clone(&run_queue)),
             &lifecycle_tx,
             RECOVERY_POINT_INTERVAL,
@@ -97,7 +92,7 @@ impl RunningBroker {
         housekeeping.push(task::spawn_guarded(balancer::run(Arc::clone(&node))));
         Ok(RunningBroker {
             node,
-            services,
+            components,
             security,
             authenticators,
             lanes,
@@ -154,6 +149,7 @@ impl RunningBroker {
         if let Some(bound) = bound.schema_registry {
             self.serve_schema_registry(bound)?;
         }
+        let dispatcher = admin_apis::dispatcher(&self.components);
         let mut addresses = Vec::new();
         let listeners = self.node.settings.listeners.iter();
         let listener_security = self.security.listeners.iter().zip(&self.authenticators);
@@ -169,18 +165,18 @@ impl RunningBroker {
                     .iter()
                     .map(|address| format!("{name}://{address}")),
             );
-            let dispatcher = admin_apis::dispatcher(&self.services);
             let run_queue = Arc::clone(&self.run_queue);
             accept::start(
                 client_listener,
                 listener,
-                dispatcher,
+                Arc::clone(&dispatcher),
+                Arc::clone(&self.components.clients),
                 run_queue,
                 self.stopping.subscribe(),
             );
         }
         task::spawn(audit_topic::run(Arc::clone(&self.node)));
-        task::spawn(broker_services::internal_topics::run(Arc::clone(&self.node)));
+        task::spawn(broker_topics::internal_topics::run(Arc::clone(&self.node)));
         self.node.health.set_listening();
         let epoch = self.node.epoch().map_or(-1, |epoch| epoch.0);
         info!(broker = %self.node.id, epoch, partitions = self.node.partitions.len(), listeners = addresses.join(","),
@@ -190,7 +186,7 @@ impl RunningBroker {
 
     fn serve_schema_registry(&mut self, bound: BoundSockets) -> std::io::Result<()> {
         let settings = &self.node.settings;
-        let (Some(address), Some(registry)) = (&settings.schema_registry, &self.services.schemas) else {
+        let (Some(address), Some(registry)) = (&settings.schema_registry, &self.components.schemas) else {
             return Ok(());
         };
         let index = settings
@@ -243,16 +239,18 @@ impl RunningBroker {
         self.stopping.send_replace(true);
         self.node.health.set_state(HealthStatus::Closing);
         // Finish in-flight requests first, with a timeout for peers that do not read.
-        let drained = self.node.connections.wait_all_closed();
+        let drained = self.components.clients.connections.wait_all_closed();
         if task::timeout(DRAIN_TIMEOUT, drained).await.is_err() {
-            let remaining = self.node.connections.count();
+            let remaining = self.components.clients.connections.count();
             info!(
                 connections = remaining,
                 "shutting down with requests still in flight"
             );
         }
         info!(partitions = self.node.partitions.len(), "closing the logs");
-        if let Err(fault) = services::close_logs(&self.node, self.housekeeping, &self.lanes).await {
+        if let Err(fault) =
+            broker_log_maintenance::close_logs(&self.node, self.housekeeping, &self.lanes).await
+        {
             error!(%fault, "cannot record a clean shutdown");
         }
         self.node.audit.close().await;

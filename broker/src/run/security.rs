@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use broker_node::metrics::BrokerMonitor;
+use broker_metrics::BrokerMonitor;
 use config::{BrokerSettings, SaslClientSettings, TlsSettings};
 use net::NodeSecurity;
 use sasl::FetchFn;

@@ -8,15 +8,15 @@ use std::time::Duration;
 
 use broker_core::lifecycle::{BrokerLifecycle, LifecycleConfig};
 use broker_core::metadata_loader::MetadataLoader;
-use broker_data_path::lanes;
-use broker_node::node::Node;
+use broker_lifecycle::events::LifecycleInput;
+use broker_lifecycle::lifecycle_manager::{LifecycleManager, LifecycleStatus};
+use broker_lifecycle::metadata_loader::MetadataStream;
+use broker_lifecycle::rollback;
 use broker_partitions::event::LaneHandle;
+use broker_partitions::lanes;
 use broker_partitions::outbox::OutboxReceivers;
 use broker_partitions::sync::SyncQueues;
-use broker_services::lifecycle::events::LifecycleInput;
-use broker_services::lifecycle::lifecycle_manager::{LifecycleManager, LifecycleStatus};
-use broker_services::lifecycle::metadata_loader::MetadataStream;
-use broker_services::lifecycle::rollback;
+use broker_state::Node;
 use config::keys;
 use task::StallWatchdog;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
@@ -50,9 +50,9 @@ pub fn lanes(
 ) -> std::io::Result<(Vec<LaneHandle>, OutboxReceivers)> {
     let delayed_bytes_max = host::memory_limit().unwrap_or(0) / DELAYED_WRITEBACK_DIVISOR;
     let (syncs, disk_jobs) = SyncQueues::new(&node.dirs, delayed_bytes_max);
-    lanes::start_sync_threads(disk_jobs, &node.metrics)?;
+    lanes::start_sync_threads(disk_jobs, &node.clock, &node.metrics.storage)?;
     let (shared, receivers) = node.prepare_lanes(syncs);
-    let handles = lanes::start(lane_count(), &Arc::new(shared), watchdog, &node.metrics)?;
+    let handles = lanes::start(lane_count(), &Arc::new(shared), watchdog)?;
     Ok((handles, receivers))
 }
 

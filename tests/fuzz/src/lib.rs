@@ -18,7 +18,7 @@ mod schema;
 mod target;
 mod targets;
 #[allow(dead_code, reason = "shared with the broker")]
-#[path = "../../../broker/node/src/telemetry/samples.rs"]
+#[path = "../../../broker/telemetry/src/samples.rs"]
 mod telemetry_samples;
 
 pub use target::Target;

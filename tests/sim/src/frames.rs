@@ -1,6 +1,6 @@
 //! Frames of the Kafka protocol as the simulated network carries them: whole, and without the length prefix.
 
-use broker_node::sockets::response::{Response, ResponsePart};
+use broker_network::sockets::response::{Response, ResponsePart};
 use bytes::Bytes;
 use wire::{ApiKey, ApiVersion, CorrelationId, Encoded, Reader, Request, RequestHeader};
 

@@ -12,16 +12,16 @@ use broker_core::produce::Acks;
 use bytes::Bytes;
 use controller_core::command::{self, Command, HeartbeatReply};
 use controller_core::refusal::Refusal;
-use coordinators::coordinator::CoordinatorUnavailable;
-use coordinators::group::{Epoch, JoinGroup, MemberId, OffsetStability, Reply, Request};
-use coordinators::share::{Acknowledgement, AcquireMode, AcquiredRecords, SessionEpoch};
-use coordinators::transaction::{self, ProducerIdAndEpoch, TransactionVersion, TransactionalId};
+use coordinator_core::CoordinatorUnavailable;
+use groups_core::{Epoch, JoinGroup, MemberId, OffsetStability, Reply, Request};
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, LeaderEpoch, MetadataOffset, Offset, PartitionId, ProducerId, Term,
 };
 use local_log::AbortedTransaction;
 use metadata::batch::MetadataBatch;
 use metadata::rollback::{BrokerLineage, TermStart};
+use share_groups_core::{Acknowledgement, AcquireMode, AcquiredRecords, SessionEpoch};
+use transactions_core::{ProducerIdAndEpoch, TransactionVersion, TransactionalId};
 use wire::ErrorCode;
 
 use crate::store::StoreError;
@@ -170,7 +170,7 @@ pub enum RequestBody {
     /// A request to a group coordinator.
     Group(String, Box<GroupRequest>),
     /// A request to a transaction coordinator.
-    Transaction(transaction::Request),
+    Transaction(transactions_core::Request),
     /// Commit an offset in a transaction.
     TxnOffsetCommit(Box<TxnOffsetCommit>),
     ShareFetch(Box<ShareFetch>),
@@ -248,7 +248,7 @@ pub enum ResponseBody {
     ShareFetch(Option<ShareFetched>),
     /// The broker does not serve the consumer rebalance protocol, or share groups.
     UnsupportedVersion,
-    Transaction(transaction::Reply),
+    Transaction(transactions_core::Reply),
     /// Committed offsets of existing partitions.
     Offsets(Vec<(PartitionId, Option<i64>)>),
 }

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use controller_core::command::UncleanElection;
 use controller_core::liveness::ExpiredSession;
-use coordinators::group::{MemberId, Partitions};
-use coordinators::transaction::{ProducerIdAndEpoch, TxnResult};
+use groups_core::{MemberId, Partitions};
 use ids::{
     BrokerEpoch, BrokerId, ControllerId, IncarnationId, LeaderEpoch, MetadataOffset, Offset, PartitionEpoch,
     PartitionId, ProducerId, Term, TopicId,
 };
 use metadata::image::{Image, LogEndPosition};
+use transactions_core::{ProducerIdAndEpoch, TxnResult};
 
 use crate::digest::Digest;
 use crate::mirror_source::{KeyValues, SourceEvent};

@@ -5,9 +5,9 @@ use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_node::controller_client::CommandNetwork;
-use broker_node::peers::broker_client::{BrokerAddress, Network};
-use broker_services::remote_log::ObjectStore;
+use broker_controller_client::CommandNetwork;
+use broker_network::peers::broker_client::{BrokerAddress, Network};
+use broker_remote_log::ObjectStore;
 use bytes::Bytes;
 use futures::future::{BoxFuture, FutureExt as _};
 use grpc::backup::Backup;
@@ -20,7 +20,6 @@ use tokio::sync::oneshot;
 use wire::{ApiKey, Encoded};
 
 use crate::coverage::Mark;
-use crate::frames;
 use crate::message::{CallKey, NodeId, NodeRequest, NodeResponse};
 use crate::mirror_source::{self, SharedSource};
 use crate::node::{Output, SimTime};
@@ -28,7 +27,7 @@ use crate::observation::{Incarnation, Observation};
 use crate::rng::Rng;
 use crate::store::{StoreCall, StoreError};
 use crate::timeline::Fact;
-use crate::{controller, controller_api};
+use crate::{controller, controller_api, frames};
 
 /// A call without a response after this time counts as a broken connection.
 const CALL_TIMEOUT: Duration = Duration::from_millis(1500);

@@ -7,8 +7,7 @@ use broker_core::lifecycle::LifecycleConfig;
 use config::{NodeConfig, TopicDefaults, TopicSettings};
 use controller_core::command::{CreateTopics, NewTopic};
 use controller_core::settings;
-use coordinators::coordinator::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, Settings, TRANSACTION_STATE_TOPIC};
-use coordinators::{group, share, transaction};
+use coordinator_core::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, Settings, TRANSACTION_STATE_TOPIC};
 use ids::BrokerId;
 use metadata::feature::{MILLRACE_VERSION, TRANSACTION_VERSION};
 use metadata::image::Image;
@@ -165,7 +164,7 @@ pub fn min_isr_altered(before: &Image, after: &Image) -> bool {
 const REBALANCE_INTERVAL: Duration = Duration::from_secs(5);
 
 const COORDINATORS: Settings = Settings {
-    groups: group::Settings {
+    groups: groups_core::Settings {
         initial_rebalance_delay: Duration::from_millis(300),
         session_timeout_ms_min: 100,
         session_timeout_ms_max: 60_000,
@@ -173,12 +172,12 @@ const COORDINATORS: Settings = Settings {
         offset_metadata_units_max: 4096,
         offsets_retention: Duration::from_secs(7 * 24 * 3600),
         expiry_interval: Duration::from_secs(600),
-        consumer: group::ConsumerSettings::DEFAULT,
-        share: group::ShareSettings::DEFAULT,
-        streams: group::StreamsSettings::DEFAULT,
+        consumer: groups_core::ConsumerSettings::DEFAULT,
+        share: groups_core::ShareSettings::DEFAULT,
+        streams: groups_core::StreamsSettings::DEFAULT,
     },
-    share: share::Settings::DEFAULT,
-    transactions: transaction::Settings {
+    share: share_groups_core::Settings::DEFAULT,
+    transactions: transactions_core::Settings {
         timeout_ms_max: 60_000,
         abort_interval: Duration::from_millis(300),
         id_expiration_ms: 2_500,
@@ -200,7 +199,7 @@ pub fn coordinator_settings(plan: &Plan) -> Settings {
     }
     if let (Some(groups), Some(group)) = (&plan.groups, plan.consumer_group()) {
         let consumer = &mut settings.groups.consumer;
-        consumer.defaults = group::GroupConfig {
+        consumer.defaults = groups_core::GroupConfig {
             session_timeout: Duration::from_millis(
                 groups.member_config.session_timeout_ms.unsigned_abs().into(),
             ),
@@ -212,7 +211,7 @@ pub fn coordinator_settings(plan: &Plan) -> Settings {
     }
     if let Some(group) = plan.share_group() {
         settings.share = group.coordinator;
-        settings.groups.share.defaults = group::GroupConfig {
+        settings.groups.share.defaults = groups_core::GroupConfig {
             session_timeout: Duration::from_secs(3),
             heartbeat_interval: HEARTBEAT_INTERVAL,
             assignment_interval: Duration::from_millis(100),
@@ -221,7 +220,7 @@ pub fn coordinator_settings(plan: &Plan) -> Settings {
     }
     if let Some(group) = plan.streams_group() {
         let defaults = &mut settings.groups.streams.defaults;
-        defaults.timing = group::GroupConfig {
+        defaults.timing = groups_core::GroupConfig {
             session_timeout: Duration::from_secs(3),
             heartbeat_interval: HEARTBEAT_INTERVAL,
             assignment_interval: group.assignment_interval,

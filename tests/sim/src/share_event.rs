@@ -3,9 +3,9 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use coordinators::group::MemberId;
-use coordinators::share::AcknowledgeType;
+use groups_core::MemberId;
 use ids::{BrokerId, LeaderEpoch, Offset, PartitionId};
+use share_groups_core::AcknowledgeType;
 
 /// A broker process, with its number, as the leader in one epoch. Locks exist only within that.
 pub type LockScope = (BrokerId, u32, LeaderEpoch);

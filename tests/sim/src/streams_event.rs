@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use coordinators::group::{MemberId, TaskId, TaskRole, Tasks, tasks_in_role};
+use groups_core::{MemberId, TaskId, TaskRole, Tasks, tasks_in_role};
 use ids::LeaderEpoch;
 
 /// An event of the streams group. Its epoch is the leader epoch of the coordinator.

@@ -19,6 +19,8 @@ mod removals;
 mod reused_names;
 mod stored_logs;
 mod strays;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
 mod untrusted_logs;
 mod usage;
 

@@ -12,6 +12,7 @@ use observe::{Counter, LatencyHistogram, Metrics};
 
 pub use self::remote::RemoteCounter;
 pub use self::traffic::{BrokerTopicStats, LABELED_TOPICS_MAX, TopicMetrics};
+use crate::idle::BusyTime;
 use crate::outages::Outages;
 
 /// The counters that the lanes update.
@@ -20,6 +21,8 @@ pub struct StorageMetrics {
     pub traffic: Arc<BrokerTopicStats>,
     /// ISR changes that this broker proposed as leader.
     pub isr: IsrMetrics,
+    /// The busy time of the lanes.
+    pub lanes: BusyTime,
     /// Log fsync times.
     pub syncs: Arc<LatencyHistogram>,
     /// Committed records truncated after an unclean leader election.
@@ -42,6 +45,7 @@ impl StorageMetrics {
             metrics.counter(&format!("kafka_server_replicamanager_{name}_total"), help)
         };
         Arc::new(StorageMetrics {
+            lanes: BusyTime::default(),
             outages: Outages::new(clock),
             traffic: BrokerTopicStats::new(metrics),
             isr: IsrMetrics {

@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use broker_data_path::request::context::RequestContext;
-use broker_node::errors;
-use broker_node::node::Node;
+use broker_log_maintenance::log_mover;
+use broker_partitions::error_codes;
 use broker_partitions::partition_handle::PartitionUnavailable;
-use broker_services::log_mover;
+use broker_requests::context::RequestContext;
+use broker_state::Node;
 use ids::{PartitionId, PartitionIndex};
 use local_log::LogDir;
 use metadata::image::Image;
@@ -71,7 +71,7 @@ fn start_move(node: &Node, image: &Image, topic: &str, partition: i32, path: &Pa
     log_mover::start_move(node, &handle, to).map_err(|fault| {
         node.dirs
             .report_fault(to, "cannot move a log", &handle.name, &fault);
-        errors::code_for_fault(&fault)
+        error_codes::code_for_fault(&fault)
     })
 }
 

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use broker_data_path::request::context::RequestContext;
+use broker_requests::context::RequestContext;
 use metadata::image::Broker;
 use server::{AdminContext as _, ErrorResponse, authorized_operations};
 use wire::ErrorCode;

@@ -6,11 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_data_path::request::context::RequestContext;
 use broker_partitions::cleaning::UncleanableLogs;
 use broker_partitions::dirs::{DirIndex, LogDirStatus};
 use broker_partitions::moves::LogMove;
 use broker_partitions::partition_handle::PartitionHandle;
+use broker_requests::context::RequestContext;
 use ids::Moment;
 use local_log::RetentionLimits;
 use metadata::security::Operation;
@@ -153,7 +153,7 @@ fn expiring_remote_bytes(
         retention_bytes: limits.bytes,
         ..TopicPolicy::default()
     };
-    let lookup = ctx.services.tiered_log(handle).wait_for(|reader| {
+    let lookup = ctx.storage.tiered_log(handle).wait_for(|reader| {
         reader.expiry(
             policy,
             handle.log.bounds().log_start,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use broker_data_path::request::context::RequestContext;
+use broker_requests::context::RequestContext;
 use metadata::security::{EntityKind, EntityName, Operation, QuotaEntity, QuotaKey, Rate, canonical_ip};
 use server::ErrorResponse;
 use server::security::{ApiError, check_cluster_access};

@@ -2,7 +2,7 @@
 //!
 //! This module must not know individual keys.
 
-use broker_data_path::request::context::RequestContext;
+use broker_requests::context::RequestContext;
 use metadata::record::ConfigResource as ImageResource;
 use metadata::security::Operation;
 use server::configs::resources::{BROKER, CLIENT_METRICS, GROUP, LOGGER, RESOURCE_TYPES, TOPIC};

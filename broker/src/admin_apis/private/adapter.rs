@@ -2,7 +2,11 @@
 //!
 //! This module must not gain a field: a new call gets a private API.
 
-use broker_data_path::request::context::RequestContext;
+use std::sync::Arc;
+
+use broker_mirrors::handlers::{alter_mirror, sync_mirror};
+use broker_requests::context::RequestContext;
+use broker_schema_registry::handlers as schemas;
 use grpc::Message as _;
 use grpc::v1::BrokerReport;
 use metadata::security::Operation;
@@ -16,26 +20,37 @@ use wire::messages::{
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, SyncMirrorRequest,
 };
 
-use super::{alter_mirror, describe_broker, describe_policies, schemas, sync_mirror};
+use super::{describe_broker, describe_policies};
+use crate::components::Components;
 
 /// Handles IncrementalAlterConfigs. The handler that controllers share converts the fields of a policy.
 pub async fn incremental_alter_configs(
     ctx: RequestContext,
+    components: Arc<Components>,
     request: IncrementalAlterConfigsRequest,
 ) -> IncrementalAlterConfigsResponse {
     if request.mirror_command.is_empty() {
         return incremental_alter_configs::handle(ctx, request).await;
     }
     let command = request.mirror_command;
-    let response = alter_mirror::handle(ctx, AlterMirrorRequest { command }).await;
+    let response = alter_mirror::handle(
+        ctx,
+        Arc::clone(&components.mirrors),
+        AlterMirrorRequest { command },
+    )
+    .await;
     single_result(response.error_code, response.error_message)
 }
 
 /// Handles DescribeQuorum.
-pub async fn describe_quorum(ctx: RequestContext, request: DescribeQuorumRequest) -> DescribeQuorumResponse {
+pub async fn describe_quorum(
+    ctx: RequestContext,
+    components: Arc<Components>,
+    request: DescribeQuorumRequest,
+) -> DescribeQuorumResponse {
     let mut response = DescribeQuorumResponse::default();
     if !request.schema_request.method.is_empty() {
-        response.schema_response = call_registry(ctx, request.schema_request).await;
+        response.schema_response = call_registry(ctx, &components, request.schema_request).await;
     } else if request.schema_fetch.topic_id != ids::Uuid::default() {
         response.schema_log = fetch_schemas(ctx, &request.schema_fetch).await;
     } else if request.include_broker_report && request.include_policies {
@@ -43,24 +58,29 @@ pub async fn describe_quorum(ctx: RequestContext, request: DescribeQuorumRequest
         let request = DescribePoliciesRequest { proposed_policy };
         response.broker_report = describe_policies::handle(ctx, request).await.report;
     } else if request.include_broker_report && ctx.authorize_cluster_quietly(Operation::Describe) {
-        response.broker_report = report(ctx, request).await.encode_to_vec().into();
+        response.broker_report = report(ctx, &components, request).await.encode_to_vec().into();
     } else {
         return describe_quorum::handle(ctx, request).await;
     }
     response
 }
 
-async fn report(ctx: RequestContext, request: DescribeQuorumRequest) -> BrokerReport {
+async fn report(
+    ctx: RequestContext,
+    components: &Components,
+    request: DescribeQuorumRequest,
+) -> BrokerReport {
     let describe = DescribeBrokerRequest {
         include_controller_statuses: request.include_controller_statuses,
         include_mirror_partitions: request.include_mirror_partitions,
         include_clients: request.include_clients,
         include_position_lags: request.include_position_lags,
     };
-    let mut report = describe_broker::broker_report(&ctx, &describe).await;
+    let mut report = describe_broker::broker_report(&ctx, components, &describe).await;
     let mirror = request.sync_mirror;
     if !mirror.is_empty() {
-        let response = sync_mirror::handle(ctx, SyncMirrorRequest { mirror }).await;
+        let response =
+            sync_mirror::handle(ctx, Arc::clone(&components.mirrors), SyncMirrorRequest { mirror }).await;
         if !response.error_code.is_error()
             && let Ok(synced) = BrokerReport::decode(response.report)
         {
@@ -70,7 +90,11 @@ async fn report(ctx: RequestContext, request: DescribeQuorumRequest) -> BrokerRe
     report
 }
 
-async fn call_registry(ctx: RequestContext, request: SchemaRequest) -> SchemaResponse {
+async fn call_registry(
+    ctx: RequestContext,
+    components: &Components,
+    request: SchemaRequest,
+) -> SchemaResponse {
     let SchemaRequest {
         method,
         target,
@@ -79,7 +103,12 @@ async fn call_registry(ctx: RequestContext, request: SchemaRequest) -> SchemaRes
         host,
     } = request;
     let (status, code, body) = if principal.is_empty() {
-        let response = schemas::call(ctx, CallSchemaRegistryRequest { method, target, body }).await;
+        let response = schemas::call(
+            ctx,
+            components.schemas.clone(),
+            CallSchemaRegistryRequest { method, target, body },
+        )
+        .await;
         (response.status, response.code, response.body)
     } else {
         let request = ForwardSchemaWriteRequest {
@@ -89,7 +118,7 @@ async fn call_registry(ctx: RequestContext, request: SchemaRequest) -> SchemaRes
             principal,
             host,
         };
-        let response = schemas::write(ctx, request).await;
+        let response = schemas::write(ctx, components.schemas.clone(), request).await;
         (response.status, response.code, response.body)
     };
     SchemaResponse { status, code, body }

@@ -1,17 +1,16 @@
 //! The parts of the broker's report that are about its clients.
 
-use broker_data_path::request::context::RequestContext;
-use broker_node::telemetry::{ClientMetrics, SeriesKey};
+use broker_requests::connected_clients::ClientRegistry;
+use broker_requests::context::RequestContext;
+use broker_telemetry::{ClientMetrics, SeriesKey, Telemetry};
 use grpc::v1;
 use ids::Moment;
 use metadata::security::{Operation, ResourceType};
 use server::Authorize as _;
 
 /// Lists the open connections.
-pub fn connections(ctx: &RequestContext) -> v1::ConnectedClients {
-    let connections = ctx
-        .node
-        .clients
+pub fn connections(ctx: &RequestContext, registry: &ClientRegistry) -> v1::ConnectedClients {
+    let connections = registry
         .list()
         .into_iter()
         .map(|connection| v1::ClientConnection {
@@ -37,9 +36,12 @@ pub fn connections(ctx: &RequestContext) -> v1::ConnectedClients {
 }
 
 /// Lists the producers that their own settings slow down, for the topics that the caller may describe.
-pub fn slow_producers(ctx: &RequestContext) -> impl Iterator<Item = v1::SlowProducer> {
+pub fn slow_producers(
+    ctx: &RequestContext,
+    registry: &ClientRegistry,
+) -> impl Iterator<Item = v1::SlowProducer> {
     let connections = match ctx.image.diskless_topics().next() {
-        Some(_) => ctx.node.clients.list(),
+        Some(_) => registry.list(),
         None => Vec::new(),
     };
     let producers = connections.into_iter().filter_map(|connection| {
@@ -56,8 +58,8 @@ pub fn slow_producers(ctx: &RequestContext) -> impl Iterator<Item = v1::SlowProd
 }
 
 /// Lists the lags that running consumers have pushed, for the topics that the caller may describe.
-pub fn position_lags(ctx: &RequestContext) -> Vec<v1::PositionLag> {
-    let clients = ctx.node.telemetry.lock().metrics(ctx.node.now());
+pub fn position_lags(ctx: &RequestContext, telemetry: &Telemetry) -> Vec<v1::PositionLag> {
+    let clients = telemetry.store.lock().metrics(ctx.node.now());
     let running = clients.iter().filter(|client| !client.is_terminated);
     let lags = running.flat_map(|client| {
         client

@@ -1,17 +1,20 @@
 //! DescribeBroker: the broker's report for `millrace status` and other commands.
 
-use broker_data_path::request::context::RequestContext;
-use broker_services::internal_topics;
-use broker_services::mirror::report::{self, Detail};
-use broker_services::outages;
-use broker_services::remote_log::problems::{check_store, partition_problem, store_problem};
-use broker_services::schema_registry;
+use std::sync::Arc;
+
+use broker_mirrors::report::{self, Detail};
+use broker_remote_log::problems::{check_store, partition_problem, store_problem};
+use broker_requests::context::RequestContext;
+use broker_requests::private_apis;
+use broker_status::outages;
+use broker_topics::internal_topics;
 use grpc::{Message as _, v1};
 use metadata::security::Operation;
 use server::{AdminContext as _, Authorize as _};
 use wire::messages::{DescribeBrokerRequest, DescribeBrokerResponse};
 
-use super::{client_report, errors};
+use super::client_report;
+use crate::components::Components;
 
 /// A lost bucket affects every partition, and a few examples show that.
 const TIERING_PROBLEMS_MAX: usize = 100;
@@ -20,41 +23,53 @@ const TIERING_PROBLEMS_MAX: usize = 100;
 const LISTED_MAX: usize = 5000;
 
 /// Handles the request.
-pub async fn handle(ctx: RequestContext, request: DescribeBrokerRequest) -> DescribeBrokerResponse {
+pub async fn handle(
+    ctx: RequestContext,
+    components: Arc<Components>,
+    request: DescribeBrokerRequest,
+) -> DescribeBrokerResponse {
     if !ctx.authorize_cluster(Operation::Describe) {
-        return errors::deny(&ctx, &request);
+        return private_apis::deny(&ctx, &request);
     }
     DescribeBrokerResponse {
-        report: broker_report(&ctx, &request).await.encode_to_vec().into(),
+        report: broker_report(&ctx, &components, &request)
+            .await
+            .encode_to_vec()
+            .into(),
         ..Default::default()
     }
 }
 
 /// Builds the report for `millrace status`. It does not wait for an active controller.
-pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest) -> v1::BrokerReport {
+pub async fn broker_report(
+    ctx: &RequestContext,
+    components: &Components,
+    request: &DescribeBrokerRequest,
+) -> v1::BrokerReport {
     let controllers = &ctx.node.controllers;
-    let mut outages = outages::report::outages(&ctx.node, ctx.services.remote.as_deref());
+    let mut outages = outages::report::outages(&ctx.node, ctx.storage.remote.as_deref());
     let outage_count = outages.len().try_into().unwrap_or(u32::MAX);
-    let client_failures = outages::clients::cluster_faults(&ctx.node, &outages);
+    let client_failures = outages::clients::cluster_faults(&components.listeners(), &outages);
     outages.truncate(LISTED_MAX);
     v1::BrokerReport {
         outages,
         outage_count,
         client_failures,
-        client_errors: outages::clients::other_failures(&ctx.node).await,
+        client_errors: outages::clients::other_failures(&components.listeners()).await,
         policies: Vec::new(),
-        stalls: broker_services::stalls::describe(&ctx.node, ctx.services.remote.as_deref()),
+        stalls: broker_status::stalls::describe(&ctx.node, ctx.storage.remote.as_deref()),
         unusable_replicas: ctx.node.unusable_replicas().into_iter().map(Into::into).collect(),
         shortfall: ctx.node.health.shortfall(),
         losses: grpc::convert::losses(&ctx.image).take(LISTED_MAX).collect(),
         loss_count: ctx.image.losses.len().try_into().unwrap_or(u32::MAX),
-        slow_producers: client_report::slow_producers(ctx).take(LISTED_MAX).collect(),
-        schema_registry_problems: schema_registry::problems::describe(
+        slow_producers: client_report::slow_producers(ctx, &components.clients.registry)
+            .take(LISTED_MAX)
+            .collect(),
+        schema_registry_problems: broker_schema_registry::problems::describe(
             &ctx.node,
-            ctx.services.schemas.as_deref(),
+            components.schemas.as_deref(),
         ),
-        schema_registry_url: ctx
-            .services
+        schema_registry_url: components
             .schemas
             .as_ref()
             .and_then(|registry| registry.url.get().cloned()),
@@ -70,10 +85,12 @@ pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest
         tiering_problems: tiering_problems(ctx).await,
         paused_retention: paused_retention(ctx),
         coordinator_problems: ctx.node.health.damaged_records.problems(),
-        mirrors: mirrors(ctx, request),
-        clients: request.include_clients.then(|| client_report::connections(ctx)),
+        mirrors: mirrors(ctx, components, request),
+        clients: request
+            .include_clients
+            .then(|| client_report::connections(ctx, &components.clients.registry)),
         position_lags: if request.include_position_lags {
-            client_report::position_lags(ctx)
+            client_report::position_lags(ctx, &components.telemetry)
         } else {
             Vec::new()
         },
@@ -87,13 +104,17 @@ pub async fn broker_report(ctx: &RequestContext, request: &DescribeBrokerRequest
     }
 }
 
-fn mirrors(ctx: &RequestContext, request: &DescribeBrokerRequest) -> Vec<v1::MirrorReport> {
+fn mirrors(
+    ctx: &RequestContext,
+    components: &Components,
+    request: &DescribeBrokerRequest,
+) -> Vec<v1::MirrorReport> {
     let detail = if request.include_mirror_partitions {
         Detail::All
     } else {
         Detail::Examples
     };
-    report::describe_all(&ctx.node, &ctx.services.mirrors, &ctx.latest_image(), detail)
+    report::describe_all(&ctx.node, &components.mirrors, &ctx.latest_image(), detail)
 }
 
 fn traffic_totals(ctx: &RequestContext) -> v1::TrafficTotals {
@@ -121,7 +142,7 @@ fn paused_retention(ctx: &RequestContext) -> Option<v1::PausedRetention> {
 }
 
 async fn tiering_problems(ctx: &RequestContext) -> Vec<v1::TieringProblem> {
-    let remote = ctx.services.remote.as_deref();
+    let remote = ctx.storage.remote.as_deref();
     let mut problems = Vec::from_iter(store_problem(&ctx.node, remote, &ctx.image));
     if let Some(remote) = remote
         && problems.is_empty()

@@ -1,6 +1,7 @@
 //! DescribePolicies: reports the policies, with the existing topics that break them.
 
-use broker_data_path::request::context::RequestContext;
+use broker_requests::context::RequestContext;
+use broker_requests::private_apis;
 use config::policy_checker::{PolicyChecker, validate};
 use grpc::Message as _;
 use grpc::v1::{BrokerReport, PolicyReport, PolicyViolation};
@@ -9,8 +10,6 @@ use metadata::topic_policy::Policy;
 use server::Authorize as _;
 use wire::messages::{DescribePoliciesRequest, DescribePoliciesResponse};
 
-use super::errors;
-
 /// The limit for the listed violations of all policies together.
 const LISTED_BYTES_MAX: usize = 16 << 20;
 
@@ -18,7 +17,7 @@ const LISTED_BYTES_MAX: usize = 16 << 20;
 pub async fn handle(ctx: RequestContext, request: DescribePoliciesRequest) -> DescribePoliciesResponse {
     // Commands ask for the policies in case there are any, so a denial goes only to the audit log.
     if !ctx.authorize_cluster_quietly(Operation::Describe) {
-        return errors::deny(&ctx, &request);
+        return private_apis::deny(&ctx, &request);
     }
     let report = BrokerReport {
         policies: task::run_blocking(move || describe(&ctx, &request.proposed_policy)).await,

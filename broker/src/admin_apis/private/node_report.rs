@@ -1,7 +1,7 @@
 //! The broker's report on its machine and its configuration.
 
-use broker_node::node::Node;
 use broker_partitions::dirs::DirIndex;
+use broker_state::Node;
 use config::keys;
 use grpc::v1;
 use metadata::image::Image;

@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use coordinators::coordinator::{CoordinatorContext, CoordinatorType, Record, Settings, Shard};
-use coordinators::shard::Now;
-use coordinators::{group, share, transaction};
+use coordinator_core::{CoordinatorContext, CoordinatorType, Record, Settings, Shard};
+use coordinator_shard::Now;
 use ids::{LeaderEpoch, Moment};
 
 use crate::rng::Rng;
@@ -15,7 +14,7 @@ use crate::{input, samples, schema};
 const MINUTE: Duration = Duration::from_secs(60);
 
 const SETTINGS: Settings = Settings {
-    groups: group::Settings {
+    groups: groups_core::Settings {
         initial_rebalance_delay: Duration::ZERO,
         session_timeout_ms_min: 1,
         session_timeout_ms_max: 60_000,
@@ -23,12 +22,12 @@ const SETTINGS: Settings = Settings {
         offset_metadata_units_max: 4_096,
         offsets_retention: MINUTE,
         expiry_interval: MINUTE,
-        consumer: group::ConsumerSettings::DEFAULT,
-        share: group::ShareSettings::DEFAULT,
-        streams: group::StreamsSettings::DEFAULT,
+        consumer: groups_core::ConsumerSettings::DEFAULT,
+        share: groups_core::ShareSettings::DEFAULT,
+        streams: groups_core::StreamsSettings::DEFAULT,
     },
-    share: share::Settings::DEFAULT,
-    transactions: transaction::Settings {
+    share: share_groups_core::Settings::DEFAULT,
+    transactions: transactions_core::Settings {
         timeout_ms_max: 60_000,
         abort_interval: MINUTE,
         id_expiration_ms: 60_000,
@@ -88,9 +87,9 @@ pub(super) fn parse(input: &[u8]) -> bool {
 
 fn round_trip(kind: CoordinatorType, key: &[u8], value: &[u8]) -> Option<Record> {
     let value = (!value.is_empty()).then(|| Bytes::copy_from_slice(value));
-    let record = coordinator_records::decode(kind, &Bytes::copy_from_slice(key), value).ok()??;
-    let (key, value) = coordinator_records::encode(&record).expect("what was read must be written");
-    let read = coordinator_records::decode(kind, &key, value).expect("what was written must be read");
+    let record = coordinator_core::encoding::decode(kind, &Bytes::copy_from_slice(key), value).ok()??;
+    let (key, value) = coordinator_core::encoding::encode(&record).expect("what was read must be written");
+    let read = coordinator_core::encoding::decode(kind, &key, value).expect("what was written must be read");
     assert!(read.is_some());
     Some(record)
 }

@@ -19,7 +19,7 @@ const PACK: ObjectId = ObjectId {
 
 /// An input is a frame without its checksum, which the fuzzer would hardly ever find.
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let golden = input::read_files("broker/remote-log/tests/it", "txt");
+    let golden = input::read_files("broker/remote-log/core/tests/it", "txt");
     let lines = golden.iter().flat_map(|text| text.lines());
     let mut frames = Vec::new();
     for object in lines.filter_map(|line| input::unhex(line.split_once(' ')?.1)) {

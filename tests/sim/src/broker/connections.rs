@@ -29,7 +29,7 @@ impl Broker {
             return self.ports.emit(Output::Response(call, NodeResponse::Kafka(None)));
         }
         let is_fetch = frames::api_of(&frame) == ApiKey::Fetch;
-        let state = handlers::start(&self.services, &self.peer_connection, frame);
+        let state = handlers::start(&self.dispatcher, &self.peer_connection, frame);
         let ports = self.ports.clone();
         task::detach(async move {
             let response = handlers::finish(state, || ()).await;
@@ -142,7 +142,8 @@ impl Broker {
         }
         let appended_tx = self.signal_tx.clone();
         let scope = RequestScope {
-            services: Arc::clone(&self.services),
+            dispatcher: Arc::clone(&self.dispatcher),
+            components: Arc::clone(&self.components),
             connection: connection.context.clone(),
             ports: self.ports.clone(),
             watcher: self.watcher.clone(),
@@ -216,7 +217,7 @@ async fn respond(scope: &RequestScope, body: RequestBody) -> Option<ResponseBody
         RequestBody::Metadata => scope.metadata(crate::setup::is_plain),
         RequestBody::TxnMetadata => scope.metadata(|topic| !crate::setup::is_plain(topic)),
         RequestBody::InitProducerId => {
-            ResponseBody::ProducerId(scope.services.node.producer_ids.take(&scope.image()).ok())
+            ResponseBody::ProducerId(scope.components.node.producer_ids.take(&scope.image()).ok())
         }
         RequestBody::FindCoordinator(group) => scope.find_coordinator(&group),
         RequestBody::Group(group, request) => scope.group_request(group, *request).await,

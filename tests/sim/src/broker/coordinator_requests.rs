@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use broker_partitions::event::Event;
 use broker_partitions::partition_handle::PartitionHandle;
-use broker_services::transactions::verify::{self, TxnWriter};
-use coordinators::coordinator::{self, CoordinatorType, CoordinatorUnavailable};
-use coordinators::group::{
+use broker_transactions::verify::TxnWriter;
+use coordinator_core::{CoordinatorType, CoordinatorUnavailable};
+use groups_core::{
     CommittedOffset, FetchedTopic, Generation, GroupId, MemberId, OffsetCommit, OffsetFetch,
     OffsetFetchTopic, Partitions, RegexMatches, Reply, Request, TxnCommit,
 };
-use coordinators::transaction::{self, VerificationToken};
 use ids::{LeaderEpoch, PartitionId, PartitionIndex};
 use metadata::feature::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use metadata::image::Image;
 use tokio::sync::oneshot;
+use transactions_core::VerificationToken;
 use wire::ErrorCode;
 
 use super::requests::RequestScope;
@@ -48,35 +48,38 @@ impl RequestScope {
     /// Looks up the broker that coordinates a group.
     pub fn find_coordinator(&self, group: &str) -> ResponseBody {
         let image = self.image();
-        let partition = coordinator::coordinator_partition(&image, CoordinatorType::Groups, group);
+        let partition = coordinator_core::coordinator_partition(&image, CoordinatorType::Groups, group);
         ResponseBody::FindCoordinator(partition.and_then(|(_, state)| state.leader))
     }
 
     fn local_partition(&self, kind: CoordinatorType, key: &str) -> Option<PartitionId> {
-        coordinator::local_coordinator_partition(&self.image(), self.services.node.id, kind, key)
+        coordinator_core::local_coordinator_partition(&self.image(), self.components.node.id, kind, key)
     }
 
     /// Calls a coordinator, and reports it if no reply comes within the request's timeout. Pauses do not count.
     async fn call_coordinator(
         &self,
         partition: Option<PartitionId>,
-        request: coordinator::Request,
-    ) -> Result<coordinator::Reply, CoordinatorUnavailable> {
+        request: coordinator_core::Request,
+    ) -> Result<coordinator_core::Reply, CoordinatorUnavailable> {
         let partition = partition.ok_or(CoordinatorUnavailable::NotCoordinator)?;
         let mut timeout = self
             .plan
             .groups
             .as_ref()
             .map_or(Duration::ZERO, |groups| groups.commit_timeout);
-        if let coordinator::Request::Group(Request::Join(_) | Request::Sync(_) | Request::ShareHeartbeat(_)) =
-            request
+        if let coordinator_core::Request::Group(
+            Request::Join(_) | Request::Sync(_) | Request::ShareHeartbeat(_),
+        ) = request
         {
             timeout += REBALANCE_MAX;
         }
-        let is_streams_heartbeat =
-            matches!(request, coordinator::Request::Group(Request::StreamsHeartbeat(_)));
+        let is_streams_heartbeat = matches!(
+            request,
+            coordinator_core::Request::Group(Request::StreamsHeartbeat(_))
+        );
         let started = self.ports.now();
-        let mut call = pin!(self.services.node.coordinators.call(Some(partition), request));
+        let mut call = pin!(self.components.node.coordinators.call(Some(partition), request));
         let mut wait = timeout;
         loop {
             if let Ok(reply) = task::timeout(wait, &mut call).await {
@@ -99,8 +102,8 @@ impl RequestScope {
     }
 
     /// Passes a request to the transaction coordinator.
-    pub async fn transaction_request(&self, request: transaction::Request) -> ResponseBody {
-        use transaction::Request::{Add, Describe, End, Init, List};
+    pub async fn transaction_request(&self, request: transactions_core::Request) -> ResponseBody {
+        use transactions_core::Request::{Add, Describe, End, Init, List};
         let partition = match &request {
             Init(id, _) | Add(id, _) | End(id, _) | Describe(id) => {
                 self.local_partition(CoordinatorType::Transactions, id.as_str())
@@ -108,10 +111,10 @@ impl RequestScope {
             List => None,
         };
         match self
-            .call_coordinator(partition, coordinator::Request::Transaction(request))
+            .call_coordinator(partition, coordinator_core::Request::Transaction(request))
             .await
         {
-            Ok(coordinator::Reply::Transaction(reply)) => ResponseBody::Transaction(reply),
+            Ok(coordinator_core::Reply::Transaction(reply)) => ResponseBody::Transaction(reply),
             Ok(other) => unreachable!("a transaction coordinator replied with {other:?}"),
             Err(reason) => ResponseBody::Group(Err(reason)),
         }
@@ -140,11 +143,11 @@ impl RequestScope {
     async fn call_group(&self, group: &str, request: Request, audit: ReplyAudit) -> ResponseBody {
         let partition = self.local_partition(CoordinatorType::Groups, group);
         match (
-            self.call_coordinator(partition, coordinator::Request::Group(request))
+            self.call_coordinator(partition, coordinator_core::Request::Group(request))
                 .await,
             partition,
         ) {
-            (Ok(coordinator::Reply::Group(reply)), Some(partition)) => {
+            (Ok(coordinator_core::Reply::Group(reply)), Some(partition)) => {
                 self.report_reply(partition, audit, reply)
             }
             (Ok(other), _) => unreachable!("a group coordinator replied with {other:?}"),
@@ -235,18 +238,18 @@ impl RequestScope {
             matches: regexes.iter().map(matches).collect(),
         };
         let delay = self.ports.lock().rng.duration(Duration::ZERO, REGEX_LOOKUP_MAX);
-        let node = Arc::clone(&self.services.node);
+        let node = Arc::clone(&self.components.node);
         self.ports.mark(Mark::RegexResolved);
         task::detach(async move {
             task::sleep(delay).await;
-            let request = coordinator::Request::Group(Request::RegexesResolved(resolved));
+            let request = coordinator_core::Request::Group(Request::RegexesResolved(resolved));
             drop(node.coordinators.call(Some(partition), request).await);
         });
     }
 
     /// Commits an offset in a transaction.
     pub async fn txn_offset_commit(&self, request: TxnOffsetCommit) -> ResponseBody {
-        let node = &self.services.node;
+        let node = &self.components.node;
         let image = self.image();
         let handle = self
             .local_partition(CoordinatorType::Groups, &request.group)
@@ -269,7 +272,10 @@ impl RequestScope {
                 producer: *producer,
                 version: *version,
             };
-            match verify::verify_partitions(node, &image, writer, &[(handle, 0)])
+            match self
+                .components
+                .verifier
+                .verify_partitions(&image, writer, &[(handle, 0)])
                 .await
                 .remove(0)
             {

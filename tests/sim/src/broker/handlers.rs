@@ -3,11 +3,11 @@
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
-use broker_data_path::request::context::ConnectionContext;
-use broker_data_path::request::response::{HandlerResult, HandlerState, HandlerStep};
-use broker_node::quotas::QuotaMeter;
-use broker_node::sockets::response::Response;
-use broker_services::services::Services;
+use broker_network::sockets::response::Response;
+use broker_requests::context::ConnectionContext;
+use broker_requests::dispatch::Dispatcher;
+use broker_requests::quotas::QuotaMeter;
+use broker_requests::response::{HandlerResult, HandlerState, HandlerStep};
 use bytes::Bytes;
 use futures::future;
 
@@ -19,9 +19,9 @@ pub(super) fn new_connection() -> ConnectionContext {
 }
 
 /// Starts to handle a request.
-pub(super) fn start(services: &Arc<Services>, connection: &ConnectionContext, frame: Bytes) -> HandlerState {
+pub(super) fn start(dispatcher: &Dispatcher, connection: &ConnectionContext, frame: Bytes) -> HandlerState {
     let (header, body) = frames::split_request(frame);
-    broker::admin_apis::dispatcher(services).start(connection, &header, body, QuotaMeter::default())
+    dispatcher.start(connection, &header, body, QuotaMeter::default())
 }
 
 /// Waits for the response, or returns `None` if there is none. A Produce request calls `on_appended` on the way.

@@ -7,7 +7,6 @@ use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
 use broker_core::replica_changes::lane_for;
-use broker_node::node::Node;
 use broker_partitions::dirs::DirIndex;
 use broker_partitions::event::{Event, LaneHandle};
 use broker_partitions::lane::{Lane, TICK};
@@ -15,6 +14,7 @@ use broker_partitions::outbox::OutboxReceivers;
 use broker_partitions::shared::LaneContext;
 use broker_partitions::sync::{DiskJob, DiskQueue, SyncQueues};
 use broker_partitions::{AppendCost, LocalPartition};
+use broker_state::Node;
 use ids::PartitionId;
 use metadata::image::Image;
 

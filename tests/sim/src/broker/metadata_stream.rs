@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use broker_core::metadata_loader::{Effect, Event, StreamId};
 use broker_core::{lifecycle, log_reports};
-use broker_node::node::Node;
+use broker_lifecycle::publisher::ImagePublisher;
 use broker_partitions::event::LaneHandle;
-use broker_services::lifecycle::publisher::ImagePublisher;
+use broker_state::Node;
 use ids::{MetadataOffset, Term};
 use metadata::image::Image;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};

@@ -69,7 +69,7 @@ impl Broker {
         task::with_executor(Rc::<Executor>::clone(&self.executor), || work(self));
         self.watcher.report_log_lines();
         let mut outputs = std::mem::take(&mut self.ports.lock().outputs);
-        if let Some(remote) = &self.services.remote
+        if let Some(remote) = &self.components.storage.remote
             && outputs.iter().any(|output| matches!(output, Output::Store(..)))
         {
             let (record_bytes, index_bytes) = remote.cached_bytes();

@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use broker::components::Components;
 use broker_core::fetch::IsolationLevel;
 use broker_core::offsets::HighWatermark;
 use broker_core::produce::Acks;
-use broker_data_path::request::context::ConnectionContext;
-use broker_services::services::Services;
+use broker_requests::context::ConnectionContext;
+use broker_requests::dispatch::Dispatcher;
 use bytes::Bytes;
-use coordinators::share::{AcknowledgeType, AcquireMode, AcquiredRecords};
-use coordinators::transaction::TransactionVersion;
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex, ProducerId, TopicId};
 use local_log::AbortedTransaction;
 use metadata::image::Image;
+use share_groups_core::{AcknowledgeType, AcquireMode, AcquiredRecords};
+use transactions_core::TransactionVersion;
 use wire::batch::BatchHeader;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -38,7 +39,8 @@ const PRODUCE_TIMEOUT_MS: i32 = 1500;
 
 /// What the task of one request works with.
 pub(super) struct RequestScope {
-    pub services: Arc<Services>,
+    pub dispatcher: Arc<Dispatcher>,
+    pub components: Arc<Components>,
     pub connection: ConnectionContext,
     pub ports: Ports,
     pub watcher: Watcher,
@@ -50,13 +52,13 @@ pub(super) struct RequestScope {
 impl RequestScope {
     /// Returns the image that the broker has published.
     pub fn image(&self) -> Arc<Image> {
-        Arc::clone(&self.services.node.published.load().image)
+        Arc::clone(&self.components.node.published.load().image)
     }
 
     /// Returns `None` if the broker closes the connection.
     async fn call<R: Request>(&self, version: i16, request: R) -> Option<R::Response> {
         let state = handlers::start(
-            &self.services,
+            &self.dispatcher,
             &self.connection,
             frames::request(version, &request),
         );
@@ -143,7 +145,7 @@ impl RequestScope {
             return Some(Err(self.write_error(result.error_code)));
         }
         let is_committed = acks == Acks::All || self.image().is_diskless(partition.topic);
-        if is_committed && let Some(handle) = self.services.node.partitions.get(partition) {
+        if is_committed && let Some(handle) = self.components.node.partitions.get(partition) {
             let epoch = handle.snapshot.load().view.leader_epoch;
             let end = Offset(result.base_offset + i64::from(record_count));
             self.ports.observe(Observation::Acknowledged {
@@ -162,7 +164,7 @@ impl RequestScope {
             ErrorCode::TRANSACTION_ABORTABLE | ErrorCode::INVALID_PRODUCER_EPOCH => {
                 self.ports.mark(Mark::NotInTransaction)
             }
-            _ if self.services.node.wal.is_backlogged() => self.ports.mark(Mark::WalBacklogged),
+            _ if self.components.node.wal.is_backlogged() => self.ports.mark(Mark::WalBacklogged),
             ErrorCode::NOT_ENOUGH_REPLICAS => self.ports.mark(Mark::NotEnoughReplicas),
             _ => {}
         }
@@ -201,7 +203,7 @@ impl RequestScope {
         };
         let data = self.call(16, request).await?.responses.pop()?.partitions.pop()?;
         let log = self
-            .services
+            .components
             .node
             .partitions
             .get(partition)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use broker_core::lifecycle::{
     BrokerHeartbeat, DesiredState, Effect, Event, Fencing, HeartbeatResult, LifecycleRefusal, StopCause,
 };
-use broker_services::lifecycle::events::LifecycleInput;
+use broker_lifecycle::events::LifecycleInput;
 use controller_core::command::{Command, Heartbeat, RegisterBroker, RejoinBroker};
 use controller_core::refusal::Refusal;
 use ids::{ControllerId, PartitionId};
@@ -145,7 +145,7 @@ impl Broker {
             previous_epoch: clean_shutdown.as_ref().map(|marker| marker.epoch),
             unserved_incarnations: clean_shutdown.map(|marker| marker.unserved).unwrap_or_default(),
             static_min_isr: Some(1),
-            has_object_store: self.services.remote.is_some(),
+            has_object_store: self.components.storage.remote.is_some(),
             is_ephemeral: diskless.is_some_and(|plan| plan.is_exclusive()),
         };
         if let Some(logs) = &self.session.rejoin_logs
@@ -269,7 +269,7 @@ impl Broker {
     pub fn inventory(&self) -> Inventory {
         let mut logs = self.node.dirs.list_stored_logs();
         for log in &mut logs.found {
-            log.has_remote_records &= self.services.remote.is_some();
+            log.has_remote_records &= self.components.storage.remote.is_some();
         }
         Inventory {
             broker: self.node.id,
@@ -309,7 +309,7 @@ impl Broker {
         let lanes = self.lanes.handles();
         let signal_tx = self.signal_tx.clone();
         task::detach(async move {
-            let exit = match broker_services::services::close_logs(&node, housekeeping, &lanes).await {
+            let exit = match broker_log_maintenance::close_logs(&node, housekeeping, &lanes).await {
                 Err(fault) => Exit::Failed(format!("closing failed: {fault}")),
                 Ok(()) if node.dirs.has_failed_writes() => {
                     Exit::Failed(format!("{cause:?}, after a failed write"))

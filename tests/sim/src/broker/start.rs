@@ -6,17 +6,17 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use broker::components::Components;
+use broker_controller_client::ControllerClient;
+use broker_coordinator::{CoordinatorLane, Coordinators};
 use broker_core::lifecycle::BrokerLifecycle;
 use broker_core::metadata_loader::MetadataLoader;
-use broker_node::controller_client::ControllerClient;
-use broker_node::coordinator::{CoordinatorLane, Coordinators};
-use broker_node::metrics::BrokerMonitor;
-use broker_node::node::{Node, NodeParts};
+use broker_lifecycle::events::LifecycleInput;
+use broker_metrics::BrokerMonitor;
 use broker_partitions::dirs::{self, LogDirs, LogDirsError};
 use broker_partitions::settings::TopicConfigs;
-use broker_services::lifecycle::events::LifecycleInput;
-use broker_services::remote_log::{OpenStore, RemoteStorage};
-use broker_services::services::Services;
+use broker_remote_log::{OpenStore, RemoteStorage};
+use broker_state::{Node, NodeParts};
 use config::BrokerSettings;
 use host::{Clock, SeededEntropy, SimClock, SimDisk, WallMs};
 use ids::{BrokerId, IncarnationId, MetadataOffset, Moment};
@@ -37,8 +37,7 @@ use crate::plan::Plan;
 use crate::ports::Ports;
 use crate::rng::Rng;
 use crate::setup::{self, CLUSTER};
-use crate::watch::Watcher;
-use crate::watch::log_lines;
+use crate::watch::{Watcher, log_lines};
 
 /// What a broker process starts with.
 pub struct Config {
@@ -86,13 +85,12 @@ impl Broker {
         node.metrics.observer.get_or_init(|| Box::new(watcher.clone()));
         let remote = open_store(&plan, &ports).map(|store| RemoteStorage::new(&node, store));
         let share_config = plan.share_group().map(|group| group.config());
-        let services = Services::new(Arc::clone(&node), remote, share_config);
+        let components = Components::new(Arc::clone(&node), remote, share_config);
         let (lanes, outbox) = Lanes::new(&node, &plan, &watcher, at.elapsed, config.rng("disks"));
         let (lifecycle_tx, inputs) = unbounded_channel();
-        let mut housekeeping = services.start_tasks(
+        let mut housekeeping = components.start_tasks(
             &lanes.handles(),
             outbox,
-            broker_data_path::replica_fetcher::start,
             None,
             &lifecycle_tx,
             plan.checkpoint_interval,
@@ -130,7 +128,8 @@ impl Broker {
             watcher,
             executor,
             node,
-            services,
+            dispatcher: broker::admin_apis::dispatcher(&components),
+            components,
             lanes,
             coordinator_lane,
             housekeeping,

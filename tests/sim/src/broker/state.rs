@@ -5,15 +5,16 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker::components::Components;
+use broker_coordinator::CoordinatorLane;
 use broker_core::lifecycle::{BrokerLifecycle, BrokerState};
 use broker_core::metadata_loader::{MetadataLoader, StreamId};
 use broker_core::pipeline::{Pipeline, RequestId};
 use broker_core::replica::Replica;
-use broker_data_path::request::context::ConnectionContext;
-use broker_node::coordinator::CoordinatorLane;
-use broker_node::node::Node;
-use broker_services::lifecycle::events::LifecycleInput;
-use broker_services::services::Services;
+use broker_lifecycle::events::LifecycleInput;
+use broker_requests::context::ConnectionContext;
+use broker_requests::dispatch::Dispatcher;
+use broker_state::Node;
 use host::{SimClock, SimDisk};
 use ids::{BrokerEpoch, IncarnationId, MetadataOffset, Moment, Offset, PartitionId};
 use local_log::{CleaningPass, Log, SegmentReplacement};
@@ -45,7 +46,8 @@ pub struct Broker {
     pub watcher: Watcher,
     pub(super) executor: Rc<Executor>,
     pub(super) node: Arc<Node>,
-    pub(super) services: Arc<Services>,
+    pub(super) dispatcher: Arc<Dispatcher>,
+    pub(super) components: Arc<Components>,
     pub(super) lanes: Lanes,
     pub(super) coordinator_lane: CoordinatorLane,
     /// The tasks that end before the logs are closed.
@@ -144,7 +146,7 @@ impl Broker {
     /// Returns what this broker reports as unserved.
     #[must_use]
     pub fn outages(&self) -> Vec<grpc::v1::Outage> {
-        broker_services::outages::report::outages(&self.node, self.services.remote.as_deref())
+        broker_status::outages::report::outages(&self.node, self.components.storage.remote.as_deref())
     }
 
     pub(super) fn sim_time_of(&self, moment: Moment) -> Duration {
@@ -220,7 +222,7 @@ impl Broker {
     #[must_use]
     pub fn share_start_offset(&self, partition: PartitionId) -> Option<Offset> {
         let epoch = self.lanes.get(partition)?.replica().view().leader_epoch;
-        let handle = self.services.share.get(&SHARE_GROUP.into(), partition, epoch)?;
+        let handle = self.components.share.get(&SHARE_GROUP.into(), partition, epoch)?;
         handle.read(|share_partition| share_partition.in_flight_offsets().start)
     }
 }

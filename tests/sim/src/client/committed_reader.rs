@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use broker_core::fetch::IsolationLevel;
-use coordinators::coordinator::CoordinatorType;
-use coordinators::group::{self, OffsetFetch, OffsetFetchTopic, OffsetStability};
+use coordinator_core::CoordinatorType;
+use groups_core::{OffsetFetch, OffsetFetchTopic, OffsetStability};
 use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::{Batches, EndTxnMarker};
 
@@ -181,7 +181,7 @@ impl CommittedReader {
                     offsets,
                 }));
             }
-            (FetchTarget::Offset(writer), ResponseBody::Group(Ok(group::Reply::Fetch(Ok(topics))))) => {
+            (FetchTarget::Offset(writer), ResponseBody::Group(Ok(groups_core::Reply::Fetch(Ok(topics))))) => {
                 if !topics[0].unstable.is_empty() {
                     return out.push(Output::Mark(Mark::OffsetUnstable));
                 }
@@ -212,7 +212,7 @@ fn offset_fetch(writer: u32, partition: PartitionId) -> RequestBody {
     };
     RequestBody::Group(
         group_of(writer),
-        Box::new(GroupRequest::Member(group::Request::Fetch(fetch))),
+        Box::new(GroupRequest::Member(groups_core::Request::Fetch(fetch))),
     )
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use coordinators::coordinator::CoordinatorUnavailable;
+use coordinator_core::CoordinatorUnavailable;
 use ids::BrokerId;
 
 use super::connections::Connections;

@@ -7,11 +7,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use coordinators::group::{
+use coordinator_shard::WriteError;
+use groups_core::{
     ClientInfo, Generation, GroupHeartbeat, JoinCapabilities, JoinGroup, JoinGroupError, JoinGroupResult,
     LeaveGroup, MemberId, OffsetStability, Protocol, Refusal, Reply, Request, SyncGroup,
 };
-use coordinators::shard::WriteError;
 use ids::{BrokerId, PartitionId};
 
 use super::coordinator_connection::CoordinatorConnection;
@@ -393,7 +393,7 @@ mod tests {
             leader.is_leader = true;
             leader.known = vec![partition];
             leader.state = MemberState::Syncing(vec![(leader.member.clone(), proposed.clone())]);
-            let synced = coordinators::group::SyncGroupResult {
+            let synced = groups_core::SyncGroupResult {
                 protocol_type: String::new(),
                 protocol: String::new(),
                 assignment,

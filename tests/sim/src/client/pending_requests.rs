@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use coordinators::coordinator::{self, CoordinatorType};
+use coordinator_core::CoordinatorType;
 use ids::{BrokerId, PartitionId};
 
 use super::connections::Connections;
@@ -64,7 +64,7 @@ impl<T> PendingRequests<T> {
     /// The partition whose leader coordinates a key.
     pub fn coordinator_partition(&self, kind: CoordinatorType, key: &str) -> Option<PartitionId> {
         let partitions = self.partitions(kind.topic());
-        let index = coordinator::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
+        let index = coordinator_core::partition_for(key, i32::try_from(partitions.len()).ok()?)?;
         partitions.get(usize::try_from(index).ok()?).copied()
     }
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use coordinators::share::{AcknowledgeType, Acknowledgement, SessionEpoch};
 use ids::{Offset, PartitionId};
+use share_groups_core::{AcknowledgeType, Acknowledgement, SessionEpoch};
 
 use crate::message::{ShareFetched, StreamKey};
 use crate::node::Output;

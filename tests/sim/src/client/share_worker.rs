@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use coordinators::group::{
-    Epoch, HeartbeatResult, MemberId, Partitions, Refusal, Reply, Request, ShareHeartbeat,
-};
-use coordinators::share::AcquireMode;
+use groups_core::{Epoch, HeartbeatResult, MemberId, Partitions, Refusal, Reply, Request, ShareHeartbeat};
 use ids::{BrokerId, PartitionId};
+use share_groups_core::AcquireMode;
 
 use super::coordinator_connection::CoordinatorConnection;
 use super::share_session::Session;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use coordinators::group::{
+use groups_core::{
     Epoch, InstanceId, MemberId, Refusal, Reply, Request, StreamsHeartbeat, StreamsHeartbeatResult, TaskRole,
     Tasks, Topology,
 };
@@ -231,7 +231,7 @@ mod tests {
     #[test]
     fn a_member_of_an_expired_group_joins_again() {
         let mut thread = StreamThread::new(2, 0, Topology::default(), vec![BrokerId(1)], 0);
-        thread.epoch = coordinators::group::Generation(5);
+        thread.epoch = groups_core::Generation(5);
 
         thread.on_heartbeat(Duration::ZERO, Err(Refusal::NoStreamsGroup), &mut Vec::new());
 

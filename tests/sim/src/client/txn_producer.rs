@@ -12,14 +12,13 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use broker_core::produce::Acks;
-use coordinators::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC};
-use coordinators::group;
-use coordinators::shard::WriteError;
-use coordinators::transaction::{
+use coordinator_core::{CoordinatorType, GROUP_METADATA_TOPIC};
+use coordinator_shard::WriteError;
+use ids::{BrokerId, PartitionId};
+use transactions_core::{
     AddMode, AddPartitions, EndTxn, InitProducerId, ProducerIdAndEpoch, Refusal, Request, TransactionVersion,
     TransactionalId, TxnResponse, TxnResult, TxnTimeout,
 };
-use ids::{BrokerId, PartitionId};
 use wire::batch::{BatchBuilder, ProducerState};
 use wire::codec::Codec;
 
@@ -76,7 +75,7 @@ pub struct TxnProducer {
     requests: PendingRequests<Task>,
     producer: Option<ProducerIdAndEpoch>,
     /// The member epoch from the last response to [`Task::Join`].
-    member_epoch: Option<group::Epoch>,
+    member_epoch: Option<groups_core::Epoch>,
     /// The writes of the current transaction.
     parts: Vec<TransactionPart>,
     /// Remaining steps: a pause, then requests that are sent together.
@@ -201,8 +200,8 @@ impl TxnProducer {
             .coordinator_partition(CoordinatorType::Groups, &group_of(self.name.client))?;
         let (to, body) = match purpose {
             Task::Write(part) => self.write(part, offsets, wall_ms)?,
-            Task::Join => (offsets, self.heartbeat(group::Epoch::JOIN)),
-            Task::Leave => (offsets, self.heartbeat(group::Epoch::LEAVE)),
+            Task::Join => (offsets, self.heartbeat(groups_core::Epoch::JOIN)),
+            Task::Leave => (offsets, self.heartbeat(groups_core::Epoch::LEAVE)),
             _ => {
                 let coordinator = self
                     .requests
@@ -221,22 +220,22 @@ impl TxnProducer {
         })
     }
 
-    fn member_id(&self) -> group::MemberId {
+    fn member_id(&self) -> groups_core::MemberId {
         format!("member-{}", self.name.client).as_str().into()
     }
 
-    fn heartbeat(&self, epoch: group::Epoch) -> RequestBody {
+    fn heartbeat(&self, epoch: groups_core::Epoch) -> RequestBody {
         let group = group_of(self.name.client);
-        let heartbeat = group::ConsumerHeartbeat {
+        let heartbeat = groups_core::ConsumerHeartbeat {
             group: group.as_str().into(),
             member: self.member_id(),
             epoch,
             rebalance_timeout_ms: Some(TXN_TIMEOUT_MS),
             topic_names: Some([LEDGER.into()].into()),
-            owned: Some(group::Partitions::default()),
-            ..group::ConsumerHeartbeat::default()
+            owned: Some(groups_core::Partitions::default()),
+            ..groups_core::ConsumerHeartbeat::default()
         };
-        let request = group::Request::ConsumerHeartbeat(Box::new(heartbeat));
+        let request = groups_core::Request::ConsumerHeartbeat(Box::new(heartbeat));
         RequestBody::Group(group, Box::new(GroupRequest::Member(request)))
     }
 
@@ -368,17 +367,19 @@ impl TxnProducer {
                     offset,
                 }));
             }
-            (Task::Join, ResponseBody::Group(Ok(group::Reply::ConsumerHeartbeat(Ok(joined))))) => {
+            (Task::Join, ResponseBody::Group(Ok(groups_core::Reply::ConsumerHeartbeat(Ok(joined))))) => {
                 self.member_epoch = Some(joined.epoch);
             }
             (Task::Join, ResponseBody::UnsupportedVersion) => self.member_epoch = None,
             // The session timeout removes a member whose leave has failed.
             (Task::Leave, _) => {}
-            (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) if self.member_epoch.is_some() => {
+            (_, ResponseBody::Group(Ok(groups_core::Reply::Commit(Ok(_)))))
+                if self.member_epoch.is_some() =>
+            {
                 out.push(Output::Mark(Mark::TxnOffsetOfMember));
             }
             (_, ResponseBody::Transaction(Ok(_)) | ResponseBody::Produce(Ok(_)))
-            | (_, ResponseBody::Group(Ok(group::Reply::Commit(Ok(_))))) => {}
+            | (_, ResponseBody::Group(Ok(groups_core::Reply::Commit(Ok(_))))) => {}
             (_, ResponseBody::Transaction(Err(Refusal::TransactionTimedOut))) => self.recover_from_timeout(),
             (_, response) if is_fatal(&response) => {
                 // If an abort is already in flight, let it finish.
@@ -429,7 +430,9 @@ fn is_fatal(response: &ResponseBody) -> bool {
         ResponseBody::Produce(Err(reason)) => {
             matches!(reason, ClientError::Refused(_) | ClientError::OutOfOrderSequence)
         }
-        ResponseBody::Group(Ok(group::Reply::Commit(Err(group::Refusal::WriteFailed(reason))))) => {
+        ResponseBody::Group(Ok(groups_core::Reply::Commit(Err(groups_core::Refusal::WriteFailed(
+            reason,
+        ))))) => {
             matches!(reason, WriteError::ProducerFenced | WriteError::InvalidTxnState)
         }
         _ => is_rejected_member(response),
@@ -438,10 +441,10 @@ fn is_fatal(response: &ResponseBody) -> bool {
 
 /// Returns true if the member has left or has been fenced. Its group may have expired since.
 fn is_rejected_member(response: &ResponseBody) -> bool {
-    let ResponseBody::Group(Ok(group::Reply::Commit(Err(reason)))) = response else {
+    let ResponseBody::Group(Ok(groups_core::Reply::Commit(Err(reason)))) = response else {
         return false;
     };
-    !matches!(reason, group::Refusal::WriteFailed(_))
+    !matches!(reason, groups_core::Refusal::WriteFailed(_))
 }
 
 impl Process for TxnProducer {

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use coordinators::transaction::TxnResult;
 use ids::Offset;
+use transactions_core::TxnResult;
 
 use super::Invariant;
 use crate::observation::{Observation, TransactionName, TransactionPart};

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use coordinators::share::AcknowledgeType;
 use ids::{Offset, PartitionId};
 use rangemap::RangeSet;
+use share_groups_core::AcknowledgeType;
 
 use super::Invariant;
 use crate::observation::Observation;

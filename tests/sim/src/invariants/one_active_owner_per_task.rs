@@ -1,7 +1,7 @@
 //! The coordinator never gives a member of a streams group an active task that another member still runs as active,
 //! whichever broker is the coordinator.
 
-use coordinators::group::TaskId;
+use groups_core::TaskId;
 
 use super::Invariant;
 use super::owners::Owners;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use coordinators::group::MemberId;
+use groups_core::MemberId;
 use ids::{Offset, PartitionId};
 use rangemap::RangeMap;
 

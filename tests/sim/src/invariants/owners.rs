@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use coordinators::group::MemberId;
+use groups_core::MemberId;
 use ids::LeaderEpoch;
 
 /// What each member was told and what it reports.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use coordinators::coordinator::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
+use coordinator_core::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC};
 use remote_log::WalSettings;
 
 use crate::message::{DEAD_LETTERS, LEDGER, MIRRORED};

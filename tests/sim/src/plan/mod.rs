@@ -23,8 +23,8 @@ mod tiering;
 use std::time::Duration;
 
 use controller_core::feed;
-use coordinators::transaction::TransactionVersion;
 use local_log::{CleanerLimits, OffsetMapSize};
+use transactions_core::TransactionVersion;
 
 pub use self::balancer::BalancerPlan;
 pub use self::constraints::{Constraints, Topology};

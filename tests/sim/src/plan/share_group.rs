@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use broker_core::fetch::IsolationLevel;
-use coordinators::share::{self, DeadLetterConfig, DeliverySettings, OffsetReset, ShareConfig};
+use share_groups_core::{DeadLetterConfig, DeliverySettings, OffsetReset, ShareConfig};
 
 use crate::message::DEAD_LETTERS;
 use crate::rng::Rng;
@@ -14,7 +14,7 @@ pub struct ShareGroupPlan {
     pub workers: usize,
     pub delivery: DeliverySettings,
     pub has_dead_letter_topic: bool,
-    pub coordinator: share::Settings,
+    pub coordinator: share_groups_core::Settings,
     /// `share.coordinator.state.topic.num.partitions`
     pub state_partitions: usize,
 }
@@ -30,7 +30,7 @@ impl ShareGroupPlan {
                 in_flight_max: *rng.pick(&[50, 200, 2_000]),
             },
             has_dead_letter_topic: rng.per_mille(500),
-            coordinator: share::Settings {
+            coordinator: share_groups_core::Settings {
                 updates_per_snapshot: *rng.pick(&[0, 5, 500]),
                 prune_interval: Duration::from_millis(*rng.pick(&[500, 2_000, 300_000])),
             },

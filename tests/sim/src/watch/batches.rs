@@ -2,12 +2,12 @@
 
 use std::ops::Range;
 
-use coordinators::share::{LogBatch, LogBatches};
 use ids::{LeaderEpoch, Offset, ProducerId};
 use local_log::{
     AbortedTxn, BatchBuffer, BatchList, FirstBatch, ListLimits, Log, LogFault, ReadError, ReadView,
 };
 use metadata::image::LogEndPosition;
+use share_groups_core::{LogBatch, LogBatches};
 use wire::batch::{Batch, Batches};
 
 use crate::digest::Digest;

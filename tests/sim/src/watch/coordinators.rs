@@ -2,11 +2,10 @@
 
 use broker_core::replica::Replica;
 use bytes::Bytes;
-use coordinators::coordinator::{self, CoordinatorType, Effect, Record, WriteEntry};
-use coordinators::group::{self, GroupNotice, GroupType};
-use coordinators::share;
-use coordinators::transaction::TxnNotice;
+use coordinator_core::{CoordinatorType, Effect, Record, WriteEntry};
+use groups_core::{GroupNotice, GroupType};
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex};
+use transactions_core::TxnNotice;
 use wire::batch::Batch;
 
 use super::stored_members::StoredMembers;
@@ -48,7 +47,7 @@ impl Watcher {
     pub(super) fn on_loaded(&self, partition: PartitionId, epoch: LeaderEpoch) {
         let image = self.image();
         let coordinates = |group| {
-            coordinator::coordinator_partition(&image, CoordinatorType::Groups, group)
+            coordinator_core::coordinator_partition(&image, CoordinatorType::Groups, group)
                 .is_some_and(|(id, _)| id == partition)
         };
         let mut state = self.state.lock();
@@ -86,7 +85,10 @@ impl Watcher {
                         self.ports.observe(observation);
                     }
                 }
-                Effect::Reply(_, coordinator::Reply::Group(group::Reply::StreamsHeartbeat(Ok(result)))) => {
+                Effect::Reply(
+                    _,
+                    coordinator_core::Reply::Group(groups_core::Reply::StreamsHeartbeat(Ok(result))),
+                ) => {
                     if let Some(tasks) = &result.tasks {
                         let assigned =
                             StreamsEvent::Assigned(epoch, result.member.clone(), active_tasks(tasks));
@@ -102,7 +104,7 @@ impl Watcher {
     }
 
     fn expired_offset(&self, id: PartitionId, epoch: LeaderEpoch, record: &Record) -> Option<Observation> {
-        let Record::Group(group::Record::Offset {
+        let Record::Group(groups_core::Record::Offset {
             group,
             topic,
             partition,
@@ -141,7 +143,8 @@ impl Watcher {
         for stored in batch.records(&body).flatten() {
             let key = Bytes::copy_from_slice(stored.key.unwrap_or_default());
             let value = stored.value.map(Bytes::copy_from_slice);
-            let Ok(Some(record)) = coordinator_records::decode(CoordinatorType::Groups, &key, value) else {
+            let Ok(Some(record)) = coordinator_core::encoding::decode(CoordinatorType::Groups, &key, value)
+            else {
                 return self
                     .ports
                     .alarm("a coordinator has written a record that it cannot read".to_owned());
@@ -152,7 +155,7 @@ impl Watcher {
     }
 
     fn report_offset_commit(&self, record: &Record, at: Offset) {
-        if let Record::Group(group::Record::Offset {
+        if let Record::Group(groups_core::Record::Offset {
             group,
             partition,
             value: Some(value),
@@ -211,9 +214,10 @@ fn mark_for(effect: &Effect) -> Option<Mark> {
         Effect::GroupNotice(_, GroupNotice::Migrated(GroupType::Classic)) => Some(Mark::GroupDowngraded),
         Effect::GroupNotice(_, GroupNotice::MemberFenced(..)) => Some(Mark::MemberFenced),
         Effect::Notice(TxnNotice::TimedOut(..)) => Some(Mark::TransactionTimedOut),
-        Effect::Reply(_, coordinator::Reply::Share(Err(share::Refusal::FencedLeaderEpoch))) => {
-            Some(Mark::ShareLeaderFenced)
-        }
+        Effect::Reply(
+            _,
+            coordinator_core::Reply::Share(Err(share_groups_core::Refusal::FencedLeaderEpoch)),
+        ) => Some(Mark::ShareLeaderFenced),
         _ => None,
     }
 }

@@ -6,8 +6,7 @@ use broker_partitions::fetched_data::{FetchedData, FollowerOp};
 use broker_partitions::lane::Lane;
 use broker_partitions::observer::Change;
 use bytes::Bytes;
-use coordinators::coordinator::{Effect, Reply};
-use coordinators::group;
+use coordinator_core::{Effect, Reply};
 use ids::{Offset, PartitionId};
 use local_log::{AppendOutcome, Log};
 use metadata::image::Image;
@@ -120,7 +119,9 @@ impl Watcher {
                 Effect::ChangeShareState(_) => note(Fact::ShareStateRequested),
                 Effect::Reply(
                     _,
-                    Reply::Group(group::Reply::ShareHeartbeat(Err(group::Refusal::WriteFailed(_)))),
+                    Reply::Group(groups_core::Reply::ShareHeartbeat(Err(groups_core::Refusal::WriteFailed(
+                        _,
+                    )))),
                 ) => note(Fact::ShareHeartbeatFailed),
                 _ => {}
             }

@@ -4,7 +4,7 @@ use broker_core::replica_changes::ReplicaChange;
 use broker_partitions::event::{Event, MirrorWrite};
 use broker_partitions::fetched_data::FollowerOp;
 use broker_partitions::lane::Lane;
-use coordinators::coordinator::SHARE_STATE_TOPIC;
+use coordinator_core::SHARE_STATE_TOPIC;
 use ids::{Offset, PartitionId};
 use metadata::image::Image;
 use remote_log::LogCommand;

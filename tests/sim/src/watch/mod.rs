@@ -14,7 +14,7 @@ mod tiering;
 mod transactions;
 mod watcher;
 
-use broker_node::metrics::{Observed, Observer};
+use broker_metrics::{Observed, Observer};
 
 pub use self::batches::{keyed_batch, list_batches, list_remote_batches, log_end_position};
 pub use self::watcher::Watcher;

@@ -4,7 +4,7 @@ use broker_core::produce::WaitOutcome;
 use broker_core::replica::{Effect, IsrProposal, Replica, Role};
 use broker_partitions::LocalPartition;
 use broker_partitions::observer::{Change, PartitionObserver};
-use coordinators::coordinator::{CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
+use coordinator_core::{CoordinatorType, GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC};
 use host::SimDisk;
 use ids::{Offset, PartitionId};
 use local_log::{AppendInfo, AppendOutcome, Log, OpenReport, TopicPartition};

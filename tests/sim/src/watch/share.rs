@@ -2,10 +2,10 @@
 
 use std::ops::Range;
 
-use broker_node::metrics::LockChange;
-use coordinators::group::MemberId;
-use coordinators::share::{AcknowledgeType, Acknowledgement};
+use broker_metrics::LockChange;
+use groups_core::MemberId;
 use ids::{LeaderEpoch, Offset, PartitionId, PartitionIndex};
+use share_groups_core::{AcknowledgeType, Acknowledgement};
 use wire::batch::Batch;
 
 use super::watcher::Watcher;

@@ -2,8 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use coordinators::coordinator;
-use coordinators::group::{ConsumerRecord, GroupType, MemberId, Record, StreamsRecord};
+use groups_core::{ConsumerRecord, GroupType, MemberId, Record, StreamsRecord};
 
 use crate::message::CONSUMER_GROUP;
 
@@ -17,9 +16,9 @@ pub(super) struct StoredMembers {
 
 impl StoredMembers {
     /// Applies the next record of the log. Returns the type of the group whose members it may have changed.
-    pub fn replay(&mut self, record: &coordinator::Record) -> Option<GroupType> {
+    pub fn replay(&mut self, record: &coordinator_core::Record) -> Option<GroupType> {
         match record {
-            coordinator::Record::Group(Record::Group { group, value })
+            coordinator_core::Record::Group(Record::Group { group, value })
                 if group.as_str() == CONSUMER_GROUP =>
             {
                 self.classic = value
@@ -27,7 +26,7 @@ impl StoredMembers {
                     .map(|value| value.members.iter().map(|member| member.member.clone()).collect());
             }
             // A removal may span several batches. Its first tombstone, that of the assignment, fences the member.
-            coordinator::Record::Group(Record::Consumer {
+            coordinator_core::Record::Group(Record::Consumer {
                 group,
                 record: ConsumerRecord::Current(member, value),
             }) if group.as_str() == CONSUMER_GROUP => {
@@ -36,7 +35,7 @@ impl StoredMembers {
                     None => self.consumer.remove(member),
                 };
             }
-            coordinator::Record::Group(Record::Streams {
+            coordinator_core::Record::Group(Record::Streams {
                 record: StreamsRecord::Current(member, value),
                 ..
             }) => {
@@ -65,7 +64,7 @@ mod tests {
     #[test]
     fn a_removal_takes_effect_with_its_first_tombstone() {
         let assignment = |value| {
-            coordinator::Record::Group(Record::Consumer {
+            coordinator_core::Record::Group(Record::Consumer {
                 group: CONSUMER_GROUP.into(),
                 record: ConsumerRecord::Current("a".into(), value),
             })

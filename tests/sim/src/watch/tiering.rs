@@ -1,8 +1,8 @@
 //! Observes the leaders of remote logs, and the deletions from tiered and diskless replicas.
 
-use broker_node::node::Node;
 use broker_partitions::lane::Lane;
 use broker_partitions::partition_handle::PartitionHandle;
+use broker_state::Node;
 use ids::{Offset, PartitionId};
 use local_log::RetentionLimits;
 use metadata::image::Image;

@@ -1,10 +1,10 @@
 //! Observes what the transaction coordinators decide, in their logs and in their markers.
 
 use bytes::Bytes;
-use coordinators::coordinator::{CoordinatorType, Record};
-use coordinators::transaction::{self, MarkerRequest, TxnState};
+use coordinator_core::{CoordinatorType, Record};
 use ids::Offset;
 use local_log::Log;
+use transactions_core::{MarkerRequest, TxnState};
 use wire::batch::Batch;
 
 use super::watcher::Watcher;
@@ -30,8 +30,8 @@ impl Watcher {
         for stored in batch.records(&body).flatten() {
             let key = Bytes::copy_from_slice(stored.key.unwrap_or_default());
             let value = stored.value.map(Bytes::copy_from_slice);
-            if let Ok(Some(Record::Transaction(transaction::Record { value: Some(txn), .. }))) =
-                coordinator_records::decode(CoordinatorType::Transactions, &key, value)
+            if let Ok(Some(Record::Transaction(transactions_core::Record { value: Some(txn), .. }))) =
+                coordinator_core::encoding::decode(CoordinatorType::Transactions, &key, value)
                 && let TxnState::Prepare(txn_result) = txn.state
             {
                 self.ports.observe(Observation::DecisionCommitted(TxnDecision {

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use broker_node::node::Node;
-use coordinators::transaction::{TransactionalId, TxnMarker};
+use broker_state::Node;
 use ids::{IncarnationId, LeaderEpoch, Offset, PartitionId};
 use metadata::image::Image;
 use parking_lot::Mutex;
+use transactions_core::{TransactionalId, TxnMarker};
 
 use super::stored_members::StoredMembers;
 use crate::plan::Plan;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use broker_core::fetch::IsolationLevel;
-use coordinators::coordinator::{CoordinatorType, coordinator_partition};
-use coordinators::group::{Refusal, Reply};
+use coordinator_core::{CoordinatorType, coordinator_partition};
+use groups_core::{Refusal, Reply};
 use ids::{Offset, PartitionId};
 use metadata::image::Image;
 

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use broker_core::replica::Role;
-use coordinators::coordinator::GROUP_METADATA_TOPIC;
+use coordinator_core::GROUP_METADATA_TOPIC;
 use host::Disk;
 use ids::{BrokerId, Offset, PartitionId};
 

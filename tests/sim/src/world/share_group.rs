@@ -1,10 +1,10 @@
 //! The workers of the share group: their creation, their crashes and their final checks.
 
-use broker_services::share::dead_letters::is_dead_letter_topic;
 use ids::{BrokerId, PartitionId};
 use local_log::Log;
 use metadata::feature::SHARE_VERSION;
 use metadata::image::Image;
+use share_groups_core::is_dead_letter_topic;
 
 use super::{NodeSlot, World};
 use crate::broker::Broker;

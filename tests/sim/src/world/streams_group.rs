@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use coordinators::group::{InternalTopic, Subtopology, TaskRole, Topology};
+use groups_core::{InternalTopic, Subtopology, TaskRole, Topology};
 use ids::BrokerId;
 use metadata::feature::STREAMS_VERSION;
 use metadata::image::Image;

@@ -3,10 +3,10 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use coordinators::share::LogBatches;
 use ids::{Offset, PartitionId};
 use local_log::{BatchBuffer, FirstBatch, Log};
 use remote_log::format::{SegmentEntry, SegmentIndex};
+use share_groups_core::LogBatches;
 use wire::batch::{Batch, Batches};
 
 use super::World;

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use coordinators::group::{
-    self, GroupHeartbeat, JoinCapabilities, JoinGroup, JoinGroupError, JoinedMember, LeaveGroup, MemberId,
+use groups_core::{
+    GroupHeartbeat, JoinCapabilities, JoinGroup, JoinGroupError, JoinedMember, LeaveGroup, MemberId,
     Partitions, Refusal, Reply, Request, SyncGroup,
 };
 
@@ -141,7 +141,7 @@ impl MemberState {
             session_timeout_ms,
             rebalance_timeout_ms: REBALANCE_TIMEOUT_MS,
             protocol_type: "consumer".to_owned(),
-            protocols: vec![group::Protocol {
+            protocols: vec![groups_core::Protocol {
                 name: "roundrobin".to_owned(),
                 metadata: subscription.encode(),
             }],

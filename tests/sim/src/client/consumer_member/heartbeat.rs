@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use coordinators::group::{ConsumerHeartbeat, Generation, HeartbeatResult, Refusal, Request};
+use groups_core::{ConsumerHeartbeat, Generation, HeartbeatResult, Refusal, Request};
 
 use super::state::{MemberState, Protocol, SentFields, Topics};
 use crate::client::member::REBALANCE_TIMEOUT_MS;

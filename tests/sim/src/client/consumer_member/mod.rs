@@ -12,7 +12,7 @@ mod state;
 
 use std::time::Duration;
 
-use coordinators::group::{Generation, OffsetStability, Partitions, Refusal, Reply};
+use groups_core::{Generation, OffsetStability, Partitions, Refusal, Reply};
 use ids::{BrokerId, PartitionId};
 
 pub use self::state::ProtocolMix;

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use coordinators::group::{ClientInfo, Generation, InstanceId, MemberId, Partitions, Refusal};
-use coordinators::shard::WriteError;
+use coordinator_shard::WriteError;
+use groups_core::{ClientInfo, Generation, InstanceId, MemberId, Partitions, Refusal};
 
 use crate::client::coordinator_connection::CoordinatorConnection;
 use crate::node::Output;

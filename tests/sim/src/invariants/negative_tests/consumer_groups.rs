@@ -1,6 +1,6 @@
 //! Synthetic histories of a consumer group with one partition that the invariants must reject.
 
-use ::coordinators::group::Partitions;
+use groups_core::Partitions;
 
 use super::*;
 

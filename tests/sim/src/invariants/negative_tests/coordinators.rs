@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ::coordinators::transaction::{ProducerIdAndEpoch, TxnResult};
 use ids::ProducerId;
+use transactions_core::{ProducerIdAndEpoch, TxnResult};
 
 use super::transactions::{FIRST, commit_requested, offset_read, record_read};
 use super::*;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use ::coordinators::share::AcknowledgeType;
+use share_groups_core::AcknowledgeType;
 
 use super::*;
 use crate::share_event::{Records, ShareEvent};

@@ -1,6 +1,6 @@
 //! Synthetic histories of a streams group with one task that the invariants must reject.
 
-use ::coordinators::group::task_ids;
+use groups_core::task_ids;
 
 use super::*;
 use crate::streams_event::StreamsEvent::{self, Assigned, Loaded, Running, Stored};

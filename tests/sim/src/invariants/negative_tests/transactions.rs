@@ -1,7 +1,7 @@
 //! Synthetic histories of transactions and their readers that the invariants must reject.
 
-use coordinators::transaction::TxnResult;
 use ids::Offset;
+use transactions_core::TxnResult;
 
 use super::rejected_by;
 use crate::observation::{Observation, TransactionName, TransactionPart};

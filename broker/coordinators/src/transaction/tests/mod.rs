@@ -1,5 +1,0 @@
-//! Tests of the transaction shard, with a log and partitions that respond on demand.
-
-mod epochs;
-pub(crate) mod fixture;
-mod markers;

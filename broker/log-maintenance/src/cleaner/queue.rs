@@ -1,0 +1,187 @@
+//! Picks the next log to compact (L-36) and tracks uncleanable logs (L-43). Kafka's equivalent is `LogCleanerManager`.
+//!
+//! This module must not give two threads logs with the same name. A recreated topic uses the same file names as the old
+//! one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_partitions::cleaning::UncleanableLog;
+use broker_partitions::event::{Event, LaneHandle};
+use broker_partitions::partition_handle::PartitionHandle;
+use broker_state::Node;
+use ids::{Moment, PartitionId};
+use local_log::{CleaningError, LogFault, TopicPartition};
+use tokio::sync::oneshot;
+use tracing::{error, info};
+
+use super::pass::{CleaningOutcome, LogToClean};
+
+/// The minimum and maximum retry backoff for a log. The backoff doubles with each failure.
+const RETRY_BACKOFF_RANGE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));
+
+#[doc(alias = "LogCleanerManager")]
+pub(super) struct CleanerQueue {
+    lanes: Vec<LaneHandle>,
+    /// The logs found by the last scan, with the most urgent last.
+    due: Vec<LogToClean>,
+    in_progress: BTreeSet<TopicPartition>,
+    failed: BTreeMap<PartitionId, RetryState>,
+}
+
+struct RetryState {
+    backoff: Duration,
+    retry_at: Moment,
+}
+
+impl CleanerQueue {
+    pub(super) fn new(lanes: Vec<LaneHandle>) -> CleanerQueue {
+        CleanerQueue {
+            lanes,
+            due: Vec::new(),
+            in_progress: BTreeSet::new(),
+            failed: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the next log to compact. The caller must then call [`CleanerQueue::on_finished`].
+    pub(super) fn next_log(&mut self, node: &Node) -> Option<LogToClean> {
+        if self.due.is_empty() {
+            self.refresh(node);
+        }
+        while let Some(due) = self.due.pop() {
+            if self.in_progress.insert(due.handle.name.clone()) {
+                return Some(due);
+            }
+        }
+        None
+    }
+
+    fn refresh(&mut self, node: &Node) {
+        let receivers = self.lanes.iter().map(|lane| {
+            let (reply, cleanable_ranges) = oneshot::channel();
+            lane.send(Event::CollectCleanable(reply));
+            cleanable_ranges
+        });
+        let receivers: Vec<_> = receivers.collect();
+        let cleanable_ranges = receivers
+            .into_iter()
+            .flat_map(|cleanable_ranges| cleanable_ranges.blocking_recv().unwrap_or_default());
+        let now = node.now();
+        let mut dirty_logs = BTreeSet::new();
+        let mut dirtiest_ppm = 0;
+        let mut overdue_ms = 0;
+        for (id, cleanable) in cleanable_ranges {
+            let Some(handle) = node.partitions.get(id) else {
+                continue;
+            };
+            if let Ok(cleanable) = &cleanable {
+                dirtiest_ppm = dirtiest_ppm.max(cleanable.dirty_ratio_ppm());
+                overdue_ms = overdue_ms.max(cleanable.overdue_ms);
+                if cleanable.reason.is_none() {
+                    continue;
+                }
+            }
+            dirty_logs.insert(id);
+            match cleanable {
+                _ if self.failed.get(&id).is_some_and(|failed| now < failed.retry_at) => {}
+                Ok(cleanable) => self.due.push(LogToClean { handle, cleanable }),
+                Err(fault) => self.mark_uncleanable(node, &handle, 0, &fault.into(), Duration::ZERO),
+            }
+        }
+        self.due
+            .sort_by_key(|due| (due.cleanable.reason, due.cleanable.dirty_ratio_ppm()));
+        self.failed.retain(|id, _| dirty_logs.contains(id));
+        node.uncleanable.lock().retain(|id, _| dirty_logs.contains(id));
+        node.metrics.cleaner.record_scan(dirtiest_ppm, overdue_ms);
+    }
+
+    /// Records the outcome of a pass. Returns true if no more logs are queued.
+    pub(super) fn on_finished(
+        &mut self,
+        node: &Node,
+        due: &LogToClean,
+        outcome: CleaningOutcome,
+        backoff: Duration,
+    ) -> bool {
+        let handle = &due.handle;
+        self.in_progress.remove(&handle.name);
+        match outcome {
+            CleaningOutcome::Skipped => {}
+            CleaningOutcome::Cleaned => {
+                self.failed.remove(&handle.id);
+                if node.uncleanable.lock().remove(&handle.id).is_some() {
+                    info!(partition = %handle.name, "the log is no longer uncleanable");
+                }
+            }
+            CleaningOutcome::Failed(stop) => {
+                self.mark_uncleanable(node, handle, due.cleanable.dirty_bytes, &stop, backoff)
+            }
+        }
+        self.due.is_empty()
+    }
+
+    fn mark_uncleanable(
+        &mut self,
+        node: &Node,
+        handle: &PartitionHandle,
+        dirty_bytes: u64,
+        stop: &CleaningError,
+        backoff: Duration,
+    ) {
+        // If a recreated topic now owns the name, the files were renamed away and the disk is healthy.
+        if !node.dirs.owns_name(&handle.name, handle.id.topic) {
+            return;
+        }
+        if let CleaningError::Fault(fault) = stop
+            && !matches!(fault, LogFault::Corrupt { .. })
+        {
+            node.dirs
+                .report_fault(handle.dir(), "cannot clean a log", &handle.name, fault);
+        }
+        let delay = self
+            .failed
+            .get(&handle.id)
+            .map_or(backoff, |failed| failed.backoff * 2);
+        let delay = delay.clamp(RETRY_BACKOFF_RANGE.0, RETRY_BACKOFF_RANGE.1);
+        let until = node.now().after(delay);
+        self.failed.insert(
+            handle.id,
+            RetryState {
+                backoff: delay,
+                retry_at: until,
+            },
+        );
+        let uncleanable = UncleanableLog {
+            dir: handle.dir(),
+            dirty_bytes,
+            reason: format!("{stop}; {}", remediation_hint(stop)).into(),
+        };
+        let reason = Arc::clone(&uncleanable.reason);
+        let before = node.uncleanable.lock().insert(handle.id, uncleanable);
+        if before.is_none_or(|before| before.reason != reason) {
+            error!(partition = %handle.name, why = %reason, "a log is uncleanable: it is still served, but is not compacted and keeps growing until the \
+             cause is fixed");
+        }
+    }
+}
+
+fn remediation_hint(stop: &CleaningError) -> &'static str {
+    match stop {
+        CleaningError::DiskFull | CleaningError::Fault(LogFault::DiskFull { .. }) => {
+            "free up space on that disk; the cleaner needs up to segment.bytes"
+        }
+        CleaningError::RecordTooLarge { .. } | CleaningError::TooManyKeys { .. } => {
+            "raise log.cleaner.dedupe.buffer.size"
+        }
+        CleaningError::Fault(LogFault::Corrupt { .. }) => {
+            "if another replica is in the ISR, stop this broker, move the partition's directory away \
+             and restart the broker"
+        }
+        CleaningError::Fault(LogFault::Io { .. }) => "repair the disk, then restart this broker",
+        CleaningError::Fault(LogFault::Exhausted { .. }) | CleaningError::Cancelled => {
+            "the cleaner retries automatically"
+        }
+    }
+}

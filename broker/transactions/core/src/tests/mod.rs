@@ -1,0 +1,4 @@
+//! Tests of the transaction shard, with a log and partitions that respond on demand.
+
+mod epochs;
+mod markers;
