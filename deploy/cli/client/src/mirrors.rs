@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use cli_io::error::CliError;
+use cli_io::terminal::list::join_first;
 use grpc::v1::{MirrorPartitionReport, MirrorReport};
 use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState, StopCause};
 use serde::Serialize;
@@ -171,10 +172,7 @@ impl MirrorView {
         }
         let mut lines = Vec::new();
         for ((cause, is_stopped), all) in by_cause {
-            let mut line = all[0].name();
-            if all.len() > 1 {
-                line += &format!(" and {} more", all.len() - 1);
-            }
+            let mut line = join_first(all.iter().map(|partition| partition.name()), 1);
             if is_stopped {
                 line += " stopped";
             }

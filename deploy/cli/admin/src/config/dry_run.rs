@@ -6,6 +6,7 @@ use cli_client::describe::{self, TopicView};
 use cli_client::reassignments::Reassignments;
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
+use cli_io::terminal::list::first_lines;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
 use config::{ConfigLayers, ConfigSource, NodeConfig, NodeId, Role, TopicSettings, catalogue};
 use serde::Serialize;
@@ -217,7 +218,7 @@ impl ConfigImpact {
                 format!(
                     "{} would {what}: {}",
                     pluralize(names.len(), "partition"),
-                    join_first(names.to_vec())
+                    format_names(names.to_vec())
                 )
             })
         };
@@ -276,7 +277,7 @@ impl ConfigImpact {
             let topics = bytes_by_topic.iter();
             let topics = topics.map(|(topic, bytes)| format!("{topic} {}", format_bytes(*bytes)));
             let total = format_bytes(bytes_by_topic.values().sum());
-            format!("{total} across all replicas: {}", join_first(topics.collect()))
+            format!("{total} across all replicas: {}", format_names(topics.collect()))
         };
         let mut lines = Vec::new();
         if !self.deleted_bytes.is_empty() {
@@ -299,12 +300,8 @@ impl ConfigImpact {
     }
 }
 
-fn join_first(mut names: Vec<String>) -> String {
-    if names.len() > LISTED_MAX {
-        let rest = names.split_off(LISTED_MAX);
-        names.push(format!("and {} more", rest.len()));
-    }
-    names.join(", ")
+fn format_names(names: Vec<String>) -> String {
+    first_lines(names, LISTED_MAX, "").join(", ")
 }
 
 /// Returns the effective `retention.ms` and `retention.bytes`, with -1 for a limit that does not apply.

@@ -4,6 +4,7 @@ use cli_client::client_failures::ClientFailureView;
 use cli_client::coordinator::{OFFSETS_TOPIC, partition_for};
 use cli_client::describe::BrokerView;
 use cli_client::outages::OutageView;
+use cli_io::terminal::list::first_lines;
 use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::loss::LossScope;
@@ -88,17 +89,9 @@ fn add_outages(
     if explanation.health != Health::ReadOnly {
         explanation.health = Health::Down;
     }
-    let listed = outages.iter().take(LISTED_MAX);
-    add_causes(
-        explanation,
-        listed.map(|(broker, outage)| outage.describe(*broker)),
-    );
-    if let rest @ 1.. = outages.len().saturating_sub(LISTED_MAX) {
-        add_causes(
-            explanation,
-            [format!("and {rest} more; `millrace status --json` lists them")],
-        );
-    }
+    let described = outages.iter().map(|(broker, outage)| outage.describe(*broker));
+    let lines = first_lines(described, LISTED_MAX, "; `millrace status --json` lists them");
+    add_causes(explanation, lines);
 }
 
 fn add_client_failures(

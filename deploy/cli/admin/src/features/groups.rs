@@ -6,6 +6,7 @@ use cli_client::coordinator::OFFSETS_TOPIC;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::groups::{self, CONSUMER, GroupListing, LIST_TIMEOUT, SHARE, STREAMS};
 use cli_io::error::CliError;
+use cli_io::terminal::list::join_first;
 use cli_io::terminal::table::pluralize;
 use metadata::feature::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 
@@ -148,15 +149,11 @@ fn blockers(feature: &GroupFeature, groups: &[GroupListing], failures: &[String]
 }
 
 fn names(groups: &[&GroupListing]) -> String {
-    let shown: Vec<&str> = groups
-        .iter()
-        .take(NAMES_MAX)
-        .map(|group| group.group.as_str())
-        .collect();
-    match groups.len() - shown.len() {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more (see `millrace group list`)", shown.join(", ")),
+    let mut names = join_first(groups.iter().map(|group| &group.group), NAMES_MAX);
+    if groups.len() > NAMES_MAX {
+        names += " (see `millrace group list`)";
     }
+    names
 }
 
 #[cfg(test)]

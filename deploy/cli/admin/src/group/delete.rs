@@ -10,6 +10,7 @@ use cli_client::groups::GroupDescription;
 use cli_client::options::BootstrapArgs;
 use cli_client::{Cluster, coordinator, group_offsets, groups, permissions, share_groups};
 use cli_io::error::CliError;
+use cli_io::terminal::list::join_first;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::{Style, print, print_dry_run, print_json};
 use metadata::security::Operation;
@@ -140,18 +141,16 @@ async fn stored_offsets(
 
 fn describe_offsets(offsets: &[CommittedOffset]) -> String {
     const LISTED_MAX: usize = 20;
-    let mut text = pluralize(offsets.len(), "committed offset");
-    for (index, stored) in offsets.iter().take(LISTED_MAX).enumerate() {
-        let separator = if index == 0 { ':' } else { ',' };
-        text += &format!(
-            "{separator} {}-{} at {}",
-            stored.topic, stored.partition, stored.offset
-        );
+    let count = pluralize(offsets.len(), "committed offset");
+    if offsets.is_empty() {
+        return count;
     }
-    if offsets.len() > LISTED_MAX {
-        text += &format!(" and {} more", offsets.len() - LISTED_MAX);
-    }
-    text
+    let describe =
+        |stored: &CommittedOffset| format!("{}-{} at {}", stored.topic, stored.partition, stored.offset);
+    format!(
+        "{count}: {}",
+        join_first(offsets.iter().map(describe), LISTED_MAX)
+    )
 }
 
 /// Asks the coordinator to delete a group, and returns its error code.

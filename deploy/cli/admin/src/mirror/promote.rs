@@ -9,6 +9,7 @@ use cli_client::permissions;
 use cli_client::retry::Retry;
 use cli_client::schemas::Registry;
 use cli_io::error::CliError;
+use cli_io::terminal::list::first_lines;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
 use cli_io::terminal::{Style, eprint, print_json, print_lines};
@@ -386,11 +387,8 @@ impl Promotion {
         ];
         for (heading, items) in lists.into_iter().filter(|(_, items)| !items.is_empty()) {
             lines.push(format!("{heading}:"));
-            lines.extend(items.iter().take(LISTED_MAX).map(|item| format!("  {item}")));
-            lines.extend(
-                (items.len() > LISTED_MAX)
-                    .then(|| format!("  and {} more; --json lists all", items.len() - LISTED_MAX)),
-            );
+            let listed = first_lines(items.iter().cloned(), LISTED_MAX, "; --json lists all");
+            lines.extend(listed.iter().map(|item| format!("  {item}")));
         }
         lines
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cli_io::terminal::list::join_first;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
 use ids::BrokerId;
 use metadata::balancer::Goal;
@@ -183,12 +184,8 @@ pub fn no_leader_advice((topic, index): &PartitionKey) -> String {
 
 /// Names the first few of these partitions.
 pub fn list_partitions(partitions: &[PartitionKey]) -> String {
-    let listed = partitions.iter().take(LISTED_MAX);
-    let names: Vec<String> = listed.map(|(topic, index)| format!("{topic}-{index}")).collect();
-    match partitions.len() - names.len() {
-        0 => names.join(", "),
-        more => format!("{} and {more} more", names.join(", ")),
-    }
+    let names = partitions.iter().map(|(topic, index)| format!("{topic}-{index}"));
+    join_first(names, LISTED_MAX)
 }
 
 fn require_leader(name @ (topic, index): &PartitionKey, placement: &Placement) -> Result<(), String> {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use cli_io::terminal::list::first_lines;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize, table};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -67,19 +68,15 @@ pub fn lines(state: &ClusterState, targets: &TargetAssignments, scope: PlanScope
         &rows.collect::<Vec<_>>(),
     );
     lines.push(String::new());
-    for (name @ (topic, index), target) in targets.iter().take(LISTED_MAX) {
-        lines.push(format!(
+    let moves = targets.iter().map(|(name @ (topic, index), target)| {
+        let original = state.partitions[name].original_replicas();
+        format!(
             "{topic}-{index}: {} -> {}",
-            format_ids(&state.partitions[name].original_replicas()),
+            format_ids(&original),
             format_ids(target)
-        ));
-    }
-    if targets.len() > LISTED_MAX {
-        lines.push(format!(
-            "and {} more; --json lists all",
-            targets.len() - LISTED_MAX
-        ));
-    }
+        )
+    });
+    lines.extend(first_lines(moves, LISTED_MAX, "; --json lists all"));
     lines.push(format!(
         "{} to move, {} to copy.",
         pluralize(targets.len(), "partition"),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::client::Client;
 use cli_client::describe::{self, PartitionView};
+use cli_io::terminal::list::{first_lines, join_first};
 use cli_io::terminal::table::format_ids;
 
 use super::partitions::UnhealthyPartition;
@@ -67,13 +68,10 @@ pub fn next_steps(leaderless: &[UnhealthyPartition]) -> Vec<String> {
         let name = format!("{}-{}", item.topic, item.partition);
         by_remedy.entry(remedy_for(item)).or_default().push(name);
     }
-    let remedies = by_remedy.iter().take(LINES_MAX);
-    let mut lines: Vec<String> = remedies
-        .map(|(remedy, names)| format!("{}: {}", format_names(names), describe_remedy(remedy)))
-        .collect();
-    let rest = by_remedy.len().saturating_sub(LINES_MAX);
-    lines.extend((rest > 0).then(|| format!("and {rest} more such lines")));
-    lines
+    let lines = by_remedy
+        .iter()
+        .map(|(remedy, names)| format!("{}: {}", format_names(names), describe_remedy(remedy)));
+    first_lines(lines, LINES_MAX, " such lines")
 }
 
 fn remedy_for(item: &UnhealthyPartition) -> Remedy {
@@ -116,12 +114,7 @@ fn remedy_for(item: &UnhealthyPartition) -> Remedy {
 
 /// Lists the first few names and counts the rest.
 pub fn format_names(names: &[String]) -> String {
-    let rest = names.len().saturating_sub(LISTED_MAX);
-    let displayed = names[..names.len() - rest].join(", ");
-    match rest {
-        0 => displayed,
-        _ => format!("{displayed} and {rest} more"),
-    }
+    join_first(names, LISTED_MAX)
 }
 
 fn describe_remedy(remedy: &Remedy) -> String {

@@ -7,6 +7,7 @@ use cli_client::all_groups::{self, GroupSnapshot};
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::end_offsets::TopicPartition;
 use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
+use cli_io::terminal::list::first_lines;
 use cli_io::terminal::table::pluralize;
 
 use crate::report::Losses;
@@ -47,10 +48,7 @@ pub async fn warn_of_groups(
         }
     }
     affected.sort();
-    if affected.len() > LISTED_MAX {
-        let rest = affected.split_off(LISTED_MAX);
-        affected.push(format!("and {} more", rest.len()));
-    }
+    let affected = first_lines(affected, LISTED_MAX, "");
     if !affected.is_empty() {
         warn(&format!(
             "warning: these groups would lose unread records: {}",

@@ -17,6 +17,7 @@ use cli_client::transactions::hanging::{self, HangingStatus};
 use cli_client::transactions::open::{self, OpenTransaction, TopicPartition};
 use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
+use cli_io::terminal::list::join_first;
 use cli_io::terminal::table::table;
 use cli_io::terminal::times::format_duration;
 use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
@@ -262,17 +263,8 @@ fn hanging_listing(
 }
 
 fn format_partitions<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition>) -> String {
-    let mut partitions = partitions.into_iter();
-    let first: Vec<String> = partitions
-        .by_ref()
-        .take(LISTED_MAX)
-        .map(ToString::to_string)
-        .collect();
-    match partitions.count() {
-        0 if first.is_empty() => "-".to_owned(),
-        0 => first.join(", "),
-        rest => format!("{} and {rest} more", first.join(", ")),
-    }
+    let names = join_first(partitions, LISTED_MAX);
+    if names.is_empty() { "-".to_owned() } else { names }
 }
 
 fn lines(listed: &[TransactionListing]) -> Vec<String> {

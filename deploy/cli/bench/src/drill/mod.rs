@@ -27,6 +27,7 @@ use cli_client::{Cluster, producer_id, temp_topic};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
+use cli_io::terminal::list::join_first;
 use cli_io::terminal::{Style, eprint, print_dry_run};
 use cli_nodes::node_control::{NodeControl, controller_node};
 use futures::StreamExt as _;
@@ -144,15 +145,11 @@ impl<'a> PreparedDrill<'a> {
         };
         let targets: Vec<i32> = cluster.brokers.keys().copied().filter(is_target).collect();
         if !args.allow_unavailable
-            && let [first, more @ ..] = &cluster.topics_requiring(&conn_config, &targets).await?[..]
+            && let topics @ [_, ..] = &cluster.topics_requiring(&conn_config, &targets).await?[..]
         {
-            let more = if more.is_empty() {
-                String::new()
-            } else {
-                format!(" and {} more", more.len())
-            };
+            let topics = join_first(topics, 1);
             return Err(reject(format!(
-                "topic {first}{more} would reject writes while a broker is down; raise the replication \
+                "topic {topics} would reject writes while a broker is down; raise the replication \
                  factor above min.insync.replicas, or pass --allow-unavailable"
             )));
         }

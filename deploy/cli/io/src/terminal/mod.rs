@@ -7,6 +7,7 @@
 
 mod escape;
 pub mod interrupt;
+pub mod list;
 pub mod origin;
 pub mod progress;
 pub mod table;

@@ -17,6 +17,7 @@ use cli_client::share_groups::{self, SharePartition};
 use cli_client::timeout::timeout;
 use cli_io::address::Address;
 use cli_io::error::CliError;
+use cli_io::terminal::list::first_lines;
 use cli_io::terminal::shell_operand;
 use metadata_history::explain::{Explanation, Finding, Health};
 use serde::Serialize;
@@ -140,13 +141,8 @@ pub fn add_description(explanation: &mut Explanation, description: &GroupDescrip
     let causes = causes::causes(description);
     let (state, default_step) = sentences::state(description);
     let mut lines = vec![state];
-    lines.extend(causes.iter().take(SENTENCES_MAX).map(sentences::cause));
-    if causes.len() > SENTENCES_MAX {
-        lines.push(format!(
-            "and {} more; --json lists all causes",
-            causes.len() - SENTENCES_MAX
-        ));
-    }
+    let described = causes.iter().map(sentences::cause);
+    lines.extend(first_lines(described, SENTENCES_MAX, "; --json lists all causes"));
     explanation.causes.extend(lines.into_iter().map(finding));
     // A problem of the coordinator's partition comes first, because the group cannot rebalance until it is solved.
     explanation.next_step = (explanation.next_step.take())

@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use cli_client::share_groups::{InFlight, OldestRecord, RecordState, SharePartition};
+use cli_io::terminal::list::first_lines;
 use cli_io::terminal::shell_quote;
 use cli_io::terminal::times::format_duration;
 use wire::messages::share_group_describe::DescribedGroup;
@@ -21,17 +22,10 @@ pub fn explain(
         })
         .collect();
     held.sort_by_key(|(_, in_flight, oldest)| Reverse((is_stalled(in_flight), oldest.delivery_count)));
-    let mut lines: Vec<_> = held
+    let sentences = held
         .iter()
-        .take(count_max)
-        .map(|(partition, in_flight, oldest)| sentence(group, partition, in_flight, oldest))
-        .collect();
-    if held.len() > count_max {
-        lines.push(format!(
-            "and {} more; --json lists all partitions",
-            held.len() - count_max
-        ));
-    }
+        .map(|(partition, in_flight, oldest)| sentence(group, partition, in_flight, oldest));
+    let mut lines = first_lines(sentences, count_max, "; --json lists all partitions");
     if !group.members.is_empty() && partitions.is_empty() {
         lines.push("no partition is assigned: the subscribed topics do not exist, or __share_group_state is unavailable".to_owned());
     }

@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::{describe, groups};
 use cli_io::error::CliError;
+use cli_io::terminal::list::join_first;
 use metadata::mirror::{MirrorSettings, Selection};
 use metadata::tiering::INTERNAL_TOPICS;
 use serde::Serialize;
@@ -196,9 +197,5 @@ pub(super) fn summarize(names: &[String]) -> String {
     if names.len() <= NAMES_MAX {
         return names.join(", ");
     }
-    format!(
-        "{} and {} more",
-        names[..NAMES_MAX - 1].join(", "),
-        names.len() + 1 - NAMES_MAX
-    )
+    join_first(names, NAMES_MAX - 1)
 }
