@@ -11,6 +11,7 @@ use cli_io::address::Address;
 use cli_io::config_files::read_argument;
 use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
+use cli_io::terminal::list::join;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json, print_lines};
 use ids::properties::{parse_properties, render_property};
@@ -172,8 +173,7 @@ fn render(args: &CreateProfileArgs) -> Result<String, CliError> {
     }
     let pairs = parse_properties(&given).map_err(|error| usage(format!("{SOURCE}: {error}")))?;
     let mut keys = BTreeMap::from_iter(pairs);
-    let brokers: Vec<String> = brokers.iter().map(ToString::to_string).collect();
-    keys.insert(BOOTSTRAP_KEY.to_owned(), brokers.join(","));
+    keys.insert(BOOTSTRAP_KEY.to_owned(), join(brokers, ","));
     // The profile is used from any directory.
     for (key, value) in &mut keys {
         if key.ends_with(".location")

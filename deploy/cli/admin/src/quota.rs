@@ -7,6 +7,7 @@ use cli_client::quotas::{self, Limits, components, entity_text};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::quantity::{Unit, parse_integer, parse_number, parse_size};
+use cli_io::terminal::list::join;
 use cli_io::terminal::table::table;
 use cli_io::terminal::{Style, print, print_json, print_lines};
 use metadata::security::{EntityName, QuotaEntity, QuotaKey, Rate, canonical_ip};
@@ -225,11 +226,10 @@ fn to_json(entity: &QuotaEntity, limits: &Limits) -> Value {
 
 /// Formats quotas as `KEY=VALUE` pairs.
 pub fn limits_text(limits: &Limits) -> String {
-    let pairs: Vec<String> = limits
+    let pairs = limits
         .iter()
-        .map(|(key, rate)| format!("{}={}", key.name(), rate.get()))
-        .collect();
-    pairs.join(" ")
+        .map(|(key, rate)| format!("{}={}", key.name(), rate.get()));
+    join(pairs, " ")
 }
 
 fn parse_limit(text: &str) -> Result<(QuotaKey, Rate), String> {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
+use cli_io::terminal::list::join;
 use serde::Serialize;
 use wire::messages::consumer_group_describe::{self, TopicPartitions};
 use wire::messages::{
@@ -217,11 +218,10 @@ pub fn format_partitions(set: &PartitionSet) -> String {
     if set.is_empty() {
         return "-".to_owned();
     }
-    let topic = |(name, partitions): (&String, &BTreeSet<i32>)| {
-        let numbers: Vec<String> = partitions.iter().map(ToString::to_string).collect();
-        format!("{name}:{}", numbers.join(","))
-    };
-    set.iter().map(topic).collect::<Vec<_>>().join(" ")
+    let topics = set
+        .iter()
+        .map(|(name, partitions)| format!("{name}:{}", join(partitions, ",")));
+    join(topics, " ")
 }
 
 /// Returns the protocol that a member of a consumer group uses. Version 0 of the response does not report it.

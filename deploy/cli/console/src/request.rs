@@ -12,6 +12,7 @@ use cli_client::timeout::timeout;
 use percent_encoding::percent_decode_str;
 
 use cli_io::error::CliError;
+use cli_io::terminal::list::join;
 use host::{Clock as _, OsClock};
 use parking_lot::{Mutex, MutexGuard};
 
@@ -179,8 +180,7 @@ impl PageRequest {
     /// Renders a command for a shell, with the options that connect it to this cluster.
     pub fn command(&self, line: &CommandLine) -> Markup {
         let brokers = self.conn_config().brokers;
-        let bootstrap =
-            Vec::from_iter(brokers.iter().take(COMMAND_BROKERS_MAX).map(ToString::to_string)).join(",");
+        let bootstrap = join(brokers.iter().take(COMMAND_BROKERS_MAX), ",");
         let config = match &self.session.user {
             Some(_) => Some("client.properties".to_owned()),
             None => self

@@ -10,6 +10,7 @@ use cli_client::options::config_from_file;
 use cli_io::config_files::local_sources;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
+use cli_io::terminal::list::join;
 use config::{ClientSettings, JaasConfig, KerberosKeys, Secret, embed_keytab};
 
 use super::args::SourceArgs;
@@ -66,12 +67,9 @@ impl SourceArgs {
                     .map(|(key, value)| (key.to_owned(), value)),
             );
         }
-        let addresses: Vec<String> = flatten_lists(&self.source)
-            .iter()
-            .map(ToString::to_string)
-            .collect();
+        let addresses = flatten_lists(&self.source);
         if !addresses.is_empty() {
-            keys.insert(BOOTSTRAP.to_owned(), Secret::new(addresses.join(",")));
+            keys.insert(BOOTSTRAP.to_owned(), Secret::new(join(addresses, ",")));
         }
         if keys.contains_key(BOOTSTRAP) {
             Ok(keys)

@@ -34,8 +34,3 @@ pub fn or_dash(value: Option<impl ToString>) -> String {
     let text = value.map(|value| value.to_string()).unwrap_or_default();
     if text.is_empty() { "-".to_owned() } else { text }
 }
-
-/// Formats numbers as `0,1,2`.
-pub fn join_numbers<'a>(numbers: impl IntoIterator<Item = &'a i32>) -> String {
-    Vec::from_iter(numbers.into_iter().map(ToString::to_string)).join(",")
-}

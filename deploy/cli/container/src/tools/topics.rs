@@ -10,9 +10,9 @@ use cli_client::describe::{self, ConfigView, PartitionView, TopicView};
 use cli_client::options::parse_config_entry;
 use cli_client::reassignments::{self, Reassignments};
 use cli_io::error::CliError;
+use cli_io::terminal::list::join;
 use cli_io::terminal::{eprint, escape_control, print, print_verbatim};
 
-use super::columns::join_numbers;
 use super::connection::Connection;
 use super::pattern::TopicPattern;
 use super::usage::Tool;
@@ -205,10 +205,10 @@ fn print_topic(
                 partition
                     .leader
                     .map_or("none".to_owned(), |leader| leader.to_string()),
-                join_numbers(&partition.replicas),
-                join_numbers(&partition.in_sync),
-                join_numbers(partition.eligible_leaders.iter().flatten()),
-                join_numbers(partition.last_known_leaders.iter().flatten()),
+                join(&partition.replicas, ","),
+                join(&partition.in_sync, ","),
+                join(partition.eligible_leaders.iter().flatten(), ","),
+                join(partition.last_known_leaders.iter().flatten(), ","),
             ));
         }
     }

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 
 use super::escape::escape_control;
+use super::list::join;
 
 /// Formats a heading and rows, with two spaces between columns and no trailing spaces.
 pub fn table(heading: &[&str], rows: &[Vec<String>]) -> Vec<String> {
@@ -32,7 +33,7 @@ pub fn format_ids(list: &[i32]) -> String {
     if list.is_empty() {
         return "-".to_owned();
     }
-    list.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+    join(list, ",")
 }
 
 /// Formats a value that could not always be queried.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use cli_io::error::CliError;
 use cli_io::terminal::Style;
+use cli_io::terminal::list::join;
 use config::Role;
 use host::{Clock as _, OsClock};
 
@@ -92,11 +93,10 @@ fn check_sans_unchanged(
             sans
         };
         if sorted(&issued.certificate.sans) != sorted(sans) {
-            let present: Vec<String> = issued.certificate.sans.iter().map(ToString::to_string).collect();
             lines.push(format!(
                 "{subject} already has a certificate for {}; use --replace to create a new key and a \
                  certificate for the given names",
-                present.join(",")
+                join(&issued.certificate.sans, ",")
             ));
         }
     }

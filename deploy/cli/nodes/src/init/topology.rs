@@ -5,6 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_io::parse::CommaList;
+use cli_io::terminal::list::join;
 use config::{NodeId, Role};
 use ids::properties::{parse_properties, render_property};
 
@@ -70,7 +71,7 @@ impl Topology {
         if !controllers.is_empty() && hosts(controllers) != hosts(&self.controllers) {
             return Err(format!(
                 "its controllers are on {}; change the voters of a running cluster with `millrace controller`",
-                join(&self.controllers)
+                join(&self.controllers, " ")
             ));
         }
         if brokers.is_empty() {
@@ -91,7 +92,7 @@ impl Topology {
             return Err(format!(
                 "it was written for {missing}, which is not in the list; to add machines, list them after {}. \
                  To take back a machine that has never run, remove it from the end of the list in topology.properties",
-                join(&self.brokers)
+                join(&self.brokers, " ")
             ));
         }
         let added: Vec<Machine> = brokers
@@ -118,7 +119,7 @@ impl Topology {
 
     /// Returns the topology as a properties file.
     pub fn render(&self) -> String {
-        let list = |machines| join(machines).replace(' ', ",");
+        let list = |machines| join(machines, " ").replace(' ', ",");
         let lines = [
             "# The machines of this cluster, for `millrace cluster init`. Their order determines the node IDs.".to_owned(),
             render_property("cluster.id", &self.cluster_id),
@@ -231,11 +232,6 @@ fn hosts(machines: &[Machine]) -> BTreeSet<String> {
     machines.iter().map(|machine| machine.host.to_string()).collect()
 }
 
-fn join(machines: &[Machine]) -> String {
-    let words: Vec<String> = machines.iter().map(ToString::to_string).collect();
-    words.join(" ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -254,7 +250,7 @@ mod tests {
     fn controllers_go_to_different_racks() {
         let topology = topology("a1=a a2=a b1=b b2=b c1=c c2=c", "").unwrap();
 
-        assert_eq!(join(&topology.controllers), "a1=a b1=b c1=c");
+        assert_eq!(join(&topology.controllers, " "), "a1=a b1=b c1=c");
         assert!(topology.warnings().is_empty());
     }
 
@@ -274,8 +270,8 @@ mod tests {
 
         let extended = known.extend(&machines("d 2001:db8::1 b a"), &[]).unwrap();
 
-        assert_eq!(join(&extended.brokers), "a b 2001:db8::1 d");
-        assert_eq!(join(&extended.controllers), "a b 2001:db8::1");
+        assert_eq!(join(&extended.brokers, " "), "a b 2001:db8::1 d");
+        assert_eq!(join(&extended.controllers, " "), "a b 2001:db8::1");
     }
 
     #[test]

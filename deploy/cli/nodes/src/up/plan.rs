@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use cli_io::address::Address;
 use cli_io::config_files::local_sources;
+use cli_io::terminal::list::join;
 use cli_io::terminal::shell_quote;
 use cli_io::terminal::table::pluralize;
 use config::{
@@ -213,16 +214,13 @@ impl ClusterPlan {
     /// Returns the comma-separated addresses of the nodes of a role.
     pub fn addresses(&self, role: Role) -> String {
         let of_role = self.nodes.iter().filter(|node| node.role == role);
-        of_role
-            .map(|node| node.address.to_string())
-            .collect::<Vec<_>>()
-            .join(",")
+        join(of_role.map(|node| &node.address), ",")
     }
 
     /// Returns the comma-separated addresses of the SASL listeners.
     pub fn sasl_addresses(&self) -> String {
         let sasl_ports = self.nodes.iter().filter_map(|node| node.sasl_address.as_ref());
-        sasl_ports.map(ToString::to_string).collect::<Vec<_>>().join(",")
+        join(sasl_ports, ",")
     }
 
     /// Returns the path of the password user's `--command-config` file in a secure cluster.

@@ -13,6 +13,7 @@ use cli_client::timeout::timeout;
 use cli_client::{Cluster, describe, mirrors};
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
+use cli_io::terminal::list::join;
 use cli_records::range::records::RecordReader;
 use metadata::mirror::{MirrorSettings, MirrorState};
 use metadata::schema_registry::SCHEMAS_TOPIC;
@@ -56,7 +57,7 @@ pub async fn warnings(
     settings: &MirrorSettings,
     config: &ConnectionConfig,
 ) -> Vec<String> {
-    let address = Vec::from_iter(config.brokers.iter().map(ToString::to_string)).join(",");
+    let address = join(&config.brokers, ",");
     let compared = compare((local, source), settings, &address).await;
     compared.unwrap_or_else(|error| vec![unchecked(&error)])
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::temp_topic;
 use cli_io::error::CliError;
+use cli_io::terminal::list::join;
 use cli_nodes::up::args::UpArgs;
 use cli_nodes::up::orphans::exit_with_parent;
 use cli_nodes::up::plan::{ClusterPlan, Node, Role};
@@ -297,10 +298,7 @@ impl RunningCluster {
     /// Returns `bootstrap.servers`.
     pub fn bootstrap(&self) -> String {
         let brokers = self.plan.nodes.iter().filter(|node| node.role == Role::Broker);
-        brokers
-            .map(|node| node.address.to_string())
-            .collect::<Vec<_>>()
-            .join(",")
+        join(brokers.map(|node| &node.address), ",")
     }
 
     /// Returns the processes and endpoints to monitor during a load.

@@ -6,10 +6,11 @@ use cli_client::groups::{self, CLASSIC, CONSUMER, DEAD, GroupDescription};
 use cli_client::{Cluster, group_offsets};
 use cli_io::address::Address;
 use cli_io::error::CliError;
+use cli_io::terminal::list::join;
 use cli_io::terminal::{eprint, print};
 
 use super::args::GroupsArgs;
-use crate::tools::columns::{join_numbers, or_dash, print_table};
+use crate::tools::columns::{or_dash, print_table};
 
 /// Prints the offsets, the members or the state of a group.
 pub async fn run(cluster: &mut Cluster, group: &str, args: &GroupsArgs) -> Result<(), CliError> {
@@ -171,6 +172,6 @@ fn assignment<'a>(
 ) -> String {
     let topics = topics
         .into_iter()
-        .map(|(name, partitions)| format!("{name}:{}", join_numbers(partitions)));
+        .map(|(name, partitions)| format!("{name}:{}", join(partitions, ",")));
     or_dash(Some(Vec::from_iter(topics).join(";")))
 }

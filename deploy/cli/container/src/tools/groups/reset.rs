@@ -9,11 +9,12 @@ use cli_client::errors::collect_errors;
 use cli_client::{Cluster, groups};
 use cli_io::config_files::read_argument;
 use cli_io::error::CliError;
+use cli_io::terminal::list::join;
 use cli_io::terminal::{eprint, print};
 
 use super::args::GroupsArgs;
 use super::describe::check_type;
-use crate::tools::columns::{join_numbers, print_table};
+use crate::tools::columns::print_table;
 use crate::tools::usage::Tool;
 
 /// A line of `--export`. It has no group if the command was given only one.
@@ -125,7 +126,7 @@ async fn reset_group(
 
 fn topic_option(selector: &TopicSelector) -> String {
     match &selector.partitions {
-        Some(partitions) => format!("--topic={}:{}", selector.topic, join_numbers(partitions)),
+        Some(partitions) => format!("--topic={}:{}", selector.topic, join(partitions, ",")),
         None => format!("--topic={}", selector.topic),
     }
 }
