@@ -50,9 +50,7 @@ fn find_files(dir: &Path) -> Result<Vec<TruncatedFile>, CliError> {
     let list =
         |dir: &Path| TruncatedFile::list(&OsDisk, dir).map_err(|fault| CliError::Failed(fault.to_string()));
     let mut files = list(dir)?;
-    let entries = OsDisk
-        .list(dir)
-        .map_err(|error| CliError::io(&dir.display().to_string(), &error))?;
+    let entries = OsDisk.list(dir).map_err(|error| CliError::at_path(dir, &error))?;
     let is_broker_file = |name: &str| name == "meta.properties" || name == "partition.metadata";
     if files.is_empty() && !entries.iter().any(|entry| is_broker_file(&entry.name)) {
         return Err(CliError::Failed(format!(

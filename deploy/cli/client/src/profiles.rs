@@ -2,7 +2,7 @@
 //! Every change replaces or deletes whole files, so concurrent commands need no lock.
 
 use std::collections::BTreeMap;
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use cli_io::address::Address;
@@ -101,7 +101,7 @@ impl ProfileStore {
     pub fn names(&self) -> Result<Vec<String>, CliError> {
         let entries = match OsDisk.list(&self.0) {
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-            listed => listed.map_err(|error| io_error(&self.0, &error))?,
+            listed => listed.map_err(|error| CliError::at_path(&self.0, &error))?,
         };
         let stems = entries.iter().filter_map(|entry| entry.name.strip_suffix(SUFFIX));
         let mut names: Vec<String> = stems.map(str::to_owned).collect();
@@ -171,15 +171,17 @@ impl ProfileStore {
             self.set_current(NO_PROFILE)?;
         }
         let path = self.path(name);
-        OsDisk.remove_file(&path).map_err(|error| io_error(&path, &error))
+        OsDisk
+            .remove_file(&path)
+            .map_err(|error| CliError::at_path(&path, &error))
     }
 
     fn write(&self, path: &Path, text: &str) -> Result<(), CliError> {
         host::create_files_as_private();
         OsDisk
             .create_dir_all(&self.0)
-            .map_err(|error| io_error(&self.0, &error))?;
-        host::publish_private_file(path, text.as_bytes()).map_err(|error| io_error(path, &error))
+            .map_err(|error| CliError::at_path(&self.0, &error))?;
+        host::publish_private_file(path, text.as_bytes()).map_err(|error| CliError::at_path(path, &error))
     }
 }
 
@@ -193,8 +195,4 @@ fn read_optional(path: &Path) -> Result<Option<String>, CliError> {
 
 fn invalid(path: &Path, reason: &str) -> CliError {
     CliError::Usage(vec![format!("{}: {reason}", path.display())])
-}
-
-fn io_error(path: &Path, error: &io::Error) -> CliError {
-    CliError::io(&path.display().to_string(), error)
 }

@@ -31,7 +31,7 @@ impl PendingFormat {
                 CliError::Failed(format!("{} is damaged; recreate the container", path.display()))
             }),
             Err(error) if error.kind() == ErrorKind::NotFound => Ok(Self::default()),
-            Err(error) => Err(CliError::io(&path.display().to_string(), &error)),
+            Err(error) => Err(CliError::at_path(&path, &error)),
         }
     }
 
@@ -43,8 +43,7 @@ impl PendingFormat {
         self.scram_credentials.sort();
         self.scram_credentials.dedup();
         let text = serde_json::to_vec(&self).expect("strings can be serialised");
-        host::publish_private_file(&path, &text)
-            .map_err(|error| CliError::io(&path.display().to_string(), &error))
+        host::publish_private_file(&path, &text).map_err(|error| CliError::at_path(&path, &error))
     }
 }
 

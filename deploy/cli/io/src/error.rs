@@ -1,6 +1,8 @@
 //! The CLI's errors and exit codes. Scripts rely on the codes: 0 is success, 1 is a rejection or failure, 2 is an
 //! invalid command or failed precondition, 3 is a negative result, and 141 means that standard output was closed.
 
+use std::path::Path;
+
 use wire::ApiKey;
 
 use crate::address::Address;
@@ -139,5 +141,10 @@ impl CliError {
     /// Wraps an I/O error with its context.
     pub fn io(what: &str, error: &std::io::Error) -> Self {
         Self::Failed(format!("{what}: {error}"))
+    }
+
+    /// Wraps an I/O error with the path that it concerns.
+    pub fn at_path(path: &Path, error: &std::io::Error) -> Self {
+        Self::Failed(format!("{}: {error}", path.display()))
     }
 }

@@ -61,7 +61,7 @@ pub fn run(args: &ImportArgs, style: Style) -> Result<(), CliError> {
         );
         return Err(CliError::Usage(vec![line]));
     }
-    let failed = |path: &Path, error| CliError::io(&path.display().to_string(), &error);
+    let failed = |path: &Path, error| CliError::at_path(path, &error);
     if args.dry_run {
         report(&imported, &[], style);
         for path in &paths {

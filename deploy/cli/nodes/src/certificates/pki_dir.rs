@@ -10,7 +10,7 @@
 //! These files are the only state. Keys are created on request, and [`PkiDir::sync_derived_files`] derives everything
 //! else from them, so an interrupted command can be run again to finish.
 
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -90,7 +90,9 @@ impl PkiDir {
         };
         let next = read(NEXT_CA_FILE)?;
         let mut issued = Vec::new();
-        let entries = OsDisk.list(&dir).map_err(|error| io_error(&dir, &error))?;
+        let entries = OsDisk
+            .list(&dir)
+            .map_err(|error| CliError::at_path(&dir, &error))?;
         for entry in entries.iter().filter(|entry| entry.kind == EntryKind::Directory) {
             // Folders with other names do not belong to this tool.
             if let Ok(subject) = entry.name.parse::<Subject>() {
@@ -126,7 +128,9 @@ impl PkiDir {
     /// I/O errors.
     pub fn has_ca(dir: &Path) -> Result<bool, CliError> {
         let path = dir.join(CA_DIR).join(CA_FILE);
-        OsDisk.exists(&path).map_err(|error| io_error(&path, &error))
+        OsDisk
+            .exists(&path)
+            .map_err(|error| CliError::at_path(&path, &error))
     }
 
     /// Creates a CA if there is none, then calls [`Self::open`].
@@ -250,7 +254,7 @@ impl PkiDir {
         if self.is_writable() {
             make_dir(&folder)?;
             let path = folder.join(properties::KEYSTORE);
-            replace_private_file(&path, pem.as_bytes()).map_err(|error| io_error(&path, &error))?;
+            replace_private_file(&path, pem.as_bytes()).map_err(|error| CliError::at_path(&path, &error))?;
         }
         self.issued.retain(|issued| issued.subject != *subject);
         self.issued.push(parse_issued(folder, subject.clone(), pem)?);
@@ -285,7 +289,7 @@ impl PkiDir {
             let renamed = OsDisk.rename(&folder.join(NEXT_CA_FILE), &folder.join(CA_FILE));
             renamed
                 .and_then(|()| OsDisk.sync_dir(&folder))
-                .map_err(|error| io_error(&folder, &error))?;
+                .map_err(|error| CliError::at_path(&folder, &error))?;
         }
         self.ca = next;
         Ok(())
@@ -321,7 +325,7 @@ impl PkiDir {
     fn write_if_changed(&self, path: &Path, text: &str) -> Result<bool, CliError> {
         let is_new = read_optional(path)?.as_deref() != Some(text);
         if is_new && self.is_writable() {
-            replace_file(&OsDisk, path, text.as_bytes()).map_err(|error| io_error(path, &error))?;
+            replace_file(&OsDisk, path, text.as_bytes()).map_err(|error| CliError::at_path(path, &error))?;
         }
         Ok(is_new)
     }
@@ -362,7 +366,7 @@ fn generate_ca(now: WallMs, validity: Duration) -> Result<CertificateAuthority, 
 
 fn write_ca(dir: &Path, name: &str, ca: &CertificateAuthority) -> Result<(), CliError> {
     let path = dir.join(CA_DIR).join(name);
-    replace_private_file(&path, ca.pem().as_bytes()).map_err(|error| io_error(&path, &error))
+    replace_private_file(&path, ca.pem().as_bytes()).map_err(|error| CliError::at_path(&path, &error))
 }
 
 fn lock_dir(dir: &Path) -> Result<LockGuard, CliError> {
@@ -372,7 +376,7 @@ fn lock_dir(dir: &Path) -> Result<LockGuard, CliError> {
             "{}: another command is changing the certificates in this directory; retry when it has finished",
             dir.display()
         )),
-        _ => io_error(&path, &error),
+        _ => CliError::at_path(&path, &error),
     })
 }
 
@@ -382,14 +386,14 @@ fn make_dir(dir: &Path) -> Result<(), CliError> {
         Some(parent) => OsDisk.sync_dir(parent),
         None => Ok(()),
     });
-    created.map_err(|error| io_error(dir, &error))
+    created.map_err(|error| CliError::at_path(dir, &error))
 }
 
 fn read_optional(path: &Path) -> Result<Option<String>, CliError> {
     match OsDisk.read_file(path, FILE_BYTES_MAX) {
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(io_error(path, &error)),
+        Err(error) => Err(CliError::at_path(path, &error)),
     }
 }
 
@@ -397,10 +401,6 @@ fn absolute(dir: &Path) -> Result<PathBuf, CliError> {
     let here = std::env::current_dir()
         .map_err(|error| CliError::io("cannot determine the current directory", &error))?;
     Ok(here.join(dir).components().collect())
-}
-
-fn io_error(path: &Path, error: &io::Error) -> CliError {
-    CliError::Failed(format!("{}: {error}", path.display()))
 }
 
 fn corrupt_file_error(path: &Path, reason: &str) -> CliError {

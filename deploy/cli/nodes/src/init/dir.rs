@@ -11,7 +11,7 @@
 //!
 //! A run creates what is missing and updates the copies. It never changes a configuration file, which is the operator's.
 
-use std::io::{self, ErrorKind};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use cli_io::error::CliError;
@@ -56,7 +56,7 @@ impl ClusterDir {
         }
         let entries = match OsDisk.list(&self.path) {
             Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-            listed => listed.map_err(|error| io_error(&self.path, &error))?,
+            listed => listed.map_err(|error| CliError::at_path(&self.path, &error))?,
         };
         if entries.is_empty() {
             return Ok(None);
@@ -89,7 +89,7 @@ impl ClusterDir {
                 self.changed.push(to.to_owned());
                 Ok(())
             }
-            None => Err(io_error(from, &ErrorKind::NotFound.into())),
+            None => Err(CliError::at_path(from, &ErrorKind::NotFound.into())),
         }
     }
 
@@ -104,8 +104,8 @@ impl ClusterDir {
         let parent = path.parent().expect("every file is in the directory");
         OsDisk
             .create_dir_all(parent)
-            .map_err(|error| io_error(parent, &error))?;
-        host::replace_private_file(path, text.as_bytes()).map_err(|error| io_error(path, &error))
+            .map_err(|error| CliError::at_path(parent, &error))?;
+        host::replace_private_file(path, text.as_bytes()).map_err(|error| CliError::at_path(path, &error))
     }
 }
 
@@ -113,10 +113,6 @@ fn read(path: &Path) -> Result<Option<String>, CliError> {
     match host::read_config_file(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(io_error(path, &error)),
+        Err(error) => Err(CliError::at_path(path, &error)),
     }
-}
-
-fn io_error(path: &Path, error: &io::Error) -> CliError {
-    CliError::io(&path.display().to_string(), error)
 }

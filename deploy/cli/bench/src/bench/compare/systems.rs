@@ -329,7 +329,7 @@ impl RunningCluster {
             let log_dir = node.data_dir();
             let entries = OsDisk
                 .list(&log_dir)
-                .map_err(|error| CliError::io(&log_dir.display().to_string(), &error))?;
+                .map_err(|error| CliError::at_path(&log_dir, &error))?;
             let replicas = entries.iter().filter(|entry| entry.name.starts_with(&prefix));
             found.extend(replicas.map(|entry| log_dir.join(&entry.name)));
         }
@@ -401,9 +401,7 @@ impl RunningCluster {
 
 fn remove_dir(dir: &Path) -> Result<(), CliError> {
     match OsDisk.remove_dir_all(dir) {
-        Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-            Err(CliError::io(&dir.display().to_string(), &error))
-        }
+        Err(error) if error.kind() != std::io::ErrorKind::NotFound => Err(CliError::at_path(dir, &error)),
         _ => Ok(()),
     }
 }
@@ -413,5 +411,5 @@ fn write_file(path: &Path, text: &str) -> Result<(), CliError> {
     let written = OsDisk
         .create_dir_all(dir)
         .and_then(|()| replace_file(&OsDisk, path, text.as_bytes()));
-    written.map_err(|error| CliError::io(&path.display().to_string(), &error))
+    written.map_err(|error| CliError::at_path(path, &error))
 }

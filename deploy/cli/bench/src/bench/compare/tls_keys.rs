@@ -42,7 +42,7 @@ impl TlsKeys {
             .and_then(|()| replace_file(&OsDisk, &self.file("broker.pem"), both.as_bytes()))
             .and_then(|()| replace_file(&OsDisk, &self.file("trusted.pem"), certificate.as_bytes()))
             .and_then(|()| replace_file(&OsDisk, &self.file("client.properties"), client.as_bytes()));
-        written.map_err(|error| CliError::io(&self.dir.display().to_string(), &error))
+        written.map_err(|error| CliError::at_path(&self.dir, &error))
     }
 
     /// Deletes the files, if they exist.
@@ -51,9 +51,7 @@ impl TlsKeys {
     /// I/O errors.
     pub fn remove(&self) -> Result<(), CliError> {
         match OsDisk.remove_dir_all(&self.dir) {
-            Err(error) if error.kind() != ErrorKind::NotFound => {
-                Err(CliError::io(&self.dir.display().to_string(), &error))
-            }
+            Err(error) if error.kind() != ErrorKind::NotFound => Err(CliError::at_path(&self.dir, &error)),
             _ => Ok(()),
         }
     }

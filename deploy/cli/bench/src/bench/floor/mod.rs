@@ -37,7 +37,7 @@ pub async fn run(
     load: &LoadSpec,
 ) -> Result<LoadResult, CliError> {
     let dir = dir.join(format!("floor-{}", std::process::id()));
-    let dir_error = |error| CliError::io(&dir.display().to_string(), &error);
+    let dir_error = |error| CliError::at_path(&dir, &error);
     OsDisk.create_dir_all(&dir).map_err(dir_error)?;
     let mut load = load.clone();
     // The process does not parse requests, so it responds to each.

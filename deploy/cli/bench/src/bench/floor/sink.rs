@@ -39,7 +39,7 @@ pub fn run(args: &SinkArgs) -> Result<(), CliError> {
     };
     let synced_copies = if args.sync { args.copies } else { 0 };
     let synced = SyncedFiles::create(&args.dir, synced_copies);
-    let synced = &synced.map_err(|error| CliError::io(&args.dir.display().to_string(), &error))?;
+    let synced = &synced.map_err(|error| CliError::at_path(&args.dir, &error))?;
     thread::scope(|scope| {
         for copy in 0..synced_copies {
             scope.spawn(move || report(synced.keep_syncing(copy)));

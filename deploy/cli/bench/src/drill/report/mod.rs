@@ -62,7 +62,7 @@ impl Report {
         }
         if let Some(HtmlOutput::File(path)) = page {
             let written = replace_file(&OsDisk, &path, html::page(self).as_bytes());
-            written.map_err(|error| CliError::io(&path.display().to_string(), &error))?;
+            written.map_err(|error| CliError::at_path(&path, &error))?;
         }
         if self.failures.is_empty() {
             Ok(())
