@@ -87,12 +87,12 @@ pub fn run(command: &ProfileCommand, style: Style) -> Result<(), CliError> {
         ProfileCommand::Create(args) => {
             let name = &args.profile.name;
             if name == NO_PROFILE {
-                return Err(usage(format!(
+                return Err(CliError::usage(format!(
                     "{NO_PROFILE} stands for no profile; choose another name"
                 )));
             }
             if !args.replace && store.names()?.contains(name) {
-                return Err(usage(format!(
+                return Err(CliError::usage(format!(
                     "profile {name} exists; add --replace, or choose another name"
                 )));
             }
@@ -167,11 +167,11 @@ fn render(args: &CreateProfileArgs) -> Result<String, CliError> {
         brokers = flatten_lists(&args.brokers);
     }
     if brokers.is_empty() {
-        return Err(usage(format!(
+        return Err(CliError::usage(format!(
             "name the cluster with --bootstrap, or with {BOOTSTRAP_KEY} in {SOURCE}"
         )));
     }
-    let pairs = parse_properties(&given).map_err(|error| usage(format!("{SOURCE}: {error}")))?;
+    let pairs = parse_properties(&given).map_err(|error| CliError::usage(format!("{SOURCE}: {error}")))?;
     let mut keys = BTreeMap::from_iter(pairs);
     keys.insert(BOOTSTRAP_KEY.to_owned(), join(brokers, ","));
     // The profile is used from any directory.
@@ -220,10 +220,6 @@ fn list(store: &ProfileStore, names: &[String], style: Style) -> Result<(), CliE
         )),
     }
     loaded
-}
-
-fn usage(problem: String) -> CliError {
-    CliError::Usage(vec![problem])
 }
 
 #[cfg(test)]

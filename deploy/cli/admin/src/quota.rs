@@ -132,7 +132,7 @@ pub fn run(command: &QuotaCommand, style: Style) -> CommandFuture<'_> {
 }
 
 async fn execute(command: &QuotaCommand, style: Style) -> Result<(), CliError> {
-    let parse = |entity: &EntityArgs| entity.entity().map_err(|reason| CliError::Usage(vec![reason]));
+    let parse = |entity: &EntityArgs| entity.entity().map_err(CliError::usage);
     let (QuotaCommand::Set { at, .. } | QuotaCommand::List { at } | QuotaCommand::Delete { at, .. }) =
         command;
     let connect = async || Ok::<_, CliError>(Client::connect(&at.conn_config()?).await?);

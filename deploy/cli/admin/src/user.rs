@@ -91,7 +91,7 @@ async fn set(args: &SetUserArgs, style: Style) -> Result<(), CliError> {
         (None, Some(name)) => password_from_variable(name),
         (None, None) => password_from_prompt(),
     };
-    let password = password.map_err(|reason| CliError::Usage(vec![reason]))?;
+    let password = password.map_err(CliError::usage)?;
     let chosen = ScramMechanism::ALL
         .into_iter()
         .filter(|mechanism| args.mechanism.is_none_or(|only| only == *mechanism));

@@ -47,9 +47,7 @@ impl OffsetSpec {
             | (Self::BeforeLatest(high), Self::BeforeLatest(low))
                 if high < low =>
             {
-                Err(CliError::Usage(vec![
-                    "--until is before --offset; swap them".to_owned(),
-                ]))
+                Err(CliError::usage("--until is before --offset; swap them"))
             }
             _ => Ok(()),
         }

@@ -220,8 +220,7 @@ pub fn load_client_config_with(
     let mut sources = Vec::new();
     if let Some(path) = path {
         sources.push(path.display().to_string());
-        text = host::read_config_file(path)
-            .map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))?;
+        text = host::read_config_file(path).map_err(|error| CliError::invalid_file(path, error))?;
     }
     for (name, value) in environment {
         if let Some(key) = name.strip_prefix(CLIENT_ENV_PREFIX)

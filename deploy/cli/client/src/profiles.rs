@@ -65,8 +65,9 @@ pub fn current() -> Result<Option<String>, CliError> {
     let Some(text) = read_optional(&path)? else {
         return Ok(None);
     };
-    let name = parse_name(&text)
-        .map_err(|reason| invalid(&path, &format!("{reason}; run `millrace profile use NAME`")))?;
+    let name = parse_name(&text).map_err(|reason| {
+        CliError::invalid_file(&path, format!("{reason}; run `millrace profile use NAME`"))
+    })?;
     Ok(Some(name).filter(|name| name != NO_PROFILE))
 }
 
@@ -83,9 +84,9 @@ impl ProfileStore {
         };
         match dir("XDG_CONFIG_HOME").or_else(|| Some(dir("HOME")?.join(".config"))) {
             Some(base) => Ok(Self(base.join("millrace/profiles"))),
-            None => Err(CliError::Usage(vec![
-                "profiles need an absolute path in XDG_CONFIG_HOME or HOME".to_owned(),
-            ])),
+            None => Err(CliError::usage(
+                "profiles need an absolute path in XDG_CONFIG_HOME or HOME",
+            )),
         }
     }
 
@@ -117,9 +118,9 @@ impl ProfileStore {
         if self.names()?.iter().any(|stored| stored == name) {
             return Ok(());
         }
-        Err(CliError::Usage(vec![format!(
+        Err(CliError::usage(format!(
             "there is no profile {name}; `millrace profile list` lists the profiles"
-        )]))
+        )))
     }
 
     /// Reads a profile.
@@ -130,12 +131,12 @@ impl ProfileStore {
         self.require(name)?;
         let path = self.path(name);
         let pairs = parse_properties(&read_optional(&path)?.unwrap_or_default());
-        let mut keys = BTreeMap::from_iter(pairs.map_err(|error| invalid(&path, &error.to_string()))?);
+        let mut keys = BTreeMap::from_iter(pairs.map_err(|error| CliError::invalid_file(&path, error))?);
         let bootstrap = keys.remove(BOOTSTRAP_KEY).unwrap_or_default();
         if let Err(reason) = bootstrap.parse::<CommaList<Address>>() {
-            return Err(invalid(
+            return Err(CliError::invalid_file(
                 &path,
-                &format!("{BOOTSTRAP_KEY}: {reason}; correct the file, or delete the profile"),
+                format!("{BOOTSTRAP_KEY}: {reason}; correct the file, or delete the profile"),
             ));
         }
         Ok(Profile {
@@ -189,10 +190,6 @@ fn read_optional(path: &Path) -> Result<Option<String>, CliError> {
     match host::read_config_file(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(invalid(path, &error.to_string())),
+        Err(error) => Err(CliError::invalid_file(path, error)),
     }
-}
-
-fn invalid(path: &Path, reason: &str) -> CliError {
-    CliError::Usage(vec![format!("{}: {reason}", path.display())])
 }

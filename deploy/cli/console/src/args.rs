@@ -152,8 +152,7 @@ fn profile_name(command_config: &Path) -> Option<String> {
 }
 
 fn read_token(path: &Path) -> Result<Secret, CliError> {
-    let invalid =
-        |reason: String| CliError::Usage(vec![format!("--token-file {}: {reason}", path.display())]);
+    let invalid = |reason: String| CliError::usage(format!("--token-file {}: {reason}", path.display()));
     let text = host::read_config_file(path).map_err(|error| invalid(error.to_string()))?;
     match text.trim() {
         token if token.len() >= TOKEN_LENGTH_MIN => Ok(Secret::new(token)),
@@ -181,5 +180,5 @@ fn open_keystore(path: &Path) -> Result<Arc<Tls>, CliError> {
     // No client certificate is verified, but an image may lack the system's trust store, which is the default.
     settings.key_store = Some(store(path.to_owned()));
     settings.trust_store = Some(store(chain));
-    Tls::open(&settings).map_err(|error| CliError::Usage(vec![format!("--tls-keystore: {error}")]))
+    Tls::open(&settings).map_err(|error| CliError::usage(format!("--tls-keystore: {error}")))
 }

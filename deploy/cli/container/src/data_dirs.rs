@@ -64,18 +64,17 @@ impl Mounts {
 /// # Errors
 /// A directory has Kafka's data, or the controller would not find its own.
 pub fn check(dirs: &[String], controller_dir: Option<&Path>) -> Result<(), CliError> {
-    let refuse = |reason: String| CliError::Usage(vec![reason]);
     for dir in dirs {
         // Every release of Kafka has this file in the directory itself.
         let is_of_kafka = OsDisk
             .exists(&Path::new(dir).join("meta.properties"))
             .map_err(|error| {
-                refuse(format!(
+                CliError::usage(format!(
                     "{dir}: {error}; let the container's user read and write it"
                 ))
             })?;
         if is_of_kafka {
-            return Err(refuse(format!(
+            return Err(CliError::usage(format!(
                 "{dir} has the data of Apache Kafka, which Millrace neither reads nor changes; mount an empty volume there, \
                  and copy the topics with `millrace mirror` if you need them"
             )));
@@ -83,7 +82,7 @@ pub fn check(dirs: &[String], controller_dir: Option<&Path>) -> Result<(), CliEr
         if has_node(dir, Role::Controller)
             && controller_dir.is_some_and(|own| own.parent() != Some(Path::new(dir)))
         {
-            return Err(refuse(format!(
+            return Err(CliError::usage(format!(
                 "{dir} has the metadata log, but the controller would start a new one elsewhere; list that directory first \
                  in log.dirs, or set metadata.log.dir to it"
             )));

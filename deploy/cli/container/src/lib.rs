@@ -40,7 +40,7 @@ pub enum ContainerCommand {
 pub fn run(command: &ContainerCommand, style: Style) -> CommandFuture<'_> {
     if style == Style::Json {
         let reason = "`container` prints what scripts expect from Kafka, and no JSON; remove --json";
-        return Box::pin(async { Err(CliError::Usage(vec![reason.to_owned()])) });
+        return Box::pin(async move { Err(CliError::usage(reason)) });
     }
     match command {
         ContainerCommand::Run(args) => Box::pin(supervise::run(args)),

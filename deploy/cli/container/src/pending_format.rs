@@ -37,8 +37,8 @@ impl PendingFormat {
 
     /// Replaces the stored settings.
     pub fn store(mut self) -> Result<(), CliError> {
-        let path = path()
-            .ok_or_else(|| CliError::Usage(vec![format!("set {VARIABLE} to a file that can be created")]))?;
+        let path =
+            path().ok_or_else(|| CliError::usage(format!("set {VARIABLE} to a file that can be created")))?;
         // A restarted container adds the same ones again.
         self.scram_credentials.sort();
         self.scram_credentials.dedup();

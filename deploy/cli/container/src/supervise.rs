@@ -155,7 +155,7 @@ fn exit_error(role: Role, status: io::Result<ExitStatus>) -> CliError {
         role.name()
     );
     if is_misconfigured {
-        CliError::Usage(vec![message])
+        CliError::usage(message)
     } else {
         CliError::Failed(message)
     }
@@ -263,7 +263,7 @@ fn topic_requests(plan: &ContainerPlan) -> Result<Vec<CreateTopicArgs>, CliError
     let Some(open) = listeners.find(|listener| listener.tls.is_none() && listener.sasl.is_none()) else {
         let reason =
             "KAFKA_CREATE_TOPICS needs a PLAINTEXT listener; create the topics with kafka-topics instead";
-        return Err(CliError::Usage(vec![reason.to_owned()]));
+        return Err(CliError::usage(reason));
     };
     let host = open
         .bind

@@ -19,7 +19,7 @@ pub fn local_sources(env: &[(String, String)]) -> ConfigSources<'_> {
 /// # Errors
 /// Returns a usage error (exit code 2) that names the file.
 pub fn read_argument(path: &Path) -> Result<String, CliError> {
-    read_file(path).map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))
+    read_file(path).map_err(|error| CliError::invalid_file(path, error))
 }
 
 fn read_file(path: &Path) -> Result<String, String> {

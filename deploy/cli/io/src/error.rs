@@ -1,6 +1,7 @@
 //! The CLI's errors and exit codes. Scripts rely on the codes: 0 is success, 1 is a rejection or failure, 2 is an
 //! invalid command or failed precondition, 3 is a negative result, and 141 means that standard output was closed.
 
+use std::fmt::Display;
 use std::path::Path;
 
 use wire::ApiKey;
@@ -136,6 +137,16 @@ impl CliError {
             self,
             Self::Client(ClientError::Unreachable(_) | ClientError::NoResponse { .. })
         )
+    }
+
+    /// Returns a usage error with one problem.
+    pub fn usage(problem: impl Into<String>) -> Self {
+        Self::Usage(vec![problem.into()])
+    }
+
+    /// Returns a usage error about a file that the command names.
+    pub fn invalid_file(path: &Path, problem: impl Display) -> Self {
+        Self::usage(format!("{}: {problem}", path.display()))
     }
 
     /// Wraps an I/O error with its context.

@@ -80,7 +80,7 @@ fn select(matches: &ArgMatches) -> Result<Option<String>, CliError> {
     if named.is_some() || is_given(COMMAND_CONFIG) || is_given(CONTROLLERS) {
         return Ok(named.cloned());
     }
-    let invalid = |reason| CliError::Usage(vec![format!("{PROFILE_VARIABLE}: {reason}")]);
+    let invalid = |reason| CliError::usage(format!("{PROFILE_VARIABLE}: {reason}"));
     let named = host::env_var(PROFILE_VARIABLE).map(|name| parse_name(&name).map_err(invalid));
     let variable = CONNECTION_VARIABLES
         .into_iter()

@@ -88,14 +88,14 @@ impl AclArgs {
     pub fn to_filters(&self) -> Result<Vec<AclFilter>, CliError> {
         if self.producer || self.consumer {
             let line = "--all removes ACLs regardless of their operations; omit --producer and --consumer";
-            return Err(CliError::Usage(vec![line.to_owned()]));
+            return Err(CliError::usage(line));
         }
         let patterns = self.on.patterns();
         let principals = self.principals();
         if patterns.is_empty() && principals.is_empty() {
             let line = "--all requires a principal (--allow, --deny) or a resource (such as --topic); it cannot \
              remove every ACL";
-            return Err(CliError::Usage(vec![line.to_owned()]));
+            return Err(CliError::usage(line));
         }
         let mut filters = vec![AclFilter::default()];
         filters = expand_filters(&filters, &patterns, restrict_to_resource);

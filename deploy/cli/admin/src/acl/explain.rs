@@ -44,7 +44,7 @@ impl ExplainAclArgs {
     /// # Errors
     /// Returns a usage error (exit code 2) otherwise.
     pub fn validate(&self) -> Result<AuthorizationQuery, CliError> {
-        let invalid = |line: String| Err(CliError::Usage(vec![line]));
+        let invalid = |line: String| Err(CliError::usage(line));
         let patterns = self.on.patterns();
         let [resource] = patterns.as_slice() else {
             return invalid(
@@ -250,10 +250,10 @@ impl AuthorizationQuery {
         };
         match acls.iter().find(applies) {
             None => Ok(IpAddr::V4(Ipv4Addr::LOCALHOST)),
-            Some(acl) => Err(CliError::Usage(vec![format!(
+            Some(acl) => Err(CliError::usage(format!(
                 "the result depends on the client address because of the ACL \"{}\"; specify --from ADDRESS",
                 format::summaries([acl]).concat()
-            )])),
+            ))),
         }
     }
 

@@ -56,9 +56,7 @@ async fn execute(args: &AuditArgs, style: Style) -> Result<(), CliError> {
         .zip(args.filter.until)
         .is_some_and(|(since, until)| until <= since)
     {
-        return Err(CliError::Usage(vec![
-            "--until must be later than --since".to_owned(),
-        ]));
+        return Err(CliError::usage("--until must be later than --since"));
     }
     let mut search = Search {
         filter: &args.filter,

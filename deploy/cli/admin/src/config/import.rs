@@ -59,7 +59,7 @@ pub fn run(args: &ImportArgs, style: Style) -> Result<(), CliError> {
             "{} exists; choose another directory with --out, or use --force",
             path.display()
         );
-        return Err(CliError::Usage(vec![line]));
+        return Err(CliError::usage(line));
     }
     let failed = |path: &Path, error| CliError::at_path(path, &error);
     if args.dry_run {
@@ -91,7 +91,7 @@ fn import(args: &ImportArgs) -> Result<ImportedConfig, CliError> {
     let read = |path: &Option<PathBuf>| path.as_deref().map(read_argument).transpose();
     let env = match read(&args.env_file)? {
         Some(text) => {
-            env_file::parse(&text).map_err(|reason| CliError::Usage(vec![format!("--env-file, {reason}")]))?
+            env_file::parse(&text).map_err(|reason| CliError::usage(format!("--env-file, {reason}")))?
         }
         None if args.env => host::env_vars(),
         None => Vec::new(),

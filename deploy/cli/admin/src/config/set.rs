@@ -85,9 +85,9 @@ pub async fn alter(
 ) -> Result<AlterResultView, CliError> {
     let configs = alterable_configs(change);
     if configs.is_empty() {
-        return Err(CliError::Usage(vec![
-            "nothing to change: specify KEY=VALUE, --delete, --append or --subtract".into(),
-        ]));
+        return Err(CliError::usage(
+            "nothing to change: specify KEY=VALUE, --delete, --append or --subtract",
+        ));
     }
     let changes = configs.len();
     let validate_only = mode != ApplyMode::Apply;

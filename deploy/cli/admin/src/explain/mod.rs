@@ -245,14 +245,13 @@ async fn explain_kind(
     let Some(name) = args.name.as_deref() else {
         return Ok(explain_unnamed(kind, &view));
     };
-    let invalid = |reason: String| CliError::Usage(vec![reason]);
     let node_id = |role: &str| {
         let id = name.trim().parse();
-        id.map_err(|_| invalid(format!("{name:?} is not a valid {role} id")))
+        id.map_err(|_| CliError::usage(format!("{name:?} is not a valid {role} id")))
     };
     let history = || load_history(quorum);
     let (mut explanation, image, broker) = match kind {
-        ExplainKind::Balancer => return Err(invalid("`explain balancer` takes no name".to_owned())),
+        ExplainKind::Balancer => return Err(CliError::usage("`explain balancer` takes no name")),
         ExplainKind::Controller => {
             let explanation = controllers::explain_controller(&view, node_id("controller")?);
             return Ok(ExplanationView::new(explanation));
@@ -315,7 +314,7 @@ async fn explain_feature(
     name: &str,
 ) -> Result<ExplanationView, CliError> {
     let (image, trail) = load_history(quorum).await?;
-    let unknown = || CliError::Usage(vec![parse_level(name, "").err().unwrap_or_default()]);
+    let unknown = || CliError::usage(parse_level(name, "").err().unwrap_or_default());
     let found = explain::feature(&image, &trail, &quorum.supported_features(), name);
     let mut explanation = found.ok_or_else(unknown)?;
     controllers::add_missing_leader(&mut explanation, view);
@@ -350,7 +349,7 @@ fn tiering_subject(kind: ExplainKind, name: &str) -> Option<Subject> {
 }
 
 fn explain_partition(image: &Image, trail: &EventIndex, name: &str) -> Result<Explanation, CliError> {
-    let (topic, index) = parse_partition(name).map_err(|reason| CliError::Usage(vec![reason]))?;
+    let (topic, index) = parse_partition(name).map_err(CliError::usage)?;
     let Some(found) = image.topic_by_name(&topic) else {
         return Ok(explain::topic(image, trail, &topic));
     };

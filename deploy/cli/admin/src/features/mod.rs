@@ -134,9 +134,9 @@ pub fn dedup_levels(levels: &[(String, i16)]) -> Result<BTreeMap<&str, i16>, Cli
             .insert(name.as_str(), *level)
             .is_some_and(|other| other != *level)
         {
-            return Err(CliError::Usage(vec![format!(
+            return Err(CliError::usage(format!(
                 "{name} is specified twice with different levels"
-            )]));
+            )));
         }
     }
     Ok(by_name)

@@ -195,7 +195,7 @@ pub async fn delete_offsets(args: &DeleteOffsetsArgs, style: Style) -> Result<()
     if is_share && args.scopes.iter().any(|scope| scope.partitions.is_some()) {
         let message =
             format!("{group} is a share group, whose offsets are deleted by topic; leave out the partitions");
-        return Err(CliError::Usage(vec![message]));
+        return Err(CliError::usage(message));
     }
     if args.dry_run {
         return preview_offsets(&mut cluster, args, &description, style).await;

@@ -17,15 +17,15 @@ const WARNINGS_MAX: usize = 5;
 /// Returns the checked settings of a new mirror.
 pub(super) fn new_settings(args: &SettingsArgs) -> Result<MirrorSettings, CliError> {
     if args.topic.is_empty() && args.include.is_none() {
-        return Err(CliError::Usage(vec![
-            "choose topics with --topic NAME, or with --include '.*' for all".to_owned(),
-        ]));
+        return Err(CliError::usage(
+            "choose topics with --topic NAME, or with --include '.*' for all",
+        ));
     }
     let settings = args.applied_to(MirrorSettings {
         client: args.source.client_keys()?,
         ..MirrorSettings::default()
     });
-    config::validate_mirror(&settings).map_err(|reason| CliError::Usage(vec![reason]))?;
+    config::validate_mirror(&settings).map_err(CliError::usage)?;
     Ok(settings)
 }
 
@@ -79,9 +79,9 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
         && source.is_given()
         && source.source_config.is_none()
     {
-        return Err(CliError::Usage(vec![format!(
+        return Err(CliError::usage(format!(
             "the source uses {protocol}, so --source needs --source-config too"
-        )]));
+        )));
     }
     settings.client = source
         .is_given()
@@ -94,10 +94,10 @@ pub(super) async fn update(args: &UpdateArgs, style: Style) -> Result<(), CliErr
     settings.copies_acls &= !args.no_acls;
     for key in &args.no_topic_config {
         if settings.topic_configs.remove(key).is_none() {
-            return Err(CliError::Usage(vec![format!(
+            return Err(CliError::usage(format!(
                 "mirror {} has no --topic-config {key}",
                 mirror.name
-            )]));
+            )));
         }
     }
     let action = MirrorAction::Update(settings.clone());

@@ -82,10 +82,10 @@ fn select<'a>(view: &'a MirrorView, names: &[String]) -> Result<Vec<&'a Mirrored
         .find(|name| selected.iter().all(|partition| partition.name() != **name))
     {
         None => Ok(selected),
-        Some(unknown) => Err(CliError::Usage(vec![format!(
+        Some(unknown) => Err(CliError::usage(format!(
             "mirror {0} has no partition {unknown}; `millrace mirror status {0} --partitions` lists them",
             view.name
-        )])),
+        ))),
     }
 }
 

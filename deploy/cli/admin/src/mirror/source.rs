@@ -74,9 +74,9 @@ impl SourceArgs {
         if keys.contains_key(BOOTSTRAP) {
             Ok(keys)
         } else {
-            Err(CliError::Usage(vec![format!(
+            Err(CliError::usage(format!(
                 "name the source with --source, or with {BOOTSTRAP} in --source-config"
-            )]))
+            )))
         }
     }
 

@@ -43,10 +43,10 @@ impl SourceArgs {
             .schema_type
             .or_else(|| guess_type(&self.file, &text))
             .ok_or_else(|| {
-                CliError::Usage(vec![format!(
+                CliError::usage(format!(
                     "{}: cannot tell the type of the schema; add --type avro, json or protobuf",
                     self.file.display()
-                )])
+                ))
             })?;
         Ok(Schema {
             schema_type,

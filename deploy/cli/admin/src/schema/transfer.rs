@@ -83,8 +83,7 @@ async fn read_all(registry: &mut Registry<'_>) -> Result<Option<Vec<String>>, Cl
 
 /// Checks the whole file against the registry, and then adds what that lacks.
 pub async fn import(args: &ImportArgs, style: Style) -> Result<(), CliError> {
-    let requests = read_file(&args.file)
-        .map_err(|reason| CliError::Usage(vec![format!("{}: {reason}", args.file.display())]))?;
+    let requests = read_file(&args.file).map_err(|reason| CliError::invalid_file(&args.file, reason))?;
     let mut client = Client::connect(&args.at.conn_config()?).await?;
     let mut registry = Registry(&mut client);
     let checked = send_all(&mut registry, &requests, true).await;

@@ -37,9 +37,8 @@ impl StoreConfigArgs {
     /// Exit code 2 if the file is unreadable, or the store's keys are missing or invalid.
     pub fn open(&self) -> Result<Store, CliError> {
         let text = match &self.store_config {
-            Some(path) => host::read_config_file(path).map_err(|error| {
-                CliError::Usage(vec![format!("--store-config {}: {error}", path.display())])
-            })?,
+            Some(path) => host::read_config_file(path)
+                .map_err(|error| CliError::usage(format!("--store-config {}: {error}", path.display())))?,
             None => String::new(),
         };
         let config = load_config(&with_node_keys(&text), &[]).map_err(CliError::Usage)?;
@@ -53,12 +52,12 @@ impl StoreConfigArgs {
 /// Fails if the store's keys are invalid, or with `next_step` if they are missing.
 pub fn open_store(config: &NodeConfig, next_step: &str) -> Result<(Store, StoreLocation), CliError> {
     if config.get(keys::OBJECT_STORE_URL).is_none() {
-        return Err(CliError::Usage(vec![format!(
+        return Err(CliError::usage(format!(
             "no object store is configured; {next_step}"
-        )]));
+        )));
     }
     let settings = ObjectStoreSettings::from_config(config)
         .map_err(|errors| CliError::Usage(errors.iter().map(ToString::to_string).collect()))?;
-    let store = Store::open(&settings.location).map_err(|error| CliError::Usage(vec![error.message]))?;
+    let store = Store::open(&settings.location).map_err(|error| CliError::usage(error.message))?;
     Ok((store, settings.location))
 }

@@ -91,9 +91,9 @@ pub async fn alter(
     warn: &mut dyn FnMut(&str),
 ) -> Result<ChangeReport, CliError> {
     let Some(count) = args.partitions else {
-        return Err(CliError::Usage(vec![
-            "run this command in a terminal to change the replication factor".to_owned(),
-        ]));
+        return Err(CliError::usage(
+            "run this command in a terminal to change the replication factor",
+        ));
     };
     let name = &args.name;
     let validate_only = args.dry_run;

@@ -79,10 +79,10 @@ pub(super) async fn attempt(
     if let OffsetSpec::Timestamp(time) = args.before
         && OsClock::new().wall().0 < time
     {
-        return Err(CliError::Usage(vec![format!(
+        return Err(CliError::usage(format!(
             "{} is in the future; add your time zone, or use `end` to delete all records",
             format_time(time)
-        )]));
+        )));
     }
     let mut brokers = BrokerFanOut::connect(conn_config, REQUEST_TIMEOUT).await?;
     let topic = brokers.cluster.topic(name).await?;

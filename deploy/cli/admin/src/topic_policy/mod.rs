@@ -132,7 +132,7 @@ pub fn run(command: &PolicyCommand, style: Style) -> CommandFuture<'_> {
 
 async fn set(args: &SetArgs, style: Style) -> Result<(), CliError> {
     let name = &args.name;
-    let policy = args.policy().map_err(|reason| CliError::Usage(vec![reason]))?;
+    let policy = args.policy().map_err(CliError::usage)?;
     let mut client = Client::connect(&args.at.conn_config()?).await?;
     policies::alter(&mut client, name, Some(&policy), true).await?;
     let view = policies::evaluate(&mut client, &policy).await?;

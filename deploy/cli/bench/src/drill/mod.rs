@@ -88,7 +88,7 @@ async fn execute(args: &DrillArgs, style: Style) -> Result<(), CliError> {
         .transpose()?;
     if args.kind == DrillKind::BrokerLoss && args.nodes.pods {
         let reason = "broker-loss cannot use --pods, because Kubernetes restarts a killed container; use a --hook that keeps the pod down";
-        return Err(CliError::Usage(vec![reason.to_owned()]));
+        return Err(CliError::usage(reason));
     }
     let prepared = PreparedDrill::check(args, drill).await?;
     if args.kind == DrillKind::BrokerLoss {
@@ -136,7 +136,7 @@ impl<'a> PreparedDrill<'a> {
         let injector = NodeControl::new(&args.nodes, &cluster.cluster_id, cluster.hosts(), args.limit)?;
         let topology = cluster.topology(&injector).await?;
         if let Some(reason) = drill.validate(&topology) {
-            return Err(CliError::Usage(vec![reason]));
+            return Err(CliError::usage(reason));
         }
         // Later targets depend on elections, so check every candidate.
         let is_target = |id: &i32| {

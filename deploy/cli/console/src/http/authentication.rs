@@ -91,7 +91,7 @@ pub async fn sign_in(console: Arc<Console>, request: Request) -> Response {
     let attempt = async {
         let mechanism = SaslMechanism::from_name(form.get("mechanism"))
             .filter(|mechanism| MECHANISMS.contains(&mechanism.name()));
-        let mechanism = mechanism.ok_or_else(|| CliError::Usage(vec!["Choose a mechanism.".to_owned()]))?;
+        let mechanism = mechanism.ok_or_else(|| CliError::usage("Choose a mechanism."))?;
         let _permit = SIGN_INS.acquire().await;
         let brokers = console
             .settings

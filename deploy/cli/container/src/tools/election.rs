@@ -112,7 +112,7 @@ pub async fn run(args: ElectionArgs) -> Result<(), CliError> {
 fn read_file(path: &Path) -> Result<Vec<Partition>, CliError> {
     let file: ElectionFile = serde_json::from_str(&read_argument(path)?).map_err(|error| {
         let example = r#"{"partitions": [{"topic": "orders", "partition": 0}]}"#;
-        CliError::Usage(vec![format!("{}: {error}; expected {example}", path.display())])
+        CliError::usage(format!("{}: {error}; expected {example}", path.display()))
     })?;
     let mut partitions = file.partitions;
     partitions.sort();

@@ -19,7 +19,7 @@ impl<'a> Tool<'a> {
         let mut tools = NAMES
             .lines()
             .map(|line| line.split_at(line.find(' ').unwrap_or(line.len())));
-        let unknown = || CliError::Usage(vec![format!("unknown tool {name:?}; see `millrace --help`")]);
+        let unknown = || CliError::usage(format!("unknown tool {name:?}; see `millrace --help`"));
         let (name, replacement) = tools.find(|(known, _)| *known == name).ok_or_else(unknown)?;
         Ok(Self {
             name,

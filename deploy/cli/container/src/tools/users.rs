@@ -21,7 +21,7 @@ pub async fn set_passwords(
 ) -> Result<(), CliError> {
     let passwords = parse_passwords(entries).ok_or_else(|| {
         let reason = "kafka-configs: --add-config must be MECHANISM=[password=PASSWORD]; for quotas, see `millrace quota --help`";
-        CliError::Usage(vec![reason.to_owned()])
+        CliError::usage(reason)
     })?;
     if let Some(connection) = connection {
         let mut client = connection.connect().await?;
@@ -46,7 +46,7 @@ pub async fn set_passwords(
         pending.store()?;
     } else {
         let reason = "kafka-configs: Millrace does not use ZooKeeper, so pass a broker to --bootstrap-server, or use `millrace user set`";
-        return Err(CliError::Usage(vec![reason.to_owned()]));
+        return Err(CliError::usage(reason));
     }
     print(&format!("Completed updating config for user {name}."));
     Ok(())

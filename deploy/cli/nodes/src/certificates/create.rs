@@ -70,7 +70,7 @@ fn requested_subjects(
                  quotes, as in '{0}=…' or 'broker-{{1..3}}=…'",
                 node.subject
             );
-            return Err(CliError::Usage(vec![line]));
+            return Err(CliError::usage(line));
         }
     }
     requested.extend(args.clients.iter().map(|client| (client.clone(), Vec::new())));

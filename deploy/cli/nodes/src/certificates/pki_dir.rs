@@ -86,7 +86,7 @@ impl PkiDir {
                 "{}: no CA found in this directory; create one with `millrace certificates create`",
                 dir.display()
             );
-            return Err(CliError::Usage(vec![line]));
+            return Err(CliError::usage(line));
         };
         let next = read(NEXT_CA_FILE)?;
         let mut issued = Vec::new();

@@ -51,7 +51,7 @@ impl ClusterDir {
     pub fn load_topology(&self) -> Result<Option<Topology>, CliError> {
         let path = self.path.join(TOPOLOGY_FILE);
         if let Some(text) = read(&path)? {
-            let invalid = |reason| CliError::Usage(vec![format!("{}: {reason}", path.display())]);
+            let invalid = |reason| CliError::invalid_file(&path, reason);
             return Topology::parse(&text).map(Some).map_err(invalid);
         }
         let entries = match OsDisk.list(&self.path) {
@@ -61,10 +61,10 @@ impl ClusterDir {
         if entries.is_empty() {
             return Ok(None);
         }
-        Err(CliError::Usage(vec![format!(
+        Err(CliError::usage(format!(
             "{} is not empty, and has no {TOPOLOGY_FILE}; choose a new directory",
             self.path.display()
-        )]))
+        )))
     }
 
     /// Stores the machines.

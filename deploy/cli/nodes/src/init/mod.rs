@@ -120,7 +120,7 @@ fn resolve_topology(args: &InitArgs, known: Option<Topology>) -> Result<Topology
             )
         }),
     };
-    topology.map_err(|reason| CliError::Usage(vec![reason]))
+    topology.map_err(CliError::usage)
 }
 
 /// Creates the missing certificates. The result keeps other commands out of the directory.

@@ -78,12 +78,12 @@ impl OperatorProfile {
 }
 
 fn taken_error(name: &str) -> CliError {
-    CliError::Usage(vec![format!(
+    CliError::usage(format!(
         "profile {name} exists for another cluster or directory; choose another name with --name, or run `millrace profile \
          delete {name}`"
-    )])
+    ))
 }
 
 fn name_error(problem: &str) -> CliError {
-    CliError::Usage(vec![format!("{problem}; choose another name with --name")])
+    CliError::usage(format!("{problem}; choose another name with --name"))
 }

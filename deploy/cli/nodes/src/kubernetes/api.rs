@@ -99,9 +99,9 @@ impl InClusterClient {
     /// Configures the client from the environment and the mounted service account.
     pub fn from_env() -> Result<Self, CliError> {
         Self::load().map_err(|reason| {
-            CliError::Usage(vec![format!(
+            CliError::usage(format!(
                 "this command must run in a pod that has a service account: {reason}"
-            )])
+            ))
         })
     }
 

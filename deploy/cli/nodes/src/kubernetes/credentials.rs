@@ -15,8 +15,7 @@ pub const MECHANISM: ScramMechanism = ScramMechanism::Sha512;
 /// Returns the admin password, which the chart passes in a variable.
 pub fn admin_password() -> Result<String, CliError> {
     let password = host::env_var("ADMIN_PASSWORD").filter(|password| !password.is_empty());
-    password
-        .ok_or_else(|| CliError::Usage(vec!["ADMIN_PASSWORD is empty; check the admin Secret".to_owned()]))
+    password.ok_or_else(|| CliError::usage("ADMIN_PASSWORD is empty; check the admin Secret"))
 }
 
 /// Returns the property that creates the first user. The password is salted, because the property has no escapes. The

@@ -83,7 +83,7 @@ pub async fn await_shutdown_approval() {
 
 /// Runs until the pod terminates.
 pub async fn run(api: &impl KubeApi, args: &ScaleArgs, interrupt: &mut Interrupt) -> Result<(), CliError> {
-    let (set, ordinal) = parse_pod_name(&args.pod).map_err(|reason| CliError::Usage(vec![reason]))?;
+    let (set, ordinal) = parse_pod_name(&args.pod).map_err(CliError::usage)?;
     let socket = TcpListener::bind(PRE_STOP_ADDRESS).await;
     let socket = socket
         .map_err(|error| CliError::io(&format!("cannot listen on port {}", PRE_STOP_ADDRESS.1), &error))?;

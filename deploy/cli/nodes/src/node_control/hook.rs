@@ -41,7 +41,7 @@ impl Hook {
                     "--hook {}: no such program; expected a single executable file, without arguments",
                     program.display()
                 );
-                CliError::Usage(vec![line])
+                CliError::usage(line)
             })
     }
 

@@ -39,9 +39,9 @@ impl Pods {
     pub fn new(hosts: BTreeMap<ClusterNode, String>, limit: Duration) -> Result<Self, CliError> {
         let own_pod = host::env_var("POD");
         let own_pod = own_pod.ok_or_else(|| {
-            CliError::Usage(vec![
-                "--pods works only inside the drill pod, which the chart creates with drills=true".to_owned(),
-            ])
+            CliError::usage(
+                "--pods works only inside the drill pod, which the chart creates with drills=true",
+            )
         })?;
         let name = |(node, host): (ClusterNode, String)| {
             (node, host.split('.').next().unwrap_or_default().to_owned())

@@ -45,7 +45,7 @@ pub fn conn_config(dir: Option<&Path>, options: &BootstrapArgs) -> Result<Connec
             "--dir {}: no `millrace up` is running in this directory",
             home.display()
         );
-        return dir.map_or(Ok(conn_config), |_| Err(CliError::Usage(vec![line])));
+        return dir.map_or(Ok(conn_config), |_| Err(CliError::usage(line)));
     }
     let file = plan::client_properties_in(home);
     if options.command_config.is_none() && OsDisk.exists(&file).unwrap_or(false) {
@@ -147,10 +147,10 @@ impl Processes {
         let location = dir.map_or("run by this user on this machine".to_owned(), |dir| {
             format!("in {}", dir.display())
         });
-        Err(CliError::Usage(vec![format!(
+        Err(CliError::usage(format!(
             "{missing} of cluster {cluster_id} does not belong to a `millrace up` {location}; use \
              --hook or --pods to specify how nodes are stopped and started"
-        )]))
+        )))
     }
 
     /// Signals the nodes and, unless they are paused, waits for them to exit.

@@ -112,10 +112,10 @@ impl Progress {
     /// The file cannot be read, or is not a state file.
     pub fn load(path: &Path) -> Result<Option<Progress>, CliError> {
         let invalid = |error| {
-            CliError::Usage(vec![format!(
+            CliError::usage(format!(
                 "--state {}: not the state of a roll ({error}); name another file",
                 path.display()
-            )])
+            ))
         };
         match host::read_config_file(path) {
             Ok(text) => serde_json::from_str(&text).map(Some).map_err(invalid),

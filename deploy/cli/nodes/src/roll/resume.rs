@@ -27,9 +27,9 @@ pub fn begin(args: &RunArgs, view: &ClusterView) -> Result<Progress, CliError> {
     let mut nodes = progress.nodes_in(Stage::Pending);
     nodes.retain(|node| !without.contains(node));
     if args.release.is_some() && view.reports.is_empty() && nodes.iter().any(|node| node.broker().is_some()) {
-        return Err(CliError::Usage(vec![
-            "--release needs to ask the brokers, and none responds; name one with --bootstrap".to_owned(),
-        ]));
+        return Err(CliError::usage(
+            "--release needs to ask the brokers, and none responds; name one with --bootstrap",
+        ));
     }
     for warning in plan::warnings(view, &nodes) {
         eprint(&format!("warning: {warning}"));
@@ -48,7 +48,7 @@ pub fn begin(args: &RunArgs, view: &ClusterView) -> Result<Progress, CliError> {
 /// It belongs to another cluster, has other nodes, or is too old.
 pub fn check(args: &RunArgs, progress: &Progress, view: Option<&ClusterView>) -> Result<(), CliError> {
     let path = args.state.display();
-    let reject = |problem: String| Err(CliError::Usage(vec![problem]));
+    let reject = |problem: String| Err(CliError::usage(problem));
     let mut pending = progress.nodes_in(Stage::Pending).into_iter();
     if let Some(node) = pending.find(|node| !args.plan.selects(*node)) {
         return reject(format!(
@@ -96,10 +96,10 @@ pub fn check_cluster(args: &RunArgs, progress: &Progress, view: &ClusterView) ->
     if progress.cluster_id == view.cluster_id {
         return Ok(());
     }
-    Err(CliError::Usage(vec![format!(
+    Err(CliError::usage(format!(
         "--state {}: this roll belongs to cluster {}, not to {}; name another file",
         args.state.display(),
         progress.cluster_id,
         view.cluster_id
-    )]))
+    )))
 }

@@ -175,9 +175,9 @@ impl ClusterView {
     pub fn node(&self, id: i32) -> Result<ClusterNode, CliError> {
         let found = self.hosts.keys().find(|node| node.role_and_id().1 == id);
         found.copied().ok_or_else(|| {
-            CliError::Usage(vec![format!(
+            CliError::usage(format!(
                 "the cluster has no node {id}; `millrace status` lists the nodes"
-            )])
+            ))
         })
     }
 

@@ -54,7 +54,7 @@ pub struct Layout {
 /// Returns a usage error (exit code 2). No node has been started then.
 pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
     let disk = OsDisk;
-    let usage_error = |what: &str, error: &std::io::Error| CliError::Usage(vec![format!("{what}: {error}")]);
+    let usage_error = |what: &str, error: &std::io::Error| CliError::usage(format!("{what}: {error}"));
     let here = std::env::current_dir()
         .map_err(|error| usage_error("cannot determine the current directory", &error))?;
     let dir: PathBuf = here.join(&args.dir).components().collect();
@@ -76,9 +76,9 @@ pub fn open(args: &UpArgs) -> Result<Layout, CliError> {
         .map_err(|error| usage_error(&displayed, &error))?;
     // Lock first: "another `up` is running" is more useful than "ports are in use".
     let lock = disk.lock(&lock_path).map_err(|error| match error.kind() {
-        ErrorKind::WouldBlock => CliError::Usage(vec![format!(
+        ErrorKind::WouldBlock => CliError::usage(format!(
             "{displayed}: another `millrace up` is running in this directory; use another --dir"
-        )]),
+        )),
         _ => usage_error(&displayed, &error),
     })?;
     let existing = load_and_check_cluster(&disk, &draft, args)?;
@@ -174,7 +174,7 @@ fn check_no_broker_omitted(disk: &dyn Disk, draft: &ClusterPlan, args: &UpArgs) 
         let has_data = disk
             .exists(&path)
             .map(|exists| exists && !was_drained(disk, &path));
-        if has_data.map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))? {
+        if has_data.map_err(|error| CliError::invalid_file(&path, error))? {
             omitted.push(id);
         }
     }
@@ -189,7 +189,7 @@ fn check_no_broker_omitted(disk: &dyn Disk, draft: &ClusterPlan, args: &UpArgs) 
         args.brokers,
         format_ids(&omitted.iter().map(|id| i32::from(*id)).collect::<Vec<_>>()),
     );
-    Err(CliError::Usage(vec![line]))
+    Err(CliError::usage(line))
 }
 
 /// Returns true if a broker has used the directory and left no partitions in it, as after a drain.
@@ -219,7 +219,7 @@ fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
         names.join(", "),
         pids.join(" "),
     );
-    Err(CliError::Usage(vec![line]))
+    Err(CliError::usage(line))
 }
 
 /// Finds the node binaries next to this executable.
@@ -307,7 +307,7 @@ struct ClusterFile {
 
 fn read_cluster(disk: &dyn Disk, dir: &Path) -> Result<Option<ClusterFile>, CliError> {
     let path = dir.join("cluster.properties");
-    let broken = |reason: String| CliError::Usage(vec![format!("{}: {reason}", path.display())]);
+    let broken = |reason: String| CliError::invalid_file(&path, reason);
     let bytes = match disk.read_file(&path, CLUSTER_FILE_BYTES_MAX) {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
@@ -341,10 +341,10 @@ fn cluster_for(existing: Option<ClusterFile>, dir: &Path, args: &UpArgs) -> Resu
     let is_tiered = args.tiered;
     let cluster = match existing {
         Some(existing) if args.diskless && !existing.is_diskless => {
-            return Err(CliError::Usage(vec![format!(
+            return Err(CliError::usage(format!(
                 "--diskless: the cluster in {} keeps records in its brokers' directories; use a new --dir",
                 dir.display()
-            )]));
+            )));
         }
         Some(existing) if existing.controllers == controllers && existing.is_tiered == is_tiered => {
             return Ok(existing);
@@ -384,8 +384,7 @@ fn write_cluster(dir: &Path, cluster: &ClusterFile) -> Result<(), CliError> {
         }
     );
     let path = dir.join("cluster.properties");
-    replace_file(&OsDisk, &path, text.as_bytes())
-        .map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))
+    replace_file(&OsDisk, &path, text.as_bytes()).map_err(|error| CliError::invalid_file(&path, error))
 }
 
 impl Layout {

@@ -42,7 +42,7 @@ pub fn prepare(plan: &ClusterPlan, clock: &impl Clock) -> Result<Vec<String>, Cl
             .collect());
     };
     let mut lines = ensure_certificates(plan, clock.wall()).map_err(|error| match error {
-        CliError::Failed(line) => CliError::Usage(vec![line]),
+        CliError::Failed(line) => CliError::usage(line),
         other => other,
     })?;
     if was_tls == Some(false) {

@@ -33,7 +33,7 @@ pub fn prepare(plan: &mut ClusterPlan, entropy: &dyn Entropy) -> Result<(), CliE
     let Some(path) = plan.user_properties() else {
         return Ok(());
     };
-    let failed = |reason: String| CliError::Usage(vec![format!("{}: {reason}", path.display())]);
+    let failed = |reason: String| CliError::invalid_file(&path, reason);
     let file_exists = OsDisk.exists(&path).map_err(|error| failed(error.to_string()))?;
     let existing = if file_exists {
         Some(password_from_user_file(plan).ok_or_else(|| {

@@ -79,7 +79,7 @@ pub fn read_whole(path: &Path) -> Result<Bytes, CliError> {
         Ok(_) => "a record must be smaller than 1 GiB".to_owned(),
         Err(error) => error.to_string(),
     };
-    Err(CliError::Usage(vec![format!("{}: {reason}", path.display())]))
+    Err(CliError::invalid_file(path, reason))
 }
 
 /// Reads whole lines, as many at once as are available.

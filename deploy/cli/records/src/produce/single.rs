@@ -68,9 +68,9 @@ pub async fn produce(
     warn: &mut dyn FnMut(&str),
 ) -> Result<ProducedRecord, CliError> {
     if !args.has_single_record() {
-        return Err(CliError::Usage(vec![
-            "a record needs --value, --copy-of, or --tombstone with --key".to_owned(),
-        ]));
+        return Err(CliError::usage(
+            "a record needs --value, --copy-of, or --tombstone with --key",
+        ));
     }
     let (mut cluster, mut producer) = connect(conn_config, args).await?;
     let mut record = initial_record(&mut cluster, args).await?;

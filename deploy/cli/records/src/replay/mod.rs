@@ -83,9 +83,7 @@ async fn replay_until_stopped(
     args.offset
         .check_range(args.until.unwrap_or(OffsetSpec::Latest))?;
     if args.to.as_ref() == Some(&args.topic) {
-        return Err(CliError::Usage(vec![
-            "--to must not be the dead-letter topic".to_owned(),
-        ]));
+        return Err(CliError::usage("--to must not be the dead-letter topic"));
     }
     let mut cluster = Cluster::connect(conn_config).await?;
     let mut topic = cluster.wait_for_topic(&args.topic, || {}).await?;

@@ -203,9 +203,9 @@ fn load_schema(name: &str, spec: &SchemaSpec, file: &Path) -> Result<SchemaConte
     };
     let schema_type = spec.schema_type.or_else(|| guess_type(path, &text));
     let schema_type = schema_type.ok_or_else(|| {
-        CliError::Usage(vec![format!(
+        CliError::usage(format!(
             "subject {name}: cannot tell the type of the schema; add type: avro, json or protobuf"
-        )])
+        ))
     })?;
     Ok(SchemaContent {
         schema_type,

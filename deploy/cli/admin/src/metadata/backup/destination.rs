@@ -40,7 +40,7 @@ impl Destination {
     /// # Errors
     /// The path cannot take a backup.
     pub fn new(path: &Path, keep: Option<NonZeroUsize>) -> Result<Destination, CliError> {
-        let usage = |reason: &str| Err(CliError::Usage(vec![format!("{}: {reason}", path.display())]));
+        let usage = |reason: &str| Err(CliError::invalid_file(path, reason));
         let kind = if is_standard_stream(path) {
             None
         } else {

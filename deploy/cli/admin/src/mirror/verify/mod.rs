@@ -60,10 +60,10 @@ pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError>
         .iter()
         .find(|name| view.partitions.iter().all(|partition| partition.topic != **name))
     {
-        return Err(CliError::Usage(vec![format!(
+        return Err(CliError::usage(format!(
             "mirror {} has no topic {name}",
             view.name
-        )]));
+        )));
     }
     let missing = missing_copies(&source, &view, &only).await.map_err(at_source)?;
     if view.partitions.is_empty() && missing.is_empty() {

@@ -74,10 +74,9 @@ fn find_kafka_jars(args: &CompareArgs) -> Result<PathBuf, CliError> {
     let folder = |name| host::env_var(name).map(PathBuf::from);
     let cache = folder("XDG_CACHE_HOME").or_else(|| Some(folder("HOME")?.join(".cache")));
     let cached = || cache.map(|cache| cache.join(format!("millrace/kafka-{KAFKA_VERSION}")));
-    let missing = |line: String| CliError::Usage(vec![line]);
     let folder = args.kafka_lib.clone().or_else(cached);
     let folder = folder.ok_or_else(|| {
-        missing("--kafka-lib: specify the directory that contains the Apache Kafka jars".into())
+        CliError::usage("--kafka-lib: specify the directory that contains the Apache Kafka jars")
     })?;
     let requested = format!("kafka_2.13-{KAFKA_VERSION}.jar");
     let found = OsDisk
@@ -86,7 +85,7 @@ fn find_kafka_jars(args: &CompareArgs) -> Result<PathBuf, CliError> {
     if found {
         return Ok(folder);
     }
-    Err(missing(format!(
+    Err(CliError::usage(format!(
         "{requested} is not in {folder}; specify its directory with --kafka-lib or KAFKA_LIB, or \
          download it and its dependencies by running this in the Millrace source tree: mvn -f \
          tests/kafka/pom.xml dependency:copy-dependencies -DoutputDirectory={folder}",

@@ -21,7 +21,7 @@ impl Baseline {
     pub fn read(path: &Path, drill: &str) -> Result<Self, CliError> {
         let text = host::read_config_file(path).map_err(|error| error.to_string());
         let baseline = text.and_then(|text| Self::parse(&text, drill));
-        baseline.map_err(|reason| CliError::Usage(vec![format!("--baseline {}: {reason}", path.display())]))
+        baseline.map_err(|reason| CliError::usage(format!("--baseline {}: {reason}", path.display())))
     }
 
     pub(super) fn parse(text: &str, drill: &str) -> Result<Self, String> {

@@ -27,12 +27,7 @@ pub enum HtmlOutput {
 impl HtmlOutput {
     /// Validates the destination before the drill runs, so that a typo does not waste a run.
     pub fn from_path(path: &Path, style: Style) -> Result<Self, CliError> {
-        let invalid = |reason: &str| {
-            Err(CliError::Usage(vec![format!(
-                "--html {}: {reason}",
-                path.display()
-            )]))
-        };
+        let invalid = |reason: &str| Err(CliError::usage(format!("--html {}: {reason}", path.display())));
         let folder = path
             .parent()
             .filter(|parent| *parent != Path::new(""))

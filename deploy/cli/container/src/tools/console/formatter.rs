@@ -48,10 +48,10 @@ impl Deserializer {
             Some("LongDeserializer") => Ok(Self::Integer(8)),
             Some("IntegerDeserializer") => Ok(Self::Integer(4)),
             Some("ShortDeserializer") => Ok(Self::Integer(2)),
-            Some(_) => Err(CliError::Usage(vec![format!(
+            Some(_) => Err(CliError::usage(format!(
                 "{key}: only the deserializers for String, Long, Integer and Short are available; for records with a \
                  schema, use `millrace consume --decode`"
-            )])),
+            ))),
         }
     }
 }

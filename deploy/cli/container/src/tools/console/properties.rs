@@ -26,9 +26,7 @@ impl Properties {
         let mut values = BTreeMap::new();
         if let Some(path) = path {
             let pairs = parse_properties(&read_argument(path)?);
-            values.extend(
-                pairs.map_err(|error| CliError::Usage(vec![format!("{}: {error}", path.display())]))?,
-            );
+            values.extend(pairs.map_err(|error| CliError::invalid_file(path, error))?);
         }
         values.extend(overrides.iter().cloned());
         Ok(Self(values))
@@ -53,9 +51,7 @@ impl Properties {
             ..load_client_config_with(path, overrides, &host::env_vars())?
         };
         if i16::try_from(config.client_id.len()).is_err() {
-            return Err(CliError::Usage(vec![
-                "client.id is longer than 32,767 bytes".to_owned(),
-            ]));
+            return Err(CliError::usage("client.id is longer than 32,767 bytes"));
         }
         Ok((config, properties))
     }
@@ -72,7 +68,7 @@ impl Properties {
             .map(|text| text.trim().to_ascii_lowercase().parse());
         parsed
             .transpose()
-            .map_err(|error| CliError::Usage(vec![format!("{key}: {error}")]))
+            .map_err(|error| CliError::usage(format!("{key}: {error}")))
     }
 
     /// Returns a boolean that is false by default.

@@ -25,7 +25,7 @@ impl LineReader {
         let has_headers = properties.flag("parse.headers")?;
         let has_key = properties.flag("parse.key")?;
         let mut separator = |key: &str, default: &str| match properties.take(key) {
-            Some(text) if text.is_empty() => Err(CliError::Usage(vec![format!("{key} must not be empty")])),
+            Some(text) if text.is_empty() => Err(CliError::usage(format!("{key} must not be empty"))),
             text => Ok(text.unwrap_or_else(|| default.to_owned())),
         };
         Ok(Self {

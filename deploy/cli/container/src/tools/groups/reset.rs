@@ -151,10 +151,10 @@ fn read_file(path: &Path) -> Result<Vec<ExportedOffset>, CliError> {
     let lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
     let parse = |(line, number)| {
         parse_line(line).ok_or_else(|| {
-            CliError::Usage(vec![format!(
+            CliError::usage(format!(
                 "{}: line {number} is not [GROUP,]TOPIC,PARTITION,OFFSET",
                 path.display()
-            )])
+            ))
         })
     };
     lines.map(parse).collect()
