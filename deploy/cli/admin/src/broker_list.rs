@@ -6,7 +6,7 @@ use cli_client::describe::{self, BrokerView};
 use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
 use cli_client::options::BootstrapArgs;
 use cli_io::error::CliError;
-use cli_io::terminal::table::{format_bytes, or_unknown, table};
+use cli_io::terminal::table::{format_bytes, or_dash, or_unknown, table};
 use cli_io::terminal::{Style, eprint, print_json, print_lines};
 use serde::Serialize;
 use wire::messages::DescribeLogDirsRequest;
@@ -92,7 +92,7 @@ fn row(broker: BrokerListing) -> Vec<String> {
     vec![
         broker.id.to_string(),
         broker.endpoint,
-        broker.rack.unwrap_or_else(|| "-".to_owned()),
+        or_dash(broker.rack),
         broker.state.to_owned(),
         or_unknown(broker.details.release),
         or_unknown(broker.details.bytes.map(format_bytes)),

@@ -10,7 +10,7 @@ use cli_client::position_lags::{PositionLags, has_telemetry};
 use cli_client::{Cluster, group_offsets, offsets};
 use cli_io::address::Address;
 use cli_io::error::CliError;
-use cli_io::terminal::table::{pluralize, table};
+use cli_io::terminal::table::{or_dash, pluralize, table};
 use cli_io::terminal::{Style, print_json, print_lines};
 use serde::Serialize;
 
@@ -248,7 +248,6 @@ fn lines(view: &GroupView) -> Vec<String> {
         .partitions
         .iter()
         .any(|partition| partition.position_lag.is_some());
-    let number = |number: Option<i64>| number.map_or_else(|| "-".to_owned(), |number| number.to_string());
     let find_member = |id: &String| view.members.iter().find(|member| member.id == *id);
     let rows: Vec<Vec<String>> = view
         .partitions
@@ -261,15 +260,15 @@ fn lines(view: &GroupView) -> Vec<String> {
             let mut row = vec![
                 item.topic.clone(),
                 item.partition.to_string(),
-                number(item.committed),
-                number(item.log_end),
-                number(item.lag),
-                member.cloned().unwrap_or_else(|| "-".to_owned()),
+                or_dash(item.committed),
+                or_dash(item.log_end),
+                or_dash(item.lag),
+                or_dash(member),
                 host.to_owned(),
             ];
             row.splice(
                 POSITION_LAG_COLUMN..POSITION_LAG_COLUMN,
-                has_position_lag.then(|| number(item.position_lag)),
+                has_position_lag.then(|| or_dash(item.position_lag)),
             );
             row
         })

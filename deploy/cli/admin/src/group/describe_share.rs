@@ -5,7 +5,7 @@ use cli_client::groups::SHARE;
 use cli_client::share_groups::{self, InFlight, SharePartition};
 use cli_io::address::Address;
 use cli_io::error::CliError;
-use cli_io::terminal::table::{pluralize, table};
+use cli_io::terminal::table::{or_dash, pluralize, table};
 use serde::Serialize;
 use wire::messages::share_group_describe::DescribedGroup;
 
@@ -102,7 +102,7 @@ fn partition_row(partition: &SharePartition) -> Vec<String> {
     let numbers = [partition.start_offset, partition.lag]
         .into_iter()
         .chain(partition.in_flight.as_ref().map_or([None; 5], counts));
-    let numbers = numbers.map(|number| number.map_or_else(|| "-".to_owned(), |number| number.to_string()));
+    let numbers = numbers.map(or_dash);
     [partition.topic.clone(), partition.partition.to_string()]
         .into_iter()
         .chain(numbers)

@@ -12,7 +12,7 @@ use cli_client::errors::check_failures;
 use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
 use cli_client::groups::{self, GroupListing, LIST_TIMEOUT};
 use cli_io::error::CliError;
-use cli_io::terminal::table::table;
+use cli_io::terminal::table::{or_dash, table};
 use cli_io::terminal::{Style, print, print_json, print_lines};
 use serde::Serialize;
 
@@ -111,12 +111,11 @@ async fn unloaded_groups(brokers: &mut BrokerFanOut) -> Vec<String> {
 }
 
 fn lines(groups: &[GroupRow]) -> Vec<String> {
-    let dash = |text: &Option<String>| text.clone().unwrap_or_else(|| "-".to_owned());
     let row = |GroupRow { listing: item, lag }: &GroupRow| {
         vec![
             item.group.clone(),
-            dash(&item.state),
-            dash(&item.kind),
+            or_dash(item.state.as_ref()),
+            or_dash(item.kind.as_ref()),
             item.protocol_type.clone(),
             match lag {
                 Lag::Records(count) => count.to_string(),

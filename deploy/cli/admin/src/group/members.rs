@@ -6,7 +6,7 @@ use cli_client::groups::{
     self, CLASSIC, GroupDescription, PartitionSet, SHARE, STREAMS, format_partitions, partition_set,
 };
 use cli_client::streams_groups::{as_consumer_group, task_names};
-use cli_io::terminal::table::table;
+use cli_io::terminal::table::{or_dash, table};
 use cli_records::consume::protocol;
 use serde::Serialize;
 use wire::messages::{
@@ -114,16 +114,15 @@ pub fn views(description: &GroupDescription) -> Vec<MemberView> {
 
 /// Formats the members of a group with their current and target assignments.
 pub fn assignment_table(members: &[MemberView]) -> Vec<String> {
-    let dash = || "-".to_owned();
     let row = |member: &MemberView| {
         let (current, target) = member.format_assignments();
         vec![
             member.id.clone(),
-            member.instance.clone().unwrap_or_else(dash),
-            member.protocol.map_or_else(dash, str::to_owned),
-            member.epoch.map_or_else(dash, |epoch| epoch.to_string()),
+            or_dash(member.instance.as_ref()),
+            or_dash(member.protocol),
+            or_dash(member.epoch),
             current,
-            target.unwrap_or_else(dash),
+            or_dash(target),
         ]
     };
     let rows: Vec<_> = members.iter().map(row).collect();

@@ -13,7 +13,7 @@ use cli_client::options::BootstrapArgs;
 use cli_client::{Cluster, coordinator, groups, permissions, share_groups};
 use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
-use cli_io::terminal::table::{pluralize, table};
+use cli_io::terminal::table::{or_dash, pluralize, table};
 use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use cli_io::time::parse_time;
 use host::{Clock as _, OsClock};
@@ -397,13 +397,10 @@ pub fn row(item: &OffsetReset) -> Vec<String> {
         Some(on @ 1..) => format!("skips {on}"),
         Some(back) => format!("reads {} again", -back),
     };
-    let committed = item
-        .committed
-        .map_or_else(|| "-".to_owned(), |offset| offset.to_string());
     vec![
         item.topic.clone(),
         item.partition.to_string(),
-        committed,
+        or_dash(item.committed),
         item.new_offset.to_string(),
         item.log_end.to_string(),
         effect,

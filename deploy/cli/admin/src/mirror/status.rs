@@ -2,7 +2,7 @@
 
 use cli_client::mirrors::{self, MirrorLag, MirrorView, MirroredPartition};
 use cli_io::error::CliError;
-use cli_io::terminal::table::{format_bytes, pluralize, table};
+use cli_io::terminal::table::{format_bytes, or_dash, pluralize, table};
 use cli_io::terminal::{Style, print, print_json, print_lines};
 use metadata::mirror::MirrorState;
 use serde::Serialize;
@@ -169,8 +169,4 @@ fn lag_cells(partitions: &[MirroredPartition]) -> Vec<String> {
         or_dash(lag.lag_seconds),
         or_dash(lag.percent_copied.map(|percent| format!("{percent}%"))),
     ]
-}
-
-fn or_dash(value: Option<impl ToString>) -> String {
-    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use cli_client::describe::BrokerView;
 use cli_client::quorum_status::{BalancerView, ControllerView, QuorumView};
-use cli_io::terminal::table::{format_bytes, format_ids, table};
+use cli_io::terminal::table::{format_bytes, format_ids, or_dash, table};
 use metadata::feature::MIN_ISR_CONFIG;
 
 use super::certificates::CertificateView;
@@ -71,7 +71,7 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
         return vec!["brokers: unknown".to_owned()];
     };
     let broker = |item: &BrokerView| {
-        let rack = item.rack.clone().unwrap_or_else(|| "-".to_owned());
+        let rack = or_dash(item.rack.as_ref());
         let mut own: Vec<&LogDirView> = log_dirs.iter().filter(|dir| dir.broker == item.id).collect();
         // Show the worst directory: free space elsewhere does not help the logs stored in it.
         own.sort_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes));
@@ -86,7 +86,7 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
             broker_state(view, item),
             item.endpoint.clone(),
             space,
-            item.release.clone().unwrap_or_else(|| "-".to_owned()),
+            or_dash(item.release.as_ref()),
             rack,
         ]
     };
@@ -216,10 +216,9 @@ fn certificate_lines(certificates: &[CertificateView]) -> Vec<String> {
     if certificates.is_empty() {
         return Vec::new();
     }
-    let text = |subject: Option<&String>| subject.map_or_else(|| "-".to_owned(), String::clone);
     let row = |item: &CertificateView| {
         vec![
-            text(item.subject.as_ref()),
+            or_dash(item.subject.as_ref()),
             item.expiry_text() + item.starts_ms.map_or("", |_| ", not valid yet"),
             item.of.join(", "),
         ]
@@ -234,7 +233,6 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
     let Some(quorum) = quorum else {
         return vec!["quorum: unknown".to_owned()];
     };
-    let text = |number: Option<String>| number.unwrap_or_else(|| "-".to_owned());
     let leader = quorum.leader_text();
     let term = quorum
         .term
@@ -245,11 +243,11 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
             |reason| format!("{}, read-only: {reason}", item.state),
         );
         vec![
-            text(item.id.map(|id| id.to_string())),
-            text(item.address.clone()),
-            text(item.log_end.map(|end| end.to_string())),
-            text(item.lag.map(|lag| lag.to_string())),
-            text(item.release.clone()),
+            or_dash(item.id),
+            or_dash(item.address.as_ref()),
+            or_dash(item.log_end),
+            or_dash(item.lag),
+            or_dash(item.release.as_ref()),
             state + if item.learns { ", not a voter yet" } else { "" },
         ]
     };
@@ -272,14 +270,11 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
 /// Lists the first of these partitions under a heading.
 pub fn problem_lines(heading: &str, problems: &[UnhealthyPartition]) -> Vec<String> {
     let row = |item: &UnhealthyPartition| {
-        let limit = item
-            .min_in_sync
-            .map_or_else(|| "-".to_owned(), |limit| limit.to_string());
         vec![
             format!("{}-{}", item.topic, item.partition),
             format_ids(&item.replicas),
             format_ids(&item.in_sync),
-            limit,
+            or_dash(item.min_in_sync),
         ]
     };
     bounded_table(

@@ -8,7 +8,7 @@ use cli_client::describe::TopicView;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::transactions::hanging::{self, HangingStatus};
 use cli_client::transactions::open::{self, OpenTransaction, OpenTransactions, TopicPartition};
-use cli_io::terminal::table::table;
+use cli_io::terminal::table::{or_dash, table};
 use cli_io::terminal::times::format_duration;
 use host::{Clock as _, OsClock};
 use serde::Serialize;
@@ -170,15 +170,14 @@ impl BlockingTransactionsView {
 
     /// Returns the text lines, or none if nothing is blocked.
     pub fn lines(&self) -> Vec<String> {
-        let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let row = |item: &BlockingTransaction| {
             vec![
                 item.hold.at.to_string(),
                 item.hold.start_offset.to_string(),
                 item.hold.waiting.to_string(),
                 item.hold.producer_id.to_string(),
-                dash(item.transactional_id.clone()),
-                dash(item.since_ms.map(|since| format_duration(self.seen_ms - since))),
+                or_dash(item.transactional_id.as_ref()),
+                or_dash(item.since_ms.map(|since| format_duration(self.seen_ms - since))),
                 item.ends.describe(self.seen_ms),
             ]
         };

@@ -18,7 +18,7 @@ use cli_client::transactions::open::{self, OpenTransaction, TopicPartition};
 use cli_io::duration::parse_duration;
 use cli_io::error::CliError;
 use cli_io::terminal::list::join_first;
-use cli_io::terminal::table::table;
+use cli_io::terminal::table::{or_dash, table};
 use cli_io::terminal::times::format_duration;
 use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use host::{Clock as _, OsClock};
@@ -268,14 +268,13 @@ fn format_partitions<'a>(partitions: impl IntoIterator<Item = &'a TopicPartition
 }
 
 fn lines(listed: &[TransactionListing]) -> Vec<String> {
-    let dash = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let row = |item: &TransactionListing| {
         vec![
-            dash(item.transactional_id.clone()),
+            or_dash(item.transactional_id.as_ref()),
             item.state.clone(),
             item.producer_id.to_string(),
-            dash(item.coordinator.map(|broker| broker.to_string())),
-            dash(item.open_ms.map(format_duration)),
+            or_dash(item.coordinator),
+            or_dash(item.open_ms.map(format_duration)),
             format_partitions(&item.partitions),
         ]
     };

@@ -36,6 +36,11 @@ pub fn format_ids(list: &[i32]) -> String {
     join(list, ",")
 }
 
+/// Formats a value, or a dash if there is none.
+pub fn or_dash(value: Option<impl Display>) -> String {
+    value.map_or_else(|| "-".to_owned(), |value| value.to_string())
+}
+
 /// Formats a value that could not always be queried.
 pub fn or_unknown(value: Option<impl Display>) -> String {
     value.map_or_else(|| "unknown".to_owned(), |value| value.to_string())

@@ -1,6 +1,6 @@
 //! What `cluster init` prints: the machines, and the operator's next steps.
 
-use cli_io::terminal::table::table;
+use cli_io::terminal::table::{or_dash, table};
 use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use serde::Serialize;
 
@@ -40,7 +40,7 @@ impl InitOutput {
         let row = |host: &HostView| {
             vec![
                 host.host.clone(),
-                host.rack.clone().unwrap_or_else(|| "-".to_owned()),
+                or_dash(host.rack.as_ref()),
                 host.nodes.join(", "),
                 (if host.changed { changed } else { "unchanged" }).to_owned(),
             ]

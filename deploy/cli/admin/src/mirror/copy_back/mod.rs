@@ -17,7 +17,7 @@ use cli_client::fan_out::BrokerFanOut;
 use cli_client::mirrors::{self, MirrorView, MirroredPartition};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
-use cli_io::terminal::table::{pluralize, table};
+use cli_io::terminal::table::{or_dash, pluralize, table};
 use cli_io::terminal::{Style, print_json, print_lines};
 use metadata::mirror::MirrorState;
 use metadata::schema_registry::SCHEMAS_TOPIC;
@@ -322,9 +322,7 @@ impl CopiedBack {
             vec![
                 change.group.clone(),
                 format!("{}-{}", change.topic, change.partition),
-                change
-                    .before
-                    .map_or_else(|| "-".to_owned(), |offset| offset.to_string()),
+                or_dash(change.before),
                 change.after.to_string(),
             ]
         };
