@@ -4,9 +4,10 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_console::settings::ConsoleSettings;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
+use config::Role;
 use net::BoundSockets;
 
-use super::plan::{ClusterPlan, Role};
+use super::plan::ClusterPlan;
 
 /// Starts the console on this port or, if it is taken, on any free one. Returns the address to open. A failure is only
 /// reported, because the cluster works without its console.

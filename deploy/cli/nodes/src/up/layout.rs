@@ -19,13 +19,13 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::table::{format_ids, pluralize};
-use config::ConfigWarning;
+use config::{ConfigWarning, Role};
 use host::{Disk, LockGuard, OsClock, OsDisk, OsEntropy, replace_file, replace_private_file};
 use ids::properties::{parse_properties, render_property};
 
 use super::args::{UP_LOCK_FILE, UpArgs};
 use super::foreign_nodes::{self, ForeignNode};
-use super::plan::{ClusterPlan, FIRST_START_KEYS, Node, Role};
+use super::plan::{self, ClusterPlan, FIRST_START_KEYS, Node};
 use super::{schema_registry, tls_setup, user};
 
 /// Larger than any file that this command writes.
@@ -167,7 +167,7 @@ fn load_and_check_cluster(
 
 /// Rejects a start that omits brokers with data, because their partitions would silently have fewer replicas or none.
 fn check_no_broker_omitted(disk: &dyn Disk, draft: &ClusterPlan, args: &UpArgs) -> Result<(), CliError> {
-    let data = |id: u8| draft.dir.join(format!("{}-{id}/data", Role::Broker.as_str()));
+    let data = |id: u8| draft.dir.join(format!("{}-{id}/data", Role::Broker.name()));
     let mut omitted = Vec::new();
     for id in (1..=u8::MAX).filter(|id| args.brokers < *id) {
         let path = data(id);
@@ -226,7 +226,7 @@ fn check_no_node_running(draft: &ClusterPlan) -> Result<(), CliError> {
 fn find_binaries(disk: &OsDisk) -> Result<Binaries, CliError> {
     let own = std::env::current_exe()
         .map_err(|error| CliError::io("cannot find the path of this program", &error))?;
-    let sibling = |role: Role| own.with_file_name(role.program());
+    let sibling = |role: Role| own.with_file_name(plan::program(role));
     let found = Binaries {
         controller: sibling(Role::Controller),
         broker: sibling(Role::Broker),

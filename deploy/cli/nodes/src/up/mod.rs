@@ -29,10 +29,10 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::{self, Style, eprint, print_lines, shell_quote};
-use config::StoreLocation;
+use config::{Role, StoreLocation};
 use layout::Layout;
 use nodes::{NodeExit, Supervisor};
-use plan::{ClusterPlan, Role};
+use plan::ClusterPlan;
 
 /// The topic used in the suggested commands.
 const TOPIC: &str = "orders";

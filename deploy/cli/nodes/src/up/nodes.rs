@@ -10,6 +10,7 @@ use std::sync::Arc;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::shell_path;
+use config::Role;
 use host::{Disk, File, OpenMode, OsDisk};
 use rustix::fs::{OFlags, fcntl_getfl, fcntl_setfl};
 use rustix::process::{Signal, pidfd_send_signal};
@@ -19,7 +20,7 @@ use tokio::sync::mpsc;
 use super::foreign_nodes::{self, ForeignNode};
 use super::layout::Binaries;
 use super::orphans::exit_with_parent;
-use super::plan::{ClusterPlan, Node, Role};
+use super::plan::{ClusterPlan, Node};
 
 /// The number of bytes read from the end of a log, and the number of lines shown.
 const TAIL_BYTES: u64 = 16 << 10;

@@ -9,8 +9,8 @@ use cli_io::terminal::list::join;
 use cli_io::terminal::shell_quote;
 use cli_io::terminal::table::pluralize;
 use config::{
-    BrokerSettings, ConfigError, ConfigWarning, ControllerSettings, NodeConfig, NodeId, NodeKey, Secret,
-    env_var_name, is_env_var_set, keys,
+    BrokerSettings, ConfigError, ConfigWarning, ControllerSettings, NodeConfig, NodeId, NodeKey, Role,
+    Secret, env_var_name, is_env_var_set, keys,
 };
 use ids::properties::render_property;
 
@@ -59,30 +59,11 @@ const RESERVED_KEYS: [&str; 10] = [
 /// cluster's value.
 pub const FIRST_START_KEYS: [&str; 1] = [metadata::feature::MIN_ISR_CONFIG];
 
-/// The role of a node.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Role {
-    /// Keeps the metadata log.
-    Controller,
-    /// Serves clients.
-    Broker,
-}
-
-impl Role {
-    /// Returns the role as used in node names and configurations.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Controller => "controller",
-            Self::Broker => "broker",
-        }
-    }
-
-    /// Returns the name of the role's binary.
-    pub const fn program(self) -> &'static str {
-        match self {
-            Self::Controller => "millrace-controller",
-            Self::Broker => "millrace-broker",
-        }
+/// Returns the name of a role's binary.
+pub const fn program(role: Role) -> &'static str {
+    match role {
+        Role::Controller => "millrace-controller",
+        Role::Broker => "millrace-broker",
     }
 }
 
@@ -103,7 +84,7 @@ pub struct Node {
 impl Node {
     /// Returns the node's name, such as `broker-1`.
     pub fn name(&self) -> String {
-        format!("{}-{}", self.role.as_str(), self.id)
+        format!("{}-{}", self.role.name(), self.id)
     }
 
     /// Returns the path of the node's configuration.
@@ -118,11 +99,7 @@ impl Node {
 
     /// Returns the subject of the node's certificate.
     pub fn subject(&self) -> Subject {
-        let role = match self.role {
-            Role::Controller => config::Role::Controller,
-            Role::Broker => config::Role::Broker,
-        };
-        Subject::node(role, NodeId(self.id))
+        Subject::node(self.role, NodeId(self.id))
     }
 
     /// Returns the path of the node's log file.
@@ -183,7 +160,7 @@ impl ClusterPlan {
                 address: on_loopback(port),
                 sasl_address: (args.secure && role == Role::Broker).then(|| on_loopback(port + 2 * nodes)),
                 metrics: on_loopback(port + nodes),
-                dir: dir.join(format!("{}-{id}", role.as_str())),
+                dir: dir.join(format!("{}-{id}", role.name())),
             }
         };
         let nodes_for = |role, first_id: i32, first_port: u16, count: u16| {
@@ -283,7 +260,7 @@ impl ClusterPlan {
         let id = node.id.to_string();
         let dir = node.data_dir().display().to_string();
         let mut pairs = vec![
-            ("process.roles", node.role.as_str().to_owned()),
+            ("process.roles", node.role.name().to_owned()),
             ("node.id", id),
             ("cluster.id", self.cluster_id.clone()),
             ("controller.quorum.voters", voters.join(",")),

@@ -8,9 +8,10 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe;
 use cli_client::retry::Retry;
 use cli_io::terminal::eprint;
+use config::Role;
 use tokio::time::interval;
 
-use super::plan::{ClusterPlan, Node, Role};
+use super::plan::{ClusterPlan, Node};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 

@@ -9,11 +9,12 @@ use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::interrupt::Interrupt;
 use cli_io::terminal::table::pluralize;
+use config::Role;
 use grpc::v1::VoterChange;
 
 use super::layout::Layout;
 use super::nodes::Supervisor;
-use super::plan::{ClusterPlan, Role};
+use super::plan::ClusterPlan;
 use super::stop;
 
 /// Makes exactly the first `voter_count` controllers of the plan the voters. Returns false if interrupted.

@@ -6,11 +6,11 @@ use std::time::Duration;
 use cli_io::error::CliError;
 use cli_io::terminal::eprint;
 use cli_io::terminal::interrupt::Interrupt;
+use config::Role;
 use rustix::process::Signal;
 use tokio::time::{interval, sleep};
 
 use super::nodes::Supervisor;
-use super::plan::Role;
 
 /// The shutdown timeout for the nodes of one role.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
@@ -56,7 +56,7 @@ enum Escalation {
 /// Stops the nodes of a role, and returns those that had to be killed.
 async fn stop(nodes: &mut Supervisor, signals: &mut Interrupt, role: Role) -> Vec<String> {
     let running = nodes.running_with_role(role).join(", ");
-    eprint(&format!("stopping {}s: {running}", role.as_str()));
+    eprint(&format!("stopping {}s: {running}", role.name()));
     nodes.signal(role, Signal::TERM);
     let no_quorum = if role == Role::Broker {
         nodes.no_quorum_reason()

@@ -6,9 +6,10 @@
 use std::time::Duration;
 
 use cli_io::error::CliError;
+use config::Role;
 use host::{Clock, Disk as _, OsDisk, WallMs};
 
-use super::plan::{ClusterPlan, OPERATOR, Role};
+use super::plan::{ClusterPlan, OPERATOR};
 use crate::certificates::list::expires_within;
 use crate::certificates::pki_dir::PkiDir;
 use crate::certificates::san::SubjectAltName;

@@ -11,12 +11,12 @@ use cli_client::client::Client;
 use cli_client::options::config_from_file;
 use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_io::error::CliError;
-use config::{ClientSettings, SaslCredentials, Secret};
+use config::{ClientSettings, Role, SaslCredentials, Secret};
 use host::{Disk as _, Entropy, OsDisk, replace_private_file};
 use ids::properties::{parse_properties, render_property};
 
 use super::password::{INITIAL_CREDENTIALS, MECHANISM, USER_NAME, generate, parse_initial_credentials};
-use super::plan::{ClusterPlan, OPERATOR, Role};
+use super::plan::{ClusterPlan, OPERATOR};
 use crate::certificates::properties::TRUSTSTORE;
 
 /// Larger than any file that is read here.

@@ -10,8 +10,9 @@ use cli_io::error::CliError;
 use cli_io::terminal::list::join;
 use cli_nodes::up::args::UpArgs;
 use cli_nodes::up::orphans::exit_with_parent;
-use cli_nodes::up::plan::{ClusterPlan, Node, Role};
+use cli_nodes::up::plan::{self, ClusterPlan, Node};
 use cli_nodes::up::ready;
+use config::Role;
 use host::{Clock as _, Disk as _, OpenMode, OsClock, OsDisk, Process, replace_file};
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
@@ -289,7 +290,7 @@ impl BenchEnv {
 fn node_command(node: &Node) -> Result<Command, CliError> {
     let own = std::env::current_exe()
         .map_err(|error| CliError::io("cannot find the path of this program", &error))?;
-    let mut program = Command::new(own.with_file_name(node.role.program()));
+    let mut program = Command::new(own.with_file_name(plan::program(node.role)));
     program.env("NO_COLOR", "1").arg("--config");
     Ok(program)
 }
