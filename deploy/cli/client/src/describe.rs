@@ -32,6 +32,13 @@ use super::stalls::StallView;
 /// The timeout that the cluster gets for a change.
 pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
 
+/// Kafka's resource type for the configuration of a topic.
+pub const TOPIC_RESOURCE: i8 = 2;
+/// Kafka's resource type for the configuration of a broker. An empty name selects the cluster-wide values.
+pub const BROKER_RESOURCE: i8 = 4;
+/// Kafka's resource type for the configuration of a group.
+pub const GROUP_RESOURCE: i8 = 32;
+
 /// The brokers of a cluster, as one broker sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct ClusterView {
@@ -436,11 +443,10 @@ pub async fn each_topic_config(
     names: &[String],
     keys: Option<&[&str]>,
 ) -> Result<Vec<Result<(String, BTreeMap<String, ConfigView>), CliError>>, ClientError> {
-    const TOPIC: i8 = 2;
     const DYNAMIC_TOPIC_CONFIG: i8 = 1;
     const DEFAULT_CONFIG: i8 = 5;
     let keys = keys.map(|keys| keys.iter().map(|key| (*key).to_owned()).collect::<Vec<String>>());
-    let request = configs_request(TOPIC, names.iter().cloned(), keys.as_deref());
+    let request = configs_request(TOPIC_RESOURCE, names.iter().cloned(), keys.as_deref());
     let (_, response) = client.call(4, &request).await?;
     let found = response.results.iter().map(|result| {
         let what = format!("configuration of {}", result.resource_name);
@@ -467,11 +473,14 @@ pub async fn controller_addresses(
     client: &mut Client,
     brokers: &[BrokerView],
 ) -> Result<Option<Vec<Address>>, CliError> {
-    const BROKER: i8 = 4;
     const KEYS: [&str; 2] = ["controller.quorum.voters", "controller.quorum.bootstrap.servers"];
     // A broker describes only itself, and its ID cannot be derived from the address that was dialled, so try every ID.
     for broker in brokers {
-        let request = configs_request(BROKER, [broker.id.to_string()], Some(&KEYS.map(str::to_owned)));
+        let request = configs_request(
+            BROKER_RESOURCE,
+            [broker.id.to_string()],
+            Some(&KEYS.map(str::to_owned)),
+        );
         let response = match client.call(4, &request).await {
             Ok((_, response)) => response,
             Err(ClientError::UnsupportedApi { .. }) => return Ok(None),

@@ -9,10 +9,7 @@ use metadata::diskless::DISKLESS_ENABLE;
 use metadata::remote_log::REMOTE_STORAGE_ENABLE;
 
 use super::client::Client;
-use super::describe::configs_request;
-
-const TOPIC_RESOURCE: i8 = 2;
-const BROKER_RESOURCE: i8 = 4;
+use super::describe::{BROKER_RESOURCE, TOPIC_RESOURCE, configs_request};
 
 /// Returns the diskless topics among `names`.
 ///

@@ -2,7 +2,7 @@
 
 use cli_client::Cluster;
 use cli_client::client::Client;
-use cli_client::describe::configs_request;
+use cli_client::describe::{BROKER_RESOURCE, GROUP_RESOURCE, TOPIC_RESOURCE, configs_request};
 use cli_client::errors::{check_error, only_entry};
 use cli_io::error::CliError;
 use ids::BrokerId;
@@ -81,15 +81,12 @@ impl std::fmt::Display for ConfigTarget {
 
 /// Returns the resource's type code and name on the wire.
 pub fn wire_resource(target: &ConfigTarget) -> (i8, String) {
-    const TOPIC: i8 = 2;
-    const BROKER: i8 = 4;
     const CLIENT_METRICS: i8 = 16;
-    const GROUP: i8 = 32;
     match target {
-        ConfigTarget::Topic(name) => (TOPIC, name.clone()),
-        ConfigTarget::Broker(id) => (BROKER, id.to_string()),
-        ConfigTarget::AllBrokers => (BROKER, String::new()),
-        ConfigTarget::Group(name) => (GROUP, name.clone()),
+        ConfigTarget::Topic(name) => (TOPIC_RESOURCE, name.clone()),
+        ConfigTarget::Broker(id) => (BROKER_RESOURCE, id.to_string()),
+        ConfigTarget::AllBrokers => (BROKER_RESOURCE, String::new()),
+        ConfigTarget::Group(name) => (GROUP_RESOURCE, name.clone()),
         ConfigTarget::ClientMetrics(name) => (CLIENT_METRICS, name.clone()),
     }
 }

@@ -1,20 +1,21 @@
 //! Reports what enabling the ELR did to `min.insync.replicas`. It needs only a broker, like the upgrade itself.
 
 use cli_client::client::Client;
-use cli_client::describe::configs_request;
+use cli_client::describe::{BROKER_RESOURCE, configs_request};
 use cli_client::errors::check_error;
 use cli_io::error::CliError;
 use metadata::feature::MIN_ISR_CONFIG;
-
-/// Kafka's resource type for brokers. With an empty name, it selects the cluster-wide values.
-const BROKER: i8 = 4;
 
 /// Returns the cluster-wide value, if one is set.
 ///
 /// # Errors
 /// The broker does not respond, or the caller may not read the configuration.
 pub async fn cluster_wide(client: &mut Client) -> Result<Option<u32>, CliError> {
-    let request = configs_request(BROKER, [String::new()], Some(&[MIN_ISR_CONFIG.to_owned()]));
+    let request = configs_request(
+        BROKER_RESOURCE,
+        [String::new()],
+        Some(&[MIN_ISR_CONFIG.to_owned()]),
+    );
     let (_, response) = client.call(4, &request).await?;
     for result in &response.results {
         check_error(result.error_code, result.error_message.as_deref(), "brokers")?;

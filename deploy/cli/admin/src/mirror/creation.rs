@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cli_client::client::Client;
 use cli_client::coordinator::OFFSETS_TOPIC;
-use cli_client::describe::{self, configs_request};
+use cli_client::describe::{self, BROKER_RESOURCE, configs_request};
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::{diskless, policies};
 use cli_io::error::CliError;
@@ -25,7 +25,6 @@ use super::effective_configs::Configs;
 /// The size of one request, below the controller's limit. A policy's total of partitions is checked within a request.
 const TOPICS_MAX: usize = 1_000;
 const PARTITIONS_MAX: i32 = 10_000;
-const BROKER_RESOURCE: i8 = 4;
 const OFFSETS_FACTOR: &str = "offsets.topic.replication.factor";
 /// The errors that the mirror would get too. Others, such as a missing permission, concern only the caller.
 const BLOCKING_ERRORS: [ErrorCode; 6] = [

@@ -3,13 +3,11 @@
 use std::collections::BTreeMap;
 
 use cli_client::Cluster;
-use cli_client::describe::configs_request;
+use cli_client::describe::{GROUP_RESOURCE, TOPIC_RESOURCE, configs_request};
 use cli_io::error::CliError;
 use mirror::configs::{ConfigLevel, SourceConfig};
 use wire::ErrorCode;
 
-const TOPIC_RESOURCE: i8 = 2;
-const GROUP_RESOURCE: i8 = 32;
 const RESOURCES_PER_REQUEST: usize = 200;
 
 /// The effective configs of one topic or group.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use cli_client::client::Client;
-use cli_client::describe::configs_request;
+use cli_client::describe::{BROKER_RESOURCE, TOPIC_RESOURCE, configs_request};
 use cli_client::errors::{check_error, check_write_error};
 use cli_io::error::CliError;
 use config::ConfigSource;
@@ -11,9 +11,6 @@ use wire::ErrorCode;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
 
-/// Kafka's resource type for broker configuration. An empty name means cluster-wide.
-const BROKER_RESOURCE: i8 = 4;
-const TOPIC_RESOURCE: i8 = 2;
 /// Stays below the number of records that one request may write.
 const RESOURCES_PER_REQUEST: usize = 1_000;
 

@@ -3,12 +3,11 @@
 
 use cli_client::Cluster;
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::describe::{BROKER_RESOURCE, configs_request};
 use cli_io::address::Address;
 use cli_io::terminal::table::table;
 use config::split_host_port;
 use serde_json::{Value, json};
-use wire::messages::DescribeConfigsRequest;
-use wire::messages::describe_configs::DescribeConfigsResource;
 
 use super::process::{metric_value, scrape};
 
@@ -53,15 +52,8 @@ pub async fn metrics_endpoints(conn_config: &ConnectionConfig) -> Vec<Address> {
 }
 
 async fn metrics_port(cluster: &mut Cluster, broker: i32) -> Option<u16> {
-    const BROKER: i8 = 4;
-    let request = DescribeConfigsRequest {
-        resources: vec![DescribeConfigsResource {
-            resource_type: BROKER,
-            resource_name: broker.to_string(),
-            configuration_keys: Some(vec!["metrics.listener".to_owned()]),
-        }],
-        ..Default::default()
-    };
+    let keys = ["metrics.listener".to_owned()];
+    let request = configs_request(BROKER_RESOURCE, [broker.to_string()], Some(&keys));
     let (_, response) = cluster
         .checkout(broker)
         .await

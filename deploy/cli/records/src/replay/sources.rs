@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use cli_client::describe::configs_request;
+use cli_client::describe::{GROUP_RESOURCE, configs_request};
 use cli_client::errors::{check_error, only_entry};
 use cli_client::groups::PartitionSet;
 use cli_client::{Cluster, share_groups};
@@ -13,7 +13,6 @@ use cli_io::error::CliError;
 use super::args::ReplayArgs;
 use crate::range::lookup::RecordAddress;
 
-const GROUP_RESOURCE: i8 = 32;
 const DEAD_LETTER_TOPIC_KEY: &str = "errors.deadletterqueue.topic.name";
 
 /// The partitions from which each share group can have dead letters, or the reason why it can have none.
