@@ -13,7 +13,7 @@ use cli_io::error::CliError;
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::terminal::list::join;
 use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json, print_lines};
+use cli_io::terminal::{Style, eprint, print, print_dry_run, print_json, print_lines, print_result};
 use ids::properties::{parse_properties, render_property};
 use serde_json::json;
 
@@ -145,10 +145,7 @@ impl ProfileArgs {
             return Ok(());
         }
         change()?;
-        match style {
-            Style::Json => print_json(&json!({ "profile": self.name })),
-            Style::Text => print(done),
-        }
+        print_result(style, &json!({ "profile": self.name }), [done]);
         Ok(())
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use cli_client::errors::check_failures;
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print_json, print_lines};
+use cli_io::terminal::{Style, print_result};
 use serde_json::Value;
 
 /// The things that a change destroys or disrupts, by their description. Each has a number that grows with the harm.
@@ -73,10 +73,7 @@ impl ChangeReport {
     /// # Errors
     /// The errors of the other parts.
     pub fn print(&self, style: Style) -> Result<(), CliError> {
-        match style {
-            Style::Json => print_json(&self.json),
-            Style::Text => print_lines(&self.lines),
-        }
+        print_result(style, &self.json, &self.lines);
         check_failures(&self.failures)
     }
 }

@@ -5,7 +5,7 @@ use cli_client::errors::{check_write_error, only_entry};
 use cli_client::{Cluster, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, eprint, print_json, print_lines};
+use cli_io::terminal::{Style, eprint, print_result};
 use serde::Serialize;
 use wire::messages::IncrementalAlterConfigsRequest;
 use wire::messages::incremental_alter_configs::{AlterConfigsResource, AlterableConfig};
@@ -65,10 +65,7 @@ pub async fn run(
     style: Style,
 ) -> Result<(), CliError> {
     let result = alter(cluster, target, change, mode, &mut eprint).await?;
-    match style {
-        Style::Json => print_json(&result),
-        Style::Text => print_lines(result.lines()),
-    }
+    print_result(style, &result, result.lines());
     Ok(())
 }
 

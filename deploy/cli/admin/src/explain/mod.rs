@@ -24,7 +24,7 @@ use cli_client::{coordinator, following};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::origin::OriginView;
-use cli_io::terminal::{Style, eprint, print_json, print_lines};
+use cli_io::terminal::{Style, eprint, print_result};
 use group::GroupReport;
 use ids::{BrokerId, PartitionIndex};
 use metadata::feature::parse_level;
@@ -196,10 +196,7 @@ async fn execute(args: &ExplainArgs, style: Style) -> Result<(), CliError> {
         }
         Err(error) => explain_without_controllers(args, &conn_config, error).await?,
     };
-    match style {
-        Style::Json => print_json(&view),
-        Style::Text => print_lines(view.lines()),
-    }
+    print_result(style, &view, view.lines());
     Ok(())
 }
 

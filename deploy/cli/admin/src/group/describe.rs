@@ -11,7 +11,7 @@ use cli_client::{Cluster, group_offsets, offsets};
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{or_dash, pluralize, table};
-use cli_io::terminal::{Style, print_json, print_lines};
+use cli_io::terminal::{Style, print_result};
 use serde::Serialize;
 
 use super::describe_share::{self, ShareGroupView};
@@ -104,10 +104,7 @@ pub async fn run(cluster: &mut Cluster, groups: &[String], style: Style) -> Resu
         View::Offsets(view) => lines(view),
         View::Share(view) => describe_share::lines(view),
     };
-    match style {
-        Style::Json => print_json(&views),
-        Style::Text => print_lines(views.iter().flat_map(lines)),
-    }
+    print_result(style, &views, views.iter().flat_map(lines));
     Ok(())
 }
 

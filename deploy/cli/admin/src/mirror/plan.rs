@@ -13,7 +13,7 @@ use cli_client::{Cluster, acls, groups, mirrors, sizes};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{format_bytes, pluralize, table};
-use cli_io::terminal::{Style, print_json, print_lines};
+use cli_io::terminal::{Style, print_result};
 use metadata::feature::RequiredLevel;
 use metadata::mirror::MirrorSettings;
 use metadata::remote_log::REMOTE_STORAGE_ENABLE;
@@ -103,10 +103,7 @@ pub(super) async fn run(
     plan.warnings
         .extend(schemas::warnings((&mut local, &mut source.cluster), &settings, &config).await);
     plan.check_this_cluster(&mut local.cluster, &topics).await?;
-    match style {
-        Style::Json => print_json(&plan),
-        Style::Text => print_lines(plan.render()),
-    }
+    print_result(style, &plan, plan.render());
     if plan.blockers.is_empty() {
         Ok(())
     } else {

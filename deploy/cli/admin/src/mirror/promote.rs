@@ -12,7 +12,7 @@ use cli_io::error::CliError;
 use cli_io::terminal::list::first_lines;
 use cli_io::terminal::table::pluralize;
 use cli_io::terminal::times::format_time;
-use cli_io::terminal::{Style, eprint, print_json, print_lines};
+use cli_io::terminal::{Style, eprint, print_result};
 use host::{Clock as _, OsClock};
 use ids::{Moment, Offset};
 use metadata::mirror::{MirrorAction, MirrorState};
@@ -103,10 +103,7 @@ pub(super) async fn run(args: &PromoteArgs, style: Style) -> Result<(), CliError
         active_source_groups: view.active_source_groups,
         partitions: view.partitions,
     };
-    match style {
-        Style::Json => print_json(&promotion),
-        Style::Text => print_lines(promotion.render()),
-    }
+    print_result(style, &promotion, promotion.render());
     Ok(())
 }
 

@@ -5,7 +5,7 @@ use cli_client::permissions;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
 use cli_io::terminal::table::{pluralize, table};
-use cli_io::terminal::{Style, print, print_json, print_lines};
+use cli_io::terminal::{Style, print_lines, print_result};
 use metadata::mirror::{MirrorAction, MirrorState, RECOPY_PARTITIONS_MAX};
 use metadata::security::Operation;
 use serde::Serialize;
@@ -57,10 +57,7 @@ pub(super) async fn run(args: &RecopyArgs, style: Style) -> Result<(), CliError>
             mirrors::alter(brokers.cluster.any(), name, MirrorAction::Recopy(named.collect())).await?;
         }
     }
-    match style {
-        Style::Json => print_json(&result),
-        Style::Text => print(&result.render_outcome()),
-    }
+    print_result(style, &result, [result.render_outcome()]);
     Ok(())
 }
 

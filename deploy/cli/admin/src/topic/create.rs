@@ -7,7 +7,7 @@ use cli_client::options::{BootstrapArgs, parse_config_entry};
 use cli_client::topic_requests;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print_result};
 use metadata::diskless::DISKLESS_ENABLE;
 use serde::Serialize;
 use wire::ErrorCode;
@@ -64,10 +64,7 @@ pub struct CreatedTopic {
 pub async fn run(args: &CreateTopicArgs, style: Style) -> Result<(), CliError> {
     let mut client = Client::connect(&args.at.conn_config()?).await?;
     let created = create(&mut client, args, &mut eprint).await?;
-    match style {
-        Style::Json => print_json(&created),
-        Style::Text => print(&created_line(&created)),
-    }
+    print_result(style, &created, [created_line(&created)]);
     Ok(())
 }
 

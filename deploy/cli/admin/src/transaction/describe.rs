@@ -6,7 +6,7 @@ use cli_client::transactions::open::{self, OpenTransactions, TopicPartition};
 use cli_io::error::CliError;
 use cli_io::terminal::table::table;
 use cli_io::terminal::times::{format_duration, format_time};
-use cli_io::terminal::{Style, escape_control, print_json, print_lines};
+use cli_io::terminal::{Style, escape_control, print_result};
 use host::{Clock as _, OsClock};
 use serde::Serialize;
 
@@ -48,10 +48,7 @@ pub async fn run(brokers: &mut BrokerFanOut, ids: &[String], style: Style) -> Re
         views.push(describe_one(brokers, id).await?.1);
     }
     let now_ms = OsClock::new().wall().0;
-    match style {
-        Style::Json => print_json(&views),
-        Style::Text => print_lines(views.iter().flat_map(|view| lines(view, now_ms))),
-    }
+    print_result(style, &views, views.iter().flat_map(|view| lines(view, now_ms)));
     Ok(())
 }
 

@@ -29,7 +29,7 @@ use cli_client::temp_topic;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
-use cli_io::terminal::{Style, print_dry_run, print_json, print_lines};
+use cli_io::terminal::{Style, print_dry_run, print_result};
 use host::Process;
 use metadata::security::Operation;
 
@@ -135,8 +135,5 @@ async fn run_single(args: &RunArgs, style: Style) -> Result<(), CliError> {
 }
 
 fn print_report(load: &LoadSpec, result: &LoadResult, style: Style) {
-    match style {
-        Style::Json => print_json(&report::json(load, result)),
-        Style::Text => print_lines(report::lines(load, result)),
-    }
+    print_result(style, &report::json(load, result), report::lines(load, result));
 }

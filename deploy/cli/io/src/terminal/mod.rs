@@ -101,6 +101,14 @@ pub fn print_json_line(value: &serde_json::Value) {
     print_verbatim(&escape::escape_json(&value.to_string()));
 }
 
+/// Prints a result as JSON, or as these lines of text.
+pub fn print_result(style: Style, json: &impl Serialize, lines: impl IntoIterator<Item = impl AsRef<str>>) {
+    match style {
+        Style::Json => print_json(json),
+        Style::Text => print_lines(lines),
+    }
+}
+
 /// Prints the result of a dry run that has nothing to report but its action, such as `delete user ann`.
 pub fn print_dry_run(action: &str, style: Style) {
     match style {

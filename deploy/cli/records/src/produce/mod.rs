@@ -17,7 +17,7 @@ use bytes::Bytes;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, eprint, print, print_json};
+use cli_io::terminal::{Style, eprint, print, print_json, print_result};
 use host::{Clock, OsClock};
 use serde::Serialize;
 use tokio::sync::mpsc;
@@ -59,10 +59,7 @@ async fn execute(args: &ProduceArgs, style: Style) -> Result<(), CliError> {
         return send_stdin(args, style).await;
     }
     let record = single::produce(&args.at.conn_config()?, args, None, &mut print_warning).await?;
-    match style {
-        Style::Json => print_json(&record),
-        Style::Text => print(&record.line()),
-    }
+    print_result(style, &record, [record.line()]);
     Ok(())
 }
 

@@ -16,7 +16,7 @@ use cli_client::{Cluster, TopicLeaders, groups};
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
-use cli_io::terminal::{Style, eprint, print_json, print_lines};
+use cli_io::terminal::{Style, eprint, print_result};
 
 use crate::range::records::RecordReader;
 pub use args::ReplayArgs;
@@ -62,10 +62,7 @@ async fn execute(args: &ReplayArgs, style: Style) -> Result<(), CliError> {
         report = replay_until_stopped(&conn_config, args, &mut warn, &is_stopped) => report?,
         () = second_signal => return Err(CliError::Failed("interrupted; another run may write duplicates".to_owned())),
     };
-    match style {
-        Style::Json => print_json(&report),
-        Style::Text => print_lines(report.lines()),
-    }
+    print_result(style, &report, report.lines());
     if report.skipped > 0 {
         return Err(CliError::Failed(
             "some dead letters were skipped; see the warnings".to_owned(),

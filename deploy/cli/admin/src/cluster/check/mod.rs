@@ -19,7 +19,7 @@ use cli_client::options::ControllerArgs;
 use cli_client::quorum::Quorum;
 use cli_client::{following, quorum_status};
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print_json, print_lines};
+use cli_io::terminal::{Style, print_result};
 use host::{Clock as _, OsClock};
 use metadata::image::Image;
 use metadata_history::what_if::Forecast;
@@ -63,10 +63,7 @@ pub async fn run(args: &ControllerArgs, style: Style) -> Result<(), CliError> {
         quorum: &quorum_status::summarize(&controllers),
         now_ms: OsClock::new().wall().0,
     });
-    match style {
-        Style::Json => print_json(&report),
-        Style::Text => print_lines(report.lines()),
-    }
+    print_result(style, &report, report.lines());
     if report.is_clean() {
         Ok(())
     } else {

@@ -18,7 +18,7 @@ use cli_client::mirrors::{self, MirrorView, MirroredPartition};
 use cli_io::error::CliError;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::{or_dash, pluralize, table};
-use cli_io::terminal::{Style, print_json, print_lines};
+use cli_io::terminal::{Style, print_result};
 use metadata::mirror::MirrorState;
 use metadata::schema_registry::SCHEMAS_TOPIC;
 use serde::Serialize;
@@ -101,10 +101,7 @@ pub(super) async fn run(args: &CopyBackArgs, style: Style) -> Result<(), CliErro
         schema_versions: schemas.imports.len(),
         blockers: schemas.blockers,
     };
-    match style {
-        Style::Json => print_json(&result),
-        Style::Text => print_lines(result.render()),
-    }
+    print_result(style, &result, result.render());
     if result.executed && !result.blockers.is_empty() {
         return Err(CliError::Failed(
             "the source has got everything except what the blockers name".to_owned(),

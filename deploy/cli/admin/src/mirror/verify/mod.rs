@@ -14,7 +14,7 @@ use cli_io::error::CliError;
 use cli_io::parse::flatten_lists;
 use cli_io::terminal::progress::WaitReporter;
 use cli_io::terminal::table::pluralize;
-use cli_io::terminal::{Style, eprint, print_json, print_lines};
+use cli_io::terminal::{Style, eprint, print_result};
 use cli_records::range::batches::BatchReader;
 use futures::future::try_join_all;
 use serde::Serialize;
@@ -92,10 +92,7 @@ pub(super) async fn run(args: &VerifyArgs, style: Style) -> Result<(), CliError>
         .flatten()
         .collect();
     results.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
-    match style {
-        Style::Json => print_json(&results),
-        Style::Text => print_lines(render(&results)),
-    }
+    print_result(style, &results, render(&results));
     for stopped in selected.iter().filter(|partition| partition.stopped) {
         eprint(&format!(
             "{} is stopped, so it lacks the source's later records",

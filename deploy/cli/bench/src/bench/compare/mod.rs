@@ -18,7 +18,7 @@ mod warm_up;
 use std::path::PathBuf;
 
 use cli_io::error::CliError;
-use cli_io::terminal::{Style, print_json, print_lines};
+use cli_io::terminal::{Style, print_result};
 use host::{Disk as _, OsDisk};
 
 use super::args::CompareArgs;
@@ -61,10 +61,7 @@ pub async fn run(args: &CompareArgs, style: Style) -> Result<(), CliError> {
     }
     env.tls_keys().remove()?;
     if let Some(measured) = comparison.into_measured() {
-        match style {
-            Style::Json => print_json(&measured.json()),
-            Style::Text => print_lines(measured.lines()),
-        }
+        print_result(style, &measured.json(), measured.lines());
     }
     outcome
 }
