@@ -81,14 +81,10 @@ pub struct RecoverQuorumArgs {
 /// # Errors
 /// Returns the controllers' reasons for rejecting the change.
 pub fn run(command: &ControllerCommand, style: Style) -> CommandFuture<'_> {
-    Box::pin(execute(command, style))
-}
-
-async fn execute(command: &ControllerCommand, style: Style) -> Result<(), CliError> {
     match command {
-        ControllerCommand::Add(args) => change_voter(VoterChange::Add, args, style).await,
-        ControllerCommand::Remove(args) => change_voter(VoterChange::Remove, args, style).await,
-        ControllerCommand::Recover(args) => recover(args, style).await,
+        ControllerCommand::Add(args) => Box::pin(change_voter(VoterChange::Add, args, style)),
+        ControllerCommand::Remove(args) => Box::pin(change_voter(VoterChange::Remove, args, style)),
+        ControllerCommand::Recover(args) => Box::pin(recover(args, style)),
     }
 }
 

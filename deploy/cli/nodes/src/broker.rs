@@ -56,14 +56,10 @@ pub struct DrainArgs {
 /// # Errors
 /// Fails if the drain is rejected or the cluster does not respond.
 pub fn run(command: &BrokerCommand, style: Style) -> CommandFuture<'_> {
-    Box::pin(execute(command, style))
-}
-
-async fn execute(command: &BrokerCommand, style: Style) -> Result<(), CliError> {
     match command {
-        BrokerCommand::List(at) => broker_list::run(at, style).await,
-        BrokerCommand::Drain(args) => run_drain(args, style).await,
-        BrokerCommand::Maintenance(args) => maintenance::run(args, style).await,
+        BrokerCommand::List(at) => Box::pin(broker_list::run(at, style)),
+        BrokerCommand::Drain(args) => Box::pin(run_drain(args, style)),
+        BrokerCommand::Maintenance(args) => Box::pin(maintenance::run(args, style)),
     }
 }
 
