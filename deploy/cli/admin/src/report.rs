@@ -61,7 +61,10 @@ impl ChangeReport {
     }
 
     /// Turns a partial success into an error that also says what was done.
-    pub(crate) fn into_result(self) -> Result<Self, CliError> {
+    ///
+    /// # Errors
+    /// A part has failed.
+    pub fn into_result(self) -> Result<Self, CliError> {
         if self.failures.is_empty() {
             return Ok(self);
         }

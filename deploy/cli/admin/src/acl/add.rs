@@ -30,17 +30,8 @@ pub struct AddArgs {
 /// Creates ACLs. Passes each warning to `warn`.
 ///
 /// # Errors
-/// Fails if the cluster is unreachable or rejects any part of the change.
+/// Fails if the change cannot be attempted. The errors of single items are in the report.
 pub async fn add(
-    conn_config: &ConnectionConfig,
-    args: &AddArgs,
-    warn: &mut dyn FnMut(&str),
-) -> Result<ChangeReport, CliError> {
-    attempt(conn_config, args, warn).await?.into_result()
-}
-
-/// Like [`add`], but the report also holds the errors of single items.
-pub(super) async fn attempt(
     conn_config: &ConnectionConfig,
     args: &AddArgs,
     warn: &mut dyn FnMut(&str),

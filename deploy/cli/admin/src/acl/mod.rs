@@ -89,10 +89,10 @@ async fn execute(command: &AclCommand, style: Style) -> Result<(), CliError> {
             let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             list::run(&mut cluster, list_filter, style).await
         }
-        AclCommand::Add(args) => add::attempt(&args.at.conn_config()?, args, &mut eprint)
+        AclCommand::Add(args) => add::add(&args.at.conn_config()?, args, &mut eprint)
             .await?
             .print(style),
-        AclCommand::Remove(args) => remove::attempt(&args.at.conn_config()?, args).await?.print(style),
+        AclCommand::Remove(args) => remove::remove(&args.at.conn_config()?, args).await?.print(style),
         AclCommand::Explain {
             at,
             question: explain_args,

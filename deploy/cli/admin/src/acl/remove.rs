@@ -33,23 +33,11 @@ pub struct RemoveArgs {
     pub dry_run: bool,
 }
 
-/// Deletes the named ACLs or, with `--all`, every ACL with at least these attributes. It has no warnings.
+/// Deletes the named ACLs or, with `--all`, every ACL with at least these attributes.
 ///
 /// # Errors
-/// Fails if the cluster is unreachable or rejects any part of the change.
-pub async fn remove(
-    conn_config: &ConnectionConfig,
-    args: &RemoveArgs,
-    _warn: &mut dyn FnMut(&str),
-) -> Result<ChangeReport, CliError> {
-    attempt(conn_config, args).await?.into_result()
-}
-
-/// Like [`remove`], but the report also holds the errors of single items.
-pub(super) async fn attempt(
-    conn_config: &ConnectionConfig,
-    args: &RemoveArgs,
-) -> Result<ChangeReport, CliError> {
+/// Fails if the change cannot be attempted. The errors of single items are in the report.
+pub async fn remove(conn_config: &ConnectionConfig, args: &RemoveArgs) -> Result<ChangeReport, CliError> {
     let (filters, named) = if args.all {
         (args.rules.to_filters()?, BTreeSet::new())
     } else {

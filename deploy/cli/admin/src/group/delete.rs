@@ -54,23 +54,11 @@ pub struct DeleteOffsetsArgs {
     dry_run: bool,
 }
 
-/// Deletes groups. It has no warnings.
+/// Deletes groups.
 ///
 /// # Errors
-/// Fails if the cluster is unreachable or rejects any part of the change.
-pub async fn delete(
-    conn_config: &ConnectionConfig,
-    args: &DeleteArgs,
-    _warn: &mut dyn FnMut(&str),
-) -> Result<ChangeReport, CliError> {
-    attempt(conn_config, args).await?.into_result()
-}
-
-/// Like [`delete`], but the report also holds the errors of single items.
-pub(super) async fn attempt(
-    conn_config: &ConnectionConfig,
-    args: &DeleteArgs,
-) -> Result<ChangeReport, CliError> {
+/// Fails if the change cannot be attempted. The errors of single items are in the report.
+pub async fn delete(conn_config: &ConnectionConfig, args: &DeleteArgs) -> Result<ChangeReport, CliError> {
     let mut cluster = Cluster::connect(conn_config).await?;
     let mut items = Vec::new();
     let mut losses = Losses::new();

@@ -58,7 +58,7 @@ async fn execute(command: &GroupCommand, style: Style) -> Result<(), CliError> {
             describe::run(&mut cluster, groups, style).await
         }
         GroupCommand::ResetOffsets(args) => reset::run(args, style).await,
-        GroupCommand::Delete(args) => delete::attempt(&args.at.conn_config()?, args).await?.print(style),
+        GroupCommand::Delete(args) => delete::delete(&args.at.conn_config()?, args).await?.print(style),
         GroupCommand::DeleteOffsets(args) => delete::delete_offsets(args, style).await,
     }
 }

@@ -55,17 +55,8 @@ pub struct DeleteRecordsArgs {
 /// Deletes the records before a position, once that is known in every selected partition.
 ///
 /// # Errors
-/// Fails if the cluster is unreachable or rejects any part of the change.
+/// Fails if the change cannot be attempted. The errors of single items are in the report.
 pub async fn delete_records(
-    conn_config: &ConnectionConfig,
-    args: &DeleteRecordsArgs,
-    warn: &mut dyn FnMut(&str),
-) -> Result<ChangeReport, CliError> {
-    attempt(conn_config, args, warn).await?.into_result()
-}
-
-/// Like [`delete_records`], but the report also holds the errors of single items.
-pub(super) async fn attempt(
     conn_config: &ConnectionConfig,
     args: &DeleteRecordsArgs,
     warn: &mut dyn FnMut(&str),

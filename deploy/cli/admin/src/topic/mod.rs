@@ -70,14 +70,14 @@ async fn execute(command: &TopicCommand, style: Style) -> Result<(), CliError> {
         TopicCommand::Describe { at, names } => {
             describe::run(&mut Client::connect(&at.conn_config()?).await?, names, style).await
         }
-        TopicCommand::Delete(args) => delete::attempt(&args.at.conn_config()?, args, &mut eprint)
+        TopicCommand::Delete(args) => delete::delete(&args.at.conn_config()?, args, &mut eprint)
             .await?
             .print(style),
         TopicCommand::DeleteRecords(args) => {
             if args.dry_run && args.before == OffsetSpec::Latest {
                 eprint("warning: `end` also deletes the records that arrive after this dry run");
             }
-            delete_records::attempt(&args.at.conn_config()?, args, &mut eprint)
+            delete_records::delete_records(&args.at.conn_config()?, args, &mut eprint)
                 .await?
                 .print(style)
         }

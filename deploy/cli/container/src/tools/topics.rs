@@ -127,7 +127,8 @@ pub async fn run(args: TopicsArgs, tool: &Tool<'_>) -> Result<(), CliError> {
             if_exists: args.if_exists,
             dry_run: false,
         };
-        delete::delete(client.conn_config(), &request, &mut eprint).await?;
+        let report = delete::delete(client.conn_config(), &request, &mut eprint).await?;
+        report.into_result()?;
     } else if let Some(count) = args.partitions {
         for name in names {
             let request: AlterArgs =

@@ -172,13 +172,14 @@ async fn change_topic(
                 args.planned = Some(starts);
             }
             let report = delete_records::delete_records(conn_config, &args, warn).await?;
+            let report = report.into_result()?;
             Outcome {
                 plan: Plan::LogStarts(limits::log_starts(&report)),
                 ..Outcome::of_deletion(report, open(&args.name))
             }
         }
         TopicCommand::Delete(args) => {
-            let report = delete::delete(conn_config, &args, warn).await?;
+            let report = delete::delete(conn_config, &args, warn).await?.into_result()?;
             Outcome::of_deletion(report, Link::new("Open the topics", Href::new("/topics")))
         }
         _ => unreachable!("no form builds another command"),
@@ -213,7 +214,7 @@ async fn change_group(
             }
         }
         GroupCommand::Delete(args) => {
-            let report = group::delete::delete(conn_config, &args, warn).await?;
+            let report = group::delete::delete(conn_config, &args).await?.into_result()?;
             Outcome::of_deletion(report, Link::new("Open the groups", Href::new("/groups")))
         }
         _ => unreachable!("no form builds another command"),
@@ -225,13 +226,13 @@ async fn change_acls(
     command: AclCommand,
     warn: &mut dyn FnMut(&str),
 ) -> Result<Outcome, CliError> {
-    let lines = match command {
-        AclCommand::Add(args) => acl::add::add(conn_config, &args, warn).await?.lines(),
-        AclCommand::Remove(args) => acl::remove::remove(conn_config, &args, warn).await?.lines(),
+    let report = match command {
+        AclCommand::Add(args) => acl::add::add(conn_config, &args, warn).await?,
+        AclCommand::Remove(args) => acl::remove::remove(conn_config, &args).await?,
         _ => unreachable!("no form builds another command"),
     };
     let subject = Link::new("Open the ACLs", Href::new("/security"));
-    Ok(Outcome::new(paragraphs(lines), subject))
+    Ok(Outcome::new(paragraphs(report.into_result()?.lines()), subject))
 }
 
 /// Returns true if the command deletes something. `losses` are those of its dry run.
