@@ -289,14 +289,12 @@ fn registration(
 }
 
 fn register_broker(message: v1::Register) -> Result<RegisterBroker, MalformedField> {
-    let endpoints: Result<Vec<_>, _> = message.endpoints.into_iter().map(TryInto::try_into).collect();
-    let features: Result<Vec<_>, _> = message.features.into_iter().map(TryInto::try_into).collect();
     Ok(RegisterBroker {
         broker: broker_id(message.broker)?,
         cluster_id: Some(message.cluster_id).filter(|id| !id.is_empty()),
         incarnation: IncarnationId(convert::parse_id("incarnation", &message.incarnation)?),
-        endpoints: endpoints?,
-        features: features?,
+        endpoints: convert_all(message.endpoints)?,
+        features: convert_all(message.features)?,
         rack: message.rack,
         has_object_store: message.has_object_store,
         is_ephemeral: message.is_ephemeral,
