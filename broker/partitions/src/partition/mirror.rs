@@ -83,10 +83,13 @@ impl LocalPartition {
         }
         self.wake_followers();
         self.write_back(shared);
-        // The replica must learn of the batches even if the sync fails, because they are in the log.
-        let synced = self.sync_as_needed(appended.sync, shared);
+        if let Err(fault) = self.sync_as_needed(appended.sync, shared) {
+            // The batches stay in the log, but the high watermark must not pass them before a sync succeeds.
+            self.unsynced.failed_end = Some(appended.log_end);
+            return Err(AppendError::Fault(fault));
+        }
         self.on_log_extended(shared, appended.log_end);
-        Ok(synced.map(|()| appended)?)
+        Ok(appended)
     }
 
     /// Returns true if this replica leads a promoted partition in which a transaction of the source is open.

@@ -38,3 +38,17 @@ fn a_mirror_continues_after_a_last_batch_that_is_remote() {
             .without(BecameLeader),
     );
 }
+
+/// With `flush.messages=1`, a mirror committed a batch whose sync had failed, and a power loss then removed it.
+#[test]
+fn a_mirrored_batch_is_not_committed_before_its_sync_succeeds() {
+    assert_reaches(
+        "500116 --faults 16,21,22 --safety-ms 4923 \
+         --features base,mirror,file-damage,no-space-at-sync,write-to-mirror,power-loss-all --without leases",
+        Pattern::of(logged("an append failed"))
+            .during(Mirrored)
+            .during(SyncsEveryBatch)
+            .then(PowerLost)
+            .within_ms(500),
+    );
+}
