@@ -4,10 +4,15 @@
 //! record is lost and nothing hangs, fails at once.
 #![cfg(feature = "nightly")]
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 /// A value is worse if it exceeds this multiple of the previous release's.
 const RATIO_MAX: f64 = 1.5;
+
+/// A client that waits for longer has met a hang. It is the default of `request.timeout.ms`.
+const HANG_SECONDS: f64 = 30.0;
+/// Marks the row of a measurement that the previous release could not make. `.ci/nightly` counts these.
+const NOT_COMPARED: &str = "NOT COMPARED";
 
 /// The outcome of one run.
 pub struct Measurement {
@@ -29,6 +34,12 @@ impl Measurement {
     pub fn with(mut self, name: &str, value: f64) -> Measurement {
         self.values.push((name.to_owned(), value));
         self
+    }
+
+    /// Adds a time for which a client waited. A hang fails in any one run, because a median would hide it.
+    pub fn with_wait(self, name: &str, seconds: f64) -> Result<Measurement> {
+        ensure!(seconds < HANG_SECONDS, "{name}: {seconds:.1} is a hang");
+        Ok(self.with(name, seconds))
     }
 
     /// Returns the medians of several runs, for values that vary too much to compare single runs.
@@ -64,7 +75,7 @@ impl Measurement {
                 .map(str::to_owned),
         );
         if let Err(error) = previous {
-            lines.push(format!("NOT COMPARED with the previous release: {error:#}"));
+            lines.push(format!("{NOT_COMPARED} with the previous release: {error:#}"));
         }
         lines.join("\n")
     }
@@ -83,16 +94,21 @@ pub fn compare(
     mut current: impl FnMut() -> Result<Measurement>,
     mut previous: impl FnMut() -> Result<Measurement>,
 ) -> Result<String> {
-    let mut run_both = || -> Result<(String, Vec<String>)> {
-        let (ours, theirs) = (current()?, previous());
-        let text = ours.describe(&theirs);
-        Ok((text, theirs.map_or(Vec::new(), |theirs| ours.worse_than(&theirs))))
+    let first_run = current()?;
+    let first_baseline = previous();
+    let first = first_run.describe(&first_baseline);
+    let Ok(first_baseline) = first_baseline else {
+        return Ok(first);
     };
-    let (first, worse_at_first) = run_both()?;
+    let worse_at_first = first_run.worse_than(&first_baseline);
     if worse_at_first.is_empty() {
         return Ok(first);
     }
-    let (second, worse_again) = run_both()?;
+    let second_run = current()?;
+    // A failure of the previous release must not excuse a value that was already worse.
+    let second_baseline = previous().unwrap_or(first_baseline);
+    let worse_again = second_run.worse_than(&second_baseline);
+    let second = second_run.describe(&Ok(second_baseline));
     let text = format!("{first}\nsecond run:\n{second}");
     if let Some(name) = worse_again.iter().find(|name| worse_at_first.contains(name)) {
         bail!("more than half worse than the previous release in two runs: {name}\n{text}");
@@ -149,6 +165,20 @@ mod tests {
     fn a_failure_of_the_previous_release_is_reported_and_passes() {
         let text = compare(release(&[(9.0, 9.0)]), || bail!("unknown option")).unwrap();
         assert!(text.ends_with("NOT COMPARED with the previous release: unknown option"));
+    }
+
+    #[test]
+    fn a_second_run_without_the_previous_release_is_compared_with_its_first() {
+        let mut runs = vec![Ok(Measurement::new("").with("seconds", 1.0).with("MiB", 1.0))];
+        let previous = || runs.pop().unwrap_or_else(|| bail!("a crash"));
+        assert!(compare(release(&[(9.0, 1.0); 2]), previous).is_err());
+    }
+
+    #[test]
+    fn a_hang_in_one_run_fails_the_median() {
+        let next = Cell::new(0);
+        let run = || Measurement::new("").with_wait("gap", [0.2, 60.0, 0.2][next.replace(next.get() + 1)]);
+        assert!(Measurement::median_of(3, run).is_err());
     }
 
     #[test]

@@ -2,12 +2,18 @@
 
 use crate::source::{File, Tree};
 
+const LEVELS: [&str; 3] = [
+    "#![cfg(feature = \"ci\")]",
+    "#![cfg(all(feature = \"ci\", feature = \"librdkafka\"))]",
+    "#![cfg(feature = \"nightly\")]",
+];
 const CASES: &str = "tests/README.md";
 
 /// Returns violations for process tests that `cargo test` would run although they are not smoke tests.
 pub fn undeclared_levels(tree: &Tree) -> Vec<String> {
     let lacks_level = |file: &&File| {
-        file.code.contains("test]") && !file.code.contains("#![cfg(") && !file.path.ends_with("/smoke.rs")
+        let has_level = LEVELS.iter().any(|level| file.text.contains(level));
+        file.code.contains("test]") && !has_level && !file.path.ends_with("/smoke.rs")
     };
     tree.rust_below(&["tests/process/"])
         .filter(lacks_level)

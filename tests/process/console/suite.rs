@@ -2,6 +2,7 @@
 //! groups.
 #![cfg(feature = "nightly")]
 
+use crate::report::at_most;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
@@ -139,7 +140,9 @@ fn search_and_export() -> Result<Measurement> {
         );
         measured = measured.with(&format!("s to export {format}"), started.elapsed().as_secs_f64());
     }
-    Ok(measured.with("peak resident MiB", peak_mib(&console)?))
+    // An export that the console kept in memory would take twice this.
+    let peak = at_most("peak resident MiB", peak_mib(&console)?, &512.0)?;
+    Ok(measured.with("peak resident MiB", peak))
 }
 
 struct PageTimes {

@@ -48,7 +48,7 @@ pub fn scale_and_roll() -> Result<Measurement> {
         Ok(())
     })?;
     let summary = format!("{}; {moved:?} partitions moved, each once", describe(&latencies));
-    Ok(Measurement::new(summary).with(SLOWEST_ACK, latencies.during.as_secs_f64()))
+    Measurement::new(summary).with_wait(SLOWEST_ACK, latencies.during.as_secs_f64())
 }
 
 /// Describes the load, apart from its slowest acknowledgement.

@@ -47,7 +47,7 @@ fn scale_and_restart(kube: &KubeCluster) -> Result<Measurement> {
         );
         let verdict = client.verdict().with_context(|| steps.clone())?;
         let (seconds, verdict) = verdict.split_once(' ').context("the client printed no latency")?;
-        Ok(Measurement::new(format!("{steps}\n{verdict}")).with(SLOWEST_ACK, seconds.parse()?))
+        Measurement::new(format!("{steps}\n{verdict}")).with_wait(SLOWEST_ACK, seconds.parse()?)
     });
     helm::uninstall(&release.namespace);
     measured

@@ -42,5 +42,5 @@ fn roll_twice(brokers: u32) -> Result<Measurement> {
         describe(&single)
     );
     let gap = batched.longest_gap.max(single.longest_gap);
-    Ok(Measurement::new(text).with("longest gap in s", gap.as_secs_f64()))
+    Measurement::new(text).with_wait("longest gap in s", gap.as_secs_f64())
 }
