@@ -226,7 +226,7 @@ impl ConnectionConfig {
         ))
     }
 
-    /// Arguments of the client programs in `tests/clients`.
+    /// Arguments of the client programs in `tests/harness/client-programs`.
     pub fn flags(&self) -> Vec<OsString> {
         let mut flags: Vec<OsString> = self.credentials.iter().flat_map(SaslCredentials::flags).collect();
         let Some(files) = &self.tls else { return flags };

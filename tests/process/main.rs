@@ -10,20 +10,23 @@
 )]
 
 pub(crate) mod acls;
+pub(crate) mod admin_tools;
 pub(crate) mod audit;
 pub(crate) mod authentication;
 pub(crate) mod backup_restore;
 pub(crate) mod balancer;
 pub(crate) mod cases;
+pub(crate) mod chaos;
 pub(crate) mod cli;
-pub(crate) mod clients;
 pub(crate) mod cluster_setup;
 pub(crate) mod compaction;
 pub(crate) mod configs;
+pub(crate) mod connectors;
 pub(crate) mod console;
 pub(crate) mod consumer_groups;
 pub(crate) mod diskless;
 pub(crate) mod drills;
+pub(crate) mod harness_tests;
 pub(crate) mod kubernetes;
 pub(crate) mod log_dirs;
 pub(crate) mod measurement;

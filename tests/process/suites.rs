@@ -39,8 +39,8 @@ use std::process::ExitCode;
 
 use harness::namespace;
 
+use crate::admin_tools::{application_tools, data_tools};
 use crate::cli::{bench, speed};
-use crate::clients::{self, admin_tools, data_tools, pipelines};
 use crate::consumer_groups::{self, classic_faults, librdkafka_member};
 use crate::kubernetes::{self, in_pod};
 use crate::log_dirs::{host_faults, journal_speed, segment_format};
@@ -57,6 +57,7 @@ use crate::{
     authentication, balancer, cases, cluster_setup, compaction, console, diskless, drills, mirrors,
     schema_registry, share_groups, simulator, streams_groups, tiered_storage, transactions, upgrades,
 };
+use crate::{chaos, connectors};
 
 /// Runs the suite that the command line names.
 pub fn run() -> ExitCode {
@@ -95,13 +96,13 @@ pub fn run() -> ExitCode {
         ("whole", None) => whole(&mut report),
         ("access", None) => authentication::suite::run_suite(&mut report),
         ("balancer", None) => balancer::suite::run_suite(&mut report),
-        ("clients", None) => clients::suite::run_suite(&mut report, minutes, seed),
+        ("clients", None) => chaos::suite::run_suite(&mut report, minutes, seed),
         ("compaction", None) => compaction::suite::run_suite(&mut report),
         ("console", None) => console::suite::run_suite(&mut report),
         ("consumer-groups", None) => consumer_groups::suite::run_suite(&mut report),
         ("share-groups", None) => share_groups::suite::run_suite(&mut report),
         ("container", None) => packages::suite::run_suite(&mut report),
-        ("pipelines", None) => pipelines::run_suite(&mut report),
+        ("pipelines", None) => connectors::run_suite(&mut report),
         ("diskless", None) => diskless::suite::run_suite(&mut report),
         ("drills", None) => drills::suite::run_suite(&mut report, minutes),
         ("exactly-once", None) => transactions::suite::run_suite(&mut report),
@@ -179,7 +180,7 @@ pub fn whole(report: &mut Report) {
     application::checks(report);
     stock_clients::checks(report);
     scale::checks(report);
-    admin_tools::checks(report);
+    application_tools::checks(report);
     all_probes::checks(report);
     journal_speed::checks(report);
     bench::checks(report);

@@ -56,7 +56,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     ),
     ("proto/kafka/connection", "connection", &["net", "sasl", "wire"]),
     (
-        "proto/kafka/server",
+        "proto/kafka/admin-apis",
         "server",
         &[
             "metadata", "host", "tls", "sasl", "observe", "audit", "grpc", "wire", "config",

@@ -45,7 +45,7 @@ const OUTSIDE_HOST: &[&str] = &[
     "proto/libs/observe/src",
     "proto/libs/audit/src",
     "proto/kafka/connection/src",
-    "proto/kafka/server/src",
+    "proto/kafka/admin-apis/src",
     "controller/src",
     "controller/core/src",
     "controller/planner/src",

@@ -43,7 +43,7 @@ pub fn tool(name: &str) -> Result<Command> {
     Ok(Command::new(program))
 }
 
-/// Runs `tests/kubernetes/manifests.py` on YAML.
+/// Runs `tests/harness/tools/manifests.py` on YAML.
 pub fn run_checker(verb: &str, yaml: &[u8]) -> Result<Vec<u8>> {
     let python = {
         let _guard = INSTALLING.lock();
@@ -51,7 +51,7 @@ pub fn run_checker(verb: &str, yaml: &[u8]) -> Result<Vec<u8>> {
     };
     let mut command = Command::new(python);
     command
-        .arg(workspace().join("tests/kubernetes/manifests.py"))
+        .arg(workspace().join("tests/harness/tools/manifests.py"))
         .arg(verb);
     clients::run(command, yaml)
 }

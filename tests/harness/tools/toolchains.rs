@@ -1,4 +1,4 @@
-//! Prepares the client libraries in `tests/clients`, at the versions pinned there. They are downloaded once, into a cache
+//! Prepares the client libraries in `tests/harness/client-programs`, at the versions pinned there. They are downloaded once, into a cache
 //! outside the workspace.
 
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use crate::binaries::workspace;
 
 /// Returns the directory of the client programs.
 pub fn clients() -> PathBuf {
-    workspace().join("tests/clients")
+    workspace().join("tests/harness/client-programs")
 }
 
 /// Returns a Python with the libraries that `python/NAME.txt` lists.

@@ -1,6 +1,7 @@
 //! The ways to get a first cluster: `millrace up`, `cluster init`, imported configurations, and the manual's pages on them.
 
 mod cluster_init;
+mod connecting;
 mod examples;
 mod import;
 pub mod machines;

@@ -2,14 +2,14 @@
 //! that operators alert on.
 #![cfg(feature = "nightly")]
 
+use super::connecting;
 use super::{sizing, three_machines};
-use crate::clients::manual;
 use crate::monitoring::lag;
 use crate::report::Report;
 
 /// Runs all checks.
 pub fn run_suite(report: &mut Report) {
-    manual::checks(report);
+    connecting::checks(report);
     report.check("lag in seconds", lag::after_a_minute);
     report.check("scrape with 1,000 groups", lag::scrape_time);
     sizing::checks(report);

@@ -1,4 +1,4 @@
-//! Runs the exercises in `tests/exercises`, and compares their output with that of Apache Kafka.
+//! Runs the exercises in `tests/process/packages/exercise_scripts`, and compares their output with that of Apache Kafka.
 #![cfg(feature = "ci")]
 
 use std::path::Path;
@@ -58,7 +58,7 @@ pub fn shell_with_tools(script: &str, launch: impl Fn(&str, &str) -> String) -> 
 
 /// Runs all stages, and returns the number of commands whose output was compared.
 pub fn check(system: &dyn System) -> Result<usize> {
-    let folder = workspace().join("tests/exercises");
+    let folder = workspace().join("tests/process/packages/exercise_scripts");
     let script = std::fs::read_to_string(folder.join("run.sh"))?;
     let dir = tempfile::tempdir()?;
     let port = ports::consecutive(3)?;

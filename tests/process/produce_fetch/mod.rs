@@ -5,6 +5,7 @@ pub mod fetch_limits;
 pub mod fixture;
 pub mod follower_fetching;
 pub mod idempotence;
+mod kcat_and_java;
 mod leader_hints;
 mod offset_resets;
 mod offsets;

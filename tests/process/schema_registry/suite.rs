@@ -34,7 +34,7 @@ pub fn run_suite(report: &mut Report) {
     });
     report.check("judge: Avro", || {
         let jars = apache_kafka::cache()?.join("avro");
-        apache_kafka::fetch_project("tests/clients/avro/pom.xml", &jars, &[])?;
+        apache_kafka::fetch_project("tests/harness/client-programs/avro/pom.xml", &jars, &[])?;
         let source = clients().join("avro/Judge.java");
         judge(
             "AVRO",

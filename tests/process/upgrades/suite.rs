@@ -13,8 +13,8 @@ use sim::plan::{Constraints, FaultKind, Feature};
 use sim::seed_search::{SearchConfig, search_seeds};
 
 use super::{all_features, drill, feature_levels, private_apis};
+use crate::admin_tools::controller_tools;
 use crate::cli::{dry_runs, explained};
-use crate::clients::controller_tools;
 use crate::configs::dynamic;
 use crate::mutants::checks;
 use crate::quorum::{faults, history, scale, store};

@@ -1,4 +1,4 @@
-//! The programs in `tests/clients` that create a topic, write to it and read it back.
+//! The programs in `tests/harness/client-programs` that create a topic, write to it and read it back.
 #![cfg(feature = "nightly")]
 
 use std::process::Command;

@@ -115,7 +115,7 @@ fn handshake(id: NodeId, client_config: &ConnectionConfig) -> Result<Result<Stri
         Role::Broker => listeners::SSL,
     };
     let mut command = Command::new("python3");
-    command.arg(workspace().join("tests/clients/python/handshake.py"));
+    command.arg(workspace().join("tests/harness/client-programs/python/handshake.py"));
     command.args([lan::fqdn(&cluster::hostname(id)), port.to_string()]);
     let output = command.args(client_config.flags()).output()?;
     let last = |text: &[u8]| {

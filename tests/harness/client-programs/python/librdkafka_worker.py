@@ -1,4 +1,4 @@
-"""The worker of `cargo acceptance clients` for librdkafka. tests/process/clients/worker.rs describes its arguments and lines."""
+"""The worker of `cargo acceptance clients` for librdkafka. tests/process/chaos/worker.rs describes its arguments and lines."""
 
 import os
 import sys

@@ -1,4 +1,4 @@
-"""The worker of `cargo acceptance clients` for aiokafka. tests/process/clients/worker.rs describes its arguments and lines."""
+"""The worker of `cargo acceptance clients` for aiokafka. tests/process/chaos/worker.rs describes its arguments and lines."""
 
 import asyncio
 import logging

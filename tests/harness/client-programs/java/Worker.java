@@ -1,5 +1,5 @@
 // The worker of `cargo acceptance clients` for Apache Kafka's Java client.
-// tests/process/clients/worker.rs describes its arguments and lines.
+// tests/process/chaos/worker.rs describes its arguments and lines.
 
 import java.io.BufferedReader;
 import java.io.IOException;

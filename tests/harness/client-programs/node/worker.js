@@ -1,4 +1,4 @@
-// The worker of `cargo acceptance clients` for KafkaJS. tests/process/clients/worker.rs describes its arguments and lines.
+// The worker of `cargo acceptance clients` for KafkaJS. tests/process/chaos/worker.rs describes its arguments and lines.
 "use strict";
 
 const { writeSync } = require("node:fs");

@@ -40,7 +40,7 @@ pub fn checks(report: &mut Report) {
 }
 
 fn table(name: &str, settings: &[(&str, &str)], bootstrap: Bootstrap) -> Result<String> {
-    let file = binaries::workspace().join("tests/process/clients").join(name);
+    let file = binaries::workspace().join("tests/process/admin_tools").join(name);
     let expected = std::fs::read_to_string(&file)?;
     let script: Vec<&str> = expected
         .lines()

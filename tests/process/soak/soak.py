@@ -171,7 +171,7 @@ def series(samples: list[Sample], name: str) -> list[float]:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="tests/soak/run", description=__doc__)
+    parser = argparse.ArgumentParser(prog="tests/process/soak/run", description=__doc__)
     parser.add_argument("programs", type=Path, help="the folder with millrace, millrace-broker and millrace-controller")
     parser.add_argument("--minutes", type=float, default=60, help="the duration of the load (60)")
     parser.add_argument("--round", type=float, default=1, help="the seconds from one round of the load to the next (1)")

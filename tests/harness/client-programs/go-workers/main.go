@@ -1,5 +1,5 @@
 // Command go-workers has the workers of `cargo acceptance clients` for franz-go and Sarama. Its first argument names the
-// client. tests/process/clients/worker.rs describes the other arguments and the lines.
+// client. tests/process/chaos/worker.rs describes the other arguments and the lines.
 package main
 
 import (
