@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::classic::{ClassicGroup, GroupState};
+use super::classic::ClassicGroup;
 use super::consumer::ConsumerGroup;
 use super::consumer_protocol::CONSUMER_PROTOCOL_TYPE;
 use super::context::GroupContext;
@@ -16,6 +16,7 @@ use super::request::{OffsetCommit, TxnCommit};
 use super::share::ShareGroup;
 use super::streams::StreamsGroup;
 use super::types::{Epoch, GroupId, MemberId, TopicName};
+use crate::classic_state::GroupState;
 
 /// The members of a group. A group that only stores offsets is an empty classic group.
 #[derive(Clone, Debug)]

@@ -11,7 +11,6 @@ use metadata::image::Image;
 use transactions_core::TxnMarker;
 
 use super::assignor::{AssignmentJob, ComputedAssignment};
-use super::classic::ClassicGroupMember;
 use super::record::Record;
 use super::refusal::Refusal;
 use super::reply::{GroupType, JoinGroupError, Reply};
@@ -21,6 +20,7 @@ use super::share_messages::{ShareStateJob, ShareStateResult};
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{Generation, GroupId, InstanceId, MemberId, Now, OffsetKey, ReplyId, WriteId};
 use super::write_queue::WriteQueue;
+use crate::classic_member::ClassicGroupMember;
 
 /// An input to a group shard.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -18,6 +18,8 @@
 mod any_group;
 mod assignor;
 mod classic;
+mod classic_member;
+mod classic_state;
 mod completion;
 mod consumer;
 mod consumer_protocol;
@@ -60,7 +62,7 @@ mod types;
 mod write_queue;
 
 pub use assignor::{AssignmentJob, Assignor, ComputedAssignment};
-pub use classic::GroupState;
+pub use classic_state::GroupState;
 pub use consumer_record::{
     AssignedPartitions, ClassicMetadata, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata,
     MemberState, ResolvedRegex, TargetEpoch,

@@ -7,7 +7,7 @@ use metadata::image::Image;
 use transactions_core::TxnResult;
 
 use super::any_group::{Group, Membership};
-use super::classic::{ClassicGroup, ClassicGroupMember, GroupState};
+use super::classic::ClassicGroup;
 use super::consumer::LoadedGroup;
 use super::context::{Effect, TxnWrite};
 use super::expiry;
@@ -17,6 +17,8 @@ use super::shard::Shard;
 use super::share::LoadedShareGroup;
 use super::streams::LoadedStreamsGroup;
 use super::types::{GroupId, MemberId, Now, OffsetKey};
+use crate::classic_member::ClassicGroupMember;
+use crate::classic_state::GroupState;
 use crate::mutants::{Mutant, is_selected};
 
 impl Shard {

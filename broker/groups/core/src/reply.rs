@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use ids::TopicId;
 
-use super::classic::GroupState;
 use super::consumer_reply::{ConsumerGroupDescription, HeartbeatResult};
 use super::record::OffsetValue;
 use super::refusal::Refusal;
@@ -14,6 +13,7 @@ use super::request::ClientInfo;
 use super::share_messages::ShareGroupDescription;
 use super::streams_reply::{StreamsGroupDescription, StreamsHeartbeatResult};
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
+use crate::classic_state::GroupState;
 
 /// A topic's committed offsets.
 #[derive(Clone, Debug, PartialEq, Eq)]

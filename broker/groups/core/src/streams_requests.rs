@@ -1,7 +1,6 @@
 //! Routes events to streams groups, and creates them. Only an empty classic group becomes a streams group (G-4).
 
 use super::any_group::{Group, Membership};
-use super::classic::GroupState;
 use super::context::{Effect, GroupContext};
 use super::refusal::Refusal;
 use super::reply::Reply;
@@ -10,6 +9,7 @@ use super::shard::Shard;
 use super::streams::{StreamsGroup, validate_heartbeat};
 use super::tombstones;
 use super::types::{Epoch, GroupId, Now, ReplyId};
+use crate::classic_state::GroupState;
 
 impl Shard {
     /// Applies an event to a streams group, lets the group rebalance, and queues its records. Returns `None` if there is

@@ -23,6 +23,7 @@ pub const SETTINGS: Settings = Settings {
     defer_timeout: Duration::from_millis(100),
 };
 
+/// A transaction shard with its log, its clock and its replies.
 pub struct Fixture {
     shard: Shard,
     now: Moment,
@@ -43,6 +44,7 @@ pub struct Fixture {
 }
 
 impl Fixture {
+    /// Starts with an empty log.
     pub fn new() -> Fixture {
         Fixture::from_log(Vec::new(), Moment::START, LeaderEpoch(3), Some(100))
     }
@@ -127,12 +129,14 @@ impl Fixture {
         }
     }
 
+    /// Sends a request, and returns the ID of its reply.
     pub fn send(&mut self, request: Request) -> ReplyId {
         self.request_count += 1;
         self.step(Event::Request(ReplyId(self.request_count), request));
         ReplyId(self.request_count)
     }
 
+    /// Returns the reply to a request, if it has one.
     pub fn response(&self, to: ReplyId) -> Option<Reply> {
         self.responses.get(&to).cloned()
     }
@@ -190,10 +194,12 @@ impl Fixture {
         self.now = until;
     }
 
+    /// Initializes the producer.
     pub fn init(&mut self, expected: Option<ProducerIdAndEpoch>) -> Result<ProducerIdAndEpoch, Refusal> {
         self.call(init(ID, expected)).map(expect_producer)
     }
 
+    /// Ends the producer's transaction.
     pub fn end(
         &mut self,
         producer: ProducerIdAndEpoch,
@@ -210,6 +216,7 @@ impl Fixture {
         producer
     }
 
+    /// Describes the transactional ID.
     pub fn describe(&mut self) -> Option<TransactionMetadata> {
         let to = self.send(Request::Describe(ID.into()));
         match self.response(to).unwrap() {
@@ -218,6 +225,7 @@ impl Fixture {
         }
     }
 
+    /// Returns the name of the transaction's state.
     pub fn state(&mut self) -> &'static str {
         self.describe().map_or("Dead", |txn| txn.state.name())
     }
@@ -230,19 +238,23 @@ fn expect_producer(response: TxnResponse) -> ProducerIdAndEpoch {
     }
 }
 
+/// Returns partitions of one topic.
 pub fn partitions(indexes: &[i32]) -> Vec<TopicPartition> {
     indexes.iter().map(|index| ("t".into(), *index)).collect()
 }
 
+/// Returns an InitProducerId.
 pub fn init(id: &str, expected: Option<ProducerIdAndEpoch>) -> Request {
     let timeout = TxnTimeout::After(TIMEOUT_MS);
     Request::Init(id.into(), InitProducerId { timeout, expected })
 }
 
+/// Returns a request that adds partitions under transaction version 2.
 pub fn add(producer: ProducerIdAndEpoch, indexes: &[i32]) -> Request {
     add_with_mode(producer, indexes, AddMode::Add(TransactionVersion::Two))
 }
 
+/// Returns a request that adds or verifies partitions.
 pub fn add_with_mode(producer: ProducerIdAndEpoch, indexes: &[i32], mode: AddMode) -> Request {
     let partitions = partitions(indexes);
     Request::Add(
@@ -255,6 +267,7 @@ pub fn add_with_mode(producer: ProducerIdAndEpoch, indexes: &[i32], mode: AddMod
     )
 }
 
+/// Returns an EndTxn.
 pub fn end(producer: ProducerIdAndEpoch, txn_result: TxnResult, version: TransactionVersion) -> Request {
     Request::End(
         ID.into(),

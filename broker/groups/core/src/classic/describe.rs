@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use super::members::{ClassicGroup, ClassicGroupMember};
-use super::state::GroupState;
+use super::members::ClassicGroup;
+use crate::classic_member::ClassicGroupMember;
+use crate::classic_state::GroupState;
 use crate::context::{GroupContext, Timer};
 use crate::reply::{DescribedMember, GroupDescription};
 

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::members::{ClassicGroup, ClassicGroupMember};
-use super::state::GroupState;
+use super::members::ClassicGroup;
+use crate::classic_member::ClassicGroupMember;
+use crate::classic_state::GroupState;
 use crate::context::{AfterWrite, GroupContext, Timer};
 use crate::refusal::Refusal;
 use crate::reply::{JoinGroupResult, Reply};

@@ -1,7 +1,7 @@
 //! LeaveGroup (G-23).
 
 use super::members::ClassicGroup;
-use super::state::GroupState;
+use crate::classic_state::GroupState;
 use crate::context::GroupContext;
 use crate::refusal::Refusal;
 use crate::reply::Reply;

@@ -5,50 +5,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::state::GroupState;
+use crate::classic_member::ClassicGroupMember;
+use crate::classic_state::GroupState;
 use crate::consumer_protocol;
 use crate::record::{GroupValue, MemberValue, Record};
 use crate::refusal::Refusal;
 use crate::reply::JoinedMember;
-use crate::request::{ClientInfo, Protocol};
-use crate::types::{Generation, GroupId, InstanceId, MemberId, ReplyId, millis};
-
-/// A member of a classic group.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClassicGroupMember {
-    pub id: MemberId,
-    pub instance: Option<InstanceId>,
-    pub client: ClientInfo,
-    pub session_timeout_ms: i32,
-    pub rebalance_timeout_ms: i32,
-    /// In order of preference, without duplicates.
-    pub protocols: Vec<Protocol>,
-    pub assignment: Bytes,
-    /// The pending JoinGroup request.
-    pub awaiting_join: Option<ReplyId>,
-    /// The pending SyncGroup request.
-    pub awaiting_sync: Option<ReplyId>,
-    /// True until the member's first join completes. It cannot send heartbeats yet, and can time out even while it
-    /// waits.
-    pub is_new: bool,
-}
-
-impl ClassicGroupMember {
-    /// Returns the session timeout.
-    pub fn session_timeout(&self) -> Duration {
-        millis(self.session_timeout_ms)
-    }
-
-    /// Returns the member's metadata for a protocol.
-    pub fn metadata(&self, protocol: &str) -> Bytes {
-        let known = self.protocols.iter().find(|known| known.name == protocol);
-        known.map(|known| known.metadata.clone()).unwrap_or_default()
-    }
-
-    fn protocol_names(&self) -> impl Iterator<Item = &str> {
-        self.protocols.iter().map(|protocol| protocol.name.as_str())
-    }
-}
+use crate::request::Protocol;
+use crate::types::{Generation, GroupId, InstanceId, MemberId, millis};
 
 /// The delay before a group's first generation, during which more members may join (G-17).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

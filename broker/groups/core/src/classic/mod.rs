@@ -6,9 +6,7 @@ mod leave;
 mod members;
 mod offsets;
 mod rebalance;
-mod state;
 mod sync;
 
 pub use self::join::dedup_protocols;
-pub use self::members::{ClassicGroup, ClassicGroupMember};
-pub use self::state::GroupState;
+pub use self::members::ClassicGroup;

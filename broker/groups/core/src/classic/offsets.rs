@@ -1,7 +1,7 @@
 //! Checks who may commit offsets to a classic group.
 
 use super::members::ClassicGroup;
-use super::state::GroupState;
+use crate::classic_state::GroupState;
 use crate::refusal::Refusal;
 use crate::request::{OffsetCommit, TxnCommit};
 

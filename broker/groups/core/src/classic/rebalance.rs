@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use super::members::{ClassicGroup, ClassicGroupMember, InitialRebalanceDelay};
-use super::state::GroupState;
+use super::members::{ClassicGroup, InitialRebalanceDelay};
+use crate::classic_member::ClassicGroupMember;
+use crate::classic_state::GroupState;
 use crate::context::{AfterWrite, GroupContext, GroupNotice, Timer};
 use crate::refusal::Refusal;
 use crate::reply::{GroupType, JoinGroupResult, Reply};

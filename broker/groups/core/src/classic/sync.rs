@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::members::ClassicGroup;
-use super::state::GroupState;
+use crate::classic_state::GroupState;
 use crate::context::{AfterWrite, GroupContext, Timer};
 use crate::refusal::Refusal;
 use crate::reply::{Reply, SyncGroupResult};

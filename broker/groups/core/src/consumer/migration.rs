@@ -6,7 +6,9 @@
 use std::sync::Arc;
 
 use super::group::{ConsumerGroup, Member};
-use crate::classic::{ClassicGroup, ClassicGroupMember, GroupState};
+use crate::classic::ClassicGroup;
+use crate::classic_member::ClassicGroupMember;
+use crate::classic_state::GroupState;
 use crate::consumer_protocol::{self, CONSUMER_PROTOCOL_TYPE};
 use crate::consumer_record::{ClassicMetadata, ConsumerRecord, CurrentAssignment, MemberMetadata};
 use crate::context::{GroupContext, GroupNotice, Timer};

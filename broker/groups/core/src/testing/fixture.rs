@@ -29,6 +29,7 @@ pub const LEGACY_JOIN: JoinCapabilities = JoinCapabilities {
     supports_skip_assignment: false,
 };
 
+/// Returns the settings of a shard in tests.
 pub fn settings() -> Settings {
     Settings {
         initial_rebalance_delay: Duration::from_secs(3),
@@ -44,6 +45,7 @@ pub fn settings() -> Settings {
     }
 }
 
+/// A group shard with its log, its clock and its replies.
 pub struct Fixture {
     pub shard: Shard,
     now: Moment,
@@ -67,6 +69,7 @@ pub struct Fixture {
 }
 
 impl Fixture {
+    /// Starts with an empty shard.
     pub fn new(settings: Settings) -> Fixture {
         Fixture::with_shard(Shard::new(settings), Moment::START)
     }
@@ -133,6 +136,7 @@ impl Fixture {
         }
     }
 
+    /// Passes an event to the shard, and applies the effects.
     pub fn step(&mut self, event: Event) {
         let effects = self.shard.step(event, self.clock());
         self.apply(effects);
@@ -163,6 +167,7 @@ impl Fixture {
         }
     }
 
+    /// Sends a request, and returns the ID of its reply.
     pub fn send(&mut self, request: Request) -> ReplyId {
         let to = ReplyId(self.next);
         self.next += 1;
@@ -208,6 +213,7 @@ impl Fixture {
         self.now = until;
     }
 
+    /// Tells the shard that topics were deleted.
     pub fn topics_deleted(&mut self, topics: BTreeSet<ids::TopicId>) {
         self.step(Event::TopicsDeleted(topics));
     }
@@ -217,6 +223,7 @@ impl Fixture {
         self.responses.get(&to)
     }
 
+    /// Returns the result of a join that has succeeded.
     pub fn joined(&self, to: ReplyId) -> &JoinGroupResult {
         match self.response(to) {
             Some(Reply::Join(Ok(joined))) => joined,
@@ -224,6 +231,7 @@ impl Fixture {
         }
     }
 
+    /// Returns the reason and the member ID of a join that has failed.
     pub fn join_error(&self, to: ReplyId) -> (Refusal, &str) {
         match self.response(to) {
             Some(Reply::Join(Err(JoinGroupError { reason, member }))) => (*reason, member.as_str()),
@@ -263,6 +271,7 @@ impl Fixture {
         (leader, follower)
     }
 
+    /// Sends the heartbeat of a classic member.
     pub fn heartbeat(&mut self, member: &str, generation: i32) -> Result<(), Refusal> {
         let to = self.send(Request::Heartbeat(GroupHeartbeat {
             group: GROUP.into(),
@@ -276,6 +285,7 @@ impl Fixture {
         }
     }
 
+    /// Describes the classic group.
     pub fn describe(&mut self) -> Option<GroupDescription> {
         let to = self.send(Request::Describe(GROUP.into()));
         match self.response(to) {
@@ -289,6 +299,7 @@ impl Fixture {
         self.describe().map_or("Dead", |described| described.state.name())
     }
 
+    /// Returns the committed offset of a partition.
     pub fn fetch_offset(&mut self, partition: i32) -> Option<i64> {
         self.fetch_offset_for(None, partition)
     }
@@ -309,6 +320,7 @@ impl Fixture {
         }
     }
 
+    /// Removes members, and returns the result of each.
     pub fn leave(&mut self, members: &[&str]) -> Vec<Result<(), Refusal>> {
         let to = self.send(Request::Leave(LeaveGroup {
             group: GROUP.into(),
@@ -342,6 +354,7 @@ pub fn join(name: &str, member: &str) -> JoinGroup {
     }
 }
 
+/// Returns a protocol with this metadata.
 pub fn protocol(name: &str, metadata: &str) -> Protocol {
     Protocol {
         name: name.to_owned(),
@@ -349,6 +362,7 @@ pub fn protocol(name: &str, metadata: &str) -> Protocol {
     }
 }
 
+/// Returns a SyncGroup with the assignment of each member.
 pub fn sync(member: &str, generation: Generation, parts: &[(&str, &str)]) -> SyncGroup {
     SyncGroup {
         group: GROUP.into(),
@@ -385,6 +399,7 @@ pub fn commit(partition: i32, offset: i64) -> OffsetCommit {
     }
 }
 
+/// Returns an OffsetFetch for one partition.
 pub fn fetch(partition: i32, stability: OffsetStability) -> OffsetFetch {
     OffsetFetch {
         group: GROUP.into(),

@@ -39,6 +39,7 @@ pub fn image_with_replicas(topics: &[(&str, Vec<Vec<i32>>)]) -> Image {
     image
 }
 
+/// Returns the record that creates a topic.
 pub fn topic_created(topic: u128, name: &str) -> Record {
     Record::TopicCreated {
         topic: TopicId(Uuid(topic)),
@@ -46,6 +47,7 @@ pub fn topic_created(topic: u128, name: &str) -> Record {
     }
 }
 
+/// Returns the record that creates a partition.
 pub fn partition_created(topic: u128, index: i32, replicas: &[i32]) -> Record {
     Record::PartitionCreated(PartitionCreated {
         partition: partition(topic, index),

@@ -15,6 +15,7 @@ pub fn shard() -> Fixture {
     shard_with(|_| ())
 }
 
+/// Returns a fixture whose settings for streams groups are changed.
 pub fn shard_with(change: impl FnOnce(&mut StreamsSettings)) -> Fixture {
     let mut settings = settings();
     let defaults = &mut settings.streams.defaults;
@@ -31,6 +32,7 @@ pub fn shard_with(change: impl FnOnce(&mut StreamsSettings)) -> Fixture {
     fixture
 }
 
+/// Returns an internal topic of a topology.
 pub fn internal(name: &str, partitions: i32) -> InternalTopic {
     InternalTopic {
         name: name.into(),
@@ -53,6 +55,7 @@ pub fn topology() -> Topology {
     }
 }
 
+/// Returns a task of the first subtopology.
 pub fn task(partition: i32) -> TaskId {
     TaskId {
         subtopology: "0".into(),
@@ -125,6 +128,7 @@ impl Fixture {
         );
     }
 
+    /// Describes the streams group.
     pub fn streams_group(&mut self) -> Option<StreamsGroupDescription> {
         match self.request(Request::StreamsDescribe(GROUP.into())) {
             Reply::StreamsDescribe(described) => described,
@@ -132,6 +136,7 @@ impl Fixture {
         }
     }
 
+    /// Returns the name of the streams group's state.
     pub fn streams_state(&mut self) -> &'static str {
         self.streams_group().map_or("Dead", |group| group.state)
     }
