@@ -62,23 +62,23 @@ pub fn visible_once_commit_returns(rounds: i64, kill_every: i64) -> Result<Strin
             &[ErrorCode::UNSTABLE_OFFSET_COMMIT],
         )?;
 
-        let victim = (round % kill_every == kill_every / 2).then(|| coordinator_of(&bootstrap, "readers"));
-        let victim = victim.transpose()?;
-        if victim.is_some() {
-            [TXN_STATE_TOPIC, OFFSETS_TOPIC]
-                .iter()
-                .try_for_each(|topic| queries::wait_for_full_isr(&bootstrap, topic, TIMEOUT))?;
+        if round % kill_every == kill_every / 2 {
+            let victim = coordinator_of(&bootstrap, "readers")?;
+            for topic in [TXN_STATE_TOPIC, OFFSETS_TOPIC] {
+                queries::wait_for_full_isr(&bootstrap, topic, TIMEOUT)?;
+            }
             kills += 1;
+            // The coordinator dies before the commit and after it, in turns.
+            if kills % 2 == 1 {
+                cluster.restart(victim)?;
+                producer.end(TxnResult::Commit)?;
+            } else {
+                producer.end(TxnResult::Commit)?;
+                cluster.restart(victim)?;
+            }
+        } else {
+            producer.end(TxnResult::Commit)?;
         }
-        victim
-            .filter(|_| kills % 2 == 1)
-            .map(|id| cluster.restart(id))
-            .transpose()?;
-        producer.end(TxnResult::Commit)?;
-        victim
-            .filter(|_| kills % 2 == 0)
-            .map(|id| cluster.restart(id))
-            .transpose()?;
         let result = retry_until_final("the offset", || {
             let result = group_coordinator(&bootstrap, "readers")?.fetch_offset(
                 "readers",
