@@ -40,7 +40,9 @@ impl World {
         let copied = self.tiering.store.bucket.newest_copy()?.lineage();
         let mut points = self.earlier_points().into_iter();
         let point = points.find(|point| point.image.lineage() == copied)?;
-        (self.unaccepted_rollback.is_none() && self.has_last_recovery(&point.image)).then_some(point)
+        let is_promised =
+            self.has_last_recovery(&point.image) && self.is_safe_with_these_clocks(&point.image);
+        (self.unaccepted_rollback.is_none() && is_promised).then_some(point)
     }
 
     fn restore(&mut self, mut point: Point, fault: Fault) -> String {

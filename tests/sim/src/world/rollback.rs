@@ -7,7 +7,7 @@ use std::time::Duration;
 use controller_core::command::{AcceptRollback, AdoptionPolicy, Command};
 use controller_core::driver::event::Entry;
 use controller_core::rollback::adoption::may_have_unlisted_topics;
-use ids::{MetadataOffset, Term};
+use ids::{MetadataOffset, ProducerId, Term};
 use metadata::batch::MetadataBatch;
 use metadata::image::Image;
 use metadata::inventory::Inventory;
@@ -54,8 +54,8 @@ impl World {
         }
         let mut rng = Rng::new(fault.entropy, "rollback");
         let mut points = self.earlier_points();
-        let has_wrong_clock = self.controllers.values().any(|slot| slot.wall_offset_ms != 0);
-        if has_wrong_clock
+        points.retain(|point| self.is_safe_with_these_clocks(&point.image));
+        if self.has_wrong_clock()
             || self.coverage.count(Mark::ClusterRestored) > 0
             || (self.needs_no_disks() && self.coverage.count(Mark::DiskWiped) > 0)
         {
@@ -92,6 +92,17 @@ impl World {
     pub(super) fn has_last_recovery(&self, image: &Image) -> bool {
         let raised_offset = |image: &Image| image.rollback.last.map(|last| last.raised_to.next_offset);
         raised_offset(image) == raised_offset(&self.latest_image)
+    }
+
+    /// The first mirror moves the producer IDs to a reading of the clock. A recovery from before it continues above them only
+    /// if the clock is right.
+    pub(super) fn is_safe_with_these_clocks(&self, image: &Image) -> bool {
+        let has_moved = |image: &Image| image.next_producer_id >= ProducerId::FIRST_UNIQUE;
+        !self.has_wrong_clock() || has_moved(image) || !has_moved(&self.latest_image)
+    }
+
+    fn has_wrong_clock(&self) -> bool {
+        self.controllers.values().any(|slot| slot.wall_offset_ms != 0)
     }
 
     /// Restarts the controllers from a point, and returns its offset.

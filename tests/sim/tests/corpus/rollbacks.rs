@@ -155,3 +155,13 @@ fn a_broker_with_a_damaged_topic_id_rejoins_after_a_rollback() {
             .then(IncompleteLogsReported),
     );
 }
+
+/// The clock had gone back, and the recovery lost the first mirror's step in the producer IDs, which no broker had yet reported.
+#[test]
+fn producer_ids_rise_after_a_rollback_with_a_mirror_and_a_wrong_clock() {
+    assert_reaches(
+        "600091 --faults=0,6,16,23,24,26,27 --safety-ms 9999 --features bit-rot,directories,stop-all,moves,mirror,\
+         crash-all,deletions,file-damage,write-to-mirror,cancel-stuck-move,lossy-recovery",
+        Pattern::of(RolledBack).then(RollbackAccepted),
+    );
+}
