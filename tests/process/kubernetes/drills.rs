@@ -1,6 +1,7 @@
 //! Drills on pods and worker nodes that keep their volumes.
 #![cfg(feature = "nightly")]
 
+use super::in_pod::NOT_ACTIVE;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -81,14 +82,24 @@ pub fn all_deleted(release: &Release) -> Result<String> {
 pub fn active_killed(release: &Release) -> Result<String> {
     under_load(release, "", |_| {
         let mut times = Vec::new();
-        for _ in 0..5 {
+        let mut elections = 0;
+        while times.len() < 5 {
             let (active, others) = release.active()?;
             let exec_prefix = release.client_on(|node| node == active.node)?;
             let line = format!(
                 "{exec_prefix} kill {} {} {}",
                 release.namespace.0, others[0].address, others[1].address
             );
-            times.push(release.clients.kubectl(&line)?.parse::<u32>()?);
+            let outcome = release.clients.kubectl(&line)?;
+            if outcome == NOT_ACTIVE {
+                elections += 1;
+                ensure!(
+                    elections < 5,
+                    "the active controller keeps changing without a fault"
+                );
+                continue;
+            }
+            times.push(outcome.parse::<u32>()?);
             release
                 .namespace
                 .kubectl(&format!("delete pod {} --wait=false", active.name))?;
@@ -152,7 +163,7 @@ pub fn dns_outage(release: &Release) -> Result<String> {
 
 /// Recreates all pods, lets them run for the length of an outage, and returns them.
 fn cold_start(release: &Release) -> Result<Vec<Pod>> {
-    release.namespace.kubectl(&format!("delete {NODES}"))?;
+    release.namespace.delete_recreated(NODES, "")?;
     until("all run", || {
         let all = pods(&release.namespace, NODES)?;
         ensure!(all.len() == 6);

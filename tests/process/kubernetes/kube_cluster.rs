@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, SystemTime};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use harness::binaries::programs;
 use harness::tools::chart;
 use harness::{clients, wait};
@@ -107,6 +107,21 @@ impl Namespace {
     pub fn kubectl_with_input(&self, line: &str, input: impl ToString) -> Result<String> {
         let output = clients::run(self.command(line)?, input.to_string().as_bytes())?;
         Ok(String::from_utf8(output)?.trim().to_owned())
+    }
+
+    /// Deletes objects that a StatefulSet creates again, and waits until the old ones are gone. `kubectl` itself can mistake
+    /// a new object for the old one of its name, and then waits for ever.
+    pub fn delete_recreated(&self, objects: &str, options: &str) -> Result<()> {
+        let get_uids = format!("get {objects} --ignore-not-found -o jsonpath={{..metadata.uid}}");
+        let old_uids = self.kubectl(&get_uids)?;
+        self.kubectl(&format!("delete {objects} {options} --wait=false"))?;
+        until("the deleted objects are gone", || {
+            let uids = self.kubectl(&get_uids)?;
+            for uid in old_uids.split_whitespace() {
+                ensure!(!uids.contains(uid), "{uid} of {objects} still exists");
+            }
+            Ok(())
+        })
     }
 
     /// Gets an object or a list as JSON.

@@ -53,7 +53,7 @@ pub fn controllers(release: &Release) -> Result<String> {
                 let pod = format!("millrace-controller-{n}");
                 release
                     .namespace
-                    .kubectl(&format!("delete pvc/data-{pod} pod/{pod}"))?;
+                    .delete_recreated(&format!("pvc/data-{pod} pod/{pod}"), "")?;
                 wait_for_size(&release.namespace, [replicas, 3])?;
             }
         }

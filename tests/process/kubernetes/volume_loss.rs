@@ -102,7 +102,7 @@ pub fn partitions_lost(release: &Release) -> Result<String> {
     let objects = [0, 1, 2].map(|id| format!("pvc/data-millrace-broker-{id} pod/millrace-broker-{id}"));
     release
         .namespace
-        .kubectl(&format!("delete --grace-period=1 {}", objects.join(" ")))?;
+        .delete_recreated(&objects.join(" "), "--grace-period=1")?;
     until("the empty brokers serve", || {
         let nodes = pods(&release.namespace, NODES)?;
         ensure!(nodes.len() == 6, "{nodes:?}");
