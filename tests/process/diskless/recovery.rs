@@ -38,6 +38,7 @@ pub fn failover(fault: Fault) -> Result<Measurement> {
     let (bootstrap, proxy, victim) = (tiered.bootstrap.as_str(), tiered.bucket.proxy(), broker(3));
     let load = workload.start(bootstrap)?;
     wait::sleep(LOAD_TIME);
+    load.wait_for_enough_records()?;
     let mut survivors = bootstrap.rsplit_once(',').context("only one broker")?.0;
     let mut affected = led_by(bootstrap, TOPIC, victim)?;
     let mut started = Instant::now();
@@ -119,6 +120,7 @@ pub fn restore(bucket: Bucket) -> Result<Measurement> {
     let load = workload.start(&tiered.bootstrap)?;
     // One flush falls into this time, so the records are in packs and in WALs.
     wait::sleep(3 * LOAD_TIME);
+    load.wait_for_enough_records()?;
     delete_nodes(&mut tiered.cluster)?;
     let acks = load.finish()?;
     let started = Instant::now();

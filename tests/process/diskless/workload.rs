@@ -3,6 +3,7 @@
 #![cfg(feature = "nightly")]
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::{Duration, Instant};
 
@@ -20,6 +21,8 @@ pub const TOPIC: &str = "events";
 const RECORD: &[u8] = &[b'x'; 1_024];
 const WRITERS: usize = 128;
 const TIMEOUT: Duration = Duration::from_secs(180);
+/// A check with fewer acknowledged records proves too little.
+const RECORDS_MIN: u64 = 25_000;
 
 /// The shape of a load. Each record has 1 KiB.
 #[derive(Clone, Copy)]
@@ -35,6 +38,29 @@ pub struct Ack {
     pub position: (i32, i64),
     pub due_at: Instant,
     pub acknowledged_at: Instant,
+}
+
+/// The running writers of a workload.
+pub struct Writers {
+    threads: Background<()>,
+    acks: Arc<Mutex<Vec<Ack>>>,
+    batch_records: u32,
+}
+
+impl Writers {
+    /// Waits until [`Workload::verify`] has enough records, which takes longer on a busy machine.
+    pub fn wait_for_enough_records(&self) -> Result<u64> {
+        wait::until("the load has done enough", TIMEOUT, || {
+            let records = self.acks.lock().len() as u64 * u64::from(self.batch_records);
+            at_least("acknowledged records", records, RECORDS_MIN)
+        })
+    }
+
+    /// Stops the writers, and returns what was acknowledged.
+    pub fn finish(self) -> Result<Vec<Ack>> {
+        self.threads.finish()?;
+        Ok(std::mem::take(&mut self.acks.lock()))
+    }
 }
 
 impl Workload {
@@ -70,15 +96,27 @@ impl Workload {
     }
 
     /// Starts the writers. They do not repeat a failed request.
-    pub fn start(self, bootstrap: &str) -> Result<Background<Vec<Ack>>> {
+    pub fn start(self, bootstrap: &str) -> Result<Writers> {
         let (leaders, bootstrap) = (leaders(bootstrap)?, bootstrap.to_owned());
-        Ok(Background::start(move |stop| {
-            self.write(&bootstrap, &Mutex::new(leaders), stop)
-        }))
+        let acks = Arc::new(Mutex::new(Vec::new()));
+        let shared_acks = Arc::clone(&acks);
+        Ok(Writers {
+            threads: Background::start(move |stop| {
+                self.write(&bootstrap, &Mutex::new(leaders), &shared_acks, stop)
+            }),
+            acks,
+            batch_records: self.batch_records,
+        })
     }
 
-    fn write(self, bootstrap: &str, routes: &Mutex<BTreeMap<i32, String>>, stop: &AtomicBool) -> Vec<Ack> {
-        let (batch, next, acks) = (self.batch(), AtomicI32::new(0), Mutex::new(Vec::new()));
+    fn write(
+        self,
+        bootstrap: &str,
+        routes: &Mutex<BTreeMap<i32, String>>,
+        acks: &Mutex<Vec<Ack>>,
+        stop: &AtomicBool,
+    ) {
+        let (batch, next) = (self.batch(), AtomicI32::new(0));
         let interval = f64::from(self.batch_records) / 1_024.0 / self.mib_per_second;
         let started = Instant::now();
         let send = |connections: &mut BTreeMap<String, Connection>| -> Result<()> {
@@ -117,7 +155,6 @@ impl Workload {
                 });
             }
         });
-        acks.into_inner()
     }
 
     /// Fails unless librdkafka reads every acknowledged record at an offset of its own. Returns their number.
@@ -140,7 +177,7 @@ impl Workload {
         at_least(
             "acknowledged records",
             acks.len() as u64 * u64::from(self.batch_records),
-            25_000,
+            RECORDS_MIN,
         )
     }
 }
