@@ -1,7 +1,6 @@
 //! Drills on pods and worker nodes that keep their volumes.
 #![cfg(feature = "nightly")]
 
-use super::in_pod::NOT_ACTIVE;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -82,24 +81,14 @@ pub fn all_deleted(release: &Release) -> Result<String> {
 pub fn active_killed(release: &Release) -> Result<String> {
     under_load(release, "", |_| {
         let mut times = Vec::new();
-        let mut elections = 0;
-        while times.len() < 5 {
+        for _ in 0..5 {
             let (active, others) = release.active()?;
             let exec_prefix = release.client_on(|node| node == active.node)?;
             let line = format!(
                 "{exec_prefix} kill {} {} {}",
                 release.namespace.0, others[0].address, others[1].address
             );
-            let outcome = release.clients.kubectl(&line)?;
-            if outcome == NOT_ACTIVE {
-                elections += 1;
-                ensure!(
-                    elections < 5,
-                    "the active controller keeps changing without a fault"
-                );
-                continue;
-            }
-            times.push(outcome.parse::<u32>()?);
+            times.push(release.clients.kubectl(&line)?.parse::<u32>()?);
             release
                 .namespace
                 .kubectl(&format!("delete pod {} --wait=false", active.name))?;

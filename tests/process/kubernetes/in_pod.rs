@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use config::format_host_port;
 use harness::client_config::{ConnectionConfig, SaslCredentials};
 use harness::tiered::{StoreFault, StoreProxy};
@@ -29,8 +29,6 @@ pub const NAME: &str = "in-pod";
 pub const CREDENTIALS_DIR: &str = "/etc/login";
 /// The line after which the drill may begin.
 pub const STARTED: &str = "begun";
-/// The result of `kill` if another controller has become active since the lookup, as can happen on a busy machine.
-pub const NOT_ACTIVE: &str = "not active";
 /// The gauge that is 1 on the active controller once it has committed in its term.
 pub const ACTIVE: &str = "kafka_controller_kafkacontroller_activecontrollercount";
 
@@ -61,7 +59,7 @@ pub fn run(args: &[String]) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(error) => {
-            // A client's verdict is read from the first stream, and a failed `kubectl exec` shows the second.
+            // A client's verdict is read from stdout, and a failed `kubectl exec` shows stderr.
             println!("{error:#}");
             eprintln!("{error:#}");
             ExitCode::FAILURE
@@ -162,9 +160,7 @@ fn kill(namespace: &str, others: &[&str]) -> Result<String> {
             .and_then(|scrape| http_probe::value(&scrape.body, ACTIVE))
             .is_ok_and(|active| active == 1.0)
     };
-    if others.iter().any(is_active) {
-        return Ok(NOT_ACTIVE.to_owned());
-    }
+    ensure!(!others.iter().any(is_active), "another one is active already");
     let started = Instant::now();
     kill_process(found.context("no controller runs on this machine")?, Signal::KILL)?;
     wait::until_equal("another is active", Duration::from_secs(30), true, || {
