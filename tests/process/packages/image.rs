@@ -99,3 +99,17 @@ fn the_image_and_the_packages_share_one_build() {
     assert!(for_image.starts_with("build "), "{for_image}");
     assert_eq!(first_cargo_call("deploy/package/make"), for_image);
 }
+
+/// The limit is on CPU time, so other load does not affect it. A walk of every path through the dependencies exceeds it.
+#[test]
+fn the_third_party_crates_are_listed_once_each_within_seconds() {
+    let mut command = Command::new("bash");
+    command.args(["-c", "ulimit -t 20 && exec deploy/package/crates"]);
+    command.current_dir(workspace());
+    let listed = String::from_utf8(run(command, &[]).unwrap()).unwrap();
+    assert_eq!(
+        listed.lines().filter(|line| line.starts_with("tokio|")).count(),
+        1
+    );
+    assert!(!listed.contains("(*)"), "{listed}");
+}
