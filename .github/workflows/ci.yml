@@ -18,7 +18,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Debian, because `.ci/run` installs the missing tools from its packages.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # Some tests create mount namespaces.
       options: --init --cap-add SYS_ADMIN --security-opt apparmor=unconfined
     timeout-minutes: 60

@@ -33,7 +33,7 @@ jobs:
   # One build serves all parts. It is the build of the packages and the images.
   programs:
     runs-on: ubuntu-24.04
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     timeout-minutes: 120
     steps:
       - uses: actions/checkout@v5
@@ -59,7 +59,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Debian, because the missing tools come from its packages.
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # Some suites create network namespaces and mount loop devices.
       options: --init --privileged --volume /dev:/dev
     timeout-minutes: 300

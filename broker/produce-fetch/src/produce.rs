@@ -30,7 +30,7 @@ use metadata::security::{Operation, ResourceType};
 use server::errors::TIMED_OUT;
 use server::{Authorize as _, ErrorResponse, topic_names};
 use share_groups_core::is_dead_letter_topic;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use tokio::sync::oneshot;
 use wire::batch::{Batch, BatchHeader};
 use wire::messages::produce::{
@@ -120,7 +120,7 @@ pub fn start(
     }
     let appended: PendingStep<HandlerStep> =
         Box::pin(async move { delayed.appended().await }.map(|()| HandlerStep::Appended));
-    HandlerState::InFlight(smallvec![appended, ended])
+    HandlerState::InFlight(SmallVec::from([appended, ended]))
 }
 
 /// Starts a request that must wait before it appends, for metadata that makes this broker the leader, for schema validation
@@ -152,10 +152,10 @@ fn start_deferred(
         let _ = dispatched.send(Arc::clone(&validated.delayed_produce));
         HandlerStep::Completed(finish(ctx, header, validated).await)
     };
-    HandlerState::InFlight(smallvec![
+    HandlerState::InFlight(SmallVec::from([
         Box::pin(appended) as PendingStep<HandlerStep>,
-        Box::pin(ended) as PendingStep<HandlerStep>
-    ])
+        Box::pin(ended) as PendingStep<HandlerStep>,
+    ]))
 }
 
 /// Returns the time until which to hold a request for a partition whose leadership may be moving to this broker.
@@ -343,7 +343,7 @@ fn validate_partitions(ctx: &RequestContext, request: &ProduceRequest) -> (Valid
     let mut topic_indexes: BTreeMap<(&str, ids::Uuid), usize> = BTreeMap::new();
     let mut named: BTreeMap<(usize, i32), usize> = BTreeMap::new();
     // Parallel to `topics`.
-    let mut is_authorized: SmallVec<[bool; 8]> = SmallVec::new();
+    let mut is_authorized: SmallVec<bool, 8> = SmallVec::new();
     for topic in &request.topic_data {
         let topic_index = *topic_indexes
             .entry((&topic.name, topic.topic_id))

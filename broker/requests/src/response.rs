@@ -9,7 +9,7 @@ use std::time::Duration;
 use broker_metrics::Requester;
 use broker_network::sockets::response::Response;
 use local_log::FileSlice;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use wire::{ApiVersion, Encoded, Message, RequestHeader, frame};
 
 use crate::quotas::QuotaMeter;
@@ -39,12 +39,12 @@ pub enum HandlerState {
     /// Every batch is appended or rejected, and completion is pending (Produce only).
     Appended(PendingStep<HandlerStep>),
     /// These reports are pending; one of them is the completion.
-    InFlight(SmallVec<[PendingStep<HandlerStep>; 2]>),
+    InFlight(SmallVec<PendingStep<HandlerStep>, 2>),
 }
 
 /// Returns the state of a request whose only report is its completion.
 pub fn in_flight(completion: PendingStep<HandlerStep>) -> HandlerState {
-    HandlerState::InFlight(smallvec![completion])
+    HandlerState::InFlight(SmallVec::from([completion]))
 }
 
 /// Encodes a response without records and sets its throttle time to the larger of this broker's quota throttle and the

@@ -372,7 +372,7 @@ mod tests {
             let mut term = 0;
             while !leading.is_closed() {
                 term += 1;
-                leading.send_replace(Some(Term(term)).filter(|_| term % 2 == 0));
+                leading.send_replace((term % 2 == 0).then_some(Term(term)));
             }
         });
         let looked = tokio::task::spawn_blocking(move || receiver.recv_timeout(TEST_TIMEOUT)).await;

@@ -23,7 +23,7 @@ use crate::{apache_kafka, clients, wait};
 
 const ACCOUNT: &str = "millracetest";
 /// The npm package. `.ci/run` reads this line.
-const PACKAGE: &str = "azurite@3.35.0";
+const PACKAGE: &str = "azurite@3.38.0";
 
 /// Keeps parallel tests from installing Azurite at the same time.
 static INSTALLING: Mutex<()> = Mutex::new(());

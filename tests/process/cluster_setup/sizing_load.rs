@@ -167,7 +167,7 @@ fn connect(cluster: &Cluster, count: usize) -> Result<Vec<StreamOwned<ClientConn
     roots.add(CertificateDer::from_pem_file(
         cluster.dir().join("truststore.pem"),
     )?)?;
-    let config = ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+    let config = ClientConfig::builder_with_provider(tls::crypto_provider().into())
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();

@@ -116,7 +116,7 @@ fn over_https_a_client_has_the_principal_of_its_certificate() {
     roots
         .add(CertificateDer::from_pem_file(file("truststore.pem")).unwrap())
         .unwrap();
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = Arc::new(tls::crypto_provider());
     let trusting = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .unwrap()

@@ -54,7 +54,7 @@ impl TestCa {
         let mut roots = RootCertStore::empty();
         let root = CertificateDer::from_pem_slice(self.issuer.pem().as_bytes()).unwrap();
         roots.add(root).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(tls::crypto_provider());
         let config = ClientConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()

@@ -167,7 +167,7 @@ proptest! {
                         4 => BTreeMap::from([(partition(index), PartitionResponse::Error(PartitionError::Retriable))]),
                         _ => BTreeMap::new(),
                     };
-                    let _ = fetcher.on_response(request, Some(session).filter(|_| kind != 6), &responses, now);
+                    let _ = fetcher.on_response(request, (kind != 6).then_some(session), &responses, now);
                 }
             }
             let ready = fetcher.partitions.iter().filter(|(id, state)| state.is_ready(now) && !leader.is_fetching(**id));

@@ -112,7 +112,7 @@ pub(crate) fn decode(bytes: &[u8]) -> Option<ProducerStateTable> {
         return None;
     }
     let mut producers = ProducerStateTable::default();
-    for entry in entries.chunks_exact(ENTRY_BYTES) {
+    for entry in entries.as_chunks::<ENTRY_BYTES>().0 {
         let (id, producer) = decode_producer(entry)?;
         // An operator's marker can have any coordinator epoch, but not that timestamp.
         let is_expired = producer.coordinator_epoch == Some(EXPIRED) && producer.last_timestamp == 0;
@@ -237,7 +237,7 @@ mod tests {
         let entries = &bytes[HEADER_BYTES + 4..];
         assert_eq!(entries.len(), 2 * 5 * ENTRY_BYTES);
         let lasts: Vec<u8> = entries
-            .chunks_exact(ENTRY_BYTES)
+            .chunks(ENTRY_BYTES)
             .skip(4)
             .step_by(5)
             .flatten()

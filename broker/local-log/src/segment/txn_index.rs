@@ -163,10 +163,7 @@ impl TxnIndex {
     /// Returns all entries. Fails if the file has changed since its checksum was taken.
     pub(crate) fn verified_entries(&self) -> Result<Vec<AbortedTxn>, LogFault> {
         let bytes = self.verified_bytes()?;
-        Ok(bytes
-            .chunks_exact(ENTRY_BYTES)
-            .filter_map(AbortedTxn::parse)
-            .collect())
+        Ok(AbortedTxn::parse_all(&bytes))
     }
 
     pub(super) fn verified_bytes(&self) -> Result<Vec<u8>, LogFault> {
@@ -193,10 +190,7 @@ impl TxnIndex {
 
     fn entries_at(&self, indexes: Range<u64>) -> Result<Vec<AbortedTxn>, LogFault> {
         let bytes = self.bytes_at(indexes.start * ENTRY_BYTES as u64..indexes.end * ENTRY_BYTES as u64)?;
-        Ok(bytes
-            .chunks_exact(ENTRY_BYTES)
-            .filter_map(AbortedTxn::parse)
-            .collect())
+        Ok(AbortedTxn::parse_all(&bytes))
     }
 
     fn bytes_at(&self, range: Range<u64>) -> Result<Vec<u8>, LogFault> {
@@ -292,6 +286,14 @@ impl AbortedTxn {
         bytes[18..26].copy_from_slice(&self.last_offset.0.to_be_bytes());
         bytes[26..34].copy_from_slice(&self.last_stable.0.to_be_bytes());
         bytes
+    }
+
+    fn parse_all(bytes: &[u8]) -> Vec<AbortedTxn> {
+        let (entries, _) = bytes.as_chunks::<ENTRY_BYTES>();
+        entries
+            .iter()
+            .filter_map(|entry| AbortedTxn::parse(entry))
+            .collect()
     }
 
     fn parse(bytes: &[u8]) -> Option<AbortedTxn> {

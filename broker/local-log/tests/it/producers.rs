@@ -108,13 +108,13 @@ fn downgrade_snapshots(disk: &SimDisk) {
     for name in files(disk, ".snapshot") {
         let path = dir().join(name);
         let bytes = disk.read_file(&path, 1 << 20).unwrap();
-        let entries: Vec<&[u8]> = bytes[10..].chunks_exact(ENTRY_BYTES).collect();
+        let (entries, _) = bytes[10..].as_chunks::<ENTRY_BYTES>();
         let is_last = |index: usize| {
             entries
                 .get(index + 1)
                 .is_none_or(|next| next[..8] != entries[index][..8])
         };
-        let last: Vec<&[u8]> = (0..entries.len())
+        let last: Vec<[u8; ENTRY_BYTES]> = (0..entries.len())
             .filter(|index| is_last(*index))
             .map(|index| entries[index])
             .collect();

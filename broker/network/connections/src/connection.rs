@@ -31,7 +31,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use ids::Moment;
 use server::sasl::SessionDecision;
-use smallvec::{SmallVec, smallvec};
+use smallvec::SmallVec;
 use socket2::SockRef;
 use task::{SmallFutureSet, Wait, note_wait};
 use tokio::sync::watch;
@@ -392,7 +392,7 @@ impl Connection {
 
     /// Passes an event to the pipeline and applies its effects.
     async fn step(&mut self, event: Event) -> io::Result<ConnectionState> {
-        let mut events: SmallVec<[Event; 4]> = smallvec![event];
+        let mut events: SmallVec<Event, 4> = SmallVec::from([event]);
         while !events.is_empty() {
             for effect in self.pipeline.step(events.remove(0)) {
                 match effect {

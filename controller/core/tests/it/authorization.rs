@@ -287,7 +287,7 @@ fn errors_do_not_reveal_topics_without_describe_permission() {
     );
     for deletion in &deletions {
         assert!(is_denied(deletion.refusal.as_ref().unwrap()));
-        let name = Some("orders".to_owned()).filter(|_| deletion.topic == Some(orders));
+        let name = (deletion.topic == Some(orders)).then(|| "orders".to_owned());
         if deletion.topic.is_some() {
             assert_eq!(deletion.name, name);
             assert!(!deletion.refusal.as_ref().unwrap().to_string().contains("secret"));

@@ -322,7 +322,7 @@ impl LogBackend for FailingBackend {
         let fails = |left: u32| left.checked_sub(1);
         let failing = self
             .syncs_to_fail
-            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, fails);
+            .try_update(Ordering::SeqCst, Ordering::SeqCst, fails);
         self.failed |= failing.is_ok();
         if self.failed {
             Err(io::Error::other("the sync failed"))

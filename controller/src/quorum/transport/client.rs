@@ -215,7 +215,7 @@ impl PeerClient {
         message: &T,
     ) -> Result<Addressed, RpcError> {
         let mut payload: Vec<u8> = tag.into_iter().collect();
-        payload.extend(postcard::to_allocvec(message).map_err(|error| network_error(&error))?);
+        payload.extend(postcard::to_vec(message).map_err(|error| network_error(&error))?);
         self.network.traffic.requests.record(&payload);
         Ok(self.peers().envelope(self.target, &self.peer.directory, payload))
     }

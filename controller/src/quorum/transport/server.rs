@@ -95,7 +95,7 @@ where
     let value = call
         .await
         .map_err(|error| Status::unavailable(error.to_string()))?;
-    let payload = postcard::to_allocvec(&value).map_err(|error| Status::internal(error.to_string()))?;
+    let payload = postcard::to_vec(&value).map_err(|error| Status::internal(error.to_string()))?;
     Ok(v1::Answer {
         payload: payload.into(),
         ..v1::Answer::default()

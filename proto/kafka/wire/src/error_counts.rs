@@ -6,7 +6,7 @@ use crate::error::ErrorCode;
 
 /// The error codes of one message with their counts, including `NONE`. Most messages have one or two.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ErrorCounts(SmallVec<[(ErrorCode, u32); 2]>);
+pub struct ErrorCounts(SmallVec<(ErrorCode, u32), 2>);
 
 impl ErrorCounts {
     pub(crate) fn add(&mut self, code: ErrorCode) {

@@ -116,8 +116,8 @@ pub(crate) fn decoy_credential(mechanism: ScramMechanism, secret: &[u8], user: &
 }
 
 fn to_base36(random: &[u8]) -> String {
-    let characters = random.chunks_exact(2).map(|pair| {
-        let number = usize::from(u16::from_le_bytes([pair[0], pair[1]]));
+    let characters = random.as_chunks().0.iter().map(|pair| {
+        let number = usize::from(u16::from_le_bytes(*pair));
         char::from(TEXT_ALPHABET[number % TEXT_ALPHABET.len()])
     });
     characters.collect()

@@ -30,5 +30,6 @@ pub use export::inline_stores;
 pub use handshake_error::describe_error;
 pub use peer::Peer;
 pub use self_check::CertificateProblem;
+pub use suites::crypto_provider;
 pub use tls::Tls;
 pub use trust::PresentedCertificate;

@@ -6,10 +6,19 @@ use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::error::TlsError;
 
+/// Returns the crypto provider with all supported cipher suites.
+#[expect(
+    deprecated,
+    reason = "ring has no post-quantum key exchange, but aws-lc would be a second cryptography library"
+)]
+pub fn crypto_provider() -> CryptoProvider {
+    ring::default_provider()
+}
+
 /// Returns the crypto provider with the enabled cipher suites. Unsupported names are ignored, as long as one suite
 /// remains.
 pub(crate) fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsError> {
-    let mut provider = ring::default_provider();
+    let mut provider = crypto_provider();
     let versions = versions(settings);
     let all = provider.cipher_suites.clone();
     provider.cipher_suites.retain(|suite| {
@@ -36,11 +45,7 @@ pub(crate) fn provider(settings: &TlsSettings) -> Result<CryptoProvider, TlsErro
 
 /// Returns the configured cipher suites that are not supported.
 pub(crate) fn unsupported_suites(settings: &TlsSettings) -> Vec<&str> {
-    let supported: Vec<String> = ring::default_provider()
-        .cipher_suites
-        .iter()
-        .map(java_name)
-        .collect();
+    let supported: Vec<String> = crypto_provider().cipher_suites.iter().map(java_name).collect();
     let allowed = settings.cipher_suites.iter().map(String::as_str);
     allowed
         .filter(|allowed| !supported.iter().any(|supported| supported == allowed))

@@ -74,8 +74,8 @@ pub(super) fn parse(input: &[u8]) -> bool {
         CoordinatorType::Share,
     ] {
         let mut shard = Shard::new(kind, SETTINGS);
-        for pair in parts.chunks_exact(2) {
-            if let Some(record) = round_trip(kind, pair[0], pair[1]) {
+        for &[key, value] in parts.as_chunks().0 {
+            if let Some(record) = round_trip(kind, key, value) {
                 shard.replay(record, None);
                 is_accepted = true;
             }

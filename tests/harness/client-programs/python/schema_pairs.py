@@ -44,7 +44,8 @@ def avro_named(rng: Random, kind: str, depth: int, names: list[str]) -> dict[str
         named["symbols"] = rng.sample("ABCD", rng.randint(1, 4))
     else:
         named["size"] = rng.randint(1, 2)
-    return named | rng.choice([{}, {}, {"doc": "d"}, {"owner": {"z": 1, "a": [2]}}])
+    attributes: list[dict[str, Any]] = [{}, {}, {"doc": "d"}, {"owner": {"z": 1, "a": [2]}}]
+    return named | rng.choice(attributes)
 
 
 def avro_field(rng: Random, name: str, depth: int, names: list[str]) -> dict[str, Any]:

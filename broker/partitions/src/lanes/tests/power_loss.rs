@@ -23,7 +23,7 @@ fn assert_was_written(log: &Log, seed: u64) {
         let bytes = Bytes::from(slice.unwrap().read().unwrap());
         for found in Batches::new(bytes) {
             let found = found.unwrap_or_else(|error| panic!("seed {seed}, at {offset:?}: {error:?}"));
-            let appended = [b'a', b'b'].map(|value| batch(offset.0, value));
+            let appended = b"ab".map(|value| batch(offset.0, value));
             assert!(
                 appended.contains(&found.bytes),
                 "seed {seed}, at {offset:?}: {found:?}"

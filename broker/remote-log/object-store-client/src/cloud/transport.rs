@@ -63,12 +63,13 @@ impl Network {
     pub(super) fn new(ca_certificates: Vec<CertificateDer<'static>>) -> Result<Network, StoreError> {
         let mut roots = rustls::RootCertStore::empty();
         roots.add_parsable_certificates(ca_certificates);
-        let tls =
-            rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
-                .with_safe_default_protocol_versions()
-                .expect("ring supports the default TLS versions")
-                .with_root_certificates(roots)
-                .with_no_client_auth();
+        #[expect(deprecated, reason = "the listeners use ring too: see `tls::crypto_provider`")]
+        let provider = rustls::crypto::ring::default_provider();
+        let tls = rustls::ClientConfig::builder_with_provider(Arc::new(provider))
+            .with_safe_default_protocol_versions()
+            .expect("ring supports the default TLS versions")
+            .with_root_certificates(roots)
+            .with_no_client_auth();
         let build = |builder: reqwest::ClientBuilder| {
             builder
                 .tls_backend_preconfigured(tls.clone())

@@ -90,11 +90,9 @@ pub fn declared_oneof(field: &FieldDescriptor) -> Option<OneofDescriptor> {
 
 fn set_options(file: &mut DynamicMessage, path: &[i32], encoded: &[u8]) -> Option<()> {
     let mut declaration = file;
-    for step in path.chunks_exact(2) {
-        let list = declaration
-            .get_field_by_number_mut(step[0] as u32)?
-            .as_list_mut()?;
-        declaration = list.get_mut(step[1] as usize)?.as_message_mut()?;
+    for &[field, index] in path.as_chunks().0 {
+        let list = declaration.get_field_by_number_mut(field as u32)?.as_list_mut()?;
+        declaration = list.get_mut(index as usize)?.as_message_mut()?;
     }
     if !encoded.is_empty() {
         let options = declaration

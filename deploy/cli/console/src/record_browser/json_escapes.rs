@@ -20,7 +20,7 @@ pub fn unescape(bytes: &[u8]) -> Vec<u8> {
 fn first_escape(bytes: &[u8]) -> Option<(char, usize)> {
     let character = match bytes.get(1)? {
         b'u' => {
-            let units = bytes.chunks_exact(6).map_while(code_unit);
+            let units = bytes.as_chunks().0.iter().map_while(code_unit);
             let character = char::decode_utf16(units).next()?.ok()?;
             return Some((character, 6 * character.len_utf16()));
         }
@@ -35,7 +35,7 @@ fn first_escape(bytes: &[u8]) -> Option<(char, usize)> {
     Some((character, 2))
 }
 
-fn code_unit(escape: &[u8]) -> Option<u16> {
+fn code_unit(escape: &[u8; 6]) -> Option<u16> {
     let digits = str::from_utf8(escape.strip_prefix(br"\u")?).ok()?;
     u16::from_str_radix(digits, 16).ok()
 }

@@ -28,8 +28,6 @@ fn hex(text: &str) -> Vec<u8> {
         .filter_map(|c| c.to_digit(16))
         .map(|digit| digit as u8)
         .collect();
-    digits
-        .chunks_exact(2)
-        .map(|pair| pair[0] << 4 | pair[1])
-        .collect()
+    let (pairs, _) = digits.as_chunks();
+    pairs.iter().map(|[high, low]| high << 4 | low).collect()
 }

@@ -163,7 +163,7 @@ pub fn client_presenting(
     let mut roots = RootCertStore::empty();
     let root = CertificateDer::from_pem_slice(ca.pem().as_bytes()).unwrap();
     roots.add(root).unwrap();
-    let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ClientConfig::builder_with_provider(Arc::new(tls::crypto_provider()))
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_root_certificates(roots)
