@@ -29,4 +29,5 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: .ci/tools runtimes >>"$GITHUB_PATH"
       - run: .ci/run

@@ -76,6 +76,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
+      - run: .ci/tools runtimes >>"$GITHUB_PATH"
       - uses: actions/download-artifact@v4
         with:
           name: programs
