@@ -170,5 +170,7 @@ pub(super) fn encoder<W: Write>(out: W) -> FrameEncoder<W> {
 pub(super) fn compress(plain: &[u8]) -> Vec<u8> {
     let mut encoder = encoder(Vec::new());
     encoder.write_all(plain).expect("writing to a Vec cannot fail");
+    // Otherwise the header of a single block would have the content's size, which Java does not write.
+    encoder.flush().expect("writing to a Vec cannot fail");
     encoder.finish().expect("writing to a Vec cannot fail")
 }

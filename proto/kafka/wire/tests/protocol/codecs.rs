@@ -111,6 +111,10 @@ fn lz4_is_written_with_the_header_that_java_writes() {
     let stored = compress(Codec::Lz4, None, b"");
     // Magic, version 1 with independent blocks, 64 KiB, the header's checksum, the end mark.
     assert_eq!(stored, hex("04224d18 60 40 82 00000000"));
+    for size in [1, 64 * KIB, 64 * KIB + 1] {
+        let stored = compress(Codec::Lz4, None, &text(size));
+        assert_eq!(stored[..7], hex("04224d18 60 40 82"), "{size} bytes");
+    }
 }
 
 #[test]
