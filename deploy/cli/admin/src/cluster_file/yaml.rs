@@ -264,6 +264,14 @@ mod tests {
         }
     }
 
+    /// The YAML specification forbids both, but released cluster files may have them.
+    #[test]
+    fn anchors_of_earlier_documents_and_unindented_quoted_lines_are_accepted() {
+        let documents = parse_documents("x-a: &a shop\n---\nname: *a\n").unwrap();
+        assert_eq!(documents[1].entries().unwrap()["name"].text().unwrap(), "shop");
+        parse_documents("names:\n  - \"two\n  words\"\n").unwrap();
+    }
+
     proptest! {
         #[test]
         fn any_text_round_trips_as_a_scalar(text in "(?s).{0,12}|[a-z0-9:*# ~-]{0,6}") {
