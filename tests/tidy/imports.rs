@@ -80,7 +80,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     (
         "broker/remote-log/object-store-client",
         "object-store-client",
-        &["config"],
+        &["config", "tls"],
     ),
     (
         "broker/remote-log/core",

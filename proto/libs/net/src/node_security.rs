@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use config::{SaslClientSettings, TlsSettings};
 use metadata::principal::Principal;
 use rustls::pki_types::CertificateDer;
+use rustls::server::ClientHello;
 use sasl::{FetchFn, SaslClient, SaslServer};
 use tls::{Peer, PresentedCertificate, Tls, TlsError};
 use tokio::net::TcpStream;
@@ -156,10 +157,9 @@ impl NodeSecurity {
             }
         };
         let presented = PresentedCertificate::default();
-        let config = tls
-            .server_with_check(Arc::clone(&presented), authorize)
-            .ok_or(io::ErrorKind::Unsupported)?;
-        Stream::accept_with(stream, config, &presented, tls).await
+        let config_for =
+            |hello: &ClientHello<'_>| tls.server_with_check(hello, Arc::clone(&presented), authorize);
+        Stream::accept_with(stream, config_for, &presented, tls).await
     }
 
     /// Runs the client side of the TLS handshake, if TLS is used. The peer's certificate must be a node's, unless this

@@ -8,10 +8,11 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::TcpStream;
-use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
+use tokio_rustls::{LazyConfigAcceptor, TlsConnector, TlsStream};
 
 use crate::rejected_certificate::RejectedCertificate;
 use rustls::pki_types::ServerName;
+use rustls::server::{Acceptor, ClientHello};
 use rustls::{Connection, ServerConfig};
 use tls::{Peer, PresentedCertificate, Tls};
 
@@ -33,20 +34,32 @@ impl Stream {
     pub async fn accept(stream: TcpStream, tls: &Tls) -> io::Result<(Stream, Peer)> {
         let presented = PresentedCertificate::default();
         // Without a request for client certificates, there is nothing to check.
-        let config = tls
-            .server_with_check(Arc::clone(&presented), |_| true)
-            .or_else(|| tls.server());
-        Stream::accept_with(stream, config.ok_or(io::ErrorKind::Unsupported)?, &presented, tls).await
+        let config_for = |hello: &ClientHello<'_>| {
+            tls.server_with_check(hello, Arc::clone(&presented), |_| true)
+                .or_else(|| tls.server_for(hello))
+        };
+        Stream::accept_with(stream, config_for, &presented, tls).await
     }
 
     /// Like [`Self::accept`], with a server configuration obtained from `tls`.
     pub(crate) async fn accept_with(
         stream: TcpStream,
-        config: Arc<ServerConfig>,
+        config_for: impl FnOnce(&ClientHello<'_>) -> Option<Arc<ServerConfig>>,
         presented: &PresentedCertificate,
         tls: &Tls,
     ) -> io::Result<(Stream, Peer)> {
-        let accepted = TlsAcceptor::from(config).accept(stream).into_fallible().await;
+        let mut acceptor = LazyConfigAcceptor::new(Acceptor::default(), stream);
+        let handshake = match (&mut acceptor).await {
+            Ok(handshake) => handshake,
+            Err(error) => {
+                if let Some(stream) = acceptor.take_io() {
+                    close_gracefully(stream).await;
+                }
+                return Err(error);
+            }
+        };
+        let config = config_for(&handshake.client_hello()).ok_or(io::ErrorKind::Unsupported)?;
+        let accepted = handshake.into_stream(config).into_fallible().await;
         let stream = match accepted {
             Ok(stream) => stream,
             Err((error, stream)) => {

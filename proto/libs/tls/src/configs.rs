@@ -7,13 +7,14 @@ use metadata::principal::Principal;
 use rustls::client::Resumption;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
-use rustls::server::{NoServerSessionStorage, WantsServerCert};
+use rustls::server::{ClientHello, NoServerSessionStorage, WantsServerCert};
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, ConfigBuilder, ServerConfig};
 
 use crate::error::TlsError;
 use crate::expiry::{CertificateInfo, certificates_in_use};
 use crate::identity::Identity;
+use crate::key_exchange;
 use crate::peer::Peer;
 use crate::principal_mapping::PrincipalMapper;
 use crate::suites;
@@ -24,6 +25,8 @@ use crate::trust::{ClientVerifier, PresentedCertificate, ServerVerifier, TrustRo
 #[doc(alias = "DefaultSslEngineFactory")]
 pub(crate) struct TlsConfigs {
     pub server: Option<Arc<ServerConfig>>,
+    /// The same for clients that prefer P-384.
+    pub p384_server: Option<Arc<ServerConfig>>,
     /// The verifier of client certificates, if they are requested.
     pub client_verifier: Option<ClientVerifier>,
     pub trust: Arc<TrustRoots>,
@@ -53,19 +56,17 @@ impl TlsConfigs {
         };
         let verifier =
             verifier.map(|is_required| ClientVerifier::new(trust.clone(), provider.clone(), is_required));
-        let server = match &identity {
-            Some(identity) => Some(Arc::new(server_config(
-                settings,
-                identity,
-                verifier.clone(),
-                &provider,
-            )?)),
-            None => None,
+        let server_with = |provider: &Arc<CryptoProvider>| match &identity {
+            Some(identity) => server_config(settings, identity, verifier.clone(), provider).map(Some),
+            None => Ok(None),
         };
+        let server = server_with(&Arc::new(key_exchange::without_p384(&provider)))?.map(Arc::new);
+        let p384_server = server_with(&provider)?.map(Arc::new);
         let presented = identity.as_ref().and_then(|identity| identity.key.cert.first());
         let principal = presented.and_then(|presented| Peer::from_certificate(presented, rules, "").ok());
         Ok(TlsConfigs {
             server,
+            p384_server,
             client_verifier: verifier,
             client: Arc::new(client_config(
                 settings,
@@ -81,17 +82,33 @@ impl TlsConfigs {
         })
     }
 
+    /// Returns the server configuration for the client that sent `hello`.
+    pub fn server_for(&self, hello: &ClientHello<'_>) -> Option<&Arc<ServerConfig>> {
+        if key_exchange::prefers_p384(hello) {
+            self.p384_server.as_ref()
+        } else {
+            self.server.as_ref()
+        }
+    }
+
     /// Returns a server configuration in which `check` must also accept the client's certificate.
     pub fn server_with_check(
         &self,
         settings: &TlsSettings,
+        hello: &ClientHello<'_>,
         presented: PresentedCertificate,
         check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
     ) -> Option<ServerConfig> {
         let identity = self.identity.as_ref()?;
         let verifier = self.client_verifier.as_ref()?;
         let verifier = verifier.with_check(presented, check);
-        server_config(settings, identity, Some(verifier), self.client.crypto_provider()).ok()
+        server_config(
+            settings,
+            identity,
+            Some(verifier),
+            self.server_for(hello)?.crypto_provider(),
+        )
+        .ok()
     }
 }
 

@@ -14,6 +14,7 @@ mod expiry;
 mod export;
 mod handshake_error;
 mod identity;
+mod key_exchange;
 mod key_store;
 mod peer;
 mod principal_mapping;

@@ -1,18 +1,23 @@
 //! TLS protocol versions, and cipher suites by their Java names.
 
 use config::{TlsSettings, TlsVersion};
+use rustls::crypto::ring::kx_group;
 use rustls::crypto::{CryptoProvider, ring};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
 use crate::error::TlsError;
 
-/// Returns the crypto provider with all supported cipher suites.
+/// Returns the crypto provider with all supported cipher suites and key exchange groups.
 #[expect(
     deprecated,
     reason = "ring has no post-quantum key exchange, but aws-lc would be a second cryptography library"
 )]
 pub fn crypto_provider() -> CryptoProvider {
-    ring::default_provider()
+    CryptoProvider {
+        // A client sends a key share for the first group.
+        kx_groups: vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1],
+        ..ring::default_provider()
+    }
 }
 
 /// Returns the crypto provider with the enabled cipher suites. Unsupported names are ignored, as long as one suite

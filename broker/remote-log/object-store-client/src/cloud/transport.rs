@@ -63,9 +63,7 @@ impl Network {
     pub(super) fn new(ca_certificates: Vec<CertificateDer<'static>>) -> Result<Network, StoreError> {
         let mut roots = rustls::RootCertStore::empty();
         roots.add_parsable_certificates(ca_certificates);
-        #[expect(deprecated, reason = "the listeners use ring too: see `tls::crypto_provider`")]
-        let provider = rustls::crypto::ring::default_provider();
-        let tls = rustls::ClientConfig::builder_with_provider(Arc::new(provider))
+        let tls = rustls::ClientConfig::builder_with_provider(Arc::new(tls::crypto_provider()))
             .with_safe_default_protocol_versions()
             .expect("ring supports the default TLS versions")
             .with_root_certificates(roots)

@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 
 const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-fn tls_settings(ca: &TestCa, name: &str, versions: &[TlsVersion]) -> TlsSettings {
+pub fn tls_settings(ca: &TestCa, name: &str, versions: &[TlsVersion]) -> TlsSettings {
     TlsSettings {
         prefix: String::new(),
         key_store: Some(Store::Inline(Secret::new(ca.keystore(name, &["127.0.0.1"])))),
@@ -71,7 +71,7 @@ fn received_alert(received: &io::Result<usize>, alert: AlertDescription) -> bool
         .is_err_and(|error| tls::describe_error(error) == tls::describe_error(&message))
 }
 
-const TLS_VERSIONS: &[&[TlsVersion]] = &[&[TlsVersion::V1_2], &[TlsVersion::V1_3]];
+pub const TLS_VERSIONS: &[&[TlsVersion]] = &[&[TlsVersion::V1_2], &[TlsVersion::V1_3]];
 
 #[tokio::test]
 async fn node_is_accepted_with_its_principal() {

@@ -10,6 +10,7 @@ use host::{Clock, OsClock};
 use metadata::principal::Principal;
 use parking_lot::Mutex;
 use rustls::pki_types::{CertificateDer, UnixTime};
+use rustls::server::ClientHello;
 use rustls::{ClientConfig, ServerConfig};
 use tracing::{info, warn};
 
@@ -66,16 +67,22 @@ impl Tls {
         self.configs.load().server.clone()
     }
 
-    /// Like [`Self::server`], but `check` must also accept the client's certificate during the handshake. A rejected
+    /// Like [`Self::server`], with the key exchange that suits the client that sent `hello`.
+    pub fn server_for(&self, hello: &ClientHello<'_>) -> Option<Arc<ServerConfig>> {
+        self.configs.load().server_for(hello).cloned()
+    }
+
+    /// Like [`Self::server_for`], but `check` must also accept the client's certificate during the handshake. A rejected
     /// client gets an `access_denied` alert. Also returns `None` if client certificates are not requested.
     pub fn server_with_check(
         &self,
+        hello: &ClientHello<'_>,
         presented: crate::PresentedCertificate,
         check: impl Fn(&CertificateDer<'_>) -> bool + Send + Sync + 'static,
     ) -> Option<Arc<ServerConfig>> {
         self.configs
             .load()
-            .server_with_check(&self.settings, presented, check)
+            .server_with_check(&self.settings, hello, presented, check)
             .map(Arc::new)
     }
 
