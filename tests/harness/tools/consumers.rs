@@ -191,7 +191,11 @@ pub fn numbers(text: &str) -> BTreeSet<usize> {
 
 /// A kafka-python member with auto-commit, as most users run it.
 const KAFKA_PYTHON: &str = r#"
-import sys
+import importlib.metadata, sys
+if importlib.metadata.version("kafka-python") == "2.0.2":
+    # Its own copy of six cannot import this module since Python 3.12.
+    import six
+    sys.modules["kafka.vendor.six.moves"] = six.moves
 from kafka import KafkaConsumer
 servers, topic, group, session = sys.argv[1:]
 consumer = KafkaConsumer(topic, bootstrap_servers=servers, group_id=group, auto_offset_reset="earliest",
