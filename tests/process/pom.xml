@@ -4,7 +4,7 @@
   <groupId>millrace</groupId><artifactId>acceptance</artifactId><version>1</version>
   <properties>
     <iceberg>1.12.0</iceberg>
-    <hadoop>3.4.3</hadoop>
+    <hadoop>3.5.0</hadoop>
     <!-- Iceberg's sink does not run in Connect 4.4. -->
     <connect>4.3.2</connect>
     <flink>2.2.1</flink>
@@ -24,7 +24,7 @@
         <dependency><groupId>org.apache.iceberg</groupId><artifactId>iceberg-orc</artifactId><version>${iceberg}</version></dependency>
         <dependency><groupId>org.apache.hadoop</groupId><artifactId>hadoop-client-api</artifactId><version>${hadoop}</version></dependency>
         <dependency><groupId>org.apache.hadoop</groupId><artifactId>hadoop-client-runtime</artifactId><version>${hadoop}</version></dependency>
-        <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><version>42.7.7</version></dependency>
+        <dependency><groupId>org.postgresql</groupId><artifactId>postgresql</artifactId><version>42.7.15</version></dependency>
       </dependencies>
     </profile>
     <profile>
