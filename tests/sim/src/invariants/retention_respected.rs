@@ -121,7 +121,8 @@ impl Invariant for RetentionRespected {
         match event {
             TieringEvent::Committed(id, batches) => {
                 let log = self.logs.entry(*id).or_default();
-                log.is_mirrored = self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
+                // After a rollback, the image may lack a topic that the brokers still mirror.
+                log.is_mirrored |= self.newest.image.topic_names.get(MIRRORED) == Some(&id.topic);
                 for batch in batches {
                     let epoch = LeaderEpoch(batch.header.partition_leader_epoch);
                     if !self.newest.recopies.is_discarded(*id, epoch) {

@@ -165,3 +165,15 @@ fn producer_ids_rise_after_a_rollback_with_a_mirror_and_a_wrong_clock() {
         Pattern::of(RolledBack).then(RollbackAccepted),
     );
 }
+
+/// The image lacked a mirror's topic, so the check of retention took a gap of the source for deleted records.
+#[test]
+fn the_log_start_of_a_mirror_may_skip_a_gap_after_a_rollback() {
+    assert_reaches(
+        "801566 --faults=11 --safety-ms 5832 --features bit-rot,reassign,witnesses,rollback,tiering,mirror",
+        Pattern::of(GapCopied)
+            .during(UnacceptedRollback)
+            .then(logged("deleting old segments"))
+            .during(UnacceptedRollback),
+    );
+}
