@@ -133,6 +133,18 @@ impl LogLoader<'_> {
             }
             remove_if_exists(disk, &path)?;
         }
+        // A replay cannot find the batches that a gap lacks, but the snapshot at its end has them.
+        for end in self.gaps.iter().map(|gap| gap.offsets.end) {
+            if from < end
+                && let Some(loaded) = read_snapshot(disk, &self.dir.join(file_name(end, ".snapshot")))?
+            {
+                let before = self.segments.partition_point(|segment| segment.base < end);
+                replay_from(&self.segments[..before], &mut producers, from, checked_from)?;
+                producers = loaded;
+                from = end;
+                snapshot_offset = Some(end);
+            }
+        }
         producers.expire(now, self.config.producer_id_expiration_ms);
         replay_from(&self.segments, &mut producers, from, checked_from)?;
         for segment in &self.stale_txn_indexes {

@@ -1,5 +1,6 @@
 //! A batch with the sequences of a recent one is a duplicate only if it is its retry (T-2).
 
+use host::Disk;
 use ids::Offset;
 use local_log::{AppendOutcome, AppendRefusal, Log, LogConfig, RetryRules, TimestampKind};
 use wire::batch::{Batch, BatchBuilder, ProducerState};
@@ -219,4 +220,41 @@ fn without_the_original_only_its_timestamp_shows_the_retry_of_a_client_that_reus
         append_with(&mut log, &at(NOW.0 + 1), RetryRules::AppendReused).0,
         AppendOutcome::Written
     );
+}
+
+/// Regression: the retry got OUT_OF_ORDER_SEQUENCE_NUMBER, which is fatal for librdkafka.
+#[test]
+fn a_retry_is_a_duplicate_although_its_segment_is_missing() {
+    let batches = [0, 1, 2, 3].map(|base_sequence| {
+        let producer = ProducerState {
+            base_sequence,
+            ..PRODUCER
+        };
+        let mut builder = BatchBuilder::new(Codec::None).producer(producer);
+        builder.append(NOW.0, None, Some(b"value"), &[]);
+        build_parsed(builder)
+    });
+    for missing in [&[0][..], &[1], &[3], &[0, 2]] {
+        let (disk, mut log) = new_log(LogConfig::default());
+        for batch in &batches {
+            append(&mut log, batch);
+            roll_and_sync(&mut log);
+        }
+        drop(log);
+        for base in missing {
+            disk.remove_file(&dir().join(format!("{base:020}.log"))).unwrap();
+        }
+
+        let (mut log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
+
+        assert_eq!(log.gaps().len(), missing.len());
+        for (offset, batch) in (0..).zip(&batches) {
+            let retried = append(&mut log, batch);
+            assert_eq!(
+                (retried.outcome, retried.first_offset),
+                (AppendOutcome::Duplicate, Offset(offset)),
+                "{missing:?}"
+            );
+        }
+    }
 }
