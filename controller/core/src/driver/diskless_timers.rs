@@ -6,12 +6,13 @@ use std::time::Duration;
 use ids::{BrokerId, MetadataOffset, Moment, PartitionId, Term};
 use metadata::balancer::Goal;
 use metadata::image::Image;
+use metadata::wal::HANDOVER_TIMEOUT;
 use planner::diskless::{plan, ready_brokers};
 
 use crate::settings::Settings;
 
-/// A handover usually takes one or two seconds. A controlled shutdown waits this long at most.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
+/// A broker in controlled shutdown may be killed soon, so its handovers get less than [`HANDOVER_TIMEOUT`].
+const SHUTDOWN_HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Each attempt costs the old leaders a flush, and they may be overloaded already.
 const BALANCE_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// A broker that never gets ready must not cause flushes for ever, and a much later attempt would undo reassignments.
@@ -27,7 +28,7 @@ pub(super) struct DisklessTimers {
     pub balance_at: Option<Moment>,
     /// The end of the attempts to balance after the last join.
     retries_until: Option<Moment>,
-    /// The time at which each running handover was first seen.
+    /// The deadline of each running handover.
     handovers: BTreeMap<PartitionId, Moment>,
 }
 
@@ -54,7 +55,9 @@ impl DisklessTimers {
             .retain(|id, _| image.wal.running_handover(*id).is_some());
         for id in image.wal.handovers.keys() {
             if image.wal.running_handover(*id).is_some() {
-                self.handovers.entry(*id).or_insert(now);
+                let latest = now.after(handover_timeout(image, *id));
+                let deadline = self.handovers.entry(*id).or_insert(latest);
+                *deadline = latest.min(*deadline);
             }
         }
     }
@@ -68,9 +71,15 @@ impl DisklessTimers {
 
     /// Returns the handovers that have taken too long.
     pub fn take_overdue(&mut self, now: Moment) -> Vec<PartitionId> {
-        let overdue = self
-            .handovers
-            .extract_if(.., |_, started_at| now.since(*started_at) >= HANDOVER_TIMEOUT);
+        let overdue = self.handovers.extract_if(.., |_, deadline| *deadline <= now);
         overdue.map(|(id, _)| id).collect()
+    }
+}
+
+fn handover_timeout(image: &Image, id: PartitionId) -> Duration {
+    let leader = image.partition(id).and_then(|state| state.leader);
+    match leader.and_then(|leader| image.brokers.get(&leader)) {
+        Some(broker) if broker.in_controlled_shutdown => SHUTDOWN_HANDOVER_TIMEOUT,
+        _ => HANDOVER_TIMEOUT,
     }
 }

@@ -139,6 +139,39 @@ fn a_controlled_shutdown_waits_for_the_handover_but_at_most_ten_seconds() {
 }
 
 #[test]
+fn a_reassignment_waits_for_the_handover_but_at_most_thirty_seconds() {
+    let (mut cluster, _) = serving();
+    assert!(reassign(&mut cluster, Some(2)));
+
+    cluster.advance(Duration::from_secs(29));
+
+    assert_eq!(
+        (leader(&cluster), handover(&cluster)),
+        (1, Some((2, HandoverStage::Requested)))
+    );
+
+    cluster.advance(Duration::from_secs(2));
+
+    assert_eq!((leader(&cluster), handover(&cluster)), (2, None));
+}
+
+#[test]
+fn a_controlled_shutdown_gives_a_running_handover_ten_more_seconds() {
+    let (mut cluster, _) = serving();
+    assert!(reassign(&mut cluster, Some(2)));
+    cluster.advance(Duration::from_secs(15));
+    assert!(!shut_down(&mut cluster, 1));
+
+    cluster.advance(Duration::from_secs(9));
+
+    assert_eq!(leader(&cluster), 1);
+
+    cluster.advance(Duration::from_secs(2));
+
+    assert_eq!((leader(&cluster), handover(&cluster)), (2, None));
+}
+
+#[test]
 fn a_handover_follows_the_brokers_that_stay_until_none_is_left() {
     let (mut cluster, _) = serving();
     shut_down(&mut cluster, 1);
@@ -162,7 +195,7 @@ fn a_move_that_only_evens_out_the_load_is_cancelled_if_its_target_is_not_ready_a
     cluster.advance(Duration::from_secs(2));
     assert_eq!(cluster.image().wal.handovers.len(), 1);
 
-    cluster.advance(Duration::from_secs(11));
+    cluster.advance(Duration::from_secs(31));
 
     assert!(cluster.image().wal.handovers.is_empty());
     assert_eq!(led_counts(&cluster, [1, 2, 3, 4]), [2, 2, 2, 0]);
