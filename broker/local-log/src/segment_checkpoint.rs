@@ -27,6 +27,18 @@ pub struct Gap {
     pub offsets: Range<Offset>,
     /// False if the log may never have had records there, or may still have them.
     pub is_certain: bool,
+    /// The first offset of the oldest transaction that is open before the gap. Its abort may be missing.
+    pub open_txn_start: Option<Offset>,
+}
+
+impl Gap {
+    pub(crate) fn new(offsets: Range<Offset>, is_certain: bool) -> Self {
+        Self {
+            offsets,
+            is_certain,
+            open_txn_start: None,
+        }
+    }
 }
 
 /// A closed segment as it was listed.

@@ -120,7 +120,7 @@ impl ReadView {
 
 impl LogSnapshot {
     fn list_batches(&self, offsets: &Range<Offset>, limits: ListLimits) -> Result<BatchList, ScanError> {
-        let offsets = offsets.start..self.end_before_gap(offsets.start, offsets.end);
+        let offsets = offsets.start..self.end_for_consumers(offsets.start, offsets.end);
         let mut list = BatchList {
             batches: Vec::new(),
             end: offsets.end,

@@ -41,7 +41,7 @@ impl ReadView {
         tail: EmptyTail,
     ) -> Result<Option<FileSlice>, ReadError> {
         self.read_in_range(from, |snapshot| {
-            let upto = snapshot.end_before_gap(from, upto);
+            let upto = snapshot.end_for_consumers(from, upto);
             if snapshot.empty_batches_below <= from {
                 return snapshot.read(from, upto, max_bytes, first);
             }

@@ -77,7 +77,7 @@ impl Log {
     fn clip_gaps(&mut self, kept: Range<Offset>) {
         let clipped = self.gaps().iter().map(|gap| Gap {
             offsets: gap.offsets.start.max(kept.start)..gap.offsets.end.min(kept.end),
-            is_certain: gap.is_certain,
+            ..*gap
         });
         let gaps: Vec<Gap> = clipped.filter(|gap| !gap.offsets.is_empty()).collect();
         self.gaps = (!gaps.is_empty()).then(|| gaps.into());

@@ -284,10 +284,19 @@ impl LogSnapshot {
     }
 
     /// Limits a read to the log, and to the next gap. No reader may skip records that another replica may still have.
-    pub(super) fn end_before_gap(&self, from: Offset, upto: Offset) -> Offset {
+    fn end_before_gap(&self, from: Offset, upto: Offset) -> Offset {
         let gaps = self.gaps.as_deref().unwrap_or_default();
         let next_gap = gaps.iter().find(|gap| from < gap.offsets.end);
         upto.min(next_gap.map_or(self.bounds.log_end, |gap| gap.offsets.start.max(from)))
+    }
+
+    /// Also limits a read to the transactions whose markers cannot be in a gap. An aborted one would look committed.
+    pub(super) fn end_for_consumers(&self, from: Offset, upto: Offset) -> Offset {
+        let gaps = self.gaps.as_deref().unwrap_or_default();
+        let later_gaps = gaps.iter().filter(|gap| from < gap.offsets.end);
+        let open_txn_start = later_gaps.filter_map(|gap| gap.open_txn_start).min();
+        let end = self.end_before_gap(from, upto);
+        open_txn_start.map_or(end, |start| end.min(start.max(from)))
     }
 
     pub(super) fn read(

@@ -61,10 +61,7 @@ impl LogLoader<'_> {
         let is_last = role == SegmentRole::Active || corruption.is_some();
         let has_grown = self.options.closed_end.is_some_and(|end| end < self.log_end);
         if is_last && !last_gap.is_empty() && (has_grown || !self.config.cleanup.compacts()) {
-            self.gaps.push(Gap {
-                offsets: last_gap,
-                is_certain: false,
-            });
+            self.gaps.push(Gap::new(last_gap, false));
         }
         if let Some((position, reason)) = &corruption {
             if role == SegmentRole::Durable {

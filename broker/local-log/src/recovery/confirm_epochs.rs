@@ -34,10 +34,8 @@ impl LogLoader<'_> {
             return Ok(change);
         };
         let Some(rebuilt) = self.epochs_of_batches(self.options.leader_epoch)? else {
-            self.gaps.push(Gap {
-                offsets: Offset(disagreeing.base_offset)..Offset(disagreeing.last_offset()).next(),
-                is_certain: false,
-            });
+            let offsets = Offset(disagreeing.base_offset)..Offset(disagreeing.last_offset()).next();
+            self.gaps.push(Gap::new(offsets, false));
             self.gaps.sort_by_key(|gap| gap.offsets.start);
             return Ok(change);
         };

@@ -40,7 +40,7 @@ impl LogLoader<'_> {
 
     fn add_gap(&mut self, offsets: Range<Offset>, is_certain: bool) {
         if !offsets.is_empty() {
-            self.gaps.push(Gap { offsets, is_certain });
+            self.gaps.push(Gap::new(offsets, is_certain));
         }
     }
 

@@ -71,6 +71,7 @@ impl Log {
         recovery.find_gaps(&listed)?;
         let log_start = recovery.recover_log_start()?;
         let epoch_checkpoint = recovery.recover_epochs(log_start, stored_epoch, &listed)?;
+        recovery.find_open_txns_at_gaps(&listing.snapshots)?;
         let (producers, snapshot_offset) =
             recovery.rebuild_producer_state(&listing.snapshots, log_start, checked_from, now)?;
 

@@ -92,6 +92,34 @@ impl LogLoader<'_> {
         Ok(self.epochs != known)
     }
 
+    /// Adds to each gap the oldest transaction that is open before it.
+    pub(super) fn find_open_txns_at_gaps(&mut self, snapshots: &[Offset]) -> Result<(), LogFault> {
+        for gap in &mut self.gaps {
+            let start = gap.offsets.start;
+            let mut producers = ProducerStateTable::default();
+            let mut from = self.segments[0].base;
+            if start <= from {
+                continue;
+            }
+            for offset in snapshots.iter().rev().filter(|offset| **offset <= start) {
+                let path = self.dir.join(file_name(*offset, ".snapshot"));
+                if let Some(loaded) = read_snapshot(&*self.host.disk, &path)? {
+                    producers = loaded;
+                    from = from.max(*offset);
+                    break;
+                }
+            }
+            let before = self.segments.partition_point(|segment| segment.base < start);
+            match replay_from(&self.segments[..before], &mut producers, from, Offset(i64::MAX)) {
+                // The log must still open. A read of the corrupt batch reports it.
+                Ok(()) | Err(LogFault::Corrupt { .. }) => {}
+                Err(fault) => return Err(fault),
+            }
+            gap.open_txn_start = producers.first_undecided_offset();
+        }
+        Ok(())
+    }
+
     /// Loads the newest usable snapshot and replays the batches after it (L-21).
     pub(super) fn rebuild_producer_state(
         &self,

@@ -6,11 +6,12 @@ use std::path::{Path, PathBuf};
 use host::{Disk, Entropy, OpenMode, SeededEntropy, SimDisk, WallMs};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
-    CleanShutdown, CommittedEpoch, DirOwner, FirstBatch, FutureLog, Gap, Log, LogConfig, LogDir, LogFault,
-    OpenOptions, RemoteTier, TopicPartition,
+    CleanShutdown, CommittedEpoch, DirOwner, EmptyTail, FirstBatch, FutureLog, Gap, ListLimits, Log,
+    LogConfig, LogDir, LogFault, OpenOptions, RemoteTier, TopicPartition,
 };
 use wire::batch::{Batch, Batches};
 
+use crate::compaction::fixture::roll_and_sync;
 use crate::support::*;
 
 const LOG_START: Offset = Offset(2);
@@ -109,6 +110,7 @@ fn certain(offsets: Range<Offset>) -> Vec<Gap> {
     vec![Gap {
         offsets,
         is_certain: true,
+        open_txn_start: None,
     }]
 }
 
@@ -465,5 +467,41 @@ fn no_damage_to_one_file_deletes_omits_or_moves_a_record_unnoticed() {
         let is_right =
             matches!(epoch_end, local_log::EpochEnd::At { end, .. } if end.0 == SECOND_EPOCH_START);
         assert!(is_right || damage.ends_with(".log"), "{context}");
+    }
+}
+
+/// Regression: the abort was missing with its segment, so consumers took the aborted record for committed.
+#[test]
+fn consumers_wait_at_a_transaction_whose_marker_may_be_in_a_gap() {
+    for options in [unclean_options(0), clean_options()] {
+        let (disk, mut log) = new_log(LogConfig::default());
+        append(&mut log, &values(1));
+        append(&mut log, &txn_batch(7, 0));
+        roll_and_sync(&mut log);
+        append_marker(&mut log, &marker(7, 0));
+        roll_and_sync(&mut log);
+        append(&mut log, &values(1));
+        drop(log);
+        disk.remove_file(&nth_file(&disk, ".log", 1)).unwrap();
+        let (mut log, _) = reopen(&disk, LogConfig::default(), options);
+        publish_all(&mut log);
+        let view = log.view();
+        let limits = ListLimits {
+            offsets_max: 100,
+            bytes_max: u32::MAX,
+            first: FirstBatch::Always,
+        };
+
+        let is_read = [0, 1, 3].map(|from| {
+            let (from, end) = (Offset(from), log.log_end());
+            let read = view.read_for_consumer(from, end, 1, FirstBatch::Always, EmptyTail::LastBatch);
+            read.unwrap().is_some()
+        });
+        let listed = view.list_batches(Offset(0)..log.log_end(), limits).unwrap();
+        let copied = view.read(Offset(1), log.log_end(), 1, FirstBatch::Always);
+
+        assert_eq!(is_read, [true, false, true]);
+        assert_eq!(listed.end, Offset(1));
+        assert!(copied.unwrap().is_some());
     }
 }
