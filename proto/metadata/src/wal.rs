@@ -7,14 +7,8 @@
 //!
 //! Replay closes and removes WALs by itself, so no decision of the controller can forget to.
 
-use std::time::Duration;
-
 use ids::{BrokerId, LeaderEpoch, MetadataOffset, PartitionId};
 use imbl::{OrdMap, OrdSet};
-
-/// The controller ends a [`Handover`] after this time. One usually takes one or two seconds, but more than ten on machines
-/// without spare CPU, and the failover that replaces it makes producers without idempotence write duplicates.
-pub const HANDOVER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The metadata offset at which a WAL was opened, and a random number that identifies the process that writes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

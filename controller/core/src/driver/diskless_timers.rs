@@ -6,13 +6,16 @@ use std::time::Duration;
 use ids::{BrokerId, MetadataOffset, Moment, PartitionId, Term};
 use metadata::balancer::Goal;
 use metadata::image::Image;
-use metadata::wal::HANDOVER_TIMEOUT;
+use metadata::wal::HandoverStage;
 use planner::diskless::{plan, ready_brokers};
 
 use crate::settings::Settings;
 
-/// A broker in controlled shutdown may be killed soon, so its handovers get less than [`HANDOVER_TIMEOUT`].
-const SHUTDOWN_HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
+/// A handover usually takes one or two seconds, but more than ten on machines without spare CPU. The drains of released
+/// CLIs fail after 20 seconds.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(18);
+/// The time that is left at most once the old leader stops writing, or begins a controlled shutdown.
+const URGENT_HANDOVER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Each attempt costs the old leaders a flush, and they may be overloaded already.
 const BALANCE_RETRY_DELAY: Duration = Duration::from_secs(30);
 /// A broker that never gets ready must not cause flushes for ever, and a much later attempt would undo reassignments.
@@ -78,8 +81,13 @@ impl DisklessTimers {
 
 fn handover_timeout(image: &Image, id: PartitionId) -> Duration {
     let leader = image.partition(id).and_then(|state| state.leader);
-    match leader.and_then(|leader| image.brokers.get(&leader)) {
-        Some(broker) if broker.in_controlled_shutdown => SHUTDOWN_HANDOVER_TIMEOUT,
-        _ => HANDOVER_TIMEOUT,
+    let is_shutting_down = leader
+        .and_then(|leader| image.brokers.get(&leader))
+        .is_some_and(|broker| broker.in_controlled_shutdown);
+    let stage = image.wal.running_handover(id).map(|handover| handover.stage);
+    if is_shutting_down || stage == Some(HandoverStage::Prepared) {
+        URGENT_HANDOVER_TIMEOUT
+    } else {
+        HANDOVER_TIMEOUT
     }
 }

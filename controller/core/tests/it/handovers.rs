@@ -139,11 +139,11 @@ fn a_controlled_shutdown_waits_for_the_handover_but_at_most_ten_seconds() {
 }
 
 #[test]
-fn a_reassignment_waits_for_the_handover_but_at_most_thirty_seconds() {
+fn a_reassignment_waits_for_the_handover_but_at_most_eighteen_seconds() {
     let (mut cluster, _) = serving();
     assert!(reassign(&mut cluster, Some(2)));
 
-    cluster.advance(Duration::from_secs(29));
+    cluster.advance(Duration::from_secs(17));
 
     assert_eq!(
         (leader(&cluster), handover(&cluster)),
@@ -159,7 +159,7 @@ fn a_reassignment_waits_for_the_handover_but_at_most_thirty_seconds() {
 fn a_controlled_shutdown_gives_a_running_handover_ten_more_seconds() {
     let (mut cluster, _) = serving();
     assert!(reassign(&mut cluster, Some(2)));
-    cluster.advance(Duration::from_secs(15));
+    cluster.advance(Duration::from_secs(5));
     assert!(!shut_down(&mut cluster, 1));
 
     cluster.advance(Duration::from_secs(9));
@@ -167,6 +167,19 @@ fn a_controlled_shutdown_gives_a_running_handover_ten_more_seconds() {
     assert_eq!(leader(&cluster), 1);
 
     cluster.advance(Duration::from_secs(2));
+
+    assert_eq!((leader(&cluster), handover(&cluster)), (2, None));
+}
+
+#[test]
+fn writes_wait_at_most_ten_seconds_for_a_prepared_handover() {
+    let (mut cluster, position) = serving();
+    let prepared = WalRequest::Prepared(orders(&cluster));
+    assert!(reassign(&mut cluster, Some(2)));
+    send_as_leader(&mut cluster, LeaderRequest::Flushed(position));
+    request(&mut cluster, 2, prepared);
+
+    cluster.advance(Duration::from_secs(11));
 
     assert_eq!((leader(&cluster), handover(&cluster)), (2, None));
 }
@@ -195,7 +208,7 @@ fn a_move_that_only_evens_out_the_load_is_cancelled_if_its_target_is_not_ready_a
     cluster.advance(Duration::from_secs(2));
     assert_eq!(cluster.image().wal.handovers.len(), 1);
 
-    cluster.advance(Duration::from_secs(31));
+    cluster.advance(Duration::from_secs(19));
 
     assert!(cluster.image().wal.handovers.is_empty());
     assert_eq!(led_counts(&cluster, [1, 2, 3, 4]), [2, 2, 2, 0]);

@@ -15,7 +15,6 @@ use cli_io::terminal::eprint;
 use cli_io::terminal::table::{format_ids, pluralize};
 use host::{Clock as _, OsClock};
 use ids::Moment;
-use metadata::wal::HANDOVER_TIMEOUT;
 use wire::ErrorCode;
 use wire::messages::UnregisterBrokerRequest;
 
@@ -30,8 +29,8 @@ use super::{cordons, requests};
 
 /// A target broker is replaced after this time without a response. A quick restart keeps what it has copied.
 const TARGET_TIMEOUT: Duration = Duration::from_secs(10);
-/// Leaves time for the takeover after a handover that has timed out.
-const TAKEOVER_TIMEOUT: Duration = HANDOVER_TIMEOUT.saturating_add(Duration::from_secs(10));
+/// The controller ends a handover after 18 seconds, even if it has not finished.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(20);
 /// A move that is stalled for this long is passed to the caller. The restart of a broker takes less.
 const BLOCKED_AFTER_MS: u64 = 60_000;
 /// The number of rounds that a drain waits for a conflicting drain to withdraw.
