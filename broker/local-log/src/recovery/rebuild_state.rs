@@ -161,16 +161,18 @@ impl LogLoader<'_> {
             }
             remove_if_exists(disk, &path)?;
         }
-        // A replay cannot find the batches that a gap lacks, but the snapshot at its end has them.
-        for end in self.gaps.iter().map(|gap| gap.offsets.end) {
-            if from < end
-                && let Some(loaded) = read_snapshot(disk, &self.dir.join(file_name(end, ".snapshot")))?
+        // A replay cannot find missing batches and markers, but the snapshot after them has their effect. They need not be
+        // a gap: they may have been listed as lost.
+        for index in 1..self.segments.len() {
+            let base = self.segments[index].base;
+            if from < base
+                && self.segments[index - 1].find_end_offset()? != Some(base)
+                && let Some(loaded) = read_snapshot(disk, &self.dir.join(file_name(base, ".snapshot")))?
             {
-                let before = self.segments.partition_point(|segment| segment.base < end);
-                replay_from(&self.segments[..before], &mut producers, from, checked_from)?;
+                replay_from(&self.segments[..index], &mut producers, from, checked_from)?;
                 producers = loaded;
-                from = end;
-                snapshot_offset = Some(end);
+                from = base;
+                snapshot_offset = Some(base);
             }
         }
         producers.expire(now, self.config.producer_id_expiration_ms);

@@ -505,3 +505,24 @@ fn consumers_wait_at_a_transaction_whose_marker_may_be_in_a_gap() {
         assert!(copied.unwrap().is_some());
     }
 }
+
+/// Regression: the next crash reopened the transaction. It hung, and the advised abort hid its committed record.
+#[test]
+fn a_transaction_stays_ended_after_its_marker_is_given_up() {
+    let (disk, mut log) = new_log(LogConfig::default());
+    append(&mut log, &txn_batch(7, 0));
+    roll_and_sync(&mut log);
+    append_marker(&mut log, &marker(7, 1));
+    roll_and_sync(&mut log);
+    append(&mut log, &values(1));
+    drop(log);
+    disk.remove_file(&nth_file(&disk, ".log", 1)).unwrap();
+    let (mut log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
+    log.accept_gaps_from(Offset(0)).unwrap();
+    drop(log);
+
+    let (log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
+
+    assert_eq!(log.gaps(), []);
+    assert_eq!(log.last_stable_offset(Offset(3)), Offset(3));
+}
