@@ -61,11 +61,12 @@ pub fn run_with_hook_script(
             break;
         };
         let done = act(cluster, action, NodeId(id.parse()?));
-        writeln!(
-            stream,
-            "{}",
-            done.map_or_else(|reason| format!("{reason:#}"), |()| "done".to_owned())
-        )?;
+        // The script reads one line.
+        let answer = match done {
+            Ok(()) => "done".to_owned(),
+            Err(reason) => format!("{reason:#}").replace('\n', " | "),
+        };
+        writeln!(stream, "{answer}")?;
     }
     DrillOutput::from_output(drill.join().ok().context("the thread of the drill")??)
 }

@@ -47,18 +47,27 @@ pub fn start_cluster(brokers: u32, partitions: i32) -> Result<Cluster> {
     Ok(cluster)
 }
 
-/// A second operator restarts broker 2 while the roll has stopped broker 1. Returns that operator's output.
+/// A second operator restarts broker 2 while the roll has stopped the first rack. Returns that operator's output.
+///
+/// The whole rack must still be down: broker 2 may share all its partitions with one broker of it, and then rightly gets
+/// its lease as soon as that one is back.
 pub fn roll_with_second_operator(cluster: &mut Cluster) -> Result<String> {
-    let (mut told, mut stopped) = (None, 0);
+    let mut told = None;
+    let mut stopped = 0;
+    let mut is_waiting = false;
     let output = run_command_with_hook(cluster, "roll run --only brokers", |cluster, action, id| {
-        stopped += if action == "term" { 1 } else { -1 };
-        if stopped > 0 || told.is_some() {
-            return signal_hook(cluster, action, id);
+        if action == "start" && told.is_none() {
+            told = Some(stop_and_expect_wait(cluster, broker(2))?);
+            is_waiting = true;
         }
-        told = Some(stop_and_expect_wait(cluster, broker(2))?);
-        cluster.start(id)?;
-        ensure!(cluster.wait_for_exit(broker(2))?.success());
-        cluster.start(broker(2))
+        signal_hook(cluster, action, id)?;
+        stopped += if action == "term" { 1 } else { -1 };
+        if is_waiting && stopped == 0 {
+            is_waiting = false;
+            ensure!(cluster.wait_for_exit(broker(2))?.success());
+            cluster.start(broker(2))?;
+        }
+        Ok(())
     })?;
     output.expect_exit(0, "restarting")?;
     told.filter(|line| line.contains("holds a restart lease for `millrace roll run`"))
