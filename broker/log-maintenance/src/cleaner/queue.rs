@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_partitions::cleaning::UncleanableLog;
+use broker_partitions::dirs::DirIndex;
 use broker_partitions::event::{Event, LaneHandle};
 use broker_partitions::partition_handle::PartitionHandle;
 use broker_state::Node;
@@ -20,6 +21,8 @@ use super::pass::{CleaningOutcome, LogToClean};
 
 /// The minimum and maximum retry backoff for a log. The backoff doubles with each failure.
 const RETRY_BACKOFF_RANGE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(600));
+/// Less may be no more than another log's deleted index.
+const GAINED_BYTES_MIN: u64 = 1 << 20;
 
 #[doc(alias = "LogCleanerManager")]
 pub(super) struct CleanerQueue {
@@ -33,6 +36,26 @@ pub(super) struct CleanerQueue {
 struct RetryState {
     backoff: Duration,
     retry_at: Moment,
+    /// The free bytes of the disk, if the pass has failed for lack of them.
+    free_bytes: Option<u64>,
+}
+
+impl RetryState {
+    /// A disk that has gained space ends the backoff, because an operator who has made room expects the problem to end.
+    fn is_waiting(&self, now: Moment, free_bytes: Option<u64>) -> bool {
+        let has_gained = self
+            .free_bytes
+            .zip(free_bytes)
+            .is_some_and(|(before, after)| before + GAINED_BYTES_MIN <= after);
+        now < self.retry_at && !has_gained
+    }
+}
+
+fn free_bytes(node: &Node) -> BTreeMap<DirIndex, u64> {
+    let statuses = node.dirs.statuses().into_iter();
+    statuses
+        .filter_map(|(dir, status)| Some((dir, status.space?.free_bytes)))
+        .collect()
 }
 
 impl CleanerQueue {
@@ -69,6 +92,12 @@ impl CleanerQueue {
             .into_iter()
             .flat_map(|cleanable_ranges| cleanable_ranges.blocking_recv().unwrap_or_default());
         let now = node.now();
+        let lacks_space = self.failed.values().any(|failed| failed.free_bytes.is_some());
+        let free = if lacks_space {
+            free_bytes(node)
+        } else {
+            BTreeMap::new()
+        };
         let mut dirty_logs = BTreeSet::new();
         let mut dirtiest_ppm = 0;
         let mut overdue_ms = 0;
@@ -85,7 +114,10 @@ impl CleanerQueue {
             }
             dirty_logs.insert(id);
             match cleanable {
-                _ if self.failed.get(&id).is_some_and(|failed| now < failed.retry_at) => {}
+                _ if self
+                    .failed
+                    .get(&id)
+                    .is_some_and(|failed| failed.is_waiting(now, free.get(&handle.dir()).copied())) => {}
                 Ok(cleanable) => self.due.push(LogToClean { handle, cleanable }),
                 Err(fault) => self.mark_uncleanable(node, &handle, 0, &fault.into(), Duration::ZERO),
             }
@@ -151,6 +183,11 @@ impl CleanerQueue {
             RetryState {
                 backoff: delay,
                 retry_at: until,
+                free_bytes: if is_disk_full(stop) {
+                    free_bytes(node).remove(&handle.dir())
+                } else {
+                    None
+                },
             },
         );
         let uncleanable = UncleanableLog {
@@ -165,6 +202,13 @@ impl CleanerQueue {
              cause is fixed");
         }
     }
+}
+
+const fn is_disk_full(stop: &CleaningError) -> bool {
+    matches!(
+        stop,
+        CleaningError::DiskFull | CleaningError::Fault(LogFault::DiskFull { .. })
+    )
 }
 
 fn remediation_hint(stop: &CleaningError) -> &'static str {
@@ -183,5 +227,24 @@ fn remediation_hint(stop: &CleaningError) -> &'static str {
         CleaningError::Fault(LogFault::Exhausted { .. }) | CleaningError::Cancelled => {
             "the cleaner retries automatically"
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn free_space_ends_only_the_backoff_of_a_pass_that_lacked_it() {
+        let now = Moment::default();
+        let backoff = RETRY_BACKOFF_RANGE.1;
+        let failed = |free_bytes| RetryState {
+            backoff,
+            retry_at: now.after(backoff),
+            free_bytes,
+        };
+        assert!(failed(Some(0)).is_waiting(now, Some(4096)));
+        assert!(!failed(Some(0)).is_waiting(now, Some(100 << 20)));
+        assert!(failed(None).is_waiting(now, Some(100 << 20)));
     }
 }
