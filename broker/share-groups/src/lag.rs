@@ -153,6 +153,8 @@ impl SharedTopic {
             group: self.group,
             topic: self.topic,
             records,
+            // Only a group without members is known to be stopped, and not since when.
+            idle_since_ms: (records > 0 && self.member_count == 0).then_some(0),
             details: MemberCount(self.member_count),
         })
     }

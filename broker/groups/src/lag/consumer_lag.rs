@@ -170,9 +170,11 @@ impl TopicOffsets {
     fn into_lag(self, high_watermarks: &Offsets, now: WallMs) -> Option<Lag<Behind>> {
         let mut records = 0_u64;
         let mut details = Behind::default();
+        let mut idle_since_ms: Option<i64> = None;
         for (partition, committed, committed_at) in self.committed {
             let end = *high_watermarks.get(&partition)?;
             if committed < end {
+                idle_since_ms = Some(idle_since_ms.unwrap_or(i64::MAX).min(committed_at.0));
                 records = records.saturating_add(end.0.abs_diff(committed.0));
                 details
                     .backlogs
@@ -183,6 +185,7 @@ impl TopicOffsets {
             group: self.group,
             topic: self.topic,
             records,
+            idle_since_ms,
             details,
         })
     }

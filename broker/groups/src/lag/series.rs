@@ -1,4 +1,4 @@
-//! The series of a lag gauge, by group and topic. A broker exports only its largest lags.
+//! The series of a lag gauge, by group and topic. A broker exports only its largest and its oldest lags.
 
 use std::cmp::Reverse;
 
@@ -8,12 +8,16 @@ use observe::Collected;
 
 /// The maximum number of series per broker.
 const SERIES_MAX: usize = 1_000;
+/// The others are chosen by age, because a group that has stopped may be only a few records behind.
+const LARGEST_MAX: usize = 750;
 
 /// The lag of a group in a topic, with the details that its gauge needs.
 pub struct Lag<T> {
     pub group: String,
     pub topic: String,
     pub records: u64,
+    /// The time since which the group has made no progress, in ms since 1970. `None` if it is not known to be stopped.
+    pub idle_since_ms: Option<i64>,
     pub details: T,
 }
 
@@ -35,12 +39,15 @@ impl<T> Lag<T> {
 }
 
 impl<T> LagSeries<T> {
-    /// Keeps the largest lags. `None` stands for an unknown one.
+    /// Keeps the largest and the oldest lags. `None` stands for an unknown one.
     pub fn new(lags: Vec<Option<Lag<T>>>) -> Self {
         let total = lags.len();
         let mut largest: Vec<_> = lags.into_iter().flatten().collect();
         let known = largest.len();
         largest.sort_by_key(|lag| Reverse(lag.records));
+        if let Some(others) = largest.get_mut(LARGEST_MAX..) {
+            others.sort_by_key(|lag| lag.idle_since_ms.unwrap_or(i64::MAX));
+        }
         largest.truncate(SERIES_MAX);
         Self {
             omitted: known - largest.len(),
@@ -70,5 +77,27 @@ impl<T> LagSeries<T> {
             "Lag series that are not exported because a leader or a coordinator did not respond.",
             self.unknown as f64,
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_group_that_stopped_long_ago_is_exported_beside_larger_lags() {
+        let lag = |group: &str, records, idle_since_ms| Lag {
+            group: group.to_owned(),
+            topic: "orders".to_owned(),
+            records,
+            idle_since_ms: Some(idle_since_ms),
+            details: (),
+        };
+        let busy = (0..2 * SERIES_MAX).map(|_| lag("busy", 500, 9000));
+
+        let series = LagSeries::new(busy.chain([lag("stopped", 1, 0)]).map(Some).collect());
+
+        assert_eq!(series.largest.len(), SERIES_MAX);
+        assert!(series.largest.iter().any(|lag| lag.group == "stopped"));
     }
 }
