@@ -72,6 +72,11 @@ impl LogDirs {
         subject: &dyn Display,
         fault: &LogFault,
     ) {
+        // The sync that this write waits for has logged its own failure.
+        if is_pending_sync(fault) {
+            debug!(what = operation, whom = %subject, %fault, "operation failed: it waits for an fsync");
+            return;
+        }
         match self.exhaustion.lock()[dir.0].record_shortage(self.now()) {
             Some(refused) => warn!(refused, last = operation, whom = %subject, %fault,
                 "out of file descriptors or memory, or at the file size limit; the failed operations will be retried"),
@@ -80,6 +85,10 @@ impl LogDirs {
             }
         }
     }
+}
+
+fn is_pending_sync(fault: &LogFault) -> bool {
+    matches!(fault, LogFault::Exhausted { source, .. } if source.kind() == std::io::ErrorKind::WouldBlock)
 }
 
 const fn has_free_space(space: DiskSpace) -> bool {

@@ -72,7 +72,10 @@ impl LocalPartition {
         LogFault::Exhausted {
             operation: "write to",
             path: self.log.dir().to_owned(),
-            source: std::io::Error::other("earlier writes are not synced to disk yet"),
+            source: std::io::Error::new(
+                std::io::ErrorKind::WouldBlock,
+                "earlier writes are not synced to disk yet",
+            ),
         }
     }
 
