@@ -228,16 +228,24 @@ impl Bucket {
     }
 }
 
-/// After a rollback, the older objects of a topic whose configuration is lost stay for the operator. A cluster that has
-/// lost its attachment and has no tiered topic does not use the store at all.
+/// After a rollback, the older objects of a lost partition, or of a topic whose configuration is lost, stay for the
+/// operator. A cluster that has lost its attachment and has no tiered topic does not use the store at all.
 fn is_kept_after_rollback(key: &str, image: &Image) -> bool {
     image.rollback.last.is_some_and(|rollback| {
         let is_older =
             ObjectName::parse(key).is_some_and(|name| name.id.written_at < rollback.raised_to.next_offset);
-        let topic = image
-            .topics
-            .values()
-            .find(|topic| key.starts_with(&keys::topic_prefix(topic.id)));
+        let topic = image.topics.values().find(|topic| {
+            let prefix = |index| {
+                keys::partition_prefix(PartitionId {
+                    topic: topic.id,
+                    index,
+                })
+            };
+            topic
+                .partitions
+                .keys()
+                .any(|index| key.starts_with(&prefix(*index)))
+        });
         let is_known = topic.is_some_and(|topic| {
             image
                 .config(&ConfigResource::Topic(topic.name.clone()), REMOTE_STORAGE_ENABLE)

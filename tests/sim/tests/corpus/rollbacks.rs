@@ -177,3 +177,14 @@ fn the_log_start_of_a_mirror_may_skip_a_gap_after_a_rollback() {
             .during(UnacceptedRollback),
     );
 }
+
+/// No broker had the log of a diskless partition that was newer than the metadata, and the check took its objects for orphans.
+#[test]
+fn the_objects_of_a_partition_that_a_rollback_has_lost_may_stay() {
+    assert_reaches(
+        "901971 --features groups,bit-rot,configs,failed-syncs,cramped-disks,directories,compaction,witnesses,rollback,\
+         retention,share-groups,tiering,diskless,mirror,crash-all,long-outages,lazy-logs,late-syncs,fast-fencing,librdkafka,\
+         cleaner-syncs,write-to-mirror,power-loss-all,cancel-stuck-move,lossy-recovery",
+        Pattern::of(RolledBack).then(RollbackAccepted),
+    );
+}
