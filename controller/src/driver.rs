@@ -331,7 +331,7 @@ impl DriverTask {
                 let silent_ms = expired.unresponsive_for.as_millis();
                 let cause = expired.cause;
                 let evidence = expired.evidence();
-                tracing::info!(broker = %expired.broker, epoch = %expired.epoch, silent_ms, ?cause, evidence, "broker given up: the controller fenced it");
+                tracing::info!(broker = %expired.broker, epoch = %expired.epoch, silent_ms, ?cause, evidence, "the controller has fenced a broker");
             }
             Effect::UncleanElectionCommitted(election) => {
                 self.metrics

@@ -478,6 +478,7 @@ impl Components<'_> {
             inventories: Default::default(),
             observers: Mutex::default(),
             topic_defaults: Mutex::default(),
+            crash_loops: Mutex::default(),
             plaintext_warning: config::plaintext_controller_warning(&self.config),
             security_settings: server::security::settings_report(&self.config),
             diverged_brokers: Mutex::default(),

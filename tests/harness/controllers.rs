@@ -198,7 +198,9 @@ impl Controllers {
         session.send(registration(broker)).await;
         match session.receive().await? {
             v1::controller_says::Says::Registered(registered) => {
-                session.send(v1::broker_says::Says::Goodbye(v1::Goodbye {})).await;
+                session
+                    .send(v1::broker_says::Says::Goodbye(v1::Goodbye::default()))
+                    .await;
                 Some(registered.epoch)
             }
             _ => None,

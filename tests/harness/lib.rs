@@ -22,6 +22,7 @@ pub mod error_codes;
 pub mod fake_broker;
 #[cfg(feature = "extended")]
 pub mod fake_controller;
+pub mod findings;
 pub mod hooks;
 pub mod http_probe;
 pub mod load;

@@ -12,6 +12,12 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "metadata-history",
         &["metadata", "config"],
     ),
+    ("proto/libs/text", "text", &[]),
+    (
+        "proto/findings",
+        "findings",
+        &["metadata", "metadata-history", "text"],
+    ),
     ("proto/libs/host", "host", &[]),
     ("proto/libs/task", "task", &[]),
     ("proto/libs/tls", "tls", &["metadata", "host", "config"]),
@@ -21,19 +27,21 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "net",
         &["metadata", "host", "tls", "sasl", "config"],
     ),
-    ("proto/libs/observe", "observe", &["host", "tls", "net"]),
-    ("proto/grpc", "grpc", &["metadata"]),
+    ("proto/libs/observe", "observe", &["text", "host", "tls", "net"]),
+    ("proto/grpc", "grpc", &["findings", "text", "metadata"]),
     ("controller/planner", "planner", &["metadata"]),
     (
         "controller/core",
         "controller-core",
-        &["metadata", "planner", "config", "metadata-history"],
+        &["findings", "metadata", "planner", "config", "metadata-history"],
     ),
     ("controller/patches/base2histogram", "base2histogram", &[]),
     (
         "controller",
         "controller",
         &[
+            "findings",
+            "metadata-history",
             "metadata",
             "host",
             "tls",
@@ -115,12 +123,13 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
     (
         "deploy/cli/io",
         "cli-io",
-        &["host", "observe", "wire", "config", "metadata-history"],
+        &["text", "host", "observe", "wire", "config"],
     ),
     (
         "deploy/cli/client",
         "cli-client",
         &[
+            "findings",
             "metadata",
             "host",
             "tls",
@@ -152,6 +161,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "deploy/cli/admin",
         "cli-admin",
         &[
+            "findings",
             "metadata",
             "host",
             "tls",
@@ -178,6 +188,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "deploy/cli/console",
         "cli-console",
         &[
+            "findings",
             "metadata",
             "host",
             "observe",
@@ -200,6 +211,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "deploy/cli/nodes",
         "cli-nodes",
         &[
+            "findings",
             "metadata",
             "host",
             "observe",
@@ -235,6 +247,7 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "deploy/cli/bench",
         "cli-bench",
         &[
+            "findings",
             "metadata",
             "host",
             "tls",
@@ -323,6 +336,7 @@ const PURE_DEPENDENCIES: &[&str] = &[
     "imbl",
     "prost",
     "rangemap",
+    "serde",
     "smallvec",
     "thiserror",
 ];
@@ -331,6 +345,7 @@ const PURE: &[&str] = &[
     "proto/metadata",
     "proto/libs/config",
     "proto/metadata-history",
+    "proto/findings",
     "controller/planner",
     "controller/core",
     "broker/core",

@@ -255,8 +255,8 @@ impl LifecycleManager {
                     );
                 }
             }
-            Effect::Goodbye => {
-                self.send(Says::Goodbye(v1::Goodbye {})).await;
+            Effect::Goodbye { failure } => {
+                self.send(Says::Goodbye(v1::Goodbye { failure })).await;
                 self.close_gracefully().await;
             }
             Effect::Stop(cause) => self.set_status(LifecycleStatus::Stopped(cause)),

@@ -76,8 +76,8 @@ impl DamagedRecord {
             owner: self.owner.clone(),
             reason: self.reason.clone(),
             next_step: format!(
-                "{first_step}. Otherwise give the record up: add {partition}:{offset} to {} with `millrace config set brokers`, and \
-                 restart this broker",
+                "{first_step}. Otherwise run `millrace config set brokers {}={partition}:{offset}`, with any entries that this \
+                 key has already, and restart this broker. This gives up the offset or the state that the record holds",
                 SkipOffsets::KEY
             ),
         }

@@ -77,6 +77,8 @@ pub struct Health {
     /// The keys and certificates of all listeners, and of the connections to the controllers.
     pub tls_configs: OnceLock<Vec<Arc<Tls>>>,
     pub damaged_records: DamagedRecords,
+    /// The partitions whose folder has disappeared from its log directory.
+    pub missing_folders: Mutex<std::collections::BTreeSet<ids::PartitionId>>,
 }
 
 #[derive(Debug)]
@@ -115,6 +117,7 @@ impl Default for Health {
             security: OnceLock::new(),
             tls_configs: OnceLock::new(),
             damaged_records: DamagedRecords::default(),
+            missing_folders: Mutex::default(),
         }
     }
 }

@@ -58,6 +58,15 @@ pub fn encode_response<'a>(
     requester: Requester,
 ) -> HandlerResult {
     let (response, slices) = build_response(ctx, session, listed);
+    for topic in &response.responses {
+        for partition in topic
+            .partitions
+            .iter()
+            .filter(|partition| partition.error_code.is_error())
+        {
+            ctx.note_topic_error(partition.error_code, &topic.topic, topic.topic_id);
+        }
+    }
     respond_with_records(header, ctx.version, &ctx.meter, (response, &slices), requester)
 }
 

@@ -3,6 +3,7 @@
 //!
 //! This module must not copy records, or parse more than the batch header.
 
+use broker_metrics::client_failures::Application;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -552,14 +553,14 @@ fn build_response(
                 .collect(),
         })
         .collect();
+    note_errors(ctx, &responses);
     if validated.acks == Some(Acks::None) {
         let all = responses.iter().flat_map(|topic| &topic.partition_responses);
         let codes = all.map(|partition| partition.error_code);
         if !codes.clone().any(|code| code.is_error()) {
             return HandlerResult::NoResponse;
         }
-        let failures = ctx.node.metrics.client_failures.listener(&ctx.listener);
-        failures.record_response(header.api_key, codes, ctx.client_host);
+        record_unanswered_errors(ctx, codes);
         return HandlerResult::Close;
     }
     let response = ProduceResponse {
@@ -570,6 +571,36 @@ fn build_response(
     match respond_throttled(header, ctx.version, &ctx.meter, response) {
         HandlerResult::Send(response) => HandlerResult::Send(response.with_append_timings(timings)),
         other => other,
+    }
+}
+
+/// With `acks=0`, the connection sees no response from which it could record the errors.
+fn record_unanswered_errors(ctx: &RequestContext, codes: impl Iterator<Item = ErrorCode> + Clone) {
+    let failures = ctx.node.metrics.client_failures.listener(&ctx.listener);
+    failures.record_response(wire::ApiKey::Produce, codes.clone(), ctx.client_host);
+    let application = || {
+        Application::new(
+            ctx.client_id.as_deref().unwrap_or_default(),
+            &ctx.peer.principal.to_string(),
+        )
+    };
+    ctx.session.failed_requests.record_response(
+        &failures,
+        (wire::ApiKey::Produce, ctx.client_host),
+        codes,
+        application,
+    );
+}
+
+fn note_errors(ctx: &RequestContext, responses: &[TopicProduceResponse]) {
+    for topic in responses {
+        for partition in topic
+            .partition_responses
+            .iter()
+            .filter(|partition| partition.error_code.is_error())
+        {
+            ctx.note_topic_error(partition.error_code, &topic.name, topic.topic_id);
+        }
     }
 }
 

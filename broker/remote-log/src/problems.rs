@@ -135,7 +135,7 @@ pub fn partition_problem(node: &Node, image: &Image, handle: &PartitionHandle) -
     {
         return Some(problem(
             format!("the new leader does not serve, because {why}"),
-            "restore the objects under wal/ or make them readable, or delete the topic",
+            "restore the objects under wal/ or make them readable. Otherwise delete the topic. This gives up all its records",
         ));
     }
     if let Some(object) = handle.remote.unreadable(node.now()) {

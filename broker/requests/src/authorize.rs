@@ -10,6 +10,7 @@ use metadata::image::Image;
 use metadata::security::{AuthContext, Authorizer, CLUSTER_NAME, Operation, ResourceType};
 use observe::DenialLog;
 use server::Authorize;
+use wire::ErrorCode;
 
 use super::context::RequestContext;
 use super::sender::Sender;
@@ -42,6 +43,16 @@ impl Authorize for RequestContext {
             service: &self.listener,
         };
         (&self.node.audit, client)
+    }
+
+    fn on_denial(&self, resource_type: ResourceType, name: &str) {
+        let code = match resource_type {
+            ResourceType::Topic => ErrorCode::TOPIC_AUTHORIZATION_FAILED,
+            ResourceType::Group => ErrorCode::GROUP_AUTHORIZATION_FAILED,
+            ResourceType::TransactionalId => ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+            _ => return,
+        };
+        self.session.failed_requests.note(code, resource_type, name);
     }
 }
 

@@ -12,14 +12,15 @@ use broker_metrics::client_failures::{Attempt, Cause};
 use broker_remote_log::Storage;
 use broker_state::{Node, PublishedMetadata};
 use grpc::v1;
-use ids::{BrokerId, MetadataOffset, Uuid};
+use ids::{BrokerId, MetadataOffset, TopicId, Uuid};
 use metadata::image::{Broker, Image};
 use metadata::schema_registry::SchemaRulesIndex;
+use metadata::security::ResourceType;
 use server::forwarding::{ControllerRequest, ForwardError};
 use server::{AdminContext, LocalNode, NodeRole};
 use tls::Peer;
 use tokio::sync::watch;
-use wire::{ApiKey, ApiVersion, RequestHeader};
+use wire::{ApiKey, ApiVersion, ErrorCode, RequestHeader};
 
 use super::authorization_cache::{AuthorizationCache, CacheVersion};
 use super::pipelined_errors::PipelinedErrors;
@@ -131,6 +132,19 @@ impl RequestContext {
     pub fn record_failure(&self, api: ApiKey, cause: Cause, detail: String) {
         let failures = self.node.metrics.client_failures.listener(&self.listener);
         failures.record_failure(Attempt::Api(api), cause, self.client_host, detail);
+    }
+
+    /// Notes the topic for which the response has an error, so that `millrace status` can name it. A request has its name or
+    /// its ID.
+    pub fn note_topic_error(&self, code: ErrorCode, name: &str, id: Uuid) {
+        let name = self
+            .image
+            .topics
+            .get(&TopicId(id))
+            .map_or(name, |topic| &topic.name);
+        if !name.is_empty() {
+            self.session.failed_requests.note(code, ResourceType::Topic, name);
+        }
     }
 
     /// Creates a context with the latest metadata image.

@@ -66,6 +66,16 @@ impl Dispatcher {
             return HandlerState::Completed(respond(header, ApiVersion(0), &response));
         }
         if !has_version {
+            let oldest = *api.stable_versions().start();
+            if header.api_version < oldest {
+                let failures = self
+                    .storage
+                    .node
+                    .metrics
+                    .client_failures
+                    .listener(&client.listener);
+                client.record_removed_version(&failures, header, oldest);
+            }
             return HandlerState::Completed(HandlerResult::Close);
         }
         let request = RawRequest {

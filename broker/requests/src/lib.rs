@@ -10,6 +10,8 @@ pub mod connected_clients;
 pub mod context;
 mod decode;
 pub mod dispatch;
+pub mod failed_requests;
+mod outcomes;
 pub mod partitions;
 mod pipelined_errors;
 pub mod private_apis;

@@ -2,6 +2,7 @@
 //!
 //! This module must not know a mechanism.
 
+use crate::failed_requests::FailedRequests;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -39,6 +40,7 @@ pub struct ClientSession {
     transactional_id: OnceLock<String>,
     /// True from that producer's AddOffsetsToTxn until its EndTxn.
     is_sending_offsets: AtomicBool,
+    pub failed_requests: FailedRequests,
 }
 
 impl ClientSession {
@@ -54,6 +56,7 @@ impl ClientSession {
             first_secret: OnceLock::new(),
             transactional_id: OnceLock::new(),
             is_sending_offsets: AtomicBool::new(false),
+            failed_requests: FailedRequests::default(),
         }
     }
 
@@ -72,6 +75,7 @@ impl ClientSession {
             first_secret: OnceLock::new(),
             transactional_id: OnceLock::new(),
             is_sending_offsets: AtomicBool::new(false),
+            failed_requests: FailedRequests::default(),
         }
     }
 

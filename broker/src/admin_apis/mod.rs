@@ -13,7 +13,7 @@
 mod cluster;
 mod configs;
 mod local;
-mod private;
+pub mod private;
 
 use std::sync::Arc;
 

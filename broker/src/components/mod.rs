@@ -116,6 +116,7 @@ impl Components {
             Arc::clone(&self.mirrors),
         ));
         tasks.push(outages::probe::start(&self.storage, self.listeners()));
+        tasks.push(broker_status::missing_files::start(&self.node));
         tasks.push(log_mover::start(node));
         tasks.push(log_mover::directory_assignment::start(node));
         tasks.extend(remote.as_ref().map(broker_remote_log::supervisor::start));

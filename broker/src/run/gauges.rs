@@ -8,6 +8,7 @@ use broker_metrics::groups::GroupCounts;
 use broker_share_groups::lag::ShareLag;
 use observe::Collected;
 
+use crate::admin_apis::private::problem_report;
 use crate::components::Components;
 
 /// Registers them for the lifetime of the components. Must be called inside the runtime that serves the connections.
@@ -28,6 +29,7 @@ pub fn register(components: &Arc<Components>) {
 fn collect(components: &Components, collected: &mut Collected) {
     let node = &components.node;
     broker_status::gauges::collect(&components.storage, &components.listeners(), collected);
+    problem_report::collect_findings(components, collected);
     broker_share_groups::gauges::collect(&components.share, collected);
     broker_remote_log::gauges::collect(&components.storage, collected);
     broker_mirrors::gauges::collect(node, &components.mirrors, collected);

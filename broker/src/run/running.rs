@@ -280,7 +280,7 @@ impl RunningBroker {
         warn!(
             why = reason,
             led,
-            "stopping without being let go: no controller approved the shutdown, so this broker's \
+            "stopping without a controlled shutdown: no controller has approved it, so this broker's \
              partitions get new leaders only when a controller notices that it is gone"
         );
     }

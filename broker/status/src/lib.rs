@@ -2,5 +2,6 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod gauges;
+pub mod missing_files;
 pub mod outages;
 pub mod stalls;

@@ -72,6 +72,7 @@ pub struct ServiceContext {
     /// The brokers that are rejected because they followed a lost history, with the latest rejection.
     pub diverged_brokers: Mutex<BTreeMap<i32, Rejection>>,
     pub inventories: Inventories,
+    pub crash_loops: Mutex<findings::CrashLoops>,
 }
 
 /// The time and the reason of a broker's rejection.

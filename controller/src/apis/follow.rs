@@ -8,6 +8,7 @@ use grpc::v1;
 use grpc::v1::follow_event::Event;
 use ids::{BrokerId, MetadataOffset, Term};
 use metadata::image::Image;
+use metadata::internal_topics::InternalTopic;
 use metadata::snapshot::SnapshotHeader;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -62,7 +63,7 @@ impl v1::metadata_server::Metadata for MetadataService {
 }
 
 /// Returns this controller's view of the quorum.
-pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
+pub(crate) fn status(context: &ServiceContext) -> v1::StatusReply {
     let status = context.quorum.status();
     let peers = context.quorum.peers();
     let image = context.published.image();
@@ -78,19 +79,11 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         address: learner.address.clone(),
     });
     let removed = removed.collect();
-    let pending_voters = learners.iter().filter(|learner| learner.is_desired_voter);
-    let pending_voters = pending_voters
-        .map(|learner| voter_status(context, learner.clone()))
-        .collect();
+    let pending_voters = pending_voters(context, &learners);
     let mut observers = context.observers.lock().status(context.clock.now());
     for learner in learners {
         observers.extend(learner_status(context, learner));
     }
-    let security_problem = context
-        .security_problem()
-        .or_else(|| context.audit.problem())
-        .or_else(|| context.plaintext_warning.clone())
-        .map(|why| format!("controller {}: {why}", peers.controller_id()));
     v1::StatusReply {
         cluster_id: peers.cluster_id().unwrap_or_default(),
         id: peers.controller_id().0,
@@ -111,7 +104,11 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         features: grpc::convert::supported_features(),
         min_insync_replicas: Some(context.static_min_isr),
         quarantine: context.quarantine.lock().clone(),
-        warnings: peers.warnings().into_iter().chain(security_problem).collect(),
+        warnings: peers
+            .warnings()
+            .into_iter()
+            .chain(security_warning(context))
+            .collect(),
         founding: peers.founding_id(),
         doubted: context.suspected_brokers.lock().iter().map(|id| id.0).collect(),
         certificate_end_ms: (context.tls_configs.iter())
@@ -130,7 +127,36 @@ pub(super) fn status(context: &ServiceContext) -> v1::StatusReply {
         security_settings: Some(context.security_settings.clone()),
         stalls: super::balancer::stalls(context),
         node: Some(super::node_report::build(context, &image)),
+        findings: super::node_report::findings(context, &image),
+        topic_count: topic_count(context, &image),
     }
+}
+
+fn pending_voters(context: &ServiceContext, learners: &[MemberStatus]) -> Vec<v1::VoterStatus> {
+    let pending = learners.iter().filter(|learner| learner.is_desired_voter);
+    pending
+        .map(|learner| voter_status(context, learner.clone()))
+        .collect()
+}
+
+fn security_warning(context: &ServiceContext) -> Option<String> {
+    let problem = context
+        .security_problem()
+        .or_else(|| context.audit.problem())
+        .or_else(|| context.plaintext_warning.clone())?;
+    Some(format!(
+        "controller {}: {problem}",
+        context.quorum.peers().controller_id()
+    ))
+}
+
+/// A controller that has restarted applies the end of its log only once it has a leader. Until then, no topics prove nothing.
+fn topic_count(context: &ServiceContext, image: &Image) -> Option<u32> {
+    let internal = InternalTopic::ALL
+        .into_iter()
+        .filter(|topic| image.topic_names.contains_key(topic.name()));
+    let count = u32::try_from(image.topics.len() - internal.count()).unwrap_or(u32::MAX);
+    (count > 0 || context.quorum.status().leader.is_some()).then_some(count)
 }
 
 fn cordoned_brokers(image: &Image) -> Vec<i32> {

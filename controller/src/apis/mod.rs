@@ -11,7 +11,7 @@ mod convert;
 mod delegation_tokens;
 mod denials;
 mod features;
-mod follow;
+pub(crate) mod follow;
 mod inventories;
 mod kafka;
 mod last_backup;

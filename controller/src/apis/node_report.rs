@@ -2,11 +2,13 @@
 
 use std::sync::Arc;
 
+use findings::{Code, Finding};
 use grpc::v1;
 use metadata::image::Image;
 use tonic::{Request, Response, Status};
 
 use super::context::ServiceContext;
+use crate::disk_space::{DiskSpace, LOW_SPACE_BYTES};
 
 /// Builds the report. It does not wait for the disk.
 pub fn build(context: &ServiceContext, image: &Image) -> v1::NodeReport {
@@ -16,6 +18,39 @@ pub fn build(context: &ServiceContext, image: &Image) -> v1::NodeReport {
         backup_age_ms: founding_id.and_then(|id| context.last_backup.age_ms(&id, now)),
         ..server::node_report::node_report(&context.config, image, &context.tls_configs, now)
     }
+}
+
+/// Returns the problems that only this controller knows of.
+pub fn findings(context: &ServiceContext, image: &Image) -> Vec<v1::Finding> {
+    let mut findings = Vec::from_iter(disk_finding(context));
+    // Brokers keep their sessions only with the active controller.
+    if context.inbox.watch_active().borrow().is_some() {
+        let crash_loops = context.crash_loops.lock();
+        findings.extend(image.brokers.keys().filter_map(|id| crash_loops.finding(*id)));
+    }
+    findings.into_iter().map(Into::into).collect()
+}
+
+fn disk_finding(context: &ServiceContext) -> Option<Finding> {
+    let id = context.quorum.peers().controller_id().0;
+    let summary = match context.inbox.space() {
+        DiskSpace::Enough => None,
+        DiskSpace::Scarce => Some(format!(
+            "controller {id} creates no topics or partitions, because its disk is almost full"
+        )),
+        DiskSpace::Exhausted => Some(format!(
+            "controller {id} cannot stay active or store metadata, because its disk is full"
+        )),
+    };
+    let step = format!(
+        "free more than {} MiB on the disk of its metadata.log.dir: enlarge the disk, or move away files that are not Millrace's",
+        LOW_SPACE_BYTES >> 20
+    );
+    Some(
+        Finding::new(Code::ControllerDiskFull, summary?)
+            .controller(id)
+            .step(step),
+    )
 }
 
 /// Receives the notifications of `millrace metadata backup`.

@@ -77,11 +77,17 @@ impl SessionStream {
         let mut active = self.context.inbox.watch_active();
         let active_term = *active.borrow_and_update();
         let mut responses = PendingResponses::new();
+        let mut broker = None;
         let end = loop {
             tokio::select! {
                 message = messages.message() => match message {
-                    Ok(Some(v1::BrokerSays { says: Some(SessionMessage::Goodbye(_)) })) => break StreamEnd::Goodbye,
-                    Ok(Some(v1::BrokerSays { says: Some(message) })) => responses.push_back(self.submit(message).await),
+                    Ok(Some(v1::BrokerSays { says: Some(message) })) => {
+                        self.record_process(&message, &mut broker);
+                        if matches!(message, SessionMessage::Goodbye(_)) {
+                            break StreamEnd::Goodbye;
+                        }
+                        responses.push_back(self.submit(message).await);
+                    }
                     Ok(Some(v1::BrokerSays { says: None })) => {}
                     Ok(None) | Err(_) => break StreamEnd::Broken,
                 },
@@ -116,6 +122,32 @@ impl SessionStream {
             .send(Ok(v1::ControllerSays { says: Some(response) }))
             .await
             .is_ok()
+    }
+
+    /// Tracks how long the processes of a broker run. A goodbye names no broker, so `sender` keeps it from earlier messages.
+    fn record_process(&self, message: &SessionMessage, sender: &mut Option<BrokerId>) {
+        let claimed = match message {
+            SessionMessage::Register(message) => Some(BrokerId(message.broker)),
+            SessionMessage::Heartbeat(message) => Some(BrokerId(message.broker)),
+            SessionMessage::Goodbye(_) => *sender,
+        };
+        let image = self.context.published.image();
+        *sender =
+            claimed.filter(|id| image.brokers.contains_key(id) && self.claims.verify_broker(id.0).is_ok());
+        let Some(broker) = *sender else {
+            return;
+        };
+        let now = self.context.clock.now();
+        let mut crash_loops = self.context.crash_loops.lock();
+        match message {
+            SessionMessage::Register(message) => {
+                if let Ok(incarnation) = message.incarnation.parse() {
+                    crash_loops.on_registration(broker, incarnation, now);
+                }
+            }
+            SessionMessage::Heartbeat(_) => crash_loops.on_heartbeat(broker, now),
+            SessionMessage::Goodbye(message) => crash_loops.on_exit(broker, message.failure.as_deref()),
+        }
     }
 
     /// Records the parts of a heartbeat that are not for the driver.

@@ -72,6 +72,7 @@ pub async fn test_context(
         security: Default::default(),
         inventories: Default::default(),
         topic_defaults: Default::default(),
+        crash_loops: Default::default(),
         plaintext_warning: None,
         security_settings: Default::default(),
         observers: Mutex::default(),

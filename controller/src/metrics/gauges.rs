@@ -52,6 +52,7 @@ pub fn register_gauges(metrics: &Arc<ControllerMetrics>, context: &Arc<ServiceCo
                 .balancer
                 .collect(context.balancer.lock().as_deref(), collected);
             collect_controller(&metrics, &context, &image, collected);
+            super::findings::collect(&context, &image, collected);
             raft::collect(&metrics, &context, &image, collected);
         }
     });

@@ -5,6 +5,7 @@
 
 mod balancer;
 mod counters;
+mod findings;
 mod gauges;
 mod health;
 mod raft;

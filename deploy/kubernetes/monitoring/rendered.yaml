@@ -70,6 +70,7 @@ spec:
           annotations:
             summary: "The number of active controllers is not 1, so leadership cannot move away from a failed broker."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+            manual: "operate/findings.md#quorum-leaderless"
         - alert: MillraceOfflinePartitions
           expr: 'max(kafka_controller_kafkacontroller_offlinepartitionscount{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m
@@ -77,6 +78,7 @@ spec:
           annotations:
             summary: "{{ $value }} partitions have no leader."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
+            manual: "operate/findings.md#partition-leaderless"
         - alert: MillraceUnderMinIsr
           expr: 'sum(kafka_server_replicamanager_underminisrpartitioncount{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m
@@ -84,6 +86,7 @@ spec:
           annotations:
             summary: "{{ $value }} partitions are below min.insync.replicas and reject writes with acks=all."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
+            manual: "operate/findings.md#partition-under-min-isr"
         - alert: MillraceAtMinIsr
           expr: 'count(kafka_cluster_partition_atminisr{namespace="millrace",millrace_cluster="millrace",topic!=""} == 1 and kafka_cluster_partition_underreplicated{namespace="millrace",millrace_cluster="millrace"} == 1) > 0'
           for: 5m
@@ -98,6 +101,7 @@ spec:
           annotations:
             summary: "{{ $value }} partitions are under-replicated."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
+            manual: "operate/findings.md#partition-under-replicated"
         - alert: MillraceUncleanElection
           expr: 'increase(kafka_controller_controllerstats_uncleanleaderelections_total{namespace="millrace",millrace_cluster="millrace"}[10m]) > 0'
           for: 0m
@@ -119,6 +123,7 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} is not ready, which blocks rollouts and node drains."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace ready"
+            manual: "operate/findings.md#broker-catching-up"
         - alert: MillraceControllerMissing
           expr: 'count(kafka_server_raftmetrics_number_of_voters{namespace="millrace",millrace_cluster="millrace"}) < max(kafka_server_raftmetrics_number_of_voters{namespace="millrace",millrace_cluster="millrace"})'
           for: 10m
@@ -126,6 +131,7 @@ spec:
           annotations:
             summary: "At least one voter of the controller quorum is not running."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+            manual: "operate/findings.md#controller-down"
         - alert: MillraceBrokerMissing
           expr: 'min by (broker) (kafka_controller_kafkacontroller_brokerregistrationstate{namespace="millrace",millrace_cluster="millrace"}) == 10'
           for: 5m
@@ -133,6 +139,7 @@ spec:
           annotations:
             summary: "Broker {{ $labels.broker }} is fenced. Its pod may be Pending or failing."
             description: "To diagnose, run: kubectl -n millrace describe pod millrace-broker-{{ $labels.broker }}"
+            manual: "operate/findings.md#broker-fenced"
         - alert: MillraceRestartLeaseHeld
           expr: 'max(millrace_controller_restart_leases{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 30m
@@ -140,6 +147,7 @@ spec:
           annotations:
             summary: "Restart leases have been held for 30 minutes without a break. A restarted node may not have caught up."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace roll plan"
+            manual: "operate/findings.md#node-restarting"
         - alert: MillraceRestartBlocked
           expr: 'max(millrace_controller_restart_lease_waiters{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 300s
@@ -147,6 +155,7 @@ spec:
           annotations:
             summary: "A terminating node is waiting for the restart lease. It will stop without the lease when the wait times out."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace roll plan"
+            manual: "operate/findings.md#restart-waiting"
         - alert: MillraceScaleDownBlocked
           expr: 'millrace_scale_down_blocked{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 1m
@@ -154,6 +163,7 @@ spec:
           annotations:
             summary: "A scale-down cannot drain {{ $labels.pod }}. Kubernetes will kill it with its replicas when its grace period ends."
             description: "To diagnose, run: kubectl -n millrace logs {{ $labels.pod }} -c scale"
+            manual: "operate/findings.md#scale-down-blocked"
         - alert: MillraceConsumerLag
           expr: 'max by (group, topic) (millrace_consumer_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 100000'
           for: 15m
@@ -189,6 +199,13 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} cannot measure the lag of some groups, so their lag alerts cannot fire."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+        - alert: MillraceLagOmitted
+          expr: '(millrace_consumer_group_lag_series_omitted{namespace="millrace",millrace_cluster="millrace"} > 0 and on (pod) min by (pod) (millrace_consumer_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 0) or (millrace_share_group_lag_series_omitted{namespace="millrace",millrace_cluster="millrace"} > 0 and on (pod) min by (pod) (millrace_share_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 0)'
+          for: 30m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "{{ $labels.pod }} has more lagging groups than it exports, so a stopped group may raise no lag alert."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace group list"
         - alert: MillraceLogDirectoryOffline
           expr: 'kafka_log_logmanager_offlinelogdirectorycount{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 0m
@@ -196,6 +213,7 @@ spec:
           annotations:
             summary: "A log directory of {{ $labels.pod }} is offline after a disk failure."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/findings.md#log-dir-offline"
         - alert: MillraceBrokerDiskFilling
           expr: 'millrace_log_directory_usable_bytes{namespace="millrace",millrace_cluster="millrace"} / millrace_log_directory_total_bytes{namespace="millrace",millrace_cluster="millrace"} < 0.15'
           for: 5m
@@ -210,6 +228,7 @@ spec:
           annotations:
             summary: "A log on {{ $labels.pod }} cannot be compacted and keeps growing."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/findings.md#log-uncleanable"
         - alert: MillraceCleanupStalled
           expr: 'max by (pod) (millrace_broker_stalls{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 15m
@@ -224,6 +243,7 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} cannot use the object store, so its disk fills up and old records cannot be read."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace store check"
+            manual: "operate/findings.md#object-store-failing"
         - alert: MillraceRemoteLogUnusable
           expr: 'sum by (pod) (millrace_broker_remote_log_problems{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 5m
@@ -231,6 +251,7 @@ spec:
           annotations:
             summary: "A remote log on {{ $labels.pod }} cannot be read or extended."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/findings.md#object-store-failing"
         - alert: MillraceOutage
           expr: 'sum by (pod) (millrace_broker_outages{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m
@@ -238,6 +259,7 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} fails to serve the clients of a partition, a coordinator or a listener."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/findings.md#partition-outage, operate/findings.md#listener-failing"
         - alert: MillraceUnacknowledgedLoss
           expr: 'max(millrace_controller_unacknowledged_losses{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 0m
@@ -245,6 +267,7 @@ spec:
           annotations:
             summary: "An election, a restore or a damaged log has lost or may have lost records."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace loss list"
+            manual: "operate/findings.md#records-lost"
         - alert: MillraceMirrorNotFollowing
           expr: 'sum by (pod) (millrace_broker_mirror_problems{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 5m
@@ -252,6 +275,7 @@ spec:
           annotations:
             summary: "A mirror on {{ $labels.pod }} does not follow its source."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace mirror status"
+            manual: "operate/findings.md#mirror-failing"
         - alert: MillraceTransactionLate
           expr: 'sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m
@@ -266,6 +290,7 @@ spec:
           annotations:
             summary: "The metadata volume of {{ $labels.pod }} is full or nearly full."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace ready"
+            manual: "operate/findings.md#controller-disk-full"
         - alert: MillraceCertificateEnds
           expr: 'min by (pod) (millrace_certificate_expiry_timestamp_seconds{namespace="millrace",millrace_cluster="millrace"}) - time() < 5256000'
           for: 10m
@@ -273,6 +298,7 @@ spec:
           annotations:
             summary: "A certificate of {{ $labels.pod }} expires soon and has not been renewed."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/findings.md#certificate-expiring"
         - alert: MillraceCertificateRefused
           expr: 'millrace_certificate_replacement_refused{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 5m
@@ -280,6 +306,30 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} rejected its new certificate."
             description: "To diagnose, run: kubectl -n millrace logs {{ $labels.pod }} --since=1h"
+        - alert: MillraceBackupStale
+          expr: 'min(millrace_controller_backup_age_seconds{namespace="millrace",millrace_cluster="millrace"}) > 26 * 3600'
+          for: 15m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "The last metadata backup was taken {{ $value | humanizeDuration }} ago."
+            description: "To diagnose, run: kubectl -n millrace describe cronjob millrace-backup"
+            manual: "operate/findings.md#backup-missing"
+        - alert: MillraceRequestsFail
+          expr: 'sum by (code) (millrace_findings{namespace="millrace",millrace_cluster="millrace",severity=~"unavailable|read-only",code!~"quorum-leaderless|partition-leaderless|partition-under-min-isr|partition-under-replicated|broker-catching-up|controller-down|broker-fenced|node-restarting|restart-waiting|scale-down-blocked|log-dir-offline|log-uncleanable|object-store-failing|partition-outage|listener-failing|records-lost|mirror-failing|controller-disk-full|certificate-expiring|backup-missing"}) > 0'
+          for: 1m
+          labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "Requests fail, with the finding {{ $labels.code }}."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+            manual: "operate/findings.md#{{ $labels.code }}"
+        - alert: MillraceDegraded
+          expr: 'sum by (code) (millrace_findings{namespace="millrace",millrace_cluster="millrace",severity="degraded",code!~"quorum-leaderless|partition-leaderless|partition-under-min-isr|partition-under-replicated|broker-catching-up|controller-down|broker-fenced|node-restarting|restart-waiting|scale-down-blocked|log-dir-offline|log-uncleanable|object-store-failing|partition-outage|listener-failing|records-lost|mirror-failing|controller-disk-full|certificate-expiring|backup-missing"}) > 0'
+          for: 5m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A part of the cluster does not work, with the finding {{ $labels.code }}."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+            manual: "operate/findings.md#{{ $labels.code }}"
 ---
 # Source: millrace/templates/monitoring.yaml
 apiVersion: monitoring.coreos.com/v1

@@ -487,6 +487,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_SUPERVISOR, value: "kubernetes:$(NAMESPACE)/$(POD)"}
             - {name: POD_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
             - {name: ADMIN, valueFrom: {secretKeyRef: {name: "millrace-admin", key: username}}}
             - {name: ADMIN_PASSWORD, valueFrom: {secretKeyRef: {name: "millrace-admin", key: password}}}
@@ -537,6 +538,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_SUPERVISOR, value: "kubernetes:$(NAMESPACE)/$(POD)"}
             - {name: ADMIN, valueFrom: {secretKeyRef: {name: "millrace-admin", key: username}}}
             # With these variables, `kubectl exec POD -- millrace …` needs no options.
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
@@ -600,6 +602,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_SUPERVISOR, value: "kubernetes:$(NAMESPACE)/$(POD)"}
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}
@@ -752,6 +755,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_SUPERVISOR, value: "kubernetes:$(NAMESPACE)/$(POD)"}
             - {name: POD_ADDRESSES, valueFrom: {fieldRef: {fieldPath: status.podIPs}}}
           resources:
             limits:
@@ -805,6 +809,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_SUPERVISOR, value: "kubernetes:$(NAMESPACE)/$(POD)"}
             - {name: ADMIN, valueFrom: {secretKeyRef: {name: "millrace-admin", key: username}}}
             # With these variables, `kubectl exec POD -- millrace …` needs no options.
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
@@ -871,6 +876,7 @@ spec:
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+            - {name: MILLRACE_SUPERVISOR, value: "kubernetes:$(NAMESPACE)/$(POD)"}
             - {name: MILLRACE_BOOTSTRAP, value: "millrace.$(NAMESPACE).svc.cluster.local:9091"}
             - {name: MILLRACE_CLIENT_SECURITY_PROTOCOL, value: SSL}
             - {name: MILLRACE_CLIENT_SSL_KEYSTORE_TYPE, value: PEM}

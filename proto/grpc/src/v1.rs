@@ -364,6 +364,72 @@ pub struct NodeReport {
     /// Only from controllers: the time since the last metadata backup that it was notified of.
     #[prost(uint64, optional, tag = "6")]
     pub backup_age_ms: ::core::option::Option<u64>,
+    /// What starts the node: "systemd", "up" or "kubernetes:NAMESPACE/POD". Empty if that is unknown.
+    #[prost(string, tag = "7")]
+    pub supervisor: ::prost::alloc::string::String,
+    /// Why it does not use the present files of a key store or trust store.
+    #[prost(string, repeated, tag = "8")]
+    pub reload_errors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// A problem that a node has found by itself. The fields are those of `findings::Finding`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Finding {
+    /// A reader that does not know the code still shows the finding, with its severity.
+    #[prost(string, tag = "1")]
+    pub code: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub severity: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub summary: ::prost::alloc::string::String,
+    #[prost(string, optional, tag = "4")]
+    pub since: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, repeated, tag = "5")]
+    pub causes: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    #[prost(message, repeated, tag = "6")]
+    pub next: ::prost::alloc::vec::Vec<FindingStep>,
+    #[prost(int32, repeated, tag = "7")]
+    pub brokers: ::prost::alloc::vec::Vec<i32>,
+    #[prost(int32, repeated, tag = "8")]
+    pub controllers: ::prost::alloc::vec::Vec<i32>,
+    #[prost(message, repeated, tag = "9")]
+    pub topics: ::prost::alloc::vec::Vec<FindingTopic>,
+    #[prost(string, optional, tag = "10")]
+    pub group: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(string, optional, tag = "11")]
+    pub transactional_id: ::core::option::Option<::prost::alloc::string::String>,
+    #[prost(message, optional, tag = "12")]
+    pub application: ::core::option::Option<FailingApplication>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindingStep {
+    #[prost(string, tag = "1")]
+    pub text: ::prost::alloc::string::String,
+    #[prost(bool, tag = "2")]
+    pub causes_outage: bool,
+    #[prost(bool, tag = "3")]
+    pub gives_up_data: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindingTopic {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(int32, repeated, tag = "2")]
+    pub partitions: ::prost::alloc::vec::Vec<i32>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FailingApplication {
+    #[prost(string, tag = "1")]
+    pub client_id: ::prost::alloc::string::String,
+    #[prost(string, tag = "2")]
+    pub principal: ::prost::alloc::string::String,
+    #[prost(string, tag = "3")]
+    pub host: ::prost::alloc::string::String,
+    #[prost(string, tag = "4")]
+    pub attempt: ::prost::alloc::string::String,
+    #[prost(string, tag = "5")]
+    pub error: ::prost::alloc::string::String,
+    #[prost(bool, tag = "6")]
+    pub is_retriable: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct NodeLogDir {
@@ -1374,6 +1440,11 @@ pub struct StatusReply {
     /// Absent from releases that do not report it.
     #[prost(message, optional, tag = "42")]
     pub node: ::core::option::Option<NodeReport>,
+    #[prost(message, repeated, tag = "43")]
+    pub findings: ::prost::alloc::vec::Vec<Finding>,
+    /// The topics that are not internal. Absent from releases that do not report it.
+    #[prost(uint32, optional, tag = "44")]
+    pub topic_count: ::core::option::Option<u32>,
 }
 /// Work that should make progress, and has made none for some time.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1563,6 +1634,9 @@ pub struct BrokerReport {
     /// Absent from releases that do not report it.
     #[prost(message, optional, tag = "30")]
     pub node: ::core::option::Option<NodeReport>,
+    /// Every further kind of problem belongs here, and needs no field of its own.
+    #[prost(message, repeated, tag = "32")]
+    pub findings: ::prost::alloc::vec::Vec<Finding>,
 }
 /// A kind of attempt that has failed for some seconds at one listener.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1578,6 +1652,12 @@ pub struct ClientFailure {
     pub cause: ::prost::alloc::string::String,
     #[prost(string, tag = "5")]
     pub next_step: ::prost::alloc::string::String,
+    /// The report has a finding for each application that fails in this way.
+    #[prost(bool, tag = "6")]
+    pub has_findings: bool,
+    /// The topic that the cause names.
+    #[prost(string, optional, tag = "7")]
+    pub topic: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The settings that all nodes must share.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2559,8 +2639,12 @@ pub struct HeartbeatReply {
     #[prost(bool, tag = "40")]
     pub wants_inventory: bool,
 }
-#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct Goodbye {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Goodbye {
+    /// Why the broker exits, unless it was asked to.
+    #[prost(string, optional, tag = "1")]
+    pub failure: ::core::option::Option<::prost::alloc::string::String>,
+}
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Moved {
     #[prost(message, optional, tag = "1")]

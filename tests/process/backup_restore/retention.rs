@@ -50,7 +50,7 @@ fn a_restored_shorter_retention_deletes_nothing_until_it_is_confirmed() {
     );
     tiered
         .cli
-        .expect_exit("status --check", 1, &["paused", "(orders 2."])
+        .expect_exit("status --check", 1, &["paused", "- orders 2."])
         .unwrap();
     tiered
         .cli

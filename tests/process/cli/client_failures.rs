@@ -47,12 +47,10 @@ fn topics_that_cannot_be_created_are_named_until_a_broker_joins() -> Result<()> 
 
     fail_until(&cluster, 1, "offsets.topic.replication.factor", &mut attempt)?;
     fail_until(&cluster, 1, "default.replication.factor", &mut attempt)?;
-    fixture::wait_for(
-        &cluster,
-        "explain",
-        0,
-        &["clients fail", "__consumer_offsets cannot be created"],
-    );
+    wait::until("the explanation", TIMEOUT, || {
+        let _ = attempt();
+        expect_output(&cluster, "explain", 0, "__consumer_offsets cannot be created")
+    })?;
     let scraped = cluster_metrics::scrape_all(&cluster, &[broker(1)])?;
     assert!(cluster_metrics::sum(&scraped, "millrace_broker_outages") >= 1.0);
 

@@ -86,7 +86,7 @@ fn status_notices_an_unreplicated_internal_topic_and_stray_logs_until_they_are_f
     queries::loaded_coordinator(&cluster.bootstrap(), "billing").unwrap();
 
     let parts = [
-        "notice: the internal topic __consumer_offsets has one replica",
+        "the internal topic __consumer_offsets has one replica",
         "broker 2 keeps 1 stray log",
     ];
     let text = wait_for(&cluster, "status --check", 0, &parts);

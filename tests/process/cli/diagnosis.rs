@@ -150,9 +150,9 @@ fn brokers_that_a_rolled_back_controller_rejects_fail_the_check() {
         &cluster,
         "explain broker 2",
         0,
-        &["broker 2 is rejected", &format!("next: {reason}")],
+        &[rejected[1], reason, "next: keep the broker's disk"],
     );
-    wait_for(&cluster, "explain", 0, &["broker 1 is rejected"]);
+    wait_for(&cluster, "explain", 0, &rejected);
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn restore_without_any_metadata_waits_for_the_brokers_that_the_operator_names() 
     let named = format!("{execute} --expect-brokers 1,2");
     run(&cluster, &format!("{named} --timeout 1")).expect_exit(
         1,
-        "have not reported: 2. Start them, and run `millrace metadata restore --execute --expect-brokers 1,2` without",
+        "have not reported: 2. Start them, and run `millrace metadata restore --execute --expect-brokers 1,2 --controllers ",
     );
 
     cluster.start(broker(2)).unwrap();
@@ -345,7 +345,10 @@ fn controllers_that_replaced_the_brokers_cluster_are_not_believed() {
     cluster.wipe(controller(1)).unwrap();
     cluster.start(controller(1)).unwrap();
 
-    let parts = ["belongs to another cluster", "`millrace metadata restore FILE`"];
+    let parts = [
+        "belongs to another cluster",
+        "`millrace metadata restore FILE --controllers ",
+    ];
     let given = format!("--controllers {}", addresses(&cluster, &[controller(1)]));
     for line in ["status --check", "explain", "metadata show"] {
         wait_for(&cluster, line, 1, &parts);

@@ -2,8 +2,6 @@
 //! `explained.txt`. With `MILLRACE_TRANSCRIPTS=write` that file is written instead of compared.
 #![cfg(feature = "ci")]
 
-use std::fmt::Write as _;
-
 use anyhow::{Result, ensure};
 use harness::cli::Cli;
 use harness::cluster::{Cluster, broker, controller};
@@ -18,6 +16,8 @@ struct Transcript {
     cluster: Cluster,
     cli: Cli,
     text: String,
+    /// `None` while the file is being written.
+    expected: Option<String>,
 }
 
 /// Runs all situations and returns the transcript.
@@ -31,24 +31,28 @@ pub fn situations() -> Result<String> {
         .set("initial.feature.levels", "millrace.version=1");
     let cluster = builder.start()?;
     let cli = Cli::for_cluster(&cluster)?;
+    let file = binaries::workspace().join("tests/process/cli/explained.txt");
+    let is_writing = std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|mode| mode == "write");
     let mut transcript = Transcript {
         cluster,
         cli,
         text: String::new(),
+        expected: if is_writing {
+            None
+        } else {
+            Some(std::fs::read_to_string(&file)?)
+        },
     };
     transcript.healthy()?;
     transcript.brokers_leave()?;
     transcript.brokers_return()?;
-    let file = binaries::workspace().join("tests/process/cli/explained.txt");
-    if std::env::var("MILLRACE_TRANSCRIPTS").is_ok_and(|mode| mode == "write") {
+    if is_writing {
         std::fs::write(&file, &transcript.text)?;
     }
-    let expected = std::fs::read_to_string(file)?;
-    let first = expected
-        .lines()
-        .zip(transcript.text.lines())
-        .find(|(expected, output)| expected != output);
-    ensure!(transcript.text == expected, "{first:#?} in\n{}", transcript.text);
+    ensure!(
+        transcript.text == std::fs::read_to_string(file)?,
+        "the file has more situations"
+    );
     Ok(format!(
         "{} situations\n{}",
         transcript.text.matches("\n$ ").count(),
@@ -57,17 +61,25 @@ pub fn situations() -> Result<String> {
 }
 
 impl Transcript {
-    /// Waits until the explanation of `subject` contains `part`, and appends it to the transcript.
+    /// Waits until the explanation of `subject` contains `part`, and appends it to the transcript. Findings come and go one
+    /// by one while a change spreads, so it also waits for the expected ones.
     fn explain(&mut self, cause: &str, subject: &str, part: &str) -> Result<()> {
         let line = format!("explain {subject}");
-        let output = self.cli.wait_for_output(line.trim(), part)?;
-        let lines: Vec<String> = output.lines().map(normalize).collect();
-        Ok(writeln!(
-            self.text,
-            "# {cause}\n$ millrace {}\n{}\n",
-            line.trim(),
-            lines.join("\n")
-        )?)
+        let section = wait::until(cause, TIMEOUT, || {
+            let output = self.cli.wait_for_output(line.trim(), part)?;
+            let lines: Vec<String> = output.lines().map(normalize).collect();
+            let section = format!("# {cause}\n$ millrace {}\n{}\n\n", line.trim(), lines.join("\n"));
+            if let Some(expected) = &self.expected {
+                let rest = expected.strip_prefix(&format!("{}{section}", self.text));
+                ensure!(
+                    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('#')),
+                    "{section}"
+                );
+            }
+            Ok(section)
+        })?;
+        self.text += &section;
+        Ok(())
     }
 
     fn healthy(&mut self) -> Result<()> {
@@ -170,7 +182,7 @@ impl Transcript {
         self.explain(
             "Two of three controllers were killed.",
             "topic orders",
-            "no controller is active",
+            "so this broker is probably fenced",
         )
     }
 }
@@ -194,6 +206,8 @@ fn normalize(line: &str) -> String {
         let rest = word.trim_start_matches(|character: char| character.is_ascii_digit() || character == '.');
         if word.starts_with("127.0.0.1:") {
             format!("ADDRESSES{}", if word.ends_with('`') { "`" } else { "" })
+        } else if before == "since" && word.starts_with("20") {
+            "TIME]".to_owned()
         } else if word.starts_with("[20") {
             "[TIME,".to_owned()
         } else if rest != *word

@@ -1,6 +1,7 @@
 //! The `millrace` command: its input and output, `produce`, `consume`, `status` and `explain`. The commands of one feature
 //! are tested with that feature.
 
+mod advice;
 pub mod bench;
 mod client_failures;
 mod cluster_check;

@@ -27,7 +27,7 @@ const PORT_COUNT: u16 = 12;
 const READ_ONLY: &[&str] = &["millrace status", "millrace explain", "millrace group describe"];
 
 /// Words that precede a value that differs between runs: an ID, a metadata offset, a randomly placed coordinator.
-const BEFORE_VARYING: &[&str] = &["cluster", "id", "member", "offset", "coordinator"];
+const BEFORE_VARYING: &[&str] = &["cluster", "id", "member", "offset", "coordinator", "since"];
 
 /// Units of durations and of disk space. The number and the unit both differ between runs.
 const UNITS: &[&str] = &["s", "MiB", "GiB", "TiB"];

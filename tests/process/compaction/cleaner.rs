@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
 use harness::error_codes::expect_failure;
+use harness::findings::Views;
 use harness::raw::NewTopic;
 use harness::tools::load::keyed::{
     KeyedProducer, KeyedRecord, expect_same, latest_per_key, read, round, wait_for_records,
@@ -143,6 +144,7 @@ pub fn reports_uncleanable_log() -> Result<String> {
     let marked = || Ok(cluster.metric(broker(1), &series)? > 0.5);
     wait::until_equal("the metric", TIMEOUT, true, marked)?;
     expect_failure(millrace(&bootstrap, "status --check"), "damaged-0 is uncleanable")?;
+    Views::open(&cluster)?.agree_on("log-uncleanable")?;
     let after = file_sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();
     ensure!(before == after, "{before} bytes have become {after}");
 

@@ -73,15 +73,13 @@ fn the_open_overview_names_the_cause_when_a_broker_is_killed() {
 
     kill_broker_under_overview(&mut cluster, &browser).unwrap();
 
-    browser
-        .wait_for("#problems", "Next step start the broker")
-        .unwrap();
+    browser.wait_for("#problems", "Next step start broker 3").unwrap();
     browser
         .wait_for("#verdict", "Degraded 6 partitions: 6 under-replicated")
         .unwrap();
     browser.wait_for("#brokers", "Broker 3 fenced").unwrap();
     browser.visit("/topic?name=orders").unwrap();
-    browser.wait_for("#problems", "is under-replicated").unwrap();
+    browser.wait_for("#problems", "are under-replicated").unwrap();
     browser.visit("/history").unwrap();
     let phases = browser
         .wait_for("#failovers", "new leaders are elected for 2 partitions")
@@ -132,4 +130,30 @@ fn a_stalled_console_does_not_blame_the_broker() {
         html.contains("retention.ms") && !html.contains("within 5 s"),
         "{html}"
     );
+}
+
+/// Pages once failed with "no broker responds" on a busy machine.
+#[test]
+fn a_page_waits_for_a_broker_that_stalls_for_six_seconds() -> anyhow::Result<()> {
+    let mut cluster = Cluster::builder()
+        .set("broker.session.timeout.ms", 60_000)
+        .start()?;
+    let console = Console::start(&cluster.bootstrap(), &[])?;
+    let session = console.session()?;
+    session.wait_for("/", "Brokers serving")?;
+
+    cluster.pause(broker(1))?;
+    let page = std::thread::scope(|scope| {
+        let request = scope.spawn(|| session.get("/clients"));
+        // This is the length of the fault.
+        std::thread::sleep(Duration::from_secs(6));
+        cluster.resume(broker(1))?;
+        request.join().unwrap()
+    })?;
+
+    assert!(
+        page.status().is_success() && !page.body().contains("no broker responds"),
+        "{page:?}"
+    );
+    Ok(())
 }

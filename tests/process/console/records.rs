@@ -329,7 +329,10 @@ fn check_group_problems(cluster: &Cluster, browser: &Browser) {
         )
         .unwrap();
     browser
-        .wait_for("#problems", "open transactions hold back records orders-0")
+        .wait_for(
+            "#problems",
+            "read_committed consumers of orders-0 wait at offset 4",
+        )
         .unwrap();
     browser.follow("Groups").unwrap();
     for row in [

@@ -5,6 +5,7 @@ use std::fs;
 use std::time::Duration;
 
 use harness::cluster::{Cluster, broker};
+use harness::findings::Views;
 use harness::orders::brokers;
 use harness::raw::Connection;
 use harness::raw::batch::with_length_and_crc;
@@ -61,10 +62,12 @@ fn wait_for_offset(cluster: &Cluster, group: &str, error: ErrorCode, offset: i64
     wait::until_equal(group, TIMEOUT, (error.0, offset), committed).unwrap();
 }
 
-/// Follows the manual, and checks that only the damaged record is lost.
+/// Follows the last resort of the finding, and checks that only the damaged record is lost.
 fn repair(cluster: &mut Cluster) {
-    let line = "config set brokers coordinator.load.skip.offsets=__consumer_offsets-0:1";
-    clients::millrace(&cluster.bootstrap(), line).unwrap();
+    let views = Views::open(cluster).unwrap();
+    let step = views.agree_on("coordinator-record-damaged").unwrap().step(1);
+    assert!(step.gives_up_data);
+    views.follow(&step, "").unwrap();
     cluster.terminate(broker(1)).unwrap();
     cluster.start(broker(1)).unwrap();
 

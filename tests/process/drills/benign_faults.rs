@@ -135,7 +135,7 @@ impl FaultInjector {
             .map(|id| self.cluster.log(id))
             .collect();
         let matches =
-            |line: &&str| line.contains("broker given up") && line.contains(&format!(" broker={id} "));
+            |line: &&str| line.contains("has fenced a broker") && line.contains(&format!(" broker={id} "));
         Ok(logs?.lines().filter(matches).map(str::to_owned).collect())
     }
 

@@ -123,7 +123,7 @@ fn drill_hooks_partition_a_host_kill_a_controller_and_restart_all_nodes() -> Res
         .collect::<Result<String>>()?;
     let line = logs
         .lines()
-        .find(|line| line.contains("broker given up") && line.contains("no response to brokers"));
+        .find(|line| line.contains("has fenced a broker") && line.contains("no response to brokers"));
     line.context("no log names the evidence")?;
     has_every_phase(
         &run_with_hook(
@@ -189,7 +189,7 @@ fn partial_network_partition_fences_no_broker() -> Result<()> {
     })?;
     wait::sleep(Duration::from_secs(6));
     let log = cluster.log(active)?;
-    ensure!(!log.contains("broker given up"), "{log}");
+    ensure!(!log.contains("has fenced a broker"), "{log}");
     cluster.partition(broker(1), broker(3));
     wait::until_equal("it is fenced when the last link fails", TIMEOUT, 1.0, || {
         fenced_count(&cluster, "silence")

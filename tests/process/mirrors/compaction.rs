@@ -3,6 +3,7 @@
 
 use anyhow::ensure;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
+use harness::findings::Views;
 use harness::raw::NewTopic;
 use harness::session::{run, wait_for_output};
 use harness::{TIMEOUT, queries, wait};
@@ -83,8 +84,11 @@ fn a_partition_that_has_missed_a_tombstone_reports_it_and_is_copied_again_alone(
     wait_for_output(
         &standby,
         "mirror promote m --timeout 1ms",
-        "`millrace mirror recopy m` copies it again",
+        "`millrace mirror recopy m --execute` copies it again",
     );
+    let views = Views::open(&standby).unwrap();
+    let finding = views.agree_on("mirror-failing").unwrap();
+    assert!(!views.follow(&finding.step(0), "").unwrap().is_empty());
     let plan = run(&standby, "mirror recopy m").success();
     assert!(
         plan.contains("customers-0") && !plan.contains("customers-1"),

@@ -138,6 +138,18 @@ const ABOVE_ZERO: &[&str] = &[
     "brokermetadatametrics_last_applied_record_offset",
 ];
 
+/// Takes a metadata backup with the nodes' certificate, so that the controllers export its age.
+pub fn back_up_over_tls(cluster: &Cluster) -> anyhow::Result<()> {
+    let config = cluster
+        .tls_config()
+        .with_keystore(&cluster.dir().join("keystore.pem"));
+    let file = cluster.dir().join("node.properties");
+    std::fs::write(&file, config.properties())?;
+    let backup = cluster.dir().join("backup");
+    let line = format!("metadata backup {} -F {}", backup.display(), file.display());
+    clients::millrace(&config.bootstrap, &line).map(drop)
+}
+
 #[test]
 fn metrics_used_by_dashboards_and_alerts_have_values() {
     needs!(Kcat);
@@ -154,6 +166,7 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
         let line = format!("group reset-offsets {group} --topic orders --to-earliest --execute");
         clients::millrace(&cluster.bootstrap(), &line).unwrap();
     }
+    back_up_over_tls(&cluster).unwrap();
     let scrape = wait::until("all have figures", TIMEOUT, || {
         let scrape = scrape_all(&cluster, &[cluster.controllers(), cluster.brokers()].concat())?;
         for name in ABOVE_ZERO {

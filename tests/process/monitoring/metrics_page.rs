@@ -14,7 +14,7 @@ use harness::tiered::{Bucket, tiered_topic};
 use harness::{TIMEOUT, queries, wait};
 use wire::codec::Codec;
 
-use super::cluster_metrics::scrape_all;
+use super::cluster_metrics::{back_up_over_tls, scrape_all};
 use super::telemetry_client;
 use crate::console::fixture::unreplicated;
 use crate::schema_registry::fixture::RegistryCluster;
@@ -82,6 +82,7 @@ const SUBJECTS: &[(&str, &[&str])] = &[
             "_kafkaserver_",
             "metadata",
             "millrace_ready",
+            "millrace_findings",
             "_fenced_",
             "_outages",
         ],
@@ -141,6 +142,7 @@ fn page_lists_the_metrics_that_nodes_export() {
     push_client_metric(cluster).unwrap();
     cause_rejections(cluster).unwrap();
     exceed_quota(cluster).unwrap();
+    back_up_over_tls(cluster).unwrap();
 
     let mut metrics = BTreeMap::new();
     add_scrape(

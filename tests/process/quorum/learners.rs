@@ -46,7 +46,7 @@ fn status_check_fails_until_a_stuck_learner_is_removed() {
         "status --check".to_owned(),
         format!("status --check --controllers {first}"),
     ] {
-        run(&cluster, &line).expect_exit(1, "controller 103: is not a voter until it has caught up");
+        run(&cluster, &line).expect_exit(1, "is not a voter until it has caught up");
     }
     run(&cluster, "controller remove 103").success();
     wait::until("all is well", TIMEOUT, || millrace(&bootstrap, "status --check")).unwrap();

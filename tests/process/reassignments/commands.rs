@@ -242,7 +242,7 @@ fn a_lost_broker_is_drained_once_the_operator_gives_up_its_only_copies() {
     assert!(
         run(&cluster, "explain partition scratch-0")
             .success()
-            .contains(recover)
+            .contains("partition recover --allow-empty scratch-0")
     );
     assert!(run(&cluster, recover).success().contains("Nothing was changed"));
     expect_replicas(&cluster, "scratch", &[3]);

@@ -58,7 +58,7 @@ fn a_last_leader_that_lost_power_waits_for_a_complete_log() {
     wait_for_state(&cli, 1, "unfenced");
     let explained = cli.run("explain partition orders-0").unwrap();
     assert!(
-        explained.contains("no leader") && explained.contains("next: start broker 2"),
+        explained.contains("no leader") && explained.contains("next: start brokers 2,3"),
         "{explained}"
     );
     cluster.start(broker(2)).unwrap();

@@ -54,7 +54,7 @@ pub fn last_replica_standing() -> Result<String> {
     cluster.wait_until_serving()?;
     // A preview waits for the same information as an election.
     cli.wait_for_output("partition recover orders-0", "with log end offset 50")?;
-    cli.expect_exit(EXPLAIN, 0, &["has no leader; ISR none, ELR 3,2"])?;
+    cli.expect_exit(EXPLAIN, 0, &["has no leader", "the ISR none and the ELR 3,2"])?;
     cluster.start(broker(2))?;
     cli.wait_for_output(EXPLAIN, "leader 2")?;
     wait_for_end_offset(&cluster, broker(2), 70)?;

@@ -118,7 +118,10 @@ fn second_sigterm_stops_waiting_and_still_shuts_down_cleanly() {
     let (status, log_text) = broker.wait_for_exit();
 
     assert_eq!(status.code(), Some(0), "{log_text}");
-    assert!(log_text.contains("stopping without being let go"), "{log_text}");
+    assert!(
+        log_text.contains("stopping without a controlled shutdown"),
+        "{log_text}"
+    );
     assert!(log_text.contains("cause=AskedAgain"), "{log_text}");
     assert!(stop_line_value(&log_text, "took_ms") >= 750, "{log_text}");
     assert!(
@@ -142,7 +145,10 @@ fn shutdown_with_unresponsive_controllers_completes_after_a_session_timeout() {
     let (status, log_text) = broker.wait_for_exit();
 
     assert_eq!(status.code(), Some(0), "{log_text}");
-    assert!(log_text.contains("stopping without being let go"), "{log_text}");
+    assert!(
+        log_text.contains("stopping without a controlled shutdown"),
+        "{log_text}"
+    );
     assert!(log_text.contains("cause=NoControllerAnswers"), "{log_text}");
     assert!(stop_line_value(&log_text, "took_ms") >= 1500, "{log_text}");
     let mark = std::fs::read_to_string(broker.data_dir().join(".kafka_cleanshutdown")).unwrap();

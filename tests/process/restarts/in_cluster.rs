@@ -276,7 +276,9 @@ fn the_only_replica_leaves_and_comes_back_with_everything() -> Result<()> {
     let elapsed = started.elapsed();
     ensure!(status.success(), "{status} after {elapsed:?}");
     ensure!(
-        !cluster.log(id)?.contains("stopping without being let go"),
+        !cluster
+            .log(id)?
+            .contains("stopping without a controlled shutdown"),
         "the shutdown was not approved"
     );
     let left = Connection::open(&other_address)?.metadata(Some(&[alone, shared]))?;
@@ -377,7 +379,7 @@ fn a_shutdown_waits_for_no_periodic_heartbeat() {
         log.contains("waiting for the controller to approve the controlled shutdown"),
         "{log}"
     );
-    assert!(!log.contains("stopping without being let go"), "{log}");
+    assert!(!log.contains("stopping without a controlled shutdown"), "{log}");
     assert!(log.contains("closing the logs"), "{log}");
 }
 

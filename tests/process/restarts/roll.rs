@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, bail, ensure};
 use harness::clients::millrace;
 use harness::cluster::{Cluster, broker};
+use harness::findings::Views;
 use harness::hooks::{run_command_with_hook, signal_hook};
 use harness::local_cluster::LocalCluster;
 use harness::{TIMEOUT, queries, quorum, wait};
@@ -161,6 +162,7 @@ fn a_second_controller_waits_and_a_whole_cluster_stops_without_waiting() -> Resu
     quorum::active(&cluster)?;
     let told = stop_and_expect_wait(&mut cluster, second)?;
     assert!(told.contains("only 1 of 3 voters would be available"), "{told}");
+    Views::open(&cluster)?.agree_on("restart-waiting")?;
     cluster.start(first)?;
     ensure!(cluster.wait_for_exit(second)?.success());
     cluster.start(second)?;

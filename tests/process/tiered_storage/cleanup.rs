@@ -2,6 +2,7 @@
 #![cfg(feature = "ci")]
 
 use harness::cluster::broker;
+use harness::findings::Views;
 use harness::orders::{ORDERS, brokers};
 use harness::session::wait_for_output;
 use harness::tiered::partition::{OffsetSpec, offset};
@@ -92,6 +93,10 @@ fn status_names_the_deletions_that_the_store_denies_until_they_succeed() {
         "remote segments of orders-0 has been stalled",
     );
     wait_for_output(&tiered.cluster, "status", "s3:DeleteObject");
+    Views::open(&tiered.cluster)
+        .unwrap()
+        .agree_on("work-stalled")
+        .unwrap();
     proxy.heal();
     orphans::wait_for_none(&tiered).unwrap();
     wait::until("a healthy cluster", TIMEOUT, || tiered.cli.run("status --check")).unwrap();

@@ -5,6 +5,7 @@
 use anyhow::ensure;
 use harness::clients::{self, millrace_command};
 use harness::cluster::{Cluster, broker};
+use harness::findings::Views;
 use harness::load::transactional::{TxnProducer, TxnVersion};
 use harness::raw::admin::ConfigOp;
 use harness::raw::{Batch, Connection, NewTopic};
@@ -235,6 +236,10 @@ fn audit_topic_is_exempt_from_policies_and_its_short_retention_is_reported() {
     )
     .success();
     wait_for_problem(&cluster, "has retention.ms=3600000, so records can be lost");
+    Views::open(&cluster)
+        .unwrap()
+        .agree_on("internal-topic-misconfigured")
+        .unwrap();
     run(&cluster, &format!("config set topic:{AUDIT} retention.ms=-1")).success();
     wait_until_healthy(&cluster);
 }
@@ -303,4 +308,8 @@ fn status_names_the_nodes_that_do_not_audit_or_have_another_token_secret() {
 
     wait_for_problem(&cluster, "the audit log is off on broker 2,");
     wait_for_problem(&cluster, "one value on controller 101, broker 1");
+    Views::open(&cluster)
+        .unwrap()
+        .agree_on("security-settings-differ")
+        .unwrap();
 }

@@ -62,6 +62,7 @@ pub struct Controller {
     applied: u64,
     /// The balancer's round in progress, and the time at which it ends.
     round: Option<(Box<Round>, Duration)>,
+    pub crash_loops: findings::CrashLoops,
 }
 
 impl Controller {
@@ -90,6 +91,7 @@ impl Controller {
             term: Term(0),
             applied: position,
             round: None,
+            crash_loops: findings::CrashLoops::default(),
         }
     }
 
@@ -368,9 +370,23 @@ impl Controller {
     fn on_message(&mut self, at: SimTime, key: StreamKey, message: StreamMessage, out: &mut Vec<Output>) {
         match message {
             StreamMessage::Session(command, lineage) => {
+                let now = self.moment(at.elapsed);
+                match &*command {
+                    Command::RegisterBroker(request) => {
+                        self.crash_loops
+                            .on_registration(request.broker, request.incarnation, now)
+                    }
+                    Command::Heartbeat(request) => self.crash_loops.on_heartbeat(request.broker, now),
+                    _ => {}
+                }
                 self.submit(at, Origin::Session(key), (*command, Some(*lineage)), out)
             }
-            StreamMessage::Goodbye => self.on_session_ended(at, key, DriverStreamEnd::Goodbye, out),
+            StreamMessage::Goodbye(failure) => {
+                if let NodeId::Broker(id) = key.opener {
+                    self.crash_loops.on_exit(ids::BrokerId(id), failure.as_deref());
+                }
+                self.on_session_ended(at, key, DriverStreamEnd::Goodbye, out);
+            }
             other => unreachable!("a broker never sends {other:?}"),
         }
     }

@@ -103,8 +103,8 @@ pub enum StreamPurpose {
 pub enum StreamMessage {
     /// Broker to controller: a registration or a heartbeat.
     Session(Box<Command>, Box<BrokerLineage>),
-    /// Broker to controller: the stream is being closed on purpose.
-    Goodbye,
+    /// Broker to controller: the stream is being closed on purpose, with the failure that ends the broker, if any.
+    Goodbye(Option<String>),
     /// Controller to broker.
     Registered(BrokerEpoch),
     /// Controller to broker, with the logs to set aside.

@@ -296,7 +296,7 @@ mod tests {
     fn message_on_a_broken_stream_never_arrives() {
         let (mut streams, mut network) = open();
         let _told = streams.on_process_exit(OTHER, Duration::from_secs(1), Duration::from_secs(1));
-        let message = StreamEvent::Message(StreamMessage::Goodbye);
+        let message = StreamEvent::Message(StreamMessage::Goodbye(None));
         let (delivery, _) = streams.send(KEY, OPENER, message, Duration::from_secs(1), &mut network);
         assert!(delivery.is_none());
     }

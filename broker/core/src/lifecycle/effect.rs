@@ -30,7 +30,9 @@ pub enum Effect {
     /// Another incarnation has this broker ID, or an operator unregistered it. An operator must investigate (R1.12).
     Orphaned,
     /// Send a goodbye, so that the controller does not treat the end of the session as a crash.
-    Goodbye,
+    Goodbye {
+        failure: Option<String>,
+    },
     /// Close the logs, write the clean shutdown marker, and exit (R1.15, R1.16).
     Stop(StopCause),
 }
@@ -67,4 +69,33 @@ pub enum StopCause {
     DirectoryFailureNotReported(DirectoryId),
     /// All log directories have failed (L-55).
     EveryDirectoryFailed,
+}
+
+impl StopCause {
+    /// Returns the message for the operator, if the broker stops because something has failed.
+    #[must_use]
+    pub fn failure(&self) -> Option<String> {
+        match self {
+            Self::Released
+            | Self::NothingToHandOver
+            | Self::ShutdownTimedOut
+            | Self::NoControllerAnswers
+            | Self::AskedAgain
+            | Self::Orphaned
+            | Self::Rejoin => None,
+            Self::RegistrationTimedOut => {
+                Some("timed out waiting for a controller to accept this broker's registration".to_owned())
+            }
+            Self::RegistrationRefused(reason) => Some(format!(
+                "the controller rejected this broker's registration: {reason}"
+            )),
+            Self::DirectoryFailureNotReported(directory) => Some(format!(
+                "cannot report the failure of log directory {directory} to the controller"
+            )),
+            Self::EveryDirectoryFailed => Some(
+                "every log directory is offline; repair the disks in log.dirs, then restart this broker"
+                    .to_owned(),
+            ),
+        }
+    }
 }

@@ -464,6 +464,7 @@ impl BrokerLifecycle {
 
     fn stop(&mut self, cause: StopCause) -> Vec<Effect> {
         self.state = BrokerState::Stopped;
-        vec![Effect::Goodbye, Effect::Stop(cause)]
+        let failure = cause.failure();
+        vec![Effect::Goodbye { failure }, Effect::Stop(cause)]
     }
 }

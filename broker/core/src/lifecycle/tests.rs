@@ -50,7 +50,7 @@ fn describe(effect: &Effect) -> String {
         Effect::WaitingForLease(reason) => format!("waiting: {reason}"),
         Effect::LeaseWaitTimedOut(reason) => format!("despite: {reason}"),
         Effect::Orphaned => "orphaned".to_owned(),
-        Effect::Goodbye => "goodbye".to_owned(),
+        Effect::Goodbye { .. } => "goodbye".to_owned(),
         Effect::Stop(cause) => format!("stop {cause:?}"),
     }
 }

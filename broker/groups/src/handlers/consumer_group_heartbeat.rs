@@ -25,9 +25,18 @@ pub async fn handle(
     ctx: RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> ConsumerGroupHeartbeatResponse {
-    heartbeat(ctx, request)
+    let assignor = request.server_assignor.clone();
+    let mut response = heartbeat(ctx, request)
         .await
-        .map_or_else(error_response, success_response)
+        .map_or_else(error_response, success_response);
+    if response.error_code == ErrorCode::UNSUPPORTED_ASSIGNOR
+        && let Some(name) = assignor
+    {
+        response.error_message = Some(format!(
+            "the assignor {name:.100} is not listed in group.consumer.assignors"
+        ));
+    }
+    response
 }
 
 async fn heartbeat(

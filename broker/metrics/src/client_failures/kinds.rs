@@ -49,6 +49,8 @@ pub enum Cause {
     Rejected,
     /// The detail has the size and the limit.
     RequestTooLarge,
+    /// The request has a version that Kafka 4 has removed. The detail has it, and the oldest that is served.
+    RemovedVersion,
     /// A quota mutes the connection for seconds.
     Throttled,
     /// The idle timeout has closed a connection that waited for a response.
@@ -66,6 +68,17 @@ pub enum Cause {
 }
 
 impl Cause {
+    /// Returns `None` if the code is an ordinary step or answer of the protocol.
+    pub fn of_error(api: ApiKey, code: ErrorCode) -> Option<Self> {
+        if is_caused_by_cluster(api, code) {
+            Some(Self::ClusterError(code))
+        } else if code.is_error() && !is_ordinary(api, code) {
+            Some(Self::OtherError(code))
+        } else {
+            None
+        }
+    }
+
     /// Returns true if a correct client would fail too. Otherwise the client may be misconfigured or hostile.
     pub fn is_cluster_fault(self) -> bool {
         matches!(
@@ -78,6 +91,11 @@ impl Cause {
                 | Self::ListenerMissing(_)
                 | Self::ClusterError(_)
         )
+    }
+
+    /// Returns true if clients repeat the request by themselves.
+    pub(super) fn is_retriable(self) -> bool {
+        matches!(self, Self::ClusterError(code) | Self::OtherError(code) if code.is_retriable())
     }
 
     /// Returns true if a success of the same attempt says nothing about this cause. Groups may find their coordinator, for
@@ -110,13 +128,11 @@ impl ResponseOutcome {
     pub(super) fn of(api: ApiKey, codes: impl Iterator<Item = ErrorCode>) -> Self {
         let mut outcome = Self::Succeeded;
         for code in codes.filter(|code| *code != ErrorCode::NONE) {
-            if is_caused_by_cluster(api, code) {
-                return Self::Failed(Cause::ClusterError(code));
-            }
-            if !is_ordinary(api, code) {
-                outcome = Self::Failed(Cause::OtherError(code));
-            } else if outcome == Self::Succeeded {
-                outcome = Self::Undecided;
+            match Cause::of_error(api, code) {
+                Some(cause @ Cause::ClusterError(_)) => return Self::Failed(cause),
+                Some(cause) => outcome = Self::Failed(cause),
+                None if outcome == Self::Succeeded => outcome = Self::Undecided,
+                None => {}
             }
         }
         outcome

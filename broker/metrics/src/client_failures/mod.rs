@@ -2,6 +2,7 @@
 //!
 //! This module must not word a report. A request that succeeds takes no lock, unless its API has just failed.
 
+mod applications;
 mod kinds;
 mod streaks;
 
@@ -13,6 +14,8 @@ use host::Clock;
 use parking_lot::Mutex;
 use wire::{ApiKey, ErrorCode};
 
+use self::applications::Applications;
+pub use self::applications::{Application, ApplicationFailure, Occurrences, Resource};
 use self::kinds::ResponseOutcome;
 pub use self::kinds::{Attempt, Cause};
 pub use self::streaks::LastingFailure;
@@ -55,6 +58,7 @@ pub struct ListenerFailures {
     pub name: String,
     clock: Arc<dyn Clock>,
     streaks: Mutex<Streaks>,
+    applications: Mutex<Applications>,
     /// True for each API that has failed since its last success. Written only with the lock of `streaks`.
     has_api_failed: Box<[AtomicBool]>,
     /// A client has sent a request that it sends only to the advertised address.
@@ -67,6 +71,7 @@ impl ListenerFailures {
             name: name.to_owned(),
             clock,
             streaks: Mutex::default(),
+            applications: Mutex::default(),
             has_api_failed: ApiKey::ALL.iter().map(|_| AtomicBool::new(false)).collect(),
             is_address_used: AtomicBool::new(false),
         }
@@ -112,6 +117,25 @@ impl ListenerFailures {
         } else if kinds::needs_advertised_address(api) {
             self.is_address_used.store(true, Ordering::Relaxed);
         }
+    }
+
+    /// Records that an application has failed.
+    pub fn record_application_failure(&self, failure: ApplicationFailure, host: IpAddr, detail: String) {
+        let now = self.clock.now();
+        self.applications
+            .lock()
+            .record_failure(failure, host, detail, now);
+    }
+
+    /// Records that an application has succeeded. It takes a lock, so call it only for a connection that has failed.
+    pub fn record_application_success(&self, application: &Application, attempt: Attempt) {
+        self.applications.lock().record_success(application, attempt);
+    }
+
+    /// Returns the applications that keep failing.
+    pub fn failing_applications(&self) -> Vec<(ApplicationFailure, Occurrences)> {
+        let now = self.clock.now();
+        self.applications.lock().lasting(now)
     }
 
     /// Returns true if a client has shown that the advertised address leads here.

@@ -13,7 +13,7 @@ use ids::Moment;
 use super::kinds::{Attempt, Cause};
 
 /// Longer than librdkafka's `reconnect.backoff.max.ms`, and than an application takes to restart after a fatal error.
-const LONG_QUIET_PERIOD: Duration = Duration::from_secs(15);
+pub(super) const LONG_QUIET_PERIOD: Duration = Duration::from_secs(15);
 
 /// A kind of attempt that has kept failing for the same cause.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fmt, io};
 
-use broker_metrics::client_failures::{Attempt, Cause, ListenerFailures};
+use broker_metrics::client_failures::{Application, ApplicationFailure, Attempt, Cause, ListenerFailures};
 use broker_metrics::{AuthCounters, AuthenticationMetrics, BrokerMetrics};
 use broker_network::sockets::reader::FrameReader;
 use broker_network::sockets::response::Response;
@@ -188,6 +188,16 @@ impl SaslAuthenticator {
         let attempt = Attempt::Authentication(failure.mechanism);
         self.failures
             .record_failure(attempt, Cause::Rejected, host, detail.to_owned());
+        if let Some(user) = &failure.user {
+            let failure = ApplicationFailure {
+                application: Application::new(&failure.client_id, &format!("User:{user}")),
+                attempt,
+                cause: Cause::Rejected,
+                resource: None,
+            };
+            self.failures
+                .record_application_failure(failure, host, detail.to_owned());
+        }
     }
 
     /// Sends the failure response after a delay, to slow down password guessing (S-3). The delay uses a timer, not a

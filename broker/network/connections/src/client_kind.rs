@@ -27,13 +27,23 @@ impl ClientKind {
         }
     }
 
-    /// Returns true if the response says how applications fare. The fetches of followers and the Metadata requests of
-    /// `millrace status` would hide their failures.
+    /// Returns true if the response says how applications fare. The fetches of followers and the probes of
+    /// `millrace status` and the console would hide their failures, and some probes fail on purpose.
     pub fn stands_for_applications(self, api: ApiKey) -> bool {
         match self {
             Self::Application => true,
             Self::Broker => false,
-            Self::Cli => api != ApiKey::Metadata,
+            Self::Cli => matches!(
+                api,
+                ApiKey::Produce
+                    | ApiKey::InitProducerId
+                    | ApiKey::JoinGroup
+                    | ApiKey::SyncGroup
+                    | ApiKey::ConsumerGroupHeartbeat
+                    | ApiKey::OffsetCommit
+                    | ApiKey::CreateTopics
+                    | ApiKey::CreatePartitions
+            ),
         }
     }
 }

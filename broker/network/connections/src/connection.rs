@@ -107,6 +107,8 @@ struct Connection {
     client: ConnectionContext,
     /// `None` until the first request starts.
     client_kind: Option<ClientKind>,
+    /// The client ID of the latest request.
+    client_id: String,
     failures: Arc<ListenerFailures>,
     restriction: Option<Cause>,
     registration: Registration,
@@ -267,6 +269,7 @@ impl Connection {
             dispatcher,
             client,
             client_kind: None,
+            client_id: String::new(),
             failures,
             restriction,
             authenticator,
@@ -578,6 +581,10 @@ impl Connection {
             .sender(&self.node, &self.node.published.load().image, header);
         let kind = ClientKind::of(sender, &self.client.session);
         let is_first = self.client_kind.replace(kind).is_none();
+        let client_id = header.client_id.as_deref().unwrap_or_default();
+        if self.client_id != client_id {
+            client_id.clone_into(&mut self.client_id);
+        }
         if is_first && kind == ClientKind::Application && self.restriction.is_none() {
             let session = self.client.session.sasl_session();
             self.failures
@@ -630,9 +637,12 @@ impl Connection {
                 .client_kind
                 .is_some_and(|kind| kind.stands_for_applications(timings.api))
             {
-                let counts = sent.into_iter().flat_map(|sent| sent.errors.iter());
-                self.failures
-                    .record_response(timings.api, counts.map(|(code, _)| code), self.client.host);
+                self.client.record_response(
+                    &self.failures,
+                    &self.client_id,
+                    timings.api,
+                    sent.map(|sent| sent.errors),
+                );
             }
         }
     }

@@ -6,3 +6,4 @@ mod client_report;
 pub mod describe_broker;
 pub mod describe_policies;
 mod node_report;
+pub mod problem_report;

@@ -11,7 +11,7 @@ const ERROR_ADVICE: &[(&[ErrorCode], &str)] = &[
             ErrorCode::CLUSTER_AUTHORIZATION_FAILED,
             ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
         ],
-        "the broker's log names the principal, and `millrace acl explain` the ACL that denies it or is missing",
+        "\"millrace acl explain\" with that principal and resource names the ACL that denies it or is missing",
     ),
     (
         &[ErrorCode::MESSAGE_TOO_LARGE, ErrorCode::RECORD_LIST_TOO_LARGE],

@@ -84,6 +84,9 @@ fn to_report(
         duration_ms: failure.duration.as_millis().try_into().unwrap_or(u64::MAX),
         cause,
         next_step,
+        has_findings: (listener.failing_applications().iter())
+            .any(|(named, _)| (named.attempt, named.cause) == (failure.attempt, failure.cause)),
+        topic: (failure.cause == Cause::DefaultsRejected).then(|| failure.detail.clone()),
     }
 }
 
@@ -99,6 +102,8 @@ fn diagnose(listeners: &Listeners, listener: &str, failure: &LastingFailure) -> 
         Cause::ListenerMissing(broker) => diagnose_missing_listener(node, listener, BrokerId(broker)),
         // Only a connection can confirm it.
         Cause::OnlyBootstrap => None,
+        // It is recorded only for an application.
+        Cause::RemovedVersion => None,
         Cause::OutOfDescriptors => worded(
             "the broker has reached its limit of open files",
             "raise the limit (LimitNOFILE= in systemd), or find the client that leaks connections with `millrace \

@@ -4,6 +4,7 @@
 //! `report` lists what has lasted. `clients` does the same for the failures that belong to a listener.
 
 mod advice;
+pub mod applications;
 pub mod clients;
 pub mod mutants;
 pub mod probe;

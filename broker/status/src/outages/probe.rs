@@ -16,9 +16,11 @@ use task::TaskGuard;
 use tracing::{info, warn};
 
 use super::clients::{self, Listeners};
-use super::report;
+use super::{applications, report};
 
 const INTERVAL: Duration = Duration::from_secs(1);
+/// The number of failing applications that are logged per interval. A client can invent any number of IDs.
+const LOGGED_MAX: usize = 3;
 
 /// Runs until it is cancelled.
 pub fn start(storage: &Arc<Storage>, listeners: Listeners) -> TaskGuard {
@@ -29,6 +31,7 @@ async fn run(storage: Arc<Storage>, listeners: Listeners) {
     let node = &storage.node;
     let mut had_outages = false;
     let mut had_client_failures = false;
+    let mut logged_applications = BTreeSet::new();
     loop {
         task::sleep(INTERVAL).await;
         let image = Arc::clone(&node.published.load().image);
@@ -66,6 +69,21 @@ async fn run(storage: Arc<Storage>, listeners: Listeners) {
             _ => {}
         }
         had_client_failures = !client_failures.is_empty();
+        log_applications(node, &mut logged_applications);
+    }
+}
+
+/// Logs each failure of an application once while it lasts.
+fn log_applications(node: &Node, logged: &mut BTreeSet<String>) {
+    let failing = BTreeSet::from_iter(
+        applications::findings(node, |_| true)
+            .into_iter()
+            .map(|finding| finding.summary),
+    );
+    logged.retain(|summary| failing.contains(summary));
+    for summary in (&failing - logged).into_iter().take(LOGGED_MAX) {
+        info!(why = summary, "an application fails; run `millrace status`");
+        logged.insert(summary);
     }
 }
 

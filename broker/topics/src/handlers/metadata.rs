@@ -166,6 +166,7 @@ fn by_name(
         if create && breaks_policy(ctx, creator, name) {
             response.error_code = ErrorCode::POLICY_VIOLATION;
         }
+        ctx.note_topic_error(response.error_code, name, Default::default());
         if create && creator.attempts.lacks_brokers(name) {
             ctx.record_failure(ApiKey::Metadata, Cause::DefaultsRejected, name.to_owned());
         }

@@ -1,8 +1,8 @@
 //! Leader elections that a client requests (R3.70, R3.71, R3.74).
 
+use findings::explain::partition_line;
 use metadata::record::{LeaderChange, PartitionChanged, Record};
 use metadata::security::Operation;
-use metadata_history::explain::{self, EventIndex};
 
 use super::election::{Election, PartitionChangeBuilder};
 use super::startup_wait::StartupWait;
@@ -93,11 +93,7 @@ fn elect_one(
     let topic = &image.topics[&id.topic];
     let partition = &topic.partitions[&id.index];
     let config = config.for_topic(topic);
-    let explanation = || {
-        explain::partition(image, &EventIndex::default(), topic, id.index)
-            .map(|explanation| explanation.to_string())
-            .unwrap_or_default()
-    };
+    let explanation = || partition_line(image, &topic.name, id.index.0).unwrap_or_default();
     let preferred = partition.replicas.first().copied();
     match kind {
         ElectionType::Preferred if partition.leader != preferred => {

@@ -164,6 +164,7 @@ impl Connection<'_> {
                 reason: AuthFailureReason::Rejected(kind, detail),
                 user,
                 mechanism,
+                ..
             }) => {
                 self.services
                     .audit

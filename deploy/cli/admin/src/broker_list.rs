@@ -2,12 +2,13 @@
 
 use cli_client::broker_report::{self, ReportScope};
 use cli_client::client::Client;
-use cli_client::describe::{self, BrokerView};
+use cli_client::describe;
 use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
 use cli_client::options::BootstrapArgs;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, or_dash, or_unknown, table};
 use cli_io::terminal::{Style, eprint, print_json, print_lines};
+use findings::snapshot::BrokerView;
 use serde::Serialize;
 use wire::messages::DescribeLogDirsRequest;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use cli_client::client::Client;
-use cli_client::controller_set::{ControllerQuery, ForeignController};
+use cli_client::controller_set::ControllerQuery;
 use cli_client::options::{BootstrapArgs, load_client_config};
 use cli_client::retry::{RETRY_BACKOFF, Retry};
 use cli_client::{controllers, permissions, voters};
@@ -16,6 +16,7 @@ use cli_io::error::{CliError, MAY_STILL_APPLY};
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::terminal::table::format_ids;
 use cli_io::terminal::{Style, print, print_dry_run, print_json};
+use findings::snapshot::ForeignController;
 use grpc::v1::quorum_client::QuorumClient;
 use grpc::v1::{RecoverReply, RecoverRequest, VoterChange};
 use metadata::security::Operation;

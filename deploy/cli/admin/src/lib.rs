@@ -11,6 +11,7 @@ pub mod cluster_file;
 pub mod config;
 pub mod controller;
 pub mod explain;
+mod explanation_view;
 pub mod features;
 pub mod group;
 pub mod keys;

@@ -25,9 +25,6 @@ use super::connection_config::ConnectionConfig;
 use super::errors::SASL_HINT;
 use super::timeout::timeout;
 
-/// The timeout for connecting to a broker and negotiating API versions.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-
 /// The time to wait for one broker before also trying the next. A paused process still accepts connections, so only a
 /// response shows that it is alive.
 const HEDGE_DELAY: Duration = Duration::from_millis(250);
@@ -124,15 +121,17 @@ impl Client {
         conn_config: &'a ConnectionConfig,
     ) -> BoxFuture<'a, Result<Self, ConnectError>> {
         Box::pin(async move {
-            match timeout(CONNECT_TIMEOUT, Self::handshake(address, conn_config)).await {
+            match timeout(conn_config.connect_timeout, Self::handshake(address, conn_config)).await {
                 Ok(connected) => connected,
-                Err(_) => Err(format!("no response within {} s", CONNECT_TIMEOUT.as_secs()).into()),
+                Err(_) => {
+                    Err(format!("no response within {} s", conn_config.connect_timeout.as_secs()).into())
+                }
             }
         })
     }
 
     async fn handshake(address: &Address, conn_config: &ConnectionConfig) -> Result<Self, ConnectError> {
-        let stream = conn_config.dial(address, CONNECT_TIMEOUT).await?;
+        let stream = conn_config.dial(address, conn_config.connect_timeout).await?;
         let timeout = REQUEST_TIMEOUT;
         let mut client = Self {
             connection: Connection::new(StreamTransport { stream, timeout }, conn_config.client_id),
@@ -449,7 +448,7 @@ impl DepartureWatch {
                 _ => {}
             }
             let others = conn_config.with_brokers(self.brokers.clone());
-            if let Ok(Some(listed)) = timeout(CONNECT_TIMEOUT, list_brokers(&others)).await
+            if let Ok(Some(listed)) = timeout(others.connect_timeout, list_brokers(&others)).await
                 && !listed.iter().any(|broker| self.is_same_broker(broker, &address))
             {
                 return "the broker does not respond, and the other brokers no longer list it";

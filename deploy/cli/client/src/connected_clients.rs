@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cli_io::error::CliError;
+use findings::snapshot::SlowProducer;
 use grpc::v1::{BrokerReport, ClientConnection};
 use serde::Serialize;
 use wire::ApiKey;
@@ -13,7 +14,7 @@ use super::broker_report;
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::fan_out::BrokerFanOut;
-use super::slow_producers::{self, SlowProducer};
+use super::slow_producers;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

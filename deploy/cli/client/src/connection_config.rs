@@ -23,6 +23,8 @@ pub struct ConnectionConfig {
     /// `None` if the listeners do not require SASL.
     pub sasl: Option<Arc<SaslClient>>,
     pub client_id: &'static str,
+    /// The timeout for connecting to a broker and negotiating API versions.
+    pub connect_timeout: Duration,
 }
 
 impl ConnectionConfig {
@@ -33,6 +35,7 @@ impl ConnectionConfig {
             tls: None,
             sasl: None,
             client_id: "millrace",
+            connect_timeout: Duration::from_secs(5),
         }
     }
 
@@ -43,6 +46,7 @@ impl ConnectionConfig {
             tls: self.tls.clone(),
             sasl: self.sasl.clone(),
             client_id: self.client_id,
+            connect_timeout: self.connect_timeout,
         }
     }
 

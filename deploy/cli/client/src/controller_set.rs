@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use cli_io::address::Address;
 use cli_io::error::CliError;
+use findings::snapshot::ForeignController;
 use grpc::v1::{BrokerReport, RelayedStatus, StatusReply};
-use serde::Serialize;
 
 use super::broker_report::{self, ReportScope};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
 use super::controllers::{self, StatusResponses, is_other_cluster};
 use super::describe;
-use super::node_report::{RoundTrip, timed};
+use super::round_trip::{RoundTrip, timed};
 use super::timeout::timeout;
 
 /// Commands that are given the controllers must work without a broker, so they wait only briefly for one.
@@ -139,30 +139,6 @@ fn reported_addresses(report: &BrokerReport) -> Vec<Address> {
     addresses.filter_map(|address| address.parse().ok()).collect()
 }
 
-/// A controller of another cluster, at an address where one of this cluster is expected.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct ForeignController {
-    pub id: i32,
-    pub address: String,
-    pub cluster_id: String,
-    pub founding_id: Option<String>,
-    /// True if it has this cluster's ID, and differs only in its history.
-    pub same_cluster_id: bool,
-}
-
-impl ForeignController {
-    /// Returns a sentence that names the controller and its cluster.
-    pub fn problem(&self) -> String {
-        let Self { id, address, .. } = self;
-        let cluster = if self.same_cluster_id {
-            ", which was bootstrapped separately with the same cluster ID".to_owned()
-        } else {
-            format!(", with the ID {}", self.cluster_id)
-        };
-        format!("controller {id} at {address} belongs to another cluster{cluster}")
-    }
-}
-
 /// The responses of the queried controllers.
 #[derive(Clone, Debug)]
 pub struct ControllerSet {
@@ -210,6 +186,7 @@ impl ControllerSet {
                             id: reply.id,
                             address: address.to_string(),
                             same_cluster_id: Some(&reply.cluster_id) == cluster_id,
+                            metadata: reply.metadata_summary(),
                             cluster_id: reply.cluster_id,
                             founding_id: reply.founding,
                         });

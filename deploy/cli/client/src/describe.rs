@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
 use config::format_host_port;
-use ids::PartitionId;
+use findings::snapshot::BrokerView;
 use metadata::feature::MIN_ISR_CONFIG;
 use serde::Serialize;
 use wire::ErrorCode;
@@ -21,13 +21,7 @@ use wire::messages::{
 };
 
 use super::client::Client;
-use super::client_failures::ClientFailureView;
 use super::errors::{check_authenticated, check_error};
-use super::node_report::NodeView;
-use super::outages::{LossView, OutageView};
-use super::security_settings::SecuritySettings;
-use super::slow_producers::SlowProducer;
-use super::stalls::StallView;
 
 /// The timeout that the cluster gets for a change.
 pub const CHANGE_TIMEOUT_MS: i32 = 30_000;
@@ -47,152 +41,6 @@ pub struct ClusterView {
     pub fenced_listed: bool,
     /// Sorted by ID.
     pub brokers: Vec<BrokerView>,
-}
-
-/// One broker.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct BrokerView {
-    pub id: i32,
-    /// The host:port that clients connect to.
-    pub endpoint: String,
-    pub rack: Option<String>,
-    /// True if the broker is registered but fenced.
-    pub fenced: bool,
-    /// True if the broker responds at its endpoint; `None` if it was not probed.
-    pub answers: Option<bool>,
-    /// The release that it runs, if it was probed and reports it.
-    pub release: Option<String>,
-    /// True if it is known to get no new replicas.
-    pub cordoned: bool,
-    /// The evidence, if it was probed and does not follow the controllers although it is unfenced.
-    pub not_following: Option<String>,
-    /// The reason, if it was probed and reports that clients cannot authenticate or other brokers cannot connect.
-    pub security_problem: Option<String>,
-    /// Why its audit events are delayed, if it was probed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub audit_problem: Option<String>,
-    /// `None` unless it was probed and reports them.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub security_settings: Option<SecuritySettings>,
-    /// The settings of internal topics that it cannot repair, if it was probed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub internal_topic_problems: Vec<String>,
-    /// What it reports about tiered storage, if it was probed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub tiering_problems: Vec<TieringProblem>,
-    /// What it reports about mirrors, if it was probed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub mirror_problems: Vec<MirrorProblem>,
-    /// The records of internal topics that it cannot load, if it was probed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub coordinator_problems: Vec<CoordinatorProblem>,
-    /// What it reports about its schema registry, if it was probed.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub schema_registry_problems: Vec<String>,
-    /// The topics whose retention is paused, if it was probed and reports a pause.
-    #[serde(skip)]
-    pub paused_topics: Option<Vec<String>>,
-    /// What it leads and cannot serve, if it was probed. It lists only the first thousands of `outage_count`.
-    pub outages: Vec<OutageView>,
-    pub outage_count: u32,
-    /// The kinds of attempts that fail at its listeners through the cluster's fault, if it was probed.
-    pub client_failures: Vec<ClientFailureView>,
-    /// Those that may be the fault of the clients.
-    pub client_errors: Vec<ClientFailureView>,
-    /// Its own work that makes no progress, if it was probed.
-    pub stalls: Vec<StallView>,
-    /// What other brokers cannot rely on it for, if it was probed.
-    pub shortfall: Option<String>,
-    /// The replicas for which its restart makes nothing worse, if it was probed.
-    #[serde(skip)]
-    pub unusable_replicas: BTreeSet<PartitionId>,
-    /// The first thousands of the `loss_count` unacknowledged losses in its metadata, if it was probed.
-    #[serde(skip)]
-    pub losses: Vec<LossView>,
-    #[serde(skip)]
-    pub loss_count: u32,
-    /// The producers that it reports as slow, if it was probed.
-    #[serde(skip)]
-    pub slow_producers: Vec<SlowProducer>,
-    /// `None` unless it was probed and reports it.
-    #[serde(skip)]
-    pub node: Option<NodeView>,
-}
-
-/// A reason why a mirror does not follow its source.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct MirrorProblem {
-    pub mirror: String,
-    /// The topic and the index. `None` if the problem is not that of one partition.
-    pub partition: Option<(String, i32)>,
-    pub cause: String,
-    pub next: String,
-}
-
-impl MirrorProblem {
-    /// Returns the cause, with the mirror and the partition that it affects.
-    pub fn describe(&self) -> String {
-        let partition = self
-            .partition
-            .as_ref()
-            .map(|(topic, index)| format!("{topic}-{index}: "));
-        format!(
-            "mirror {}: {}{}",
-            self.mirror,
-            partition.unwrap_or_default(),
-            self.cause
-        )
-    }
-}
-
-/// A record of an internal topic that its coordinator cannot load.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct CoordinatorProblem {
-    /// As TOPIC-NUMBER.
-    pub partition: String,
-    pub offset: i64,
-    /// The group or transactional ID that is unavailable. `None` if the whole partition is.
-    pub owner: Option<String>,
-    pub cause: String,
-    pub next: String,
-}
-
-impl CoordinatorProblem {
-    /// Returns the cause, with the broker, the record and what is unavailable.
-    pub fn describe(&self, broker: i32) -> String {
-        let noun = if self.partition.starts_with("__transaction_state") {
-            "transactional ID"
-        } else {
-            "group"
-        };
-        let affected = match &self.owner {
-            Some(owner) => format!("the {noun} {owner:?}"),
-            None => format!("every {noun} of that partition"),
-        };
-        format!(
-            "broker {broker} cannot load {} at offset {}, so {affected} is unavailable: {}",
-            self.partition, self.offset, self.cause
-        )
-    }
-}
-
-/// A reason why tiered storage does not work on a broker.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct TieringProblem {
-    /// As TOPIC-NUMBER. `None` if all tiered partitions of the broker are affected.
-    pub partition: Option<String>,
-    pub cause: String,
-    pub next: String,
-}
-
-impl TieringProblem {
-    /// Returns the cause, with the broker and the partition that it affects.
-    pub fn describe(&self, broker: i32) -> String {
-        match &self.partition {
-            Some(partition) => format!("broker {broker}: {partition}: {}", self.cause),
-            None => format!("broker {broker}: {}", self.cause),
-        }
-    }
 }
 
 /// One topic and its partitions.

@@ -3,17 +3,17 @@
 
 use std::time::Duration;
 
+use findings::snapshot::BrokerView;
 use futures::future::join_all;
-use grpc::v1::BrokerReport;
-use ids::PartitionId;
+use grpc::convert::broker_report::add_report;
+use wire::messages::ApiVersionsResponse;
 
 use super::broker_report::{self, ReportScope};
 use super::client::Client;
 use super::connection_config::ConnectionConfig;
-use super::describe::{self, BrokerView, CoordinatorProblem, TieringProblem, api_versions_request};
-use super::mirrors;
-use super::node_report::{NodeView, timed};
+use super::describe::{self, api_versions_request};
 use super::retry::{RETRY_BACKOFF, Retry};
+use super::round_trip::timed;
 use super::timeout::timeout;
 
 /// Timeout for each step. A broker that does not respond is skipped, because it is fenced when its session expires.
@@ -63,75 +63,40 @@ async fn probe(
     let mut client = client?;
     client.set_request_timeout(REPORT_TIMEOUT);
     let (report, round_trip) = timed(broker_report::fetch(&mut client, ReportScope::Broker)).await;
-    if let Some(mut report) = report {
-        broker.node = (report.node.take()).map(|node| NodeView::new(node, Some(&round_trip)));
-        add_report(broker, report);
+    if let Some(report) = report {
+        add_report(broker, report, Some(&round_trip));
     }
-    if broker.not_following.is_some() {
-        return None;
-    }
-    let committed_end = committed_end?;
-    let is_behind = |end: &Option<i64>| end.is_some_and(|end| end < committed_end);
+    // A broker that says why it does not follow needs no time to catch up.
+    let committed_end = match broker.not_following {
+        Some(_) => 0,
+        None => committed_end.unwrap_or(0),
+    };
+    let is_behind =
+        |response: &ApiVersionsResponse| metadata_end(response).is_some_and(|end| end < committed_end);
+    // Before version 4, the response leaves out the features that have a level 0.
+    let query = async || Some(client.call(4, &api_versions_request()).await.ok()?.1);
     let retry = Retry::every(RETRY_BACKOFF).with_timeout(CATCH_UP_TIMEOUT);
-    let end = retry
-        .poll_while(async || metadata_end(&mut client).await, is_behind)
+    let response = retry
+        .poll_while(query, |response| response.as_ref().is_some_and(is_behind))
         .await?;
-    broker.not_following = (end < committed_end).then(|| {
-        format!(
-            "its metadata ends at offset {end}, and the controllers have committed {committed_end}; check \
-             its log and its connection to the controllers"
-        )
-    });
+    if is_behind(&response) {
+        let end = metadata_end(&response)?;
+        broker.not_following = Some(format!(
+            "its metadata ends at offset {end}, and the controllers have committed {committed_end}"
+        ));
+    }
+    let finalised = response.finalized_features.into_iter();
+    broker.finalised_features = finalised
+        .map(|feature| (feature.name, feature.max_version_level))
+        .collect();
+    let supported = response.supported_features.into_iter();
+    broker.supported_features = supported
+        .map(|feature| (feature.name, feature.max_version))
+        .collect();
     Some(())
 }
 
-fn add_report(broker: &mut BrokerView, report: BrokerReport) {
-    broker.release = Some(report.release);
-    broker.not_following = report.not_serving;
-    broker.security_problem = report.security_problem;
-    broker.audit_problem = report.audit_problem;
-    broker.security_settings = report.security_settings.map(Into::into);
-    broker.internal_topic_problems = report.internal_topic_problems;
-    broker.schema_registry_problems = report.schema_registry_problems;
-    broker.mirror_problems = report.mirrors.iter().flat_map(mirrors::problems_in).collect();
-    broker.paused_topics = report.paused_retention.map(|paused| paused.topics);
-    let problems = report.coordinator_problems.into_iter();
-    broker.coordinator_problems = problems
-        .map(|problem| CoordinatorProblem {
-            partition: problem.partition,
-            offset: problem.offset,
-            owner: problem.owner,
-            cause: problem.reason,
-            next: problem.next_step,
-        })
-        .collect();
-    let problems = report.tiering_problems.into_iter();
-    broker.tiering_problems = problems
-        .map(|problem| TieringProblem {
-            partition: problem.partition,
-            cause: problem.cause,
-            next: problem.next_step,
-        })
-        .collect();
-    broker.outages = report.outages.into_iter().map(Into::into).collect();
-    broker.outage_count = report.outage_count;
-    broker.client_failures = report.client_failures.into_iter().map(Into::into).collect();
-    broker.client_errors = report.client_errors.into_iter().map(Into::into).collect();
-    broker.stalls = report.stalls.into_iter().map(Into::into).collect();
-    broker.shortfall = report.shortfall;
-    broker.unusable_replicas = report
-        .unusable_replicas
-        .iter()
-        .filter_map(|id| PartitionId::try_from(id).ok())
-        .collect();
-    broker.losses = report.losses.into_iter().map(Into::into).collect();
-    broker.loss_count = report.loss_count;
-    broker.slow_producers = report.slow_producers.into_iter().map(Into::into).collect();
-}
-
 /// Returns the end of the broker's metadata. Every release reports its last offset as the epoch of the features.
-async fn metadata_end(client: &mut Client) -> Option<i64> {
-    let request = api_versions_request();
-    let (_, response) = client.call(3, &request).await.ok()?;
+fn metadata_end(response: &ApiVersionsResponse) -> Option<i64> {
     (response.finalized_features_epoch >= 0).then(|| response.finalized_features_epoch.saturating_add(1))
 }

@@ -1,16 +1,17 @@
 //! Changes mirrors, and merges the brokers' reports on them.
 
+use findings::Step;
+use findings::rules::mirrors::{diverged_steps, is_recreation};
 use std::collections::BTreeMap;
 
 use cli_io::error::CliError;
 use cli_io::terminal::list::join_first;
 use grpc::v1::{MirrorPartitionReport, MirrorReport};
-use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState, StopCause};
+use metadata::mirror::{Mirror, MirrorAction, MirrorCommand, MirrorState};
 use serde::Serialize;
 use wire::messages::{AlterMirrorRequest, DescribeBrokerRequest, SyncMirrorRequest};
 
 use super::client::Client;
-use super::describe::MirrorProblem;
 use super::errors::check_write_error;
 use super::fan_out::{BrokerFanOut, merge_lists};
 use super::{broker_report, private_apis};
@@ -178,60 +179,15 @@ impl MirrorView {
             }
             line += &format!(": {cause}");
             if all[0].needs_recopy() {
-                line += &format!("; {}", advise_recopy(&self.name, &all[0].topic, cause));
+                line += &format!(
+                    "; {}",
+                    Step::join(&diverged_steps(&self.name, &all[0].topic, cause))
+                );
             }
             lines.push(line);
         }
         lines
     }
-}
-
-fn is_recreation(cause: &str) -> bool {
-    cause == StopCause::Recreated.to_string()
-}
-
-/// Returns the remedy for a stopped or stale partition.
-pub fn advise_recopy(mirror: &str, topic: &str, cause: &str) -> String {
-    let copy = if is_recreation(cause) {
-        format!("millrace topic delete {topic}")
-    } else {
-        format!("millrace mirror recopy {mirror}")
-    };
-    format!("`{copy}` copies it again, and `millrace mirror promote {mirror} --force` keeps its records")
-}
-
-/// Returns the problems in one broker's report that need an operator.
-pub fn problems_in(report: &MirrorReport) -> impl Iterator<Item = MirrorProblem> {
-    let problem = |partition, cause: &String, next| MirrorProblem {
-        mirror: report.name.clone(),
-        partition,
-        cause: cause.clone(),
-        next,
-    };
-    let status = || format!("`millrace mirror status {}` shows the whole mirror", report.name);
-    let partitions = report
-        .partitions
-        .iter()
-        .filter(|partition| partition.needs_operator)
-        .filter_map(move |partition| {
-            let cause = partition.problem.as_ref()?;
-            let next = if partition.is_stopped || partition.stale_from.is_some() {
-                advise_recopy(&report.name, &partition.topic, cause)
-            } else {
-                status()
-            };
-            Some(problem(
-                Some((partition.topic.clone(), partition.partition)),
-                cause,
-                next,
-            ))
-        });
-    partitions.chain(
-        report
-            .problems
-            .iter()
-            .map(move |cause| problem(None, cause, status())),
-    )
 }
 
 /// Sends a command to a broker.

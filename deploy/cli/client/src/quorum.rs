@@ -2,6 +2,7 @@
 
 use cli_io::address::Address;
 use cli_io::error::CliError;
+use findings::Finding;
 use grpc::convert::controller_features;
 use grpc::v1::{StatusReply, VoterStatus};
 use ids::ControllerId;
@@ -56,10 +57,8 @@ impl Quorum {
         } else {
             "no controller of the broker's cluster responds"
         };
-        let next = quorum_status::summarize(controllers).next;
-        let lines = std::iter::once(summary.to_owned())
-            .chain(controllers.failures())
-            .chain(next.map(|next| format!("next: {next}")));
+        let findings = findings::rules::of_quorum(&quorum_status::summarize(controllers));
+        let lines = std::iter::once(summary.to_owned()).chain(findings.iter().flat_map(Finding::lines));
         Err(CliError::Failed(lines.collect::<Vec<_>>().join("\n")))
     }
 

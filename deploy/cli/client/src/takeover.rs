@@ -2,13 +2,16 @@
 //!
 //! It uses the brokers' own reports. The controller learns of a failing object store later, and only from brokers that write.
 
-use super::describe::BrokerView;
+use findings::snapshot::BrokerView;
 
 /// Returns the reason why a broker cannot use the object store, if it has reported one.
 pub fn store_problem(broker: &BrokerView) -> Option<String> {
     let mut problems = broker.tiering_problems.iter();
     let problem = problems.find(|problem| problem.partition.is_none())?;
-    Some(format!("{}; {}", problem.describe(broker.id), problem.next))
+    Some(format!(
+        "broker {}: {}; {}",
+        broker.id, problem.cause, problem.next
+    ))
 }
 
 /// Returns an objection to moving these partitions, if every possible successor has a [`store_problem`].

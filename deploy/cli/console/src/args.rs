@@ -27,6 +27,9 @@ pub struct ConsoleArgs {
     /// The address to listen on. Any but a loopback address needs --tls-keystore, and implies --sign-in.
     #[arg(long, value_name = "HOST:PORT", default_value_t = Address { host: "127.0.0.1".to_owned(), port: DEFAULT_PORT })]
     pub listen: Address,
+    /// Serve the metric millrace_findings at /metrics on this address, without TLS or a login.
+    #[arg(long, value_name = "HOST:PORT")]
+    pub metrics_listener: Option<Address>,
     /// A name or IP address under which browsers reach the console; may be repeated. Requests for other names are
     /// rejected, except for those of loopback and of --listen.
     #[arg(long = "allowed-host", value_name = "NAME")]

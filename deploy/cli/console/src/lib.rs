@@ -11,6 +11,7 @@ pub mod args;
 mod audit_events;
 mod command_line;
 mod http;
+mod metrics;
 mod monitor;
 mod pages;
 mod record_browser;
@@ -21,6 +22,7 @@ mod ui;
 
 use std::sync::Arc;
 
+use cli_io::address::Address;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
@@ -60,7 +62,17 @@ async fn execute(args: &ConsoleArgs, style: Style) -> Result<(), CliError> {
     if let Some(path) = &args.audit_log {
         audit_events::start(&log, path).map_err(CliError::Failed)?;
     }
-    let url = start(settings, sockets)?;
+    let bind_metrics = |address: &Address| {
+        observe::bind(&address.host, address.port).map_err(|error| {
+            CliError::Failed(format!(
+                "cannot listen on {address}: {error}; change --metrics-listener"
+            ))
+        })
+    };
+    let metrics_endpoint = args.metrics_listener.as_ref().map(bind_metrics).transpose()?;
+    let (url, console) = start_console(settings, sockets)?;
+    let _metrics = metrics_endpoint
+        .map(|endpoint| task::spawn_guarded(endpoint.serve(Arc::new(metrics::ConsoleMetrics::new(console)))));
     match style {
         Style::Json => print_json_line(&json!({ "url": url })),
         Style::Text => print(&format!("The console is at {url}")),
@@ -77,6 +89,13 @@ async fn execute(args: &ConsoleArgs, style: Style) -> Result<(), CliError> {
 /// # Errors
 /// Fails if the thread cannot be started.
 pub fn start(settings: ConsoleSettings, sockets: BoundSockets) -> Result<String, CliError> {
+    Ok(start_console(settings, sockets)?.0)
+}
+
+fn start_console(
+    settings: ConsoleSettings,
+    sockets: BoundSockets,
+) -> Result<(String, Arc<Console>), CliError> {
     let failed = |error| CliError::io("cannot start the console", &error);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -88,6 +107,7 @@ pub fn start(settings: ConsoleSettings, sockets: BoundSockets) -> Result<String,
         sockets.listen().map_err(failed)?
     };
     let console = Arc::new(Console::new(settings));
+    let shared = Arc::clone(&console);
     let serve = move || {
         progress::silence_this_thread();
         LocalSet::new().block_on(&runtime, async {
@@ -103,5 +123,5 @@ pub fn start(settings: ConsoleSettings, sockets: BoundSockets) -> Result<String,
         .name("console".to_owned())
         .stack_size(16 << 20);
     task::spawn_thread_with(thread, serve).map_err(failed)?;
-    Ok(url)
+    Ok((url, shared))
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use cli_admin::cluster::check::report::CheckReport;
+use cli_admin::cluster::check::CheckReport;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::timeout::timeout;
 use percent_encoding::percent_decode_str;
@@ -20,7 +20,7 @@ use super::access::Access;
 use super::command_line::CommandLine;
 use super::monitor::state::{ClusterState, Monitor, Sampled};
 use super::record_browser::cache::ScanCache;
-use super::sessions::{Session, Sessions};
+use super::sessions::{PAGE_CONNECT_TIMEOUT, Session, Sessions};
 use super::settings::ConsoleSettings;
 use super::ui::form::{ENCODED_SUFFIX, Field};
 use super::ui::href::Href;
@@ -171,10 +171,11 @@ impl PageRequest {
 
     /// Returns the connection settings with the user's credentials.
     pub fn conn_config(&self) -> ConnectionConfig {
-        self.session
-            .user
-            .as_ref()
-            .map_or_else(|| self.console.monitor.brokers(), |user| user.conn_config.clone())
+        let user = self.session.user.as_ref();
+        ConnectionConfig {
+            connect_timeout: PAGE_CONNECT_TIMEOUT,
+            ..user.map_or_else(|| self.console.monitor.brokers(), |user| user.conn_config.clone())
+        }
     }
 
     /// Renders a command for a shell, with the options that connect it to this cluster.

@@ -32,6 +32,8 @@ const SESSIONS_PER_USER_MAX: usize = 64;
 /// A session ends within this time after its password stops working.
 const VERIFY_INTERVAL: Duration = Duration::from_secs(30);
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(5);
+/// A user waits for a busy broker rather than repeat a form. The monitor gives up sooner, because it tries again by itself.
+pub const PAGE_CONNECT_TIMEOUT: Duration = Duration::from_secs(14);
 const RECENT_MAX: usize = 8;
 /// An older dry run says too little about what its command would do now.
 const RECENT_LIFETIME: Duration = Duration::from_mins(30);
@@ -69,6 +71,7 @@ impl User {
         );
         let conn_config = ConnectionConfig {
             sasl: Some(sasl),
+            connect_timeout: PAGE_CONNECT_TIMEOUT,
             ..brokers
         };
         let mut cluster = Cluster::connect(&conn_config).await?;

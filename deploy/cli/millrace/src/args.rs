@@ -1,5 +1,7 @@
 //! The command line.
 
+use std::sync::LazyLock;
+
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use cli_admin::acl::AclCommand;
@@ -28,6 +30,7 @@ use cli_admin::transaction::TransactionCommand;
 use cli_admin::user::UserCommand;
 use cli_bench::bench::args::BenchArgs;
 use cli_bench::drill::args::DrillArgs;
+use cli_client::advice;
 use cli_client::options::{BootstrapArgs, with_lenient_options};
 use cli_console::args::ConsoleArgs;
 use cli_container::ContainerCommand;
@@ -43,6 +46,7 @@ use cli_records::consume::args::ConsumeArgs;
 use cli_records::produce::args::ProduceArgs;
 use cli_records::replay::ReplayArgs;
 
+use crate::connection_options::ConnectionOptions;
 use crate::{leading_options, profile_selection};
 
 /// Manage Millrace, a Kafka-compatible event-streaming platform.
@@ -75,13 +79,22 @@ impl Cli {
         let parser = Self::parser();
         let words = leading_options::move_behind_subcommand(&parser, std::env::args_os());
         let matches = parser.clone().try_get_matches_from(&words)?;
-        match profile_selection::apply(parser, &matches) {
-            Ok(None) => Self::from_arg_matches(&matches),
-            Ok(Some(parser)) => Self::from_arg_matches(&parser.try_get_matches_from(&words)?),
-            Err(error) => Err(clap::Error::raw(
+        let selected = profile_selection::apply(parser, &matches).map_err(|error| {
+            clap::Error::raw(
                 ErrorKind::InvalidValue,
-                escape_control(&error.to_string()) + "\n",
-            )),
+                escape_control(&error.to_string())
+                    + "
+",
+            )
+        })?;
+        let (profile, parser) = selected.unzip();
+        let options = ConnectionOptions::new(&matches, profile);
+        // Few commands advise another, so the parser is built again only then.
+        let advised = LazyLock::new(Self::parser);
+        advice::set_options(Box::new(move |words| options.missing_from(&advised, words)));
+        match parser {
+            Some(parser) => Self::from_arg_matches(&parser.try_get_matches_from(&words)?),
+            None => Self::from_arg_matches(&matches),
         }
     }
 }

@@ -7,6 +7,7 @@
 //! [`args`] parses the command line, and [`run`] passes it to one of the `cli-*` crates, which have the commands.
 
 mod args;
+mod connection_options;
 #[cfg(test)]
 mod conventions;
 mod leading_options;

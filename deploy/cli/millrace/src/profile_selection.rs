@@ -38,11 +38,11 @@ pub fn with_profile_option(command: Command) -> Command {
     command.arg(option)
 }
 
-/// Returns the parser with the settings of the profile that applies to a parsed line, or `None` if no profile does.
+/// Returns the profile that applies to a parsed line and the parser with its settings, or `None` if no profile does.
 ///
 /// # Errors
 /// The profile is missing or invalid, or the environment is ambiguous.
-pub fn apply(parser: Command, mut matches: &ArgMatches) -> Result<Option<Command>, CliError> {
+pub fn apply(parser: Command, mut matches: &ArgMatches) -> Result<Option<(String, Command)>, CliError> {
     let mut command = &parser;
     while let Some((name, inner)) = matches.subcommand() {
         command = command
@@ -60,7 +60,7 @@ pub fn apply(parser: Command, mut matches: &ArgMatches) -> Result<Option<Command
     // The parser takes only static defaults.
     let bootstrap = store.load(&name)?.bootstrap.leak();
     let file = store.path(&name).display().to_string().leak();
-    Ok(Some(with_defaults(parser, bootstrap, file)))
+    Ok(Some((name, with_defaults(parser, bootstrap, file))))
 }
 
 fn select(matches: &ArgMatches) -> Result<Option<String>, CliError> {

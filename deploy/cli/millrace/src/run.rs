@@ -37,10 +37,11 @@ pub fn run(cli: &Cli) -> ExitCode {
         Ok(()) => ExitCode::SUCCESS,
         Err(err @ (CliError::StdoutClosed | CliError::Negative)) => ExitCode::from(err.exit_code()),
         Err(err) => {
+            let message = cli_client::advice::complete(&err.to_string());
             if style == Style::Json {
-                terminal::eprint_json(&serde_json::json!({ "error": err.to_string() }));
+                terminal::eprint_json(&serde_json::json!({ "error": message }));
             } else {
-                err.to_string()
+                message
                     .lines()
                     .for_each(|line| eprint(&format!("millrace: {line}")));
             }

@@ -2,20 +2,25 @@
 # RENEWAL_OVERDUE is monitoring.certificateDays in seconds, and LAG_MAX is monitoring.consumerLag.
 # LAG_SECONDS_MAX is monitoring.consumerLagSeconds, and BACKLOG_MAX is monitoring.shareGroupLag.
 # HALF_LEASE_WAIT is half of restartLeaseWaitSeconds.
+# `findings` has the codes that an alert stands for, and links it to their sections of operate/findings.md. CODE is the label `code`.
+# COVERED matches all codes in those lists, so that a problem raises one alert and disabling that alert silences it.
 alerts:
   - name: NoActiveController
+    findings: [quorum-leaderless]
     when: (sum(kafka_controller_kafkacontroller_activecontrollercount{OURS}) or vector(0)) != 1
     for: 1m
     severity: critical
     summary: The number of active controllers is not 1, so leadership cannot move away from a failed broker.
     command: exec statefulset/RELEASE-controller -- millrace status --check
   - name: OfflinePartitions
+    findings: [partition-leaderless]
     when: max(kafka_controller_kafkacontroller_offlinepartitionscount{OURS}) > 0
     for: 1m
     severity: critical
     summary: "{{ $value }} partitions have no leader."
     command: exec statefulset/RELEASE-controller -- millrace explain
   - name: UnderMinIsr
+    findings: [partition-under-min-isr]
     when: sum(kafka_server_replicamanager_underminisrpartitioncount{OURS}) > 0
     for: 1m
     severity: critical
@@ -29,6 +34,7 @@ alerts:
     summary: Partitions are at min.insync.replicas, so the next failure of a replica stops their writes with acks=all.
     command: exec statefulset/RELEASE-controller -- millrace explain
   - name: UnderReplicated
+    findings: [partition-under-replicated]
     when: sum(kafka_server_replicamanager_underreplicatedpartitions{OURS}) > 0
     for: 15m
     severity: warning
@@ -47,36 +53,42 @@ alerts:
     summary: POD does not respond to metrics scrapes.
     command: describe pod POD
   - name: NodeNotReady
+    findings: [broker-catching-up]
     when: millrace_ready{OURS} == 0
     for: 15m
     severity: warning
     summary: POD is not ready, which blocks rollouts and node drains.
     command: exec POD -- millrace ready
   - name: ControllerMissing
+    findings: [controller-down]
     when: count(kafka_server_raftmetrics_number_of_voters{OURS}) < max(kafka_server_raftmetrics_number_of_voters{OURS})
     for: 10m
     severity: warning
     summary: At least one voter of the controller quorum is not running.
     command: exec statefulset/RELEASE-controller -- millrace status --check
   - name: BrokerMissing
+    findings: [broker-fenced]
     when: min by (broker) (kafka_controller_kafkacontroller_brokerregistrationstate{OURS}) == 10
     for: 5m
     severity: warning
     summary: Broker {{ $labels.broker }} is fenced. Its pod may be Pending or failing.
     command: describe pod RELEASE-broker-{{ $labels.broker }}
   - name: RestartLeaseHeld
+    findings: [node-restarting]
     when: max(millrace_controller_restart_leases{OURS}) > 0
     for: 30m
     severity: warning
     summary: Restart leases have been held for 30 minutes without a break. A restarted node may not have caught up.
     command: exec statefulset/RELEASE-controller -- millrace roll plan
   - name: RestartBlocked
+    findings: [restart-waiting]
     when: max(millrace_controller_restart_lease_waiters{OURS}) > 0
     for: HALF_LEASE_WAIT
     severity: critical
     summary: A terminating node is waiting for the restart lease. It will stop without the lease when the wait times out.
     command: exec statefulset/RELEASE-controller -- millrace roll plan
   - name: ScaleDownBlocked
+    findings: [scale-down-blocked]
     when: millrace_scale_down_blocked{OURS} > 0
     for: 1m
     severity: critical
@@ -112,7 +124,15 @@ alerts:
     severity: warning
     summary: POD cannot measure the lag of some groups, so their lag alerts cannot fire.
     command: exec POD -- millrace status --check
+  - name: LagOmitted
+    # A broker omits the series without lag first, so one with lag can be missing only if every exported one has lag.
+    when: (millrace_consumer_group_lag_series_omitted{OURS} > 0 and on (pod) min by (pod) (millrace_consumer_group_lag{OURS}) > 0) or (millrace_share_group_lag_series_omitted{OURS} > 0 and on (pod) min by (pod) (millrace_share_group_lag{OURS}) > 0)
+    for: 30m
+    severity: warning
+    summary: POD has more lagging groups than it exports, so a stopped group may raise no lag alert.
+    command: exec POD -- millrace group list
   - name: LogDirectoryOffline
+    findings: [log-dir-offline]
     when: kafka_log_logmanager_offlinelogdirectorycount{OURS} > 0
     for: 0m
     severity: critical
@@ -125,6 +145,7 @@ alerts:
     summary: The volume of POD has less than 15 % free space.
     command: exec POD -- millrace status
   - name: LogUncleanable
+    findings: [log-uncleanable]
     when: sum by (pod) (kafka_log_logcleanermanager_uncleanable_partitions_count{OURS}) > 0
     for: 15m
     severity: warning
@@ -137,30 +158,35 @@ alerts:
     summary: A cleanup or a move between log directories on POD makes no progress.
     command: exec POD -- millrace status --check
   - name: ObjectStoreFailing
+    findings: [object-store-failing]
     when: max by (pod) (millrace_broker_object_store_failing{OURS}) > 0
     for: 5m
     severity: warning
     summary: POD cannot use the object store, so its disk fills up and old records cannot be read.
     command: exec POD -- millrace store check
   - name: RemoteLogUnusable
+    findings: [object-store-failing]
     when: sum by (pod) (millrace_broker_remote_log_problems{OURS}) > 0
     for: 5m
     severity: critical
     summary: A remote log on POD cannot be read or extended.
     command: exec POD -- millrace status --check
   - name: Outage
+    findings: [partition-outage, listener-failing]
     when: sum by (pod) (millrace_broker_outages{OURS}) > 0
     for: 1m
     severity: critical
     summary: POD fails to serve the clients of a partition, a coordinator or a listener.
     command: exec POD -- millrace status --check
   - name: UnacknowledgedLoss
+    findings: [records-lost]
     when: max(millrace_controller_unacknowledged_losses{OURS}) > 0
     for: 0m
     severity: warning
     summary: An election, a restore or a damaged log has lost or may have lost records.
     command: exec statefulset/RELEASE-controller -- millrace loss list
   - name: MirrorNotFollowing
+    findings: [mirror-failing]
     when: sum by (pod) (millrace_broker_mirror_problems{OURS}) > 0
     for: 5m
     severity: warning
@@ -173,12 +199,14 @@ alerts:
     summary: A transaction on POD has been open longer than the maximum timeout and blocks read_committed consumers.
     command: exec POD -- millrace status
   - name: ControllerDiskFull
+    findings: [controller-disk-full]
     when: millrace_controller_metadata_disk_state{OURS} > 0
     for: 1m
     severity: critical
     summary: The metadata volume of POD is full or nearly full.
     command: exec POD -- millrace ready
   - name: CertificateEnds
+    findings: [certificate-expiring]
     when: min by (pod) (millrace_certificate_expiry_timestamp_seconds{OURS}) - time() < RENEWAL_OVERDUE
     for: 10m
     severity: warning
@@ -190,3 +218,25 @@ alerts:
     severity: warning
     summary: POD rejected its new certificate.
     command: logs POD --since=1h
+  - name: BackupStale
+    findings: [backup-missing]
+    # 26 hours, as in `millrace cluster check`. A controller that was down has missed a backup, so the newest one counts.
+    when: min(millrace_controller_backup_age_seconds{OURS}) > 26 * 3600
+    for: 15m
+    severity: warning
+    summary: The last metadata backup was taken {{ $value | humanizeDuration }} ago.
+    command: describe cronjob RELEASE-backup
+  - name: RequestsFail
+    findings: [CODE]
+    when: sum by (code) (millrace_findings{OURS,severity=~"unavailable|read-only",code!~"COVERED"}) > 0
+    for: 1m
+    severity: critical
+    summary: Requests fail, with the finding CODE.
+    command: exec statefulset/RELEASE-controller -- millrace status --check
+  - name: Degraded
+    findings: [CODE]
+    when: sum by (code) (millrace_findings{OURS,severity="degraded",code!~"COVERED"}) > 0
+    for: 5m
+    severity: warning
+    summary: A part of the cluster does not work, with the finding CODE.
+    command: exec statefulset/RELEASE-controller -- millrace status --check

@@ -145,6 +145,7 @@ advertised.listeners: {{ include "millrace.advertised" $root }}
 - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
 - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 - {name: ORDINAL, valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}}
+- {name: MILLRACE_SUPERVISOR, value: "kubernetes:$(NAMESPACE)/$(POD)"}
 {{- end }}
 
 {{/* Connection settings for the `millrace` CLI inside a pod. */}}

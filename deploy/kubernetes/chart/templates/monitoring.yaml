@@ -34,16 +34,23 @@ spec:
       rules:
         {{- $overdue := eq .Values.tls.source "existing" | ternary (mul 14 86400) (mul .Values.tls.validDays 14400) }}
         {{- $overdue = mul .Values.monitoring.certificateDays 86400 | default $overdue }}
-        {{- range (.Files.Get "monitoring/alerts.yaml" | fromYaml).alerts }}
+        {{- $alerts := (.Files.Get "monitoring/alerts.yaml" | fromYaml).alerts }}
+        {{- $covered := list }}
+        {{- range $alerts }}{{ $covered = concat $covered (.findings | default list) }}{{ end }}
+        {{- $covered = without $covered "CODE" | uniq | join "|" }}
+        {{- range $alerts }}
         {{- if not (has (print "Millrace" .name) $.Values.monitoring.disabledAlerts) }}
         - alert: Millrace{{ .name }}
-          expr: {{ replace "OURS" $ours .when | replace "RENEWAL_OVERDUE" (toString $overdue) | replace "LAG_MAX" (int64 $.Values.monitoring.consumerLag | toString) | replace "LAG_SECONDS_MAX" (int64 $.Values.monitoring.consumerLagSeconds | toString) | replace "BACKLOG_MAX" (int64 $.Values.monitoring.shareGroupLag | toString) | squote }}
+          expr: {{ replace "COVERED" $covered .when | replace "OURS" $ours | replace "RENEWAL_OVERDUE" (toString $overdue) | replace "LAG_MAX" (int64 $.Values.monitoring.consumerLag | toString) | replace "LAG_SECONDS_MAX" (int64 $.Values.monitoring.consumerLagSeconds | toString) | replace "BACKLOG_MAX" (int64 $.Values.monitoring.shareGroupLag | toString) | squote }}
           for: {{ replace "HALF_LEASE_WAIT" (print (div $.Values.restartLeaseWaitSeconds 2) "s") .for }}
           labels: {severity: {{ .severity }}, namespace: {{ quote $.Release.Namespace }}, millrace_cluster: {{ quote (include "millrace.name" $) }}}
           {{- $command := print "kubectl -n " $.Release.Namespace " " .command | replace "RELEASE" (include "millrace.name" $) | replace "POD" "{{ $labels.pod }}" }}
           annotations:
-            summary: {{ replace "POD" "{{ $labels.pod }}" .summary | quote }}
+            summary: {{ replace "POD" "{{ $labels.pod }}" .summary | replace "CODE" "{{ $labels.code }}" | quote }}
             description: {{ print "To diagnose, run: " $command | quote }}
+            {{- with .findings }}
+            manual: {{ print "operate/findings.md#" (join ", operate/findings.md#" .) | replace "CODE" "{{ $labels.code }}" | quote }}
+            {{- end }}
         {{- end }}
         {{- end }}
 {{- $panels := list }}

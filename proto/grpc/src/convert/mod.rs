@@ -1,8 +1,11 @@
-//! Conversions between gRPC messages and the types of `metadata`. An invalid message gives a readable error, with which
+//! Conversions between gRPC messages and the types of `metadata` and `findings`. An invalid message gives a readable error, with which
 //! the service rejects it.
 
+pub mod broker_report;
 mod config;
+pub mod controller_status;
 mod endpoint;
+mod finding;
 mod levels;
 mod load_report;
 mod logs;

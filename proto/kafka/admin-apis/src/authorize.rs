@@ -85,7 +85,11 @@ pub trait Authorize {
     fn record_denial(&self, operation: Operation, resource_type: ResourceType, name: &str) {
         let (log, client) = self.audit();
         record_denial(self.denials(), log, client, (operation, resource_type, name));
+        self.on_denial(resource_type, name);
     }
+
+    /// Lets the node remember the resource that the client was denied.
+    fn on_denial(&self, _resource_type: ResourceType, _name: &str) {}
 }
 
 /// Adds a denial to the metrics, the node's log and the audit log.

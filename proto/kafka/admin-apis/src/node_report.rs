@@ -61,7 +61,9 @@ pub fn node_report(config: &NodeConfig, image: &Image, tls: &[Arc<Tls>], now: Wa
     v1::NodeReport {
         wall_time_ms: now.0,
         certificates: tls.iter().flat_map(|tls| certificates(tls)).collect(),
+        reload_errors: tls.iter().filter_map(|tls| tls.reload_error()).collect(),
         settings: settings(config, image),
+        supervisor: host::env_var("MILLRACE_SUPERVISOR").unwrap_or_default(),
         ..Default::default()
     }
 }

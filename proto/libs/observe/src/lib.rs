@@ -13,7 +13,6 @@ mod acceptor;
 mod certificates;
 mod denials;
 mod endpoint;
-pub mod escape;
 mod histogram;
 pub mod log_format;
 pub mod log_level;

@@ -12,7 +12,7 @@ use tracing_subscriber::fmt::time::{FormatTime as _, SystemTime};
 use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
 use tracing_subscriber::registry::LookupSpan;
 
-use crate::escape::{escape_control, escape_json};
+use text::escape::{escape_control, escape_json};
 
 /// A node logs before it has read its configuration, so the format can change afterwards.
 static USES_JSON: AtomicBool = AtomicBool::new(false);

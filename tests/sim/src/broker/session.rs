@@ -77,8 +77,8 @@ impl Broker {
             Effect::Fenced(Fencing::Fenced) => self.ports.mark(Mark::BrokerFenced),
             Effect::WaitingForLease(_) => self.ports.mark(Mark::RestartLeaseDenied),
             Effect::Orphaned => self.exit(Exit::Failed("orphaned".to_owned())),
-            Effect::Goodbye => {
-                self.send_to_controller(StreamMessage::Goodbye);
+            Effect::Goodbye { failure } => {
+                self.send_to_controller(StreamMessage::Goodbye(failure));
                 self.close_session();
             }
             Effect::Stop(cause) => self.close_logs(cause),

@@ -29,7 +29,7 @@ impl World {
         });
     }
 
-    /// Returns the cause that the status names. Only the broker's report is shipped code; the rest stands for the checks
+    /// Returns the cause that the status names. Only the nodes' reports are shipped code; the rest stands for the checks
     /// of the `millrace` command.
     fn status_of(&mut self, id: PartitionId, client: NodeId) -> Option<String> {
         let Some(leader) = self.latest_image.partition(id)?.leader else {
@@ -50,7 +50,12 @@ impl World {
         }
         let name = &self.latest_image.topics[&id.topic].name;
         let mut outages = broker.outages().into_iter();
-        let outage = outages.find(|outage| outage.topic == *name && outage.partition == id.index.0)?;
+        let Some(outage) = outages.find(|outage| outage.topic == *name && outage.partition == id.index.0)
+        else {
+            let controllers = self.controllers.values().filter_map(|slot| slot.process.as_ref());
+            let mut active = controllers.filter(|controller| controller.active_in().is_some());
+            return active.find_map(|controller| Some(controller.crash_loops.finding(leader)?.summary));
+        };
         self.coverage.hit(Mark::OutageReported);
         Some(outage.last_error)
     }

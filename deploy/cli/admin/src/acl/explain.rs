@@ -228,7 +228,7 @@ fn evaluate(
         allowed,
         because,
         rule: deciding_acl.map(format::view),
-        command,
+        command: command.as_deref().map(cli_client::advice::complete_command),
         // Unknown settings cannot turn an approval into a denial.
         unseen: if allowed { None } else { config.unknown_reason },
     })

@@ -15,9 +15,9 @@ pub enum ClusterCommand {
     /// Show what the failure of any one broker, disk, rack or controller would stop or lose, and other risks, each with
     /// its fix.
     ///
-    /// The other risks are internal topics with one replica, certificates that expire soon, clocks that differ, no
-    /// authorizer, no recent backup, settings that differ between nodes, and stray logs. The command changes nothing. It
-    /// exits with code 1 if it has a finding or something cannot be queried.
+    /// It also shows the findings of `status`, and a missing authorizer, a missing backup and settings that differ between
+    /// nodes. The command changes nothing. It exits with code 1 if it finds a problem or a risk, or something cannot be
+    /// queried.
     Check(ControllerArgs),
     /// Restore the metadata and the diskless topics from the object store, after all nodes are lost.
     ///

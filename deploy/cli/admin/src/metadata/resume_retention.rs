@@ -9,7 +9,7 @@ use cli_io::terminal::table::{format_bytes, pluralize, table};
 use cli_io::terminal::{self, Style, eprint, print, print_json};
 use serde_json::json;
 
-use crate::paused_retention::PausedRetention;
+use findings::snapshot::PausedRetention;
 
 /// Options of `resume-retention`.
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ pub async fn run(args: &ResumeRetentionArgs, style: Style) -> Result<(), CliErro
         .values()
         .filter(|topic| image.is_retention_paused(topic.id));
     let names: Vec<String> = paused.map(|topic| topic.name.clone()).collect();
-    let paused = PausedRetention::query(&args.at.bootstrap.conn_config()?, &names).await;
+    let paused = crate::paused_retention::query(&args.at.bootstrap.conn_config()?, &names).await;
     let paused = paused.map_err(|error| {
         CliError::Failed(format!(
             "{error}\nonly the brokers can tell how much retention would delete; name one with --bootstrap"
@@ -74,7 +74,7 @@ fn plan_lines(paused: &PausedRetention) -> Vec<String> {
         pluralize(paused.topics, "topic"),
         paused.amount()
     )];
-    if paused.keeps_expired_records() {
+    if !paused.expired_bytes.is_empty() {
         let expired = paused.expired_bytes.iter();
         let rows: Vec<Vec<String>> = expired
             .map(|(topic, bytes)| vec![topic.clone(), format_bytes(*bytes)])

@@ -3,10 +3,10 @@
 use clap::Args;
 use cli_client::client::Client;
 use cli_client::options::BootstrapArgs;
-use cli_client::stalls::StallView;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize, table};
 use cli_io::terminal::{Style, print, print_json, print_lines};
+use findings::snapshot::StallView;
 use serde::Serialize;
 use serde_json::json;
 

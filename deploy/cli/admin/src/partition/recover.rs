@@ -120,7 +120,7 @@ async fn restart_empty(
     let target = plan::empty_replicas(&state, placement);
     if let Some(reason) = obstacle_to_empty(placement, &target) {
         return Err(CliError::Failed(format!(
-            "{topic}-{index} gets no empty replicas: {reason}"
+            "cannot continue {topic}-{index} on new, empty replicas: {reason}"
         )));
     }
     if target.len() < placement.target.len() {

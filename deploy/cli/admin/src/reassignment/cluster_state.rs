@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::describe::{self, BrokerView, CHANGE_TIMEOUT_MS};
+use cli_client::describe::{self, CHANGE_TIMEOUT_MS};
 use cli_client::diskless;
 use cli_client::errors::check_error;
 use cli_io::error::CliError;
+use findings::snapshot::BrokerView;
 use futures::future::join_all;
 use metadata::balancer::PREFERRED_LEADER_RACK;
 use wire::messages::describe_log_dirs::DescribeLogDirsResult;

@@ -8,11 +8,11 @@ use clap::Args;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::retry::Retry;
-use cli_client::stalls::StallView;
 use cli_io::error::CliError;
 use cli_io::quantity::size_in;
 use cli_io::terminal::eprint;
 use cli_io::terminal::table::{format_bytes, format_ids, pluralize};
+use findings::snapshot::StallView;
 use host::{Clock as _, OsClock};
 use ids::Moment;
 

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cli_client::client::Client;
-use cli_client::describe::{self, BrokerView};
+use cli_client::describe;
 use cli_client::end_offsets::{self, TopicPartition};
 use cli_client::offsets::IsolationLevel;
 use cli_client::{following, takeover};
 use cli_io::error::CliError;
+use findings::snapshot::BrokerView;
 
 use super::cluster_state::{ClusterState, PartitionKey};
 use super::plan::list_partitions;

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cli_client::stalls::StallView;
 use cli_io::terminal::table::{format_bytes, format_ids};
+use findings::snapshot::StallView;
 use ids::Moment;
 use metadata::reassignment_keys::{FOLLOWER, LEADER};
 

@@ -6,7 +6,7 @@ use cli_client::broker_report::{self, ReportScope};
 use cli_client::client::Client;
 use cli_client::controller_set::ControllerSet;
 use cli_client::quorum_status;
-use cli_client::stalls::StallView;
+use findings::snapshot::StallView;
 
 use super::cluster_state::PartitionKey;
 

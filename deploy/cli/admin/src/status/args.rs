@@ -24,13 +24,8 @@ pub struct StatusArgs {
     /// Exit with code 1 and print the reasons if there is a problem or something cannot be queried; exit with 0 if the
     /// cluster is healthy.
     ///
-    /// Problems are: no active controller; a voter that is unresponsive, still catching up or read-only; a controller of
-    /// another cluster; a broker that is fenced, is rejected by the controllers, does not follow them or does not report
-    /// its log directories; a full or offline log directory; a certificate that is not valid or expires within 30 days;
-    /// a clock that differs enough to make clients fail;
-    /// a partition with no leader or fewer in-sync replicas than min.insync.replicas; a partition, coordinator or share
-    /// partition that its leader fails to serve; a hanging transaction; a node that is not in sync, or waits for a restart
-    /// lease. Cordons, maintenance mode, reassignments, notices and unacknowledged losses are shown but are not problems.
+    /// A problem is a finding with the severity degraded, read-only or unavailable. Risks, failing applications and
+    /// unacknowledged losses are shown but are not problems. The manual's page operate/findings.md lists every code.
     #[arg(long)]
     pub check: bool,
     /// Refresh the status at this interval in seconds (2 by default) until Ctrl-C.

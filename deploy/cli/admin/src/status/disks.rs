@@ -1,104 +1,20 @@
-//! Checks the brokers' log directories with DescribeLogDirs: full or offline directories, and logs that cannot be
-//! compacted.
+//! Describes the brokers' log directories.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::describe::BrokerView;
 use cli_client::errors::check_error;
 use cli_client::timeout::timeout;
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
-use cli_io::terminal::table::format_bytes;
-use serde::Serialize;
+use findings::snapshot::{BrokerView, LogDirView, UncleanableLog};
 use wire::messages::DescribeLogDirsRequest;
 use wire::messages::describe_log_dirs::DescribeLogDirsResult;
 
 /// Timeout per broker, including the connect. All brokers are queried concurrently with the other checks.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// A disk is full if its free space is below both this size and 1% of its capacity. Small files may still fit, but not
-/// a segment or a burst.
-const FULL_BELOW_BYTES: u64 = 64 << 20;
-const FULL_BELOW_DIVISOR: u64 = 100;
-
-/// A log directory of a broker.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct LogDirView {
-    pub broker: i32,
-    pub path: String,
-    /// The error, if the directory is offline.
-    pub offline: Option<String>,
-    /// Free disk space in bytes, if reported.
-    pub usable_bytes: Option<u64>,
-    /// Disk capacity in bytes, if reported.
-    pub total_bytes: Option<u64>,
-    /// True if the directory gets no new replicas.
-    pub cordoned: bool,
-    /// The logs in this directory that cannot be compacted.
-    pub uncleanable: Vec<UncleanableLog>,
-    /// The partitions with a usable log in this directory.
-    #[serde(skip)]
-    pub logs: BTreeSet<(String, i32)>,
-}
-
-/// A log whose last compaction pass failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct UncleanableLog {
-    pub topic: String,
-    pub partition: i32,
-    /// The error and its remedy.
-    pub why: String,
-}
-
-impl LogDirView {
-    /// Formats the free space, or `offline`.
-    pub fn space_text(&self) -> String {
-        match (&self.offline, self.usable_bytes, self.total_bytes) {
-            (Some(_), ..) => "offline".to_owned(),
-            (None, Some(usable), Some(total)) => {
-                format!("{} of {}", format_bytes(usable), format_bytes(total))
-            }
-            _ => "-".to_owned(),
-        }
-    }
-
-    /// Returns one line per uncleanable log.
-    pub fn log_problems(&self) -> impl Iterator<Item = String> {
-        self.uncleanable.iter().map(
-            |UncleanableLog {
-                 topic,
-                 partition,
-                 why: reason,
-             }| {
-                format!(
-                    "broker {}: {topic}-{partition} is uncleanable: {reason}",
-                    self.broker
-                )
-            },
-        )
-    }
-
-    /// Returns a message if the directory is offline or full.
-    pub fn problem(&self) -> Option<String> {
-        let broker = self.broker;
-        let path = &self.path;
-        if let Some(reason) = &self.offline {
-            return Some(format!("broker {broker}: {path} is offline: {reason}"));
-        }
-        let is_full = is_full(self.usable_bytes?, self.total_bytes?);
-        is_full.then(|| {
-            let space = self.space_text();
-            format!("broker {broker}: the disk of {path} is full: {space} free")
-        })
-    }
-}
-
-const fn is_full(usable_bytes: u64, total_bytes: u64) -> bool {
-    usable_bytes < FULL_BELOW_BYTES && usable_bytes < total_bytes / FULL_BELOW_DIVISOR
-}
 
 /// The results of querying all brokers.
 #[derive(Debug, Default)]
@@ -200,51 +116,8 @@ fn view(broker: i32, dir: &DescribeLogDirsResult) -> LogDirView {
 mod tests {
     use super::*;
 
-    fn dir(usable_bytes: u64, total_bytes: u64) -> LogDirView {
-        LogDirView {
-            broker: 2,
-            path: "/data".to_owned(),
-            offline: None,
-            usable_bytes: Some(usable_bytes),
-            total_bytes: Some(total_bytes),
-            cordoned: false,
-            uncleanable: Vec::new(),
-            logs: BTreeSet::new(),
-        }
-    }
-
     #[test]
-    fn disk_is_full_below_both_the_absolute_and_relative_threshold() {
-        let gib = 1 << 30;
-        assert!(is_full(0, 20 << 20));
-        assert!(is_full((64 << 20) - 1, 500 * gib));
-        assert!(!is_full(64 << 20, 500 * gib));
-        assert!(!is_full(10 << 20, 20 << 20), "half of a small one is left");
-    }
-
-    #[test]
-    fn problems_name_the_broker_and_directory() {
-        let full = "broker 2: the disk of /data is full: 0 B of 20.0 MiB free";
-        assert_eq!(dir(0, 20 << 20).problem().as_deref(), Some(full));
-        assert_eq!(dir(10 << 20, 20 << 20).problem(), None);
-        let offline = LogDirView {
-            offline: Some("KAFKA_STORAGE_ERROR".to_owned()),
-            usable_bytes: None,
-            ..dir(0, 1)
-        };
-        let dead = "broker 2: /data is offline: KAFKA_STORAGE_ERROR";
-        assert_eq!(offline.problem().as_deref(), Some(dead));
-        assert_eq!(
-            (
-                offline.space_text().as_str(),
-                dir(1023, 3 << 30).space_text().as_str()
-            ),
-            ("offline", "1023 B of 3.0 GiB")
-        );
-    }
-
-    #[test]
-    fn unreported_disk_space_is_not_a_problem() {
+    fn unreported_disk_space_is_unknown() {
         let old = DescribeLogDirsResult {
             log_dir: "/data".to_owned(),
             usable_bytes: -1,
@@ -252,6 +125,6 @@ mod tests {
             ..Default::default()
         };
         let seen = view(2, &old);
-        assert_eq!((seen.problem(), seen.space_text().as_str()), (None, "-"));
+        assert_eq!((seen.usable_bytes, seen.space_text().as_str()), (None, "-"));
     }
 }

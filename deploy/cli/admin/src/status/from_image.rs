@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use cli_client::describe::{BrokerView, PartitionView, TopicView};
+use cli_client::describe::{PartitionView, TopicView};
 use config::format_host_port;
+use findings::snapshot::{BrokerView, PartitionsView, ReassignmentView};
 use ids::{BrokerId, PartitionIndex};
-use metadata::feature::MIN_ISR_CONFIG;
 use metadata::image::{Image, Partition, Topic};
-use metadata::record::ConfigResource;
 
-use super::partitions::{PartitionsView, ReassignmentView, check_partitions};
+use super::partitions::check_partitions;
 
 /// Returns the registered brokers, each with its first listener.
 pub fn brokers(image: &Image) -> Vec<BrokerView> {
@@ -36,13 +35,7 @@ pub fn partitions(image: &Image) -> PartitionsView {
         .keys()
         .filter_map(|name| image.topic_by_name(name))
     {
-        let resources = [
-            ConfigResource::Topic(topic.name.clone()),
-            ConfigResource::ClusterDefault,
-        ];
-        let min_isr = (resources.iter())
-            .find_map(|resource| image.config(resource, MIN_ISR_CONFIG)?.trim().parse().ok());
-        min_isrs.insert(topic.name.clone(), min_isr.unwrap_or(1));
+        min_isrs.insert(topic.name.clone(), findings::configured_min_isr(image, topic));
         let moving = topic
             .partitions
             .iter()

@@ -6,30 +6,39 @@ use cli_client::broker_report::{self, ReportScope};
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::controller_set::{ClusterIdentity, ControllerQuery, ControllerSet};
-use cli_client::describe::{self, BrokerView, ClusterView, TopicView};
+use cli_client::describe::{self, ClusterView, TopicView};
 use cli_client::following;
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
-use cli_client::node_report::timed;
+use cli_client::options::ControllerArgs;
 use cli_client::quorum::Quorum;
-use cli_client::quorum_status::{self, QuorumView};
+use cli_client::quorum_status;
+use cli_client::round_trip::timed;
 use cli_client::timeout::timeout;
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
 use cli_io::parse::flatten_lists;
+use cli_io::terminal::eprint;
+use findings::snapshot::{
+    BrokerView, CertificateInventory, PartitionsView, PausedRetention, QuorumView, Reports,
+};
+use findings::{Finding, Severity};
+use host::{Clock as _, OsClock};
 use metadata::feature::MIN_ISR_CONFIG;
+use metadata::image::Image;
+use metadata_history::events::EventIndex;
 
 use super::args::StatusArgs;
 use super::internal_topics::find_unreplicated;
-use super::nodes::reporting_nodes;
-use super::partitions::{PartitionsView, check_partitions, list_reassignments, min_isr_by_topic};
+use super::partitions::{check_partitions, fetch_elr, list_reassignments, min_isr_by_topic};
+use super::transactions::BlockingTransactionsView;
 use super::view::StatusView;
-use super::{certificates, disks, from_image, leaderless, offline_logs, scale_down, transactions};
-use crate::explain::{self, ExplanationView};
-use crate::loss;
-use crate::paused_retention::PausedRetention;
+use super::{certificates, disks, from_image, offline_logs, scale_down, transactions};
+use crate::{loss, paused_retention};
 
 /// A short timeout, because `status` is typically run when the cluster has problems.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// Loading the metadata doubles the time of `status`, which only a larger cluster notices. There it takes an outage.
+const DETAILED_PARTITIONS_MAX: usize = 10_000;
 
 /// Collects the status once.
 ///
@@ -40,33 +49,109 @@ pub async fn collect_status(
     conn_config: &ConnectionConfig,
 ) -> Result<StatusView, CliError> {
     let controllers = flatten_lists(&args.controllers);
-    let mut view = collect_unexplained(conn_config, &controllers).await?;
-    if has_unavailable(view.partitions.as_ref()) {
-        let query = async {
-            if view.broker_responded || controllers.is_empty() {
-                args.at.controller_query(conn_config, controllers).await
-            } else {
-                Ok(ControllerQuery::new(conn_config.with_brokers(controllers)))
-            }
+    let mut view = collect_reports(conn_config, &controllers).await?;
+    if let Some(depth) = history_depth(&view) {
+        let load = async {
+            let query = args.at.controller_query(conn_config, controllers).await?;
+            load_history(&Quorum::new(&query, &query.run().await)?, depth).await
         };
-        view.explained = explain_problems(query).await;
+        // Not every caller may query the controllers.
+        view.history = timeout(REQUEST_TIMEOUT, load).await.ok().and_then(Result::ok);
     }
     Ok(view)
 }
 
-/// Collects the status without the causes of unavailable partitions, which need the whole metadata history.
+/// Returns how much of the metadata is worth loading for the causes of the findings.
+fn history_depth(view: &StatusView) -> Option<HistoryDepth> {
+    if view.history.is_some() {
+        return None;
+    }
+    if view.has_unavailable_partitions() {
+        return Some(HistoryDepth::Full);
+    }
+    let partitions = view
+        .reports
+        .partitions
+        .as_ref()
+        .map_or(0, |partitions| partitions.count);
+    let is_problem = |finding: &Finding| Severity::Warning <= finding.severity;
+    if partitions <= DETAILED_PARTITIONS_MAX && view.findings().iter().any(is_problem) {
+        Some(HistoryDepth::Latest)
+    } else {
+        None
+    }
+}
+
+/// Collects the status with the metadata, for `explain` and `cluster check`.
+///
+/// # Errors
+/// Fails if no controller responds.
+pub async fn collect_with_metadata(
+    at: &ControllerArgs,
+    depth: HistoryDepth,
+) -> Result<(StatusView, Quorum), CliError> {
+    let mut conn_config = at.bootstrap.conn_config()?;
+    let query = at.query(&conn_config).await?;
+    let controllers = quorum_status::poll(async || query.run().await).await;
+    let quorum = Quorum::new(&query, &controllers)?;
+    let history = if quorum
+        .members
+        .iter()
+        .all(|(_, reply)| cli_client::controllers::is_uninitialized(reply))
+    {
+        None
+    } else {
+        Some(load_history(&quorum, depth).await?)
+    };
+    let is_guessed = !at.names_brokers(&conn_config);
+    if is_guessed {
+        // A broker at the default address may belong to another cluster.
+        let registered = history.iter().flat_map(|(image, _)| from_image::brokers(image));
+        let serving = registered.filter(|broker| !broker.fenced);
+        conn_config.brokers = serving
+            .filter_map(|broker| broker.endpoint.parse().ok())
+            .collect();
+    }
+    let mut view = match Client::connect(&conn_config).await {
+        Ok(client) => collect_from_broker(client, &flatten_lists(&at.controllers)).await,
+        Err(error) => {
+            let image = history.as_ref().map(|(image, _)| image);
+            let mut view = without_brokers(&controllers, image, &conn_config, &error).await;
+            // A broker's first listener may be out of reach from here, or need other credentials.
+            if is_guessed {
+                eprint("warning: only the controllers were asked; --bootstrap adds what the brokers report");
+                view.reports.broker_error = None;
+                view.reports.unknown.clear();
+            }
+            view
+        }
+    };
+    view.history = history;
+    view.reports
+        .quorum
+        .get_or_insert_with(|| quorum_status::summarize(&controllers));
+    Ok((view, quorum))
+}
+
+async fn load_history(quorum: &Quorum, depth: HistoryDepth) -> Result<(Image, EventIndex), CliError> {
+    let mut events = EventIndex::default();
+    let image = MetadataHistory::open(quorum, depth)
+        .await?
+        .replay(|step| events.record_step(step))
+        .await?;
+    Ok((image, events))
+}
+
+/// Collects what the nodes report. It loads the metadata only if no broker responds.
 ///
 /// # Errors
 /// Fails if no broker responds and `controllers` is empty.
-pub async fn collect_unexplained(
+pub async fn collect_reports(
     conn_config: &ConnectionConfig,
     controllers: &[Address],
 ) -> Result<StatusView, CliError> {
     match Client::connect(conn_config).await {
-        Ok(mut client) => {
-            client.set_request_timeout(REQUEST_TIMEOUT);
-            Ok(collect_from_broker(client, controllers).await)
-        }
+        Ok(client) => Ok(collect_from_broker(client, controllers).await),
         Err(error @ ClientError::Unreachable(_)) if controllers.is_empty() => Err(CliError::Failed(format!(
             "{error}\nto get the status from the controllers instead, specify them with --controllers"
         ))),
@@ -83,39 +168,59 @@ async fn collect_from_controllers(
 ) -> StatusView {
     let query = ControllerQuery::new(conn_config.with_brokers(controllers.to_vec()));
     let controllers = quorum_status::poll(async || query.run().await).await;
-    let quorum = quorum_status::summarize(&controllers);
-    let mut certificates = certificates::CertificateInventory::from_client_config(conn_config);
-    certificates.add_nodes(&reporting_nodes(&[], Some(&quorum)));
-    certificates.add_older_controllers(&quorum);
-    let mut unknown = vec![format!("the brokers' own state: {error}")];
-    let load = async {
-        let history =
-            MetadataHistory::open(&Quorum::new(&query, &controllers)?, HistoryDepth::Latest).await?;
-        history.replay(|_| {}).await
-    };
-    // The problems of the quorum already explain why no controller responds.
-    let image = if quorum.any_responded() {
+    let load = async { load_history(&Quorum::new(&query, &controllers)?, HistoryDepth::Full).await };
+    let mut unknown = Vec::new();
+    // The findings of the quorum already explain why no controller responds.
+    let history = if controllers.replies().next().is_some() {
         ok_or_note("brokers and partitions", load.await, &mut unknown)
     } else {
         None
     };
-    let partitions = image.as_ref().map(from_image::partitions);
-    let losses = image.as_ref().map(loss::losses_in).unwrap_or_default();
-    StatusView {
+    let mut view = without_brokers(
+        &controllers,
+        history.as_ref().map(|(image, _)| image),
+        conn_config,
+        error,
+    )
+    .await;
+    view.reports.unknown.append(&mut unknown);
+    view.history = history;
+    view
+}
+
+async fn without_brokers(
+    controllers: &ControllerSet,
+    image: Option<&Image>,
+    conn_config: &ConnectionConfig,
+    error: &ClientError,
+) -> StatusView {
+    let quorum = quorum_status::summarize(controllers);
+    let losses = image.map(loss::losses_in).unwrap_or_default();
+    let reports = Reports {
         loss_count: losses.len(),
         losses,
         cluster_id: quorum.cluster_id.clone(),
         quorum: Some(quorum),
-        brokers: image.as_ref().map(from_image::brokers),
-        partitions,
-        certificates: certificates.into_views(),
-        unknown,
+        brokers: image.map(from_image::brokers),
+        broker_error: Some(error.to_string()),
+        partitions: image.map(from_image::partitions),
+        unknown: vec![format!("the brokers' own state: {error}")],
+        ..Reports::default()
+    };
+    StatusView {
+        reports: with_certificates(reports, certificates::collect(&[], conn_config).await),
         ..StatusView::default()
     }
 }
 
+fn with_certificates(mut reports: Reports, presented: CertificateInventory) -> Reports {
+    reports.certificates = presented.into_views(&reports, OsClock::new().wall().0);
+    reports
+}
+
 /// Collects everything available. A broker without a quorum still reports what it knows.
 async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> StatusView {
+    client.set_request_timeout(REQUEST_TIMEOUT);
     let conn_config = client.conn_config().clone();
     let mut unknown = Vec::new();
     let cluster = ok_or_note(
@@ -136,7 +241,7 @@ async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> Sta
         };
         (quorum, partitions, transactions)
     };
-    let ((quorum, partitions, transactions), disks, mut certificates, blocked_scale_downs) = tokio::join!(
+    let ((quorum, partitions, transactions), disks, certificates, blocked_scale_downs) = tokio::join!(
         sequential,
         disks::describe_all(brokers, &conn_config),
         certificates::collect(brokers, &conn_config),
@@ -145,40 +250,57 @@ async fn collect_from_broker(mut client: Client, controllers: &[Address]) -> Sta
     unknown.extend(disks.unknown.iter().cloned());
     let (partitions, topics) = partitions.unzip();
     let topics = topics.unwrap_or_default();
-    let offline_logs = offline_logs::find(&mut client, brokers, &topics, &disks.log_dirs).await;
+    let unserved = offline_logs::find(&mut client, brokers, &topics, &disks.log_dirs).await;
     let mut brokers = cluster.as_ref().map(|cluster| cluster.brokers.clone());
     if let Some(brokers) = &mut brokers {
         add_broker_details(brokers, &disks, quorum.as_ref(), &conn_config).await;
     }
     let probed = brokers.as_deref().unwrap_or_default();
-    certificates.add_nodes(&reporting_nodes(probed, quorum.as_ref()));
-    if let Some(quorum) = &quorum {
-        certificates.add_older_controllers(quorum);
-    }
     let paused_retention = paused_retention(probed, &conn_config, &mut unknown).await;
     let reassigning = partitions.as_ref().and_then(|view| view.reassigning.as_deref());
-    let unreplicated_internal_topics =
-        find_unreplicated(&mut client, probed, &topics, reassigning.unwrap_or_default()).await;
-    let cluster_id = cluster.as_ref().map(|cluster| cluster.cluster_id.clone());
-    // A broker that lags may lack the newest loss.
-    let reporter = brokers.iter().flatten().max_by_key(|broker| broker.loss_count);
-    StatusView {
-        losses: reporter.map(|broker| broker.losses.clone()).unwrap_or_default(),
-        loss_count: reporter.map_or(0, |broker| broker.loss_count as usize),
-        cluster_id,
+    let reports = Reports {
+        unreplicated_internal_topics: find_unreplicated(
+            &mut client,
+            probed,
+            &topics,
+            reassigning.unwrap_or_default(),
+        )
+        .await,
+        cluster_id: cluster.map(|cluster| cluster.cluster_id),
         quorum,
-        broker_responded: brokers.is_some(),
         brokers,
         log_dirs: disks.log_dirs,
         partitions,
-        unserved: offline_logs,
+        unserved,
         blocked_scale_downs,
-        unreplicated_internal_topics,
         paused_retention,
-        transactions,
-        certificates: certificates.into_views(),
-        explained: None,
         unknown,
+        ..Reports::default()
+    };
+    to_view(with_certificates(reports, certificates), transactions)
+}
+
+/// Adds the losses and the transactions to the reports.
+fn to_view(mut reports: Reports, transactions: Option<BlockingTransactionsView>) -> StatusView {
+    // A broker that lags may lack the newest loss.
+    let reporter = reports
+        .brokers
+        .iter()
+        .flatten()
+        .max_by_key(|broker| broker.loss_count);
+    if let Some(broker) = reporter {
+        reports.losses = broker.losses.clone();
+        reports.loss_count = broker.loss_count as usize;
+    }
+    if let Some(transactions) = &transactions {
+        reports.hanging_transactions = transactions.hanging();
+        reports.open_transactions = transactions.ending();
+    }
+    StatusView {
+        broker_responded: reports.brokers.is_some(),
+        reports,
+        transactions,
+        history: None,
     }
 }
 
@@ -210,34 +332,11 @@ async fn paused_retention(
 ) -> Option<PausedRetention> {
     let topics = brokers.iter().find_map(|broker| broker.paused_topics.as_ref())?;
     let what = "how much the paused retention would delete";
-    let Ok(paused) = timeout(2 * REQUEST_TIMEOUT, PausedRetention::query(conn_config, topics)).await else {
+    let Ok(paused) = timeout(2 * REQUEST_TIMEOUT, paused_retention::query(conn_config, topics)).await else {
         unknown.push(format!("{what}: a broker does not respond"));
         return None;
     };
     ok_or_note(what, paused, unknown)
-}
-
-/// Returns true if a partition has no leader or rejects writes.
-fn has_unavailable(partitions: Option<&PartitionsView>) -> bool {
-    partitions.is_some_and(|partitions| {
-        partitions
-            .leaderless
-            .iter()
-            .chain(partitions.under_min_in_sync.iter().flatten())
-            .next()
-            .is_some()
-    })
-}
-
-/// Best effort, because not every caller may query the controllers.
-async fn explain_problems(
-    query: impl Future<Output = Result<ControllerQuery, CliError>>,
-) -> Option<ExplanationView> {
-    let explained = async {
-        let query = query.await?;
-        explain::explain_cluster(&query, &query.run().await, None).await
-    };
-    timeout(REQUEST_TIMEOUT, explained).await.ok()?.ok()
 }
 
 async fn partitions(
@@ -258,7 +357,7 @@ async fn partitions(
     let configs = describe::topic_configs(client, &names, Some(&[MIN_ISR_CONFIG])).await;
     let min_isrs = ok_or_note(MIN_ISR_CONFIG, configs, unknown).map(|configs| min_isr_by_topic(&configs));
     let mut view = check_partitions(&topics, min_isrs.as_ref(), reassigning);
-    leaderless::fetch_elr(client, &mut view.leaderless).await;
+    fetch_elr(client, &mut view.leaderless).await;
     Some((view, topics))
 }
 

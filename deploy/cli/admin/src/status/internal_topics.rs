@@ -1,24 +1,22 @@
 //! Finds the internal topics that have one replica although the cluster has brokers for more.
 
 use cli_client::client::Client;
-use cli_client::describe::{self, BrokerView, ConfigView, PartitionView, TopicView};
+use cli_client::describe::{self, ConfigView, PartitionView, TopicView};
+use findings::snapshot::{BrokerView, ReassignmentView, Replication};
 use metadata::diskless::DISKLESS_ENABLE;
 use metadata::feature::MIN_ISR_CONFIG;
 use metadata::internal_topics::InternalTopic;
 
-use super::partitions::ReassignmentView;
-use super::replication::Replication;
-
-/// Returns one line for each such topic. It sends a request only if there may be one.
+/// Returns each such topic. It sends a request only if there may be one.
 pub async fn find_unreplicated(
     client: &mut Client,
     brokers: &[BrokerView],
     topics: &[TopicView],
     reassigning: &[ReassignmentView],
-) -> Vec<String> {
+) -> Vec<Replication> {
     let has_disks = |broker: &&BrokerView| broker.node.as_ref().is_none_or(|node| !node.is_ephemeral);
     let brokers = brokers.iter().filter(has_disks).count();
-    let mut lines = Vec::new();
+    let mut found = Vec::new();
     for topic in topics
         .iter()
         .filter(|topic| InternalTopic::named(&topic.name).is_some())
@@ -38,15 +36,14 @@ pub async fn find_unreplicated(
         if configs.get(DISKLESS_ENABLE).is_some_and(is_true) {
             continue;
         }
-        let replication = Replication {
-            topic: &topic.name,
+        found.push(Replication {
+            topic: topic.name.clone(),
             factors: 1..=factors().max().unwrap_or(1),
             min_isr: describe::min_isr(&configs).unwrap_or(1),
             brokers,
-        };
-        lines.extend(replication.internal_topic_risk().map(|risk| risk.to_string()));
+        });
     }
-    lines
+    found
 }
 
 fn intended_factor(topic: &TopicView, partition: &PartitionView, reassigning: &[ReassignmentView]) -> usize {

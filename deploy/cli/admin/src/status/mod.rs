@@ -1,19 +1,15 @@
-//! `millrace status`: shows the quorum, the brokers and their disks, leaderless and under-replicated partitions, and
-//! blocking transactions. Anything that cannot be queried is reported as unknown, never as healthy.
+//! `millrace status`: queries the nodes, and shows their state and all findings. Anything that cannot be queried is reported
+//! as unknown, never as healthy.
 
 pub mod args;
-pub mod certificates;
-pub mod clocks;
+mod certificates;
 mod disks;
 pub mod from_image;
 pub mod gather;
 mod internal_topics;
-mod leaderless;
-pub mod nodes;
 mod offline_logs;
 mod partitions;
 pub mod render;
-pub mod replication;
 mod scale_down;
 #[cfg(test)]
 mod tests;
@@ -26,7 +22,7 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 use cli_io::terminal::interrupt::Interrupt;
-use cli_io::terminal::{self, Style, clear_screen, eprint, print, print_json, print_lines};
+use cli_io::terminal::{self, Style, clear_screen, eprint, print_json, print_lines};
 
 use args::StatusArgs;
 use gather::collect_status;
@@ -62,12 +58,10 @@ async fn watch(
             () = interrupt.recv() => return Ok(()),
         };
         match (&displayed, style) {
-            (Ok(view), Style::Json) => cli_io::terminal::print_json_line(&serde_json::json!(view.to_json())),
+            (Ok(view), Style::Json) => cli_io::terminal::print_json_line(&view.to_json(&view.findings())),
             (Ok(view), Style::Text) => {
                 clear_screen();
-                print_lines(lines(view));
-                print("");
-                print_lines(view.problems().iter().map(|line| format!("! {line}")));
+                print_lines(lines(view, &view.findings()));
             }
             (Err(error), _) => eprint(&format!("millrace: {error}")),
         }
@@ -81,11 +75,12 @@ async fn watch(
 
 async fn once(args: &StatusArgs, conn_config: &ConnectionConfig, style: Style) -> Result<(), CliError> {
     let view = collect_status(args, conn_config).await?;
+    let findings = view.findings();
     match style {
-        Style::Json => print_json(&view.to_json()),
-        Style::Text => print_lines(lines(&view)),
+        Style::Json => print_json(&view.to_json(&findings)),
+        Style::Text => print_lines(lines(&view, &findings)),
     }
-    let problems = view.problems();
+    let problems = view::lines_of(&findings, findings::Severity::is_problem);
     let bad = !view.broker_responded || (args.check && !problems.is_empty());
     if bad {
         Err(CliError::Failed(problems.join("\n")))

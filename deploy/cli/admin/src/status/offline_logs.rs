@@ -5,34 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use cli_client::client::Client;
-use cli_client::describe::{self, BrokerView, TopicView};
-use serde::Serialize;
+use cli_client::describe::{self, TopicView};
+use findings::snapshot::{BrokerView, LogDirView, OfflineLogs};
 
-use super::disks::{self, LogDirView};
-use super::leaderless::format_names;
+use super::disks;
 
 /// The time for a broker to open the log of a new partition before it is checked again.
 const RECHECK_DELAY: Duration = Duration::from_millis(500);
-
-/// The partitions that a broker leads but cannot serve.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct OfflineLogs {
-    pub broker: i32,
-    /// Partition names in the form `topic-number`.
-    pub partitions: BTreeSet<String>,
-}
-
-impl OfflineLogs {
-    /// Returns the problem message.
-    pub fn problem(&self) -> String {
-        format!(
-            "broker {}: leads {} but has no usable log, so reads and writes fail; see the \
-             broker's log for the cause",
-            self.broker,
-            format_names(&Vec::from_iter(self.partitions.clone()))
-        )
-    }
-}
 
 /// Compares the partitions that brokers lead with the logs in their directories. Rechecks mismatches, because a
 /// partition may have been created or moved between the two queries.
@@ -166,16 +145,5 @@ mod tests {
         ];
         let now = [offline_logs(1, &["orders-1", "orders-3"])];
         assert_eq!(intersect(&before, &now), [offline_logs(1, &["orders-1"])]);
-    }
-
-    #[test]
-    fn long_partition_list_is_truncated() {
-        let names: Vec<String> = (0..8).map(|at| format!("t-{at}")).collect();
-        let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let reported = offline_logs(1, &names).problem();
-        assert!(
-            reported.starts_with("broker 1: leads t-0, t-1, t-2, t-3, t-4 and 3 more but has no usable log"),
-            "{reported}"
-        );
     }
 }

@@ -1,57 +1,14 @@
 //! Finds partitions that are leaderless, have too few in-sync replicas, or are being reassigned.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::client::Client;
-use cli_client::describe::{ConfigView, PartitionView, TopicView, min_isr};
-use serde::Serialize;
+use cli_client::describe::{self, ConfigView, PartitionView, TopicView, min_isr};
+use findings::snapshot::{PartitionsView, ReassignmentView, UnhealthyPartition};
 use wire::messages::ListPartitionReassignmentsRequest;
 
 /// The time for the broker to catch up with the active controller before it lists the reassignments.
 const CATCH_UP_TIMEOUT_MS: i32 = 2_000;
-
-/// A summary of the cluster's partitions.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct PartitionsView {
-    pub count: usize,
-    pub leaderless: Vec<UnhealthyPartition>,
-    /// Partitions below `min.insync.replicas`. `None` if that setting could not be read.
-    pub under_min_in_sync: Option<Vec<UnhealthyPartition>>,
-    /// The number of partitions without a full ISR. Replicas that a reassignment is adding do not count.
-    pub under_replicated: usize,
-    /// Those partitions.
-    pub under_replicated_partitions: Vec<UnhealthyPartition>,
-    /// The reassignments in progress. `None` if they could not be queried.
-    pub reassigning: Option<Vec<ReassignmentView>>,
-}
-
-/// A reassignment in progress.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct ReassignmentView {
-    pub topic: String,
-    pub partition: i32,
-    /// The old and the new replicas.
-    pub replicas: Vec<i32>,
-    pub adding: Vec<i32>,
-    pub removing: Vec<i32>,
-}
-
-/// A partition that is leaderless or has too few in-sync replicas.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct UnhealthyPartition {
-    pub topic: String,
-    pub partition: i32,
-    pub replicas: Vec<i32>,
-    pub in_sync: Vec<i32>,
-    /// The required ISR size, if known.
-    pub min_in_sync: Option<usize>,
-    /// The replicas that are offline.
-    pub offline: Vec<i32>,
-    /// The ELR, if known. Only queried for leaderless partitions.
-    pub eligible: Option<Vec<i32>>,
-    /// The last known leaders, if known. Only queried for leaderless partitions.
-    pub last_leaders: Option<Vec<i32>>,
-}
 
 /// Lists the reassignments. Returns `None` if the broker cannot, for which it needs an active controller.
 pub async fn list_reassignments(client: &mut Client) -> Option<Vec<ReassignmentView>> {
@@ -72,6 +29,37 @@ pub async fn list_reassignments(client: &mut Client) -> Option<Vec<ReassignmentV
     }
     found.sort_by(|one, other| (&one.topic, one.partition).cmp(&(&other.topic, other.partition)));
     (!response.error_code.is_error()).then_some(found)
+}
+
+/// Fetches the ELR of each partition. Drops partitions that have a leader by now. Leaves those that cannot be queried,
+/// such as deleted topics, as unknown.
+pub async fn fetch_elr(client: &mut Client, leaderless: &mut Vec<UnhealthyPartition>) {
+    let names: BTreeSet<String> = leaderless.iter().map(|item| item.topic.clone()).collect();
+    let names: Vec<String> = names.into_iter().collect();
+    if names.is_empty() {
+        return;
+    }
+    let Ok(topics) = describe::describe_topics(client, &names).await else {
+        return;
+    };
+    let known: BTreeMap<(&str, i32), &PartitionView> = topics
+        .iter()
+        .flat_map(|topic| topic.partitions.iter().map(move |item| (topic, item)))
+        .map(|(topic, item)| ((topic.name.as_str(), item.partition), item))
+        .collect();
+    leaderless.retain_mut(|item| match known.get(&(item.topic.as_str(), item.partition)) {
+        Some(known) => still_leaderless(item, known),
+        None => true,
+    });
+}
+
+/// Takes all fields from the later response, because a mix of two responses may describe a state that never existed.
+fn still_leaderless(item: &mut UnhealthyPartition, known: &PartitionView) -> bool {
+    item.in_sync.clone_from(&known.in_sync);
+    item.offline.clone_from(&known.offline);
+    item.eligible.clone_from(&known.eligible_leaders);
+    item.last_leaders.clone_from(&known.last_known_leaders);
+    known.leader.is_none()
 }
 
 /// Extracts `min.insync.replicas` for each topic that reports it.
@@ -135,5 +123,32 @@ pub fn check_partitions(
         under_replicated: under_replicated.len(),
         under_replicated_partitions: under_replicated,
         reassigning,
+        min_isrs: min_isrs.cloned().unwrap_or_default(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn partition_that_regained_a_leader_is_dropped() {
+        let view = |leader: Option<i32>| PartitionView {
+            partition: 0,
+            leader,
+            leader_epoch: Some(3),
+            replicas: vec![1, 2, 3],
+            in_sync: vec![2],
+            offline: vec![3],
+            eligible_leaders: Some(vec![]),
+            last_known_leaders: Some(vec![]),
+        };
+        let mut item = UnhealthyPartition {
+            offline: vec![1],
+            ..UnhealthyPartition::default()
+        };
+        assert!(!still_leaderless(&mut item, &view(Some(2))));
+        assert!(still_leaderless(&mut item, &view(None)));
+        assert_eq!((item.in_sync, item.offline), (vec![2], vec![3]), "of one answer");
     }
 }

@@ -2,72 +2,49 @@
 
 use std::collections::BTreeSet;
 
-use cli_client::describe::BrokerView;
-use cli_client::quorum_status::{BalancerView, ControllerView, QuorumView};
 use cli_io::terminal::table::{format_bytes, format_ids, or_dash, table};
+use findings::snapshot::{
+    BalancerView, BrokerView, CertificateView, ControllerView, LogDirView, PartitionsView, QuorumView,
+    ReassignmentView, Reports, UnhealthyPartition,
+};
+use findings::{Finding, finding_lines};
 use metadata::feature::MIN_ISR_CONFIG;
 
-use super::certificates::CertificateView;
-use super::disks::LogDirView;
-use super::leaderless;
-use super::partitions::{PartitionsView, ReassignmentView, UnhealthyPartition};
 use super::transactions::BlockingTransactionsView;
 use super::view::StatusView;
-use crate::loss;
-use crate::paused_retention::PausedRetention;
 
 /// The maximum number of partitions per table, so that they do not push the rest of the status off the screen.
 const SHOWN_MAX: usize = 20;
 const BALANCER_MOVES_MAX: usize = 10;
 
-/// Returns the status as text lines.
-pub fn lines(view: &StatusView) -> Vec<String> {
-    let id = view.cluster_id.as_deref().unwrap_or("(id unknown)");
+/// Returns the status as text lines. The findings come last, where a terminal still shows them.
+pub fn lines(view: &StatusView, findings: &[Finding]) -> Vec<String> {
+    let reports = &view.reports;
+    let id = reports.cluster_id.as_deref().unwrap_or("(id unknown)");
     let mut lines = vec![format!("cluster {id}"), String::new()];
-    lines.extend(quorum_lines(view.quorum.as_ref()));
+    lines.extend(quorum_lines(reports.quorum.as_ref()));
     lines.push(String::new());
     lines.extend(broker_lines(view));
-    lines.extend(indented(&view.following_problems()));
-    lines.extend(indented(&view.restarts()));
-    lines.extend(indented(&view.shortfalls()));
-    lines.extend(indented(&view.stalls()));
-    lines.extend(indented(&view.client_errors()));
-    lines.extend(indented(&view.blocked_scale_downs));
     lines.push(String::new());
-    lines.extend(partition_lines(view.partitions.as_ref()));
-    if let Some(explained) = &view.explained {
-        lines.push("  causes (run `millrace explain` for details):".to_owned());
-        lines.extend(explained.cause_lines());
-    }
-    let mut log_problems: Vec<String> = view.unserved.iter().map(|item| item.problem()).collect();
-    log_problems.extend(view.log_dirs.iter().flat_map(LogDirView::log_problems));
-    log_problems.extend(view.paused_retention.iter().map(PausedRetention::describe));
-    if !log_problems.is_empty() {
-        lines.push(String::new());
-    }
-    lines.extend(indented(&log_problems));
+    lines.extend(partition_lines(reports.partitions.as_ref()));
     lines.extend(view.transactions.iter().flat_map(BlockingTransactionsView::lines));
-    if view.loss_count > 0 {
+    lines.extend(reports.balancer().into_iter().flat_map(balancer_lines));
+    lines.extend(certificate_lines(&reports.certificates));
+    if reports.loss_count > 0 {
         lines.extend([
             String::new(),
-            format!("unacknowledged losses: {}", view.loss_count),
+            format!("unacknowledged losses: {}", reports.loss_count),
         ]);
-        lines.extend(indented(&view.loss_lines()));
-        lines.push(format!("  next: {}", loss::NEXT_STEP));
     }
-    lines.extend(view.balancer().into_iter().flat_map(balancer_lines));
-    lines.extend(certificate_lines(&view.certificates));
-    let notices = view.notices();
-    if !notices.is_empty() || !view.unknown.is_empty() {
-        lines.push(String::new());
+    if !findings.is_empty() {
+        lines.extend([String::new(), format!("findings: {}", findings.len())]);
+        lines.extend(finding_lines(findings));
     }
-    lines.extend(notices.iter().map(|line| format!("notice: {line}")));
-    lines.extend(view.unknown.iter().map(|line| format!("unknown: {line}")));
     lines
 }
 
 fn broker_lines(view: &StatusView) -> Vec<String> {
-    let (Some(brokers), log_dirs) = (&view.brokers, &view.log_dirs) else {
+    let (Some(brokers), log_dirs) = (&view.reports.brokers, &view.reports.log_dirs) else {
         return vec!["brokers: unknown".to_owned()];
     };
     let broker = |item: &BrokerView| {
@@ -83,7 +60,7 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
         };
         vec![
             item.id.to_string(),
-            broker_state(view, item),
+            broker_state(&view.reports, item),
             item.endpoint.clone(),
             space,
             or_dash(item.release.as_ref()),
@@ -105,9 +82,9 @@ fn broker_lines(view: &StatusView) -> Vec<String> {
 }
 
 /// Lists the states that apply to a broker, such as `unfenced, cordoned`.
-pub fn broker_state(view: &StatusView, broker: &BrokerView) -> String {
-    let is_rejected = view.is_rejected(broker.id);
-    let has_cordoned_dir = (view.log_dirs.iter()).any(|dir| dir.broker == broker.id && dir.cordoned);
+pub fn broker_state(reports: &Reports, broker: &BrokerView) -> String {
+    let is_rejected = reports.is_rejected(broker.id);
+    let has_cordoned_dir = (reports.log_dirs.iter()).any(|dir| dir.broker == broker.id && dir.cordoned);
     let parts = [
         (broker.fenced, "fenced"),
         (!broker.fenced, "unfenced"),
@@ -116,7 +93,8 @@ pub fn broker_state(view: &StatusView, broker: &BrokerView) -> String {
         (is_rejected, "rejected"),
         (!is_rejected && broker.not_following.is_some(), "not following"),
         (
-            view.quorum
+            reports
+                .quorum
                 .as_ref()
                 .is_some_and(|quorum| quorum.maintenance_brokers.contains(&broker.id)),
             "in maintenance",
@@ -148,7 +126,6 @@ fn partition_lines(partitions: Option<&PartitionsView>) -> Vec<String> {
         partitions.under_replicated,
     )];
     lines.extend(problem_lines("without a leader", &partitions.leaderless));
-    lines.extend(indented(&leaderless::next_steps(&partitions.leaderless)));
     lines.extend(problem_lines(
         "too few in-sync replicas",
         under_min_isr.unwrap_or_default(),
@@ -183,7 +160,8 @@ fn reassignment_lines(reassigning: &[ReassignmentView]) -> Vec<String> {
 
 fn balancer_lines(balancer: &BalancerView) -> Vec<String> {
     let mut details = balancer.waits.clone();
-    details.extend(balancer.unmet_goals.iter().map(|unmet| unmet.describe()));
+    let harmless = balancer.unmet_goals.iter().filter(|unmet| !unmet.needs_operator);
+    details.extend(harmless.map(|unmet| unmet.describe()));
     let mut rows = Vec::new();
     // The running moves must not hide the ones that come next.
     let running = balancer
@@ -262,8 +240,6 @@ fn quorum_lines(quorum: Option<&QuorumView>) -> Vec<String> {
         &["id", "address", "log end", "lag", "release", "state"],
         &rows,
     )));
-    let next = quorum.next.iter().map(|next| format!("next: {next}"));
-    lines.extend(indented(&quorum.notices().chain(next).collect::<Vec<_>>()));
     lines
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cli_client::describe::BrokerView;
 use cli_io::address::Address;
+use findings::snapshot::BrokerView;
 use futures::future::join_all;
 use net::http::{self, StatusCode};
 
@@ -32,8 +32,7 @@ async fn query(broker: &BrokerView, port: u16) -> Option<String> {
         .ok()?;
     (status == StatusCode::SERVICE_UNAVAILABLE).then(|| {
         format!(
-            "the scale-down of broker {} is blocked, and Kubernetes will kill it unless you remove the cause or \
-             scale back up: {}",
+            "the scale-down of broker {} is blocked: {}",
             broker.id,
             reason.trim_ascii()
         )

@@ -2,14 +2,28 @@
 
 use std::collections::BTreeMap;
 
-use cli_client::describe::{BrokerView, PartitionView, TopicView};
-use cli_client::quorum_status::{ControllerView, QuorumView};
+use cli_client::describe::{PartitionView, TopicView};
+use findings::Severity;
+use findings::snapshot::{
+    BrokerView, ControllerView, LogDirView, OfflineLogs, QuorumView, ReassignmentView, Reports,
+    UnhealthyPartition,
+};
 
-use super::disks::LogDirView;
-use super::offline_logs::OfflineLogs;
-use super::partitions::{ReassignmentView, UnhealthyPartition, check_partitions};
-use super::render::{lines, problem_lines};
+use super::partitions::check_partitions;
+use super::render::{self, problem_lines};
 use super::view::StatusView;
+
+fn lines(view: &StatusView) -> Vec<String> {
+    render::lines(view, &view.findings())
+}
+
+fn problems(view: &StatusView) -> Vec<String> {
+    let failing = view
+        .findings()
+        .into_iter()
+        .filter(|finding| Severity::is_problem(finding.severity));
+    failing.map(|finding| finding.summary).collect()
+}
 
 fn partition(number: i32, leader: Option<i32>, isr: &[i32]) -> PartitionView {
     PartitionView {
@@ -43,30 +57,24 @@ fn status_view(limits: Option<&BTreeMap<String, usize>>, unknown: &[&str]) -> St
         fenced,
         ..BrokerView::default()
     };
-    StatusView {
-        explained: None,
-        broker_responded: true,
+    let reports = Reports {
         cluster_id: Some("c".to_owned()),
-        quorum: None,
         brokers: Some(vec![broker(1, false), broker(2, true)]),
-        log_dirs: vec![],
         partitions: Some(check_partitions(&topics, limits, None)),
-        unserved: vec![],
-        losses: vec![],
-        loss_count: 0,
-        paused_retention: None,
-        blocked_scale_downs: vec![],
-        unreplicated_internal_topics: vec![],
-        transactions: None,
-        certificates: vec![],
         unknown: unknown.iter().map(|line| (*line).to_owned()).collect(),
+        ..Reports::default()
+    };
+    StatusView {
+        reports,
+        broker_responded: true,
+        ..StatusView::default()
     }
 }
 
 #[test]
 fn unhealthy_partitions_are_reported() {
     let view = status_view(Some(&BTreeMap::from([("orders".to_owned(), 2)])), &[]);
-    let partitions = view.partitions.as_ref().unwrap();
+    let partitions = view.reports.partitions.as_ref().unwrap();
     assert_eq!(
         partitions
             .leaderless
@@ -78,11 +86,11 @@ fn unhealthy_partitions_are_reported() {
     assert_eq!(partitions.under_min_in_sync.as_ref().map(Vec::len), Some(2));
     assert_eq!(partitions.under_replicated, 2);
     let expected = [
-        "broker 2 is fenced",
-        "1 partition without a leader",
-        "2 partitions with too few in-sync replicas",
+        "orders-2 has no leader, because the election has not taken place yet",
+        "orders-1 rejects writes with acks=all, because brokers 1,3 have not caught up",
+        "broker 2 is fenced, so it serves no client",
     ];
-    assert_eq!(view.problems(), expected);
+    assert_eq!(problems(&view), expected);
 }
 
 #[test]
@@ -114,10 +122,11 @@ fn failed_queries_are_reported_as_unknown_not_healthy() {
         "{text}"
     );
     assert!(
-        view.problems()
-            .contains(&"min.insync.replicas cannot be asked".to_owned())
+        problems(&view)
+            .iter()
+            .any(|line| line.ends_with("min.insync.replicas cannot be asked"))
     );
-    (view.brokers, view.partitions) = (None, None);
+    (view.reports.brokers, view.reports.partitions) = (None, None);
     let text = lines(&view).join("\n");
     assert!(
         text.contains("brokers: unknown") && text.contains("partitions: unknown"),
@@ -141,8 +150,8 @@ fn controller(id: i32, state: &str, responded: bool) -> ControllerView {
 #[test]
 fn unresponsive_controller_is_a_problem() {
     let mut view = status_view(None, &[]);
-    (view.brokers, view.partitions) = (Some(vec![]), None);
-    view.quorum = Some(QuorumView {
+    (view.reports.brokers, view.reports.partitions) = (Some(vec![]), None);
+    view.reports.quorum = Some(QuorumView {
         leader: Some(101),
         term: Some(3),
         controllers: vec![
@@ -151,7 +160,7 @@ fn unresponsive_controller_is_a_problem() {
         ],
         ..QuorumView::default()
     });
-    assert_eq!(view.problems(), ["controller 102: unresponsive for 47 s"]);
+    assert_eq!(problems(&view), ["controller 102: unresponsive for 47 s"]);
     let text = lines(&view).join("\n");
     assert!(text.contains("127.0.0.1:102"), "{text}");
 }
@@ -159,20 +168,20 @@ fn unresponsive_controller_is_a_problem() {
 #[test]
 fn quarantined_controller_is_a_problem_with_its_reason() {
     let mut view = status_view(None, &[]);
-    (view.brokers, view.partitions) = (Some(vec![]), None);
+    (view.reports.brokers, view.reports.partitions) = (Some(vec![]), None);
     let held = ControllerView {
         quarantine: Some("offset 7 cannot be replayed".to_owned()),
         certificate_ends_ms: None,
         ..controller(102, "follower", true)
     };
-    view.quorum = Some(QuorumView {
+    view.reports.quorum = Some(QuorumView {
         leader: Some(101),
         term: Some(3),
         controllers: vec![controller(101, "leader", true), held],
         ..QuorumView::default()
     });
-    let expected = ["controller 102: serves reads only: offset 7 cannot be replayed"];
-    assert_eq!(view.problems(), expected);
+    let expected = ["controller 102 serves reads only: offset 7 cannot be replayed"];
+    assert_eq!(problems(&view), expected);
 }
 
 #[test]
@@ -190,20 +199,20 @@ fn log_directory_with_the_least_free_space_is_shown() {
     let mut view = status_view(None, &[]);
     let mut gone = dir("/c", 0);
     gone.offline = Some("KAFKA_STORAGE_ERROR".to_owned());
-    view.log_dirs = vec![dir("/a", 2 << 30), dir("/b", 0), gone.clone()];
+    view.reports.log_dirs = vec![dir("/a", 2 << 30), dir("/b", 0), gone.clone()];
     let text = lines(&view).join("\n");
     assert!(text.contains("127.0.0.1:9091  1 of 3 offline"), "{text}");
-    view.log_dirs = vec![gone];
+    view.reports.log_dirs = vec![gone];
     let text = lines(&view).join("\n");
     assert!(text.contains("127.0.0.1:9091  offline"), "{text}");
-    view.log_dirs = vec![dir("/a", 2 << 30), dir("/b", 0)];
+    view.reports.log_dirs = vec![dir("/a", 2 << 30), dir("/b", 0)];
     let text = lines(&view).join("\n");
     assert!(text.contains("127.0.0.1:9091  0 B of 4.0 GiB"), "{text}");
     let full = "broker 1: the disk of /b is full: 0 B of 4.0 GiB free";
     assert!(
-        view.problems().contains(&full.to_owned()),
+        problems(&view).contains(&full.to_owned()),
         "{:?}",
-        view.problems()
+        problems(&view)
     );
 }
 
@@ -211,7 +220,7 @@ fn log_directory_with_the_least_free_space_is_shown() {
 #[test]
 fn unresponsive_broker_is_shown_before_it_is_fenced() {
     let mut view = status_view(None, &[]);
-    for broker in view.brokers.iter_mut().flatten() {
+    for broker in view.reports.brokers.iter_mut().flatten() {
         broker.answers = Some(false);
     }
     let text = lines(&view).join("\n");
@@ -226,43 +235,43 @@ fn unresponsive_broker_is_shown_before_it_is_fenced() {
 #[test]
 fn unreachable_controllers_are_not_reported_as_leaderless() {
     let mut view = status_view(None, &[]);
-    (view.brokers, view.partitions) = (Some(vec![]), None);
+    (view.reports.brokers, view.reports.partitions) = (Some(vec![]), None);
     let quorum = |responded| QuorumView {
         leader: None,
         term: None,
         controllers: vec![controller(101, "s", false), controller(102, "s", responded)],
         ..QuorumView::default()
     };
-    view.quorum = Some(quorum(false));
-    assert_eq!(view.problems()[0], "no controller answers");
+    view.reports.quorum = Some(quorum(false));
+    assert!(problems(&view)[0].starts_with("no controller answers, "));
     assert!(lines(&view).contains(&"quorum: no controller answers".to_owned()));
-    view.quorum = Some(quorum(true));
-    assert_eq!(view.problems()[0], "no controller leads");
+    view.reports.quorum = Some(quorum(true));
+    assert!(problems(&view)[0].starts_with("no controller leads, "));
 }
 
 #[test]
 fn offline_log_on_a_leader_is_a_problem() {
     let mut view = status_view(None, &[]);
-    view.unserved = vec![OfflineLogs {
+    view.reports.unserved = vec![OfflineLogs {
         broker: 1,
         partitions: ["orders-0".to_owned()].into(),
     }];
-    let expected = "broker 1: leads orders-0 but has no usable log";
+    let expected = "reads and writes of orders-0 fail, because the leader, broker 1, has no usable log";
     let text = lines(&view).join("\n");
     assert!(text.contains(expected), "{text}");
     assert!(
-        view.problems().iter().any(|item| item.starts_with(expected)),
+        problems(&view).iter().any(|item| item.starts_with(expected)),
         "{:?}",
-        view.problems()
+        problems(&view)
     );
 }
 
 #[test]
 fn healthy_cluster_has_no_problems() {
     let mut view = status_view(None, &[]);
-    view.brokers = Some(vec![]);
-    view.partitions = Some(check_partitions(&[], Some(&BTreeMap::new()), None));
-    assert_eq!(view.problems(), Vec::<String>::new());
+    view.reports.brokers = Some(vec![]);
+    view.reports.partitions = Some(check_partitions(&[], Some(&BTreeMap::new()), None));
+    assert_eq!(problems(&view), Vec::<String>::new());
 }
 
 #[test]

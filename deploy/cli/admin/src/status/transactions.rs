@@ -10,6 +10,7 @@ use cli_client::transactions::hanging::{self, HangingStatus};
 use cli_client::transactions::open::{self, OpenTransaction, OpenTransactions, TopicPartition};
 use cli_io::terminal::table::{or_dash, table};
 use cli_io::terminal::times::format_duration;
+use findings::snapshot::{self, HangingTransaction};
 use host::{Clock as _, OsClock};
 use serde::Serialize;
 use wire::ApiKey;
@@ -135,7 +136,8 @@ fn long_running_or_hanging(
 }
 
 impl BlockingTransaction {
-    const fn is_hanging(&self) -> bool {
+    /// Returns true if no coordinator will end it.
+    pub const fn is_hanging(&self) -> bool {
         matches!(self.ends, TransactionOutcome::Nobody { .. })
     }
 
@@ -153,19 +155,31 @@ impl BlockingTransactionsView {
         (self.unexplained).retain(|item| blocked_from(&item.at) == Some(item.start_offset));
     }
 
-    /// Returns one line per hanging transaction.
-    pub fn problems(&self) -> impl Iterator<Item = String> {
-        self.open
-            .iter()
-            .filter(|item| item.is_hanging())
-            .map(|BlockingTransaction { hold: txn, .. }| {
-                format!(
-                    "{}: a transaction of producer {} is hanging; abort it with `{}`",
-                    txn.at,
-                    txn.producer_id,
-                    abort_command(txn)
-                )
-            })
+    /// Returns the transactions that no coordinator will end.
+    pub fn hanging(&self) -> Vec<HangingTransaction> {
+        let hanging = self.open.iter().filter(|item| item.is_hanging());
+        let convert = |BlockingTransaction { hold, .. }: &BlockingTransaction| HangingTransaction {
+            topic: hold.at.topic.clone(),
+            partition: hold.at.partition,
+            producer_id: hold.producer_id,
+            start_offset: hold.start_offset,
+            last_written_ms: hold.last_written_ms,
+            abort_command: abort_command(hold),
+        };
+        hanging.map(convert).collect()
+    }
+
+    /// Returns the others, as the rules take them.
+    pub fn ending(&self) -> Vec<snapshot::OpenTransaction> {
+        let ending = self.open.iter().filter(|item| !item.is_hanging());
+        let convert = |item: &BlockingTransaction| snapshot::OpenTransaction {
+            topic: item.hold.at.topic.clone(),
+            partition: item.hold.at.partition,
+            start_offset: item.hold.start_offset,
+            since_ms: item.since_ms,
+            ends: item.ends.describe(self.seen_ms),
+        };
+        ending.map(convert).collect()
     }
 
     /// Returns the text lines, or none if nothing is blocked.
@@ -207,7 +221,6 @@ impl BlockingTransactionsView {
         let rest =
             self.open.len().saturating_sub(SHOWN_MAX) + self.unexplained.len().saturating_sub(SHOWN_MAX);
         lines.extend((rest > 0).then(|| format!("and {rest} more; --json shows all")));
-        lines.extend(self.problems().take(SHOWN_MAX));
         if lines.is_empty() {
             return lines;
         }
@@ -260,7 +273,7 @@ mod tests {
                  timeout at 1970-01-01T00:01:01Z (in 55 s)",
             ]
         );
-        assert_eq!(view.problems().count(), 0);
+        assert_eq!(view.hanging().len(), 0);
     }
 
     #[test]
@@ -283,13 +296,11 @@ mod tests {
             vec![(open_txn(5), HangingStatus::Undetermined("moving".to_owned()))],
             900_000,
         );
-        assert_eq!((unsure.open.len(), unsure.problems().count()), (1, 0));
+        assert_eq!((unsure.open.len(), unsure.hanging().len()), (1, 0));
+        let view = seen(vec![(open_txn(5), HangingStatus::Hanging(None))], 2000);
         assert_eq!(
-            Vec::from_iter(seen(vec![(open_txn(5), HangingStatus::Hanging(None))], 2000).problems()),
-            [
-                "orders-0: a transaction of producer 7 is hanging; abort it with `millrace transaction \
-                 abort --topic orders --partition 0 --start-offset 5 --execute`"
-            ]
+            Vec::from_iter(view.hanging().into_iter().map(|hanging| hanging.abort_command)),
+            ["millrace transaction abort --topic orders --partition 0 --start-offset 5 --execute"]
         );
     }
 }

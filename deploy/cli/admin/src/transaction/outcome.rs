@@ -66,7 +66,7 @@ impl TransactionOutcome {
                 "when its markers are written: it is {}",
                 if *committed { "committed" } else { "aborted" }
             ),
-            Self::Nobody { .. } => "never: the transaction is hanging".to_owned(),
+            Self::Nobody { .. } => "only when an operator aborts it: the transaction is hanging".to_owned(),
             Self::Unknown { why: reason } => format!("in an unknown way: {reason}"),
         }
     }

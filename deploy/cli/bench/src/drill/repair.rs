@@ -7,10 +7,11 @@ use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe;
 use cli_client::diskless::diskless_topics;
 use cli_client::options::ControllerArgs;
-use cli_client::quorum_status::{self, BalancerView};
+use cli_client::quorum_status;
 use cli_client::retry::Retry;
 use cli_io::error::CliError;
 use cli_io::terminal::table::pluralize;
+use findings::snapshot::BalancerView;
 use metadata::balancer::{BalancerMode, Goal};
 
 use super::health::HealthyCluster;

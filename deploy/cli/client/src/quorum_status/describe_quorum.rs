@@ -4,10 +4,9 @@ use std::time::Duration;
 
 use cli_io::address::Address;
 use cli_io::error::{CliError, ClientError};
+use findings::snapshot::{ControllerView, LEADER, QuorumView, unresponsive_state};
 use wire::messages::describe_quorum::{Node, ResponsePartitionData};
 
-use super::remedy::quorum_remedy;
-use super::view::{ControllerView, LEADER, QuorumView, unresponsive_state};
 use crate::client::Client;
 use crate::retry::Retry;
 use crate::voters;
@@ -84,16 +83,14 @@ pub fn from_describe_quorum(
             ..ControllerView::default()
         }
     });
-    let mut view = QuorumView {
+    QuorumView {
         cluster_id: cluster_id.map(str::to_owned),
         leader: Some(log.leader_id).filter(|id| *id >= 0),
         term: u64::try_from(log.leader_epoch).ok(),
         controllers: controllers.collect(),
         committed_end: Some(log.high_watermark),
         ..QuorumView::default()
-    };
-    view.next = quorum_remedy(&view);
-    view
+    }
 }
 
 /// Returns a node's first listener, which is available from version 2.

@@ -3,16 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_io::address::Address;
+use findings::snapshot::{ControllerView, LEADER, QuorumView, RejectedBroker, unresponsive_state};
 use grpc::v1::{ObserverStatus, StatusReply, VoterStatus};
 
-use super::balancer::BalancerView;
-use super::restarts::RestartView;
-use super::view::{ControllerView, LEADER, QuorumView, RejectedBroker, unresponsive_state};
 use crate::controller_set::{AddressSource, ControllerSet};
 use crate::controllers::is_uninitialized;
-use crate::node_report::NodeView;
 
-/// Returns the view without a remedy.
+/// Returns the view.
 pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
     let replies = || set.replies().map(|(_, reply)| reply);
     let term = replies().map(|reply| reply.term).max();
@@ -41,7 +38,6 @@ pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
         .map(|broker| (broker.id, broker.reason.clone()))
         .collect();
     QuorumView {
-        cluster_id: (newest.map(|reply| reply.cluster_id.clone())).filter(|id| !id.is_empty()),
         leader: leader.map(|leader| leader.id),
         term,
         controllers,
@@ -52,25 +48,14 @@ pub fn merge_statuses(set: &ControllerSet) -> QuorumView {
             .into_iter()
             .map(|(id, reason)| RejectedBroker { id, reason }))
         .collect(),
-        next: None,
         is_ambiguous: set.is_ambiguous,
         is_rejected: set.is_rejected(),
         committed_end: leader.map(|leader| leader.committed_end),
-        restarts: leader
-            .iter()
-            .flat_map(|leader| &leader.restarts)
-            .map(RestartView::new)
+        findings: replies()
+            .flat_map(|reply| reply.findings.clone())
+            .map(Into::into)
             .collect(),
-        stalls: leader
-            .iter()
-            .flat_map(|leader| &leader.stalls)
-            .map(|stall| stall.clone().into())
-            .collect(),
-        balancer: leader
-            .and_then(|leader| leader.balancer.clone())
-            .map(BalancerView::new),
-        maintenance_brokers: newest.map_or_else(Vec::new, |reply| reply.maintenance_brokers.clone()),
-        cordoned_brokers: newest.map_or_else(Vec::new, |reply| reply.cordoned_brokers.clone()),
+        ..newest.map(StatusReply::quorum_view).unwrap_or_default()
     }
 }
 
@@ -128,21 +113,13 @@ impl<'a> Statuses<'a> {
     fn reported(&self, address: &Address, reply: &StatusReply) -> ControllerView {
         let is_deposed = reply.role == LEADER && self.leader.is_none_or(|leader| leader.id != reply.id);
         ControllerView {
-            id: Some(reply.id),
             address: Some(address.to_string()),
             state: if is_deposed {
                 format!("{LEADER} (deposed or without a quorum)")
             } else {
                 reply.role.clone()
             },
-            answers: true,
-            log_end: Some(reply.applied_end),
-            quarantine: reply.quarantine.clone(),
-            certificate_ends_ms: reply.certificate_end_ms,
-            security_settings: reply.security_settings.clone().map(Into::into),
-            node: (reply.node.clone()).map(|node| NodeView::new(node, self.set.round_trip.as_ref())),
-            release: Some(reply.release.clone()).filter(|release| !release.is_empty()),
-            ..ControllerView::default()
+            ..reply.controller_view(self.set.round_trip.as_ref())
         }
     }
 

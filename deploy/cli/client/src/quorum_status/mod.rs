@@ -1,23 +1,18 @@
-//! The state of the controller quorum, its problems and their remedy, for `status` and `explain`.
+//! Queries the state of the controller quorum.
 
-mod balancer;
 mod describe_quorum;
 mod merge;
-mod remedy;
-mod restarts;
 #[cfg(test)]
 mod tests;
-mod view;
 
 use std::time::Duration;
+
+use findings::snapshot::QuorumView;
 
 use super::controller_set::ControllerSet;
 use super::retry::Retry;
 
-pub use balancer::{BalancerView, MoveView, UnmetGoalView};
 pub use describe_quorum::via_broker;
-pub use remedy::controller_remedy;
-pub use view::{ControllerView, QuorumView, RejectedBroker};
 
 /// The time for a new leader to get a response from all followers, before one is reported as unresponsive.
 const NEW_LEADER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -25,9 +20,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Merges the responses of the controllers into one view.
 pub fn summarize(controllers: &ControllerSet) -> QuorumView {
-    let mut view = merge::merge_statuses(controllers);
-    view.next = remedy::quorum_remedy(&view);
-    view
+    merge::merge_statuses(controllers)
 }
 
 /// Repeats `query` for a short time while the leader may have just been elected.

@@ -1,13 +1,28 @@
 //! Tests of how the responses of controllers become a view, its problems and a remedy.
 
 use cli_io::address::Address;
+use findings::Finding;
+use findings::rules::of_quorum;
+use findings::snapshot::QuorumView;
 use grpc::v1::{ControllerAddress, ObserverStatus, RejectedBroker, StatusReply, VoterStatus};
 use wire::messages::describe_quorum::{Listener, Node, ReplicaState, ResponsePartitionData};
 
 use super::describe_quorum::{from_describe_quorum, new_leader_retry};
-use super::{QuorumView, controller_remedy, summarize};
+use super::summarize;
 use crate::controller_set::{AddressSource, ClusterIdentity, ControllerSet};
 use crate::controllers::StatusResponses;
+
+/// Returns the steps of all findings.
+fn advice(view: &QuorumView) -> String {
+    Vec::from_iter(of_quorum(view).iter().filter_map(Finding::advice)).join("\n")
+}
+
+fn problems(view: &QuorumView) -> Vec<String> {
+    of_quorum(view)
+        .into_iter()
+        .map(|finding| finding.summary)
+        .collect()
+}
 
 fn merge_statuses(responses: StatusResponses) -> QuorumView {
     view_for(responses, None)
@@ -266,7 +281,7 @@ fn unrelated_clusters_are_told_apart_only_by_a_broker() {
     ]);
     let alone = merge_statuses(responses.clone());
     assert_eq!((alone.leader, alone.foreign.len()), (None, 2));
-    assert!(alone.next.unwrap().contains("--bootstrap"));
+    assert!(advice(&alone).contains("--bootstrap"));
 
     let broker = ClusterIdentity {
         cluster_id: "ours".to_owned(),
@@ -280,19 +295,19 @@ fn restore_is_the_remedy_if_only_another_cluster_responds() {
     let responses = responding([member(1, "leader", ("theirs", None), &[1])]);
     let view = view_for(responses, Some(&ClusterIdentity::from_cluster_id("ours")));
     assert_eq!(view.leader_text(), "no controller of this cluster answers");
-    assert!(view.next.unwrap().contains("`millrace metadata restore FILE`"));
+    assert!(advice(&view).contains("`millrace metadata restore FILE --controllers "));
 }
 
 #[test]
 fn remedy_without_a_leader_depends_on_who_has_data() {
     let intact = |id| member(id, "candidate", OURS, &[1, 2, 3, 4, 5]);
-    let next = |replies: Vec<StatusReply>| merge_statuses(responding(replies)).next.unwrap();
+    let next = |replies: Vec<StatusReply>| advice(&merge_statuses(responding(replies)));
 
     let electing = next(vec![intact(1), intact(2), intact(3), empty(4), empty(5)]);
     assert!(electing.contains("wait for the election") && !electing.contains("recover"));
     let stopped = next(vec![intact(1), intact(2), empty(4)]);
     assert!(
-        stopped.starts_with("start controllers 3,5. If a majority"),
+        stopped.starts_with("start controllers 3,5; if a majority"),
         "{stopped}"
     );
     let lost = next(vec![empty(1), intact(2), empty(3), intact(4), empty(5)]);
@@ -311,7 +326,7 @@ fn voter_that_responds_but_not_to_the_leader_is_a_problem() {
     leader.voters[1].last_fetch_ms = Some(8_000);
     let view = merge_statuses(responding([leader, member(2, "candidate", OURS, &[1, 2, 3])]));
     assert_eq!(
-        view.controller_problems(),
+        problems(&view),
         ["controller 2: running, but to the leader unresponsive for 8 s"]
     );
 }
@@ -336,12 +351,7 @@ fn stopped_observer_is_listed_but_is_not_a_problem() {
         .map(|observer| (observer.id, observer.state.as_str()))
         .collect();
     assert_eq!(states, [(Some(4), "observer, unresponsive for 30 s")]);
-    assert_eq!((view.controller_problems(), &view.next), (vec![], &None));
-    assert!(
-        !controller_remedy(&view, &view.observers[0])
-            .unwrap()
-            .contains("remove")
-    );
+    assert_eq!(of_quorum(&view), []);
 }
 
 #[test]
@@ -352,7 +362,7 @@ fn warnings_of_any_controller_are_problems_and_appear_once() {
     };
     let leader = member(1, "leader", OURS, &[1, 2, 3]);
     let view = merge_statuses(responding([leader, warned(2, "follower"), warned(3, "follower")]));
-    assert_eq!(view.controller_problems(), ["two processes use node.id 3"]);
+    assert_eq!(problems(&view), ["two processes use node.id 3"]);
 }
 
 #[test]

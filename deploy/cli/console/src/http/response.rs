@@ -14,7 +14,7 @@ pub fn for_session(page: &Page, console: &Console, session: &Session) -> Respons
     let cluster_id = status
         .value
         .as_ref()
-        .and_then(|status| status.cluster_id.clone())
+        .and_then(|status| status.reports.cluster_id.clone())
         .unwrap_or_default();
     let session_info = SessionInfo {
         user: session

@@ -2,12 +2,8 @@
 
 use std::time::Duration;
 
-use cli_admin::cluster::check::report::CheckReport;
-use cli_admin::cluster::check::{Inputs, assess};
-use cli_client::describe::BrokerView;
-use cli_client::quorum_status::QuorumView;
-use host::{Clock as _, OsClock};
-use metadata::image::Image;
+use cli_admin::cluster::check::CheckReport;
+use cli_admin::status::view::StatusView;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
@@ -17,8 +13,6 @@ use super::state::{ClusterState, Monitor, Sampled};
 const INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
-type OwnedInputs = (Image, Vec<BrokerView>, QuorumView);
-
 /// Keeps `latest` current, forever.
 pub async fn run(monitor: &Monitor, latest: &Mutex<Sampled<CheckReport>>) {
     loop {
@@ -27,14 +21,13 @@ pub async fn run(monitor: &Monitor, latest: &Mutex<Sampled<CheckReport>>) {
         match inputs {
             None => {}
             Some(Err(reason)) => latest.lock().update(Err(reason)),
-            Some(Ok((image, brokers, quorum))) => {
+            Some(Ok(status)) => {
                 let check = move || {
-                    assess(&Inputs {
-                        image: &image,
-                        brokers: &brokers,
-                        quorum: &quorum,
-                        now_ms: OsClock::new().wall().0,
-                    })
+                    let snapshot = status.snapshot();
+                    CheckReport::new(
+                        &snapshot,
+                        snapshot.metadata.expect("the inputs have the metadata").image,
+                    )
                 };
                 let report = task::run_blocking(check).await;
                 latest.lock().update(Ok::<_, String>(report));
@@ -45,14 +38,18 @@ pub async fn run(monitor: &Monitor, latest: &Mutex<Sampled<CheckReport>>) {
 }
 
 /// Returns `None` while the first queries are running.
-fn current_inputs(state: &ClusterState) -> Option<Result<OwnedInputs, String>> {
+fn current_inputs(state: &ClusterState) -> Option<Result<StatusView, String>> {
     if let Some(error) = state.metadata.error.as_ref().or(state.status.error.as_ref()) {
         return Some(Err(error.clone()));
     }
-    let image = state.image()?.clone();
+    let metadata = state.metadata.value.as_ref()?;
     let status = state.status.value.as_ref()?;
-    Some(match &status.quorum {
-        Some(quorum) => Ok((image, status.brokers.clone().unwrap_or_default(), quorum.clone())),
-        None => Err("the state of the controllers is unknown".to_owned()),
-    })
+    if status.reports.quorum.is_none() {
+        return Some(Err("the state of the controllers is unknown".to_owned()));
+    }
+    // Copying the history would hold the lock for long, and only the brokers' events choose a step.
+    Some(Ok(StatusView {
+        history: Some((metadata.image.clone(), metadata.events.of_brokers())),
+        ..status.clone()
+    }))
 }

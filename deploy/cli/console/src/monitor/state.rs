@@ -1,5 +1,8 @@
 //! What the console knows about the cluster. The monitor's tasks write it, and the pages only read it.
 
+use findings::Snapshot;
+use findings::snapshot::{Metadata, Reports};
+use host::{Clock as _, OsClock};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,7 +22,7 @@ use cli_io::address::Address;
 use metadata::image::Image;
 use metadata::record::ConfigResource;
 use metadata::security::{Acls, Authorizer, QuotaEntity};
-use metadata_history::explain::EventIndex;
+use metadata_history::events::EventIndex;
 use metadata_history::history::Step;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -130,6 +133,26 @@ pub struct ClusterState {
 }
 
 impl ClusterState {
+    /// Passes the current state to the rules of `findings`. What is out of date is left out.
+    pub fn with_snapshot<T>(&self, apply: impl FnOnce(&Snapshot<'_>) -> T) -> T {
+        let unreachable = Reports {
+            broker_error: self.status.error.clone(),
+            ..Reports::default()
+        };
+        let metadata = self.metadata.current().map(|metadata| Metadata {
+            image: &metadata.image,
+            events: &metadata.events,
+        });
+        apply(&Snapshot {
+            reports: self
+                .status
+                .current()
+                .map_or(&unreachable, |status| &status.reports),
+            metadata,
+            now_ms: OsClock::new().wall().0,
+        })
+    }
+
     /// Returns the latest metadata, even if no controller serves it now.
     pub fn image(&self) -> Option<&Image> {
         self.metadata.value.as_ref().map(|metadata| &metadata.image)

@@ -1,11 +1,12 @@
 //! Repeats the queries of `millrace status`, and those for the sizes of the topics, the mirrors and the security settings.
 
+use cli_admin::status::view::StatusView;
 use std::time::Duration;
 
 use cli_admin::acl::authorizer_config;
 use cli_admin::config::get;
 use cli_admin::config::target::ConfigTarget;
-use cli_admin::status::gather::collect_unexplained;
+use cli_admin::status::gather::collect_reports;
 use cli_client::fan_out::BrokerFanOut;
 use cli_client::timeout::timeout;
 use cli_client::{Cluster, acls, mirrors, policies, quotas, sizes, users};
@@ -25,16 +26,16 @@ const DEFAULTS_INTERVAL: Duration = Duration::from_mins(1);
 /// Collects the status forever.
 pub async fn collect_status(monitor: &Monitor) {
     loop {
-        let status = match collect_unexplained(&monitor.brokers(), &monitor.controllers).await {
+        let status = match collect_reports(&monitor.brokers(), &monitor.controllers).await {
             Err(_) if !monitor.all_controllers().is_empty() => {
-                collect_unexplained(&monitor.brokers(), &monitor.all_controllers()).await
+                collect_reports(&monitor.brokers(), &monitor.all_controllers()).await
             }
             status => status,
         };
         {
             let mut state = monitor.state.lock();
             if let Ok(status) = &status
-                && let Some(brokers) = &status.brokers
+                && let Some(brokers) = &status.reports.brokers
                 && status.broker_responded
             {
                 state.broker_addresses = brokers
@@ -42,7 +43,11 @@ pub async fn collect_status(monitor: &Monitor) {
                     .filter_map(|broker| broker.endpoint.parse().ok())
                     .collect();
             }
-            state.status.update(status);
+            // The follower has the metadata.
+            state.status.update(status.map(|status| StatusView {
+                history: None,
+                ..status
+            }));
         }
         pause(monitor.interval, &monitor.status_changed).await;
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use cli_admin::config::get::{self, ConfigEntryView};
 use cli_admin::config::target::ConfigTarget;
 use cli_client::Cluster;
-use cli_io::terminal::origin::OriginView;
 use config::{Scope, catalogue};
+use findings::OriginView;
 use metadata::record::ConfigResource;
 use metadata::security::{Operation, ResourceType};
 use metadata_history::history::Origin;
@@ -22,7 +22,7 @@ use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, notice};
 use crate::ui::table::Table;
 
-const QUERY_TIMEOUT: Duration = Duration::from_secs(5);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Shows the resource of the parameter `target`, which is named as in `millrace config get`.
 pub async fn show(request: &PageRequest) -> Result<Page, PageError> {

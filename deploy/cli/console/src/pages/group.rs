@@ -1,12 +1,13 @@
 //! One group: why it is stuck, its lag over time, its members and its partitions.
 
+use super::group_state::group_findings;
 use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use cli_admin::group::members::MemberView;
 use cli_client::groups::{GroupDescription, PartitionSet, format_partitions};
 
-use super::findings::diagnosis;
+use super::findings::{list, to_diagnosis};
 use super::group_state::explain;
 use super::lag::{self, visible_lag};
 use crate::monitor::groups::GroupState;
@@ -57,6 +58,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         badge(Tone::Neutral, group.description.kind()),
     ]);
     let why = Card::new("why", "State").link("Configuration", Href::config(format!("group:{name}")));
+    let state = Markup::of(&to_diagnosis(&explain(&view, group, &partitions), &view.access));
     Ok(Page {
         badges,
         ..Page::live("/groups", name)
@@ -67,7 +69,11 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         Href::new("/change/delete-group").with("group", name),
     )
     .with([
-        why.around([diagnosis(&explain(&view, group, &partitions), &view.access)]),
+        why.around(
+            list(&view, group_findings(&view, name))
+                .into_iter()
+                .chain([state]),
+        ),
         totals,
         lag_chart(&view, group),
         members(&view, group, request),

@@ -1,13 +1,13 @@
 //! Explains why a group does not make progress.
 
-use cli_admin::explain::explain_coordinator;
-use cli_admin::explain::group::{add_description, add_share_partitions, finding};
-use cli_client::coordinator::OFFSETS_TOPIC;
+use cli_admin::explain::group::{add_description, add_share_partitions};
+use cli_client::coordinator::{OFFSETS_TOPIC, partition_for};
 use cli_client::end_offsets::TopicPartition;
 use cli_client::groups::GroupDescription;
 use cli_client::streams_groups;
 use cli_io::terminal::times::format_duration;
-use metadata_history::explain::{Explanation, Health};
+use findings::explain::{Explanation, Health};
+use findings::{Fact, Finding, Focus};
 
 use super::lag::visible_partitions;
 use super::transactions;
@@ -32,41 +32,27 @@ pub fn is_stuck(view: &ClusterView<'_>, group: &GroupState) -> bool {
     group.has_problem && (group.is_rebalance_stuck || visible_partitions(view, group).any(is_partition_stuck))
 }
 
-/// Combines `millrace explain group` with what only the samples show.
-pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupPartition]) -> Explanation {
-    let name = group.description.name();
-    let coordinator = view
+/// Returns the findings that concern a group, such as those of its coordinator.
+pub fn group_findings(view: &ClusterView<'_>, name: &str) -> Vec<Finding> {
+    let offsets = view
         .state
-        .metadata
-        .value
-        .as_ref()
-        .and_then(|metadata| explain_coordinator(&metadata.image, &metadata.events, name).ok());
-    let mut explanation = Explanation {
-        health: Health::Healthy,
-        state: finding(String::new()),
-        causes: Vec::new(),
-        next_step: None,
-    };
-    if let Some(mut problem) = coordinator.filter(|explanation| explanation.health != Health::Healthy) {
-        if !view.access.sees_topic(OFFSETS_TOPIC) {
-            problem.causes = Vec::new();
-            problem.next_step = None;
-        }
-        if problem.health > Health::Degraded {
-            return problem;
-        }
+        .image()
+        .and_then(|image| image.topic_by_name(OFFSETS_TOPIC));
+    match offsets.and_then(|topic| topic.partitions.len().try_into().ok()) {
+        Some(count) => super::findings::current(view, Focus::Group(name, partition_for(name, count))),
+        None => Vec::new(),
     }
+}
+
+/// Describes a group as `millrace explain group` does, and adds what only the samples show.
+pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupPartition]) -> Explanation {
     if group.coordinator.is_none() {
-        let state =
-            finding("the coordinator does not respond, so this is the group's last known state".to_owned());
-        return Explanation {
-            health: Health::Down,
-            state,
-            ..explanation
-        };
+        let state = Fact::new("the coordinator does not respond, so this is the group's last known state");
+        return Explanation::new(Health::Down, state);
     }
+    let mut explanation = Explanation::new(Health::Healthy, Fact::new(""));
     add_description(&mut explanation, &group.description);
-    explanation.state = explanation.causes.remove(0);
+    explanation.state = explanation.facts.remove(0);
 
     if let GroupDescription::Share(described) = &group.description {
         let visible = group
@@ -75,20 +61,20 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
             .filter(|partition| view.access.sees_topic(&partition.topic));
         add_share_partitions(&mut explanation, described, &Vec::from_iter(visible.cloned()));
     } else if has_hidden_topics(view, group) {
-        explanation.causes.clear();
+        explanation.facts.clear();
     }
     let has_lag = partitions.iter().any(|partition| partition.has_lag());
     if group.members.is_empty() && !has_lag {
-        explanation.next_step = None;
+        explanation.hint = None;
     }
     let problems = partitions
         .iter()
         .filter_map(|partition| describe_problem(view, partition));
     for (cause, next_step) in problems.take(CAUSES_MAX) {
-        explanation.causes.push(finding(cause));
-        explanation.next_step.get_or_insert_with(|| next_step.to_owned());
+        explanation.facts.push(Fact::new(cause));
+        explanation.hint.get_or_insert_with(|| next_step.to_owned());
     }
-    if explanation.next_step.is_some() {
+    if explanation.hint.is_some() {
         explanation.health = Health::Degraded;
     }
     explanation

@@ -1,13 +1,12 @@
 //! What the next failure would cost, and the standing risks.
 
-use cli_admin::cluster::check::report::Finding;
 use metadata::security::Operation;
 
-use super::findings::freshness;
+use super::findings::{freshness, list};
 use crate::request::PageRequest;
-use crate::ui::markup::{Markup, Tone, prose};
+use crate::ui::markup::Tone;
 use crate::ui::page::{Page, PageError};
-use crate::ui::panels::{Card, Diagnosis, Fact, banner, notice};
+use crate::ui::panels::{Card, banner, notice};
 
 /// Shows what `millrace cluster check` shows.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
@@ -32,25 +31,9 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         (Tone::Warning, "Not everything could be checked")
     };
     let unknown = (report.unknown.iter()).map(|line| notice(Tone::Warning, &format!("Unknown: {line}")));
-    let (listed, rest) = report.listed();
-    let more = format!("And {rest} more of these kinds. `millrace cluster check --json` lists them.");
-    let mut findings = Vec::from_iter(listed.into_iter().map(diagnosis));
-    findings.extend((rest > 0).then(|| notice(Tone::Neutral, &more)));
+    let findings = list(&view, report.all_findings());
     Ok(page
         .with([banner(tone, title, &report.scope())])
         .with(unknown)
         .with((!findings.is_empty()).then(|| Card::new("findings", "Findings").around(findings))))
-}
-
-fn diagnosis(finding: &Finding) -> Markup {
-    let fact = |text: &String| Fact {
-        text: prose(text),
-        since: None,
-    };
-    Markup::of(&Diagnosis {
-        tone: Tone::Warning,
-        state: fact(&finding.summary),
-        causes: finding.details.iter().map(fact).collect(),
-        next_step: Some(prose(&finding.fixes.join("; "))),
-    })
 }

@@ -22,7 +22,7 @@ use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, banner, columns, command, notice};
 use crate::ui::table::Table;
 
-const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+const QUERY_TIMEOUT: Duration = Duration::from_secs(15);
 const RESOURCE_TYPES: [ResourceType; 4] = [
     ResourceType::Topic,
     ResourceType::Group,

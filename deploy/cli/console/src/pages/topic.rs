@@ -3,14 +3,12 @@
 use std::sync::Arc;
 
 use axum::http::StatusCode;
-use cli_admin::explain::tiering::{self, Subject};
-use cli_admin::explain::{mirrors, reasons};
 use cli_client::describe::{PartitionView, TopicView};
 use cli_client::slow_producers;
 use cli_io::terminal::table::{format_bytes, format_ids};
-use metadata_history::explain::{self, Health};
+use findings::Focus;
 
-use super::findings::{diagnosis, freshness, points};
+use super::findings::{current, freshness, list, points};
 use super::lag::{GroupLag, group_row, group_table, visible_groups};
 use super::topics;
 use crate::monitor::groups::LagSummary;
@@ -129,23 +127,8 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
 }
 
 fn problem(view: &ClusterView<'_>, name: &str) -> Option<Markup> {
-    let metadata = view.state.metadata.value.as_ref()?;
-    let mut explanation = explain::topic(&metadata.image, &metadata.events, name);
-    reasons::keep_own_elections(&mut explanation, name, None);
-    if let Some(brokers) = view
-        .state
-        .status
-        .current()
-        .and_then(|status| status.brokers.as_ref())
-        && view.access.sees_cluster()
-    {
-        let subject = Subject::Topic(name.to_owned(), None);
-        cli_admin::explain::coordinators::add_problems(&mut explanation, brokers, &subject);
-        tiering::add_problems(&mut explanation, brokers, &metadata.image, &subject);
-        mirrors::add_findings(&mut explanation, brokers, &metadata.image, &subject);
-    }
-    (explanation.health != Health::Healthy)
-        .then(|| Card::new("problems", "Why").around([diagnosis(&explanation, &view.access)]))
+    let blocks = list(view, current(view, Focus::Topic(name, None)));
+    (!blocks.is_empty()).then(|| Card::new("problems", "Why").around(blocks))
 }
 
 fn slow_producers(view: &ClusterView<'_>, topic: &str) -> Vec<Markup> {
@@ -153,7 +136,7 @@ fn slow_producers(view: &ClusterView<'_>, topic: &str) -> Vec<Markup> {
         return Vec::new();
     }
     let status = view.state.status.current();
-    let brokers = status.iter().flat_map(|status| status.brokers.iter().flatten());
+    let brokers = status.iter().flat_map(|status| status.reports.brokers());
     let mut producers: Vec<_> = brokers
         .flat_map(|broker| &broker.slow_producers)
         .filter(|producer| producer.topic == topic)

@@ -4,7 +4,7 @@ use std::fmt;
 
 use askama::Template;
 use cli_io::terminal::escape_control;
-use metadata_history::explain::Health;
+use findings::explain::Health;
 
 use super::href::Href;
 

@@ -133,7 +133,25 @@ pub struct Diagnosis {
     pub tone: Tone,
     pub state: Fact,
     pub causes: Vec<Fact>,
-    pub next_step: Option<Markup>,
+    /// The code of a finding.
+    pub code: Option<&'static str>,
+    pub steps: Vec<Markup>,
+    /// The label of every step but the first.
+    pub further_step: &'static str,
+}
+
+impl Diagnosis {
+    /// Creates one without causes and steps.
+    pub const fn new(tone: Tone, state: Fact) -> Self {
+        Self {
+            tone,
+            state,
+            causes: Vec::new(),
+            code: None,
+            steps: Vec::new(),
+            further_step: "Or",
+        }
+    }
 }
 
 /// A statement, and the link to the metadata change that made it true.

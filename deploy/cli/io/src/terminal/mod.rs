@@ -5,23 +5,22 @@
 //! the end of every command. A command that other processes depend on never blocks on its reader, see
 //! [`set_non_blocking`].
 
-mod escape;
 pub mod interrupt;
-pub mod list;
-pub mod origin;
 pub mod progress;
 pub mod table;
-pub mod times;
 
 use std::io::{self, ErrorKind, IsTerminal as _, Write};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::Serialize;
+use text::escape::escape_json;
 
 use crate::error::CliError;
 
-pub use escape::{escape_control, shell_operand, shell_option, shell_path, shell_quote};
+pub use text::escape::escape_control;
+pub use text::shell::{shell_operand, shell_option, shell_path, shell_quote};
+pub use text::{list, times};
 
 /// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -79,7 +78,7 @@ pub fn eprint(line: &str) {
 
 /// Prints an error to standard error as one line of JSON.
 pub fn eprint_json(value: &serde_json::Value) {
-    eprint_verbatim(&escape::escape_json(&value.to_string()));
+    eprint_verbatim(&escape_json(&value.to_string()));
 }
 
 fn eprint_verbatim(line: &str) {
@@ -93,12 +92,12 @@ fn eprint_verbatim(line: &str) {
 pub fn print_json(value: &impl Serialize) {
     let text = serde_json::to_string_pretty(value)
         .expect("the output must serialize to JSON, because it contains only strings, numbers and lists");
-    print_verbatim(&escape::escape_json(&text));
+    print_verbatim(&escape_json(&text));
 }
 
 /// Prints a value as one line of JSON, for commands that print a stream of them.
 pub fn print_json_line(value: &serde_json::Value) {
-    print_verbatim(&escape::escape_json(&value.to_string()));
+    print_verbatim(&escape_json(&value.to_string()));
 }
 
 /// Prints a result as JSON, or as these lines of text.

@@ -46,6 +46,18 @@ async fn unknown_names_fail_with_a_next_step() {
 }
 
 #[tokio::test]
+async fn an_advised_command_repeats_the_typed_address() {
+    let broker = FakeBroker::serving(crate::TOPICS).await;
+
+    let refused = broker
+        .command(&["topic", "delete", "gone", "-b", &broker.address])
+        .await;
+
+    let advised = format!("`millrace topic list --bootstrap {}`", broker.address);
+    assert!(err(&refused).contains(&advised), "{}", err(&refused));
+}
+
+#[tokio::test]
 async fn unknown_broker_key_is_stored_with_a_warning() {
     const APIS: &[ApiKey] = &[
         ApiKey::ApiVersions,

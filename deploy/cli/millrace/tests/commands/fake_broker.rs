@@ -87,8 +87,8 @@ impl FakeBroker {
         let mut command = Command::new(env!("CARGO_BIN_EXE_millrace"));
         command
             .args(line)
-            .args(["--bootstrap", &self.address])
             .env_clear()
+            .env("MILLRACE_BOOTSTRAP", &self.address)
             .output()
             .await
             .unwrap()

@@ -205,7 +205,7 @@ async fn status_reports_what_it_could_not_query() {
         "fenced",
         "without a leader 1",
         "under min.insync.replicas unknown",
-        "orders-1: broker 2 is eligible to become the leader; check again in a moment",
+        "orders-1 has no leader, because the election has not taken place yet [partition-leaderless]",
     ] {
         assert!(text.contains(part), "{part} in {text}");
     }
@@ -216,7 +216,7 @@ async fn status_reports_what_it_could_not_query() {
         serde_json::Value::Null
     );
     assert!(
-        err(&checked).contains("1 partition without a leader"),
+        err(&checked).contains("orders-1 has no leader"),
         "{}",
         err(&checked)
     );

@@ -254,6 +254,6 @@ async fn status_shows_certificate_expiry_and_check_warns_early() {
     let line = ["status", "--check", "--bootstrap", &late.address];
     let (code, reason) = client.run_failing(&line).await;
     assert_eq!(code, Some(1));
-    let expected = "the certificate of CN=late (broker 1) expires in 11 days: replace it";
+    let expected = "the certificate of CN=late (broker 1) expires in 11 days; next: replace it";
     assert!(reason.contains(expected), "{reason}");
 }

@@ -186,8 +186,8 @@ async fn produce_timeout_on_too_few_replicas_names_the_missing_broker() {
     let mut producer = Command::new(env!("CARGO_BIN_EXE_millrace"));
     producer
         .args(line)
-        .args(["--bootstrap", &broker.address])
         .env_clear()
+        .env("MILLRACE_BOOTSTRAP", &broker.address)
         .stdin(one_line());
     let output = producer.output().await.unwrap();
     assert_eq!(output.status.code(), Some(1));

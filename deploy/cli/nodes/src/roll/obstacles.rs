@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use cli_client::describe::BrokerView;
+use findings::snapshot::BrokerView;
 use ids::PartitionId;
 use metadata::readiness::{Shortfall, list_partitions};
 use metadata::restart::ClusterNode;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cli_client::connection_config::ConnectionConfig;
-use cli_client::describe::BrokerView;
 use cli_client::metadata_history::{HistoryDepth, MetadataHistory};
 use cli_client::quorum::Quorum;
 use cli_client::{following, takeover};
@@ -12,6 +11,7 @@ use cli_io::error::CliError;
 use config::split_host_port;
 use controller_core::command::VoterHealth;
 use controller_core::restart::safety::{BrokerRestart, quorum_objection};
+use findings::snapshot::BrokerView;
 use grpc::v1::VoterStatus;
 use ids::BrokerId;
 use metadata::image::Image;

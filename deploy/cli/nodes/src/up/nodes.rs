@@ -224,6 +224,7 @@ fn spawn_node(node: &Node, program: &Path) -> std::io::Result<tokio::process::Ch
         .arg(node.config_path())
         // No color codes in a log file.
         .env("NO_COLOR", "1")
+        .env("MILLRACE_SUPERVISOR", "up")
         .stdin(Stdio::null())
         .stdout(append_stdio(log.as_ref())?)
         .stderr(append_stdio(log.as_ref())?)

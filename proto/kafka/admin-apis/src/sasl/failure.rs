@@ -17,6 +17,8 @@ pub struct AuthFailure {
     pub reason: AuthFailureReason,
     /// The user name that the client claimed.
     pub user: Option<String>,
+    /// The client ID of the rejected request, or empty.
+    pub client_id: String,
     /// Empty if the client has not chosen one.
     pub mechanism: &'static str,
 }
@@ -38,6 +40,7 @@ impl AuthFailure {
         AuthFailure {
             response: None,
             user: None,
+            client_id: String::new(),
             mechanism: "",
             reason,
         }
@@ -48,6 +51,7 @@ impl AuthFailure {
         AuthFailure {
             response: response.map(Box::new),
             user: None,
+            client_id: String::new(),
             mechanism: "",
             reason: AuthFailureReason::Rejected(reason, detail),
         }
@@ -85,5 +89,10 @@ pub fn authentication_failed(
         ..Default::default()
     };
     let result = header.and_then(|header| encode(header, header.api_version, &refusal));
-    AuthFailure::rejected(result, "login", reason)
+    AuthFailure {
+        client_id: header
+            .and_then(|header| header.client_id.clone())
+            .unwrap_or_default(),
+        ..AuthFailure::rejected(result, "login", reason)
+    }
 }

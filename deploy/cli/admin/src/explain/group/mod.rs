@@ -19,7 +19,8 @@ use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::list::first_lines;
 use cli_io::terminal::shell_operand;
-use metadata_history::explain::{Explanation, Finding, Health};
+use findings::Fact;
+use findings::explain::{Explanation, Health};
 use serde::Serialize;
 pub use share::is_stalled;
 use wire::messages::share_group_describe::DescribedGroup;
@@ -51,7 +52,7 @@ pub async fn add_state(
     match describe(conn_config, name).await {
         Ok((description, _)) => Some(add_report(explanation, conn_config, name, &description).await),
         Err(reason) => {
-            explanation.causes.push(finding(reason.to_string()));
+            explanation.facts.push(Fact::new(reason.to_string()));
             None
         }
     }
@@ -66,14 +67,12 @@ pub async fn explain_without_controllers(
     name: &str,
 ) -> Result<(Explanation, GroupReport), CliError> {
     let (description, coordinator) = describe(conn_config, name).await?;
-    let mut explanation = Explanation {
-        health: Health::Healthy,
-        state: finding(format!(
+    let mut explanation = Explanation::new(
+        Health::Healthy,
+        Fact::new(format!(
             "group {name} is coordinated by the broker at {coordinator}"
         )),
-        causes: Vec::new(),
-        next_step: None,
-    };
+    );
     let report = add_report(&mut explanation, conn_config, name, &description).await;
     Ok((explanation, report))
 }
@@ -97,10 +96,10 @@ async fn add_report(
     name: &str,
     description: &GroupDescription,
 ) -> GroupReport {
-    let state_index = explanation.causes.len();
+    let state_index = explanation.facts.len();
     let mut report = add_description(explanation, description);
     if description.state() == "Stable" {
-        explanation.causes[state_index].text += &format!(
+        explanation.facts[state_index].text += &format!(
             "; run `millrace group describe {}` to see the lag",
             shell_operand(name)
         );
@@ -120,8 +119,8 @@ async fn add_report(
             Some("run `millrace explain topic __share_group_state`".to_owned()),
         ),
     };
-    explanation.causes.extend(lines.into_iter().map(finding));
-    explanation.next_step = explanation.next_step.take().or(next_step);
+    explanation.facts.extend(lines.into_iter().map(Fact::new));
+    explanation.hint = explanation.hint.take().or(next_step);
     report
 }
 
@@ -132,8 +131,8 @@ pub fn add_share_partitions(
     partitions: &[SharePartition],
 ) {
     let (lines, next_step) = share::explain(group, partitions, SENTENCES_MAX);
-    explanation.causes.extend(lines.into_iter().map(finding));
-    explanation.next_step = explanation.next_step.take().or(next_step);
+    explanation.facts.extend(lines.into_iter().map(Fact::new));
+    explanation.hint = explanation.hint.take().or(next_step);
 }
 
 /// Adds the group's state, and the causes of its rebalance.
@@ -143,9 +142,8 @@ pub fn add_description(explanation: &mut Explanation, description: &GroupDescrip
     let mut lines = vec![state];
     let described = causes.iter().map(sentences::cause);
     lines.extend(first_lines(described, SENTENCES_MAX, "; --json lists all causes"));
-    explanation.causes.extend(lines.into_iter().map(finding));
-    // A problem of the coordinator's partition comes first, because the group cannot rebalance until it is solved.
-    explanation.next_step = (explanation.next_step.take())
+    explanation.facts.extend(lines.into_iter().map(Fact::new));
+    explanation.hint = (explanation.hint.take())
         .or_else(|| causes.iter().find_map(sentences::next_step))
         .or_else(|| default_step.map(str::to_owned));
     GroupReport {
@@ -154,9 +152,4 @@ pub fn add_description(explanation: &mut Explanation, description: &GroupDescrip
         causes,
         partitions: None,
     }
-}
-
-/// Returns a finding that no metadata change has caused.
-pub const fn finding(text: String) -> Finding {
-    Finding { text, origin: None }
 }

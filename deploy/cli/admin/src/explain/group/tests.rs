@@ -43,16 +43,11 @@ fn group(members: Vec<Member>) -> DescribedGroup {
 }
 
 fn explain(description: &GroupDescription) -> (Vec<String>, Option<String>) {
-    let mut explanation = Explanation {
-        health: Health::Healthy,
-        state: finding(String::new()),
-        causes: Vec::new(),
-        next_step: None,
-    };
+    let mut explanation = Explanation::new(Health::Healthy, Fact::new(""));
     add_description(&mut explanation, description);
     (
-        explanation.causes.into_iter().map(|cause| cause.text).collect(),
-        explanation.next_step,
+        explanation.facts.into_iter().map(|cause| cause.text).collect(),
+        explanation.hint,
     )
 }
 

@@ -169,6 +169,7 @@ async fn restore(
     let mut outcome = Ok(());
     if args.execute {
         check_brokers_known(args, &losses)?;
+        check_anything_to_restore(args, &older, &losses)?;
         older.seed(args.timeout, &say).await?;
         if !losses.missing.is_empty() && !args.without_missing_brokers {
             say(&format!(
@@ -222,6 +223,24 @@ fn check_brokers_known(args: &RestoreOptions, losses: &Losses) -> Result<(), Cli
         return Err(CliError::Failed(
             "nothing was changed, because the metadata does not list the brokers to wait for. Name every broker that has its \
              data with --expect-brokers"
+                .to_owned(),
+        ));
+    }
+    Ok(())
+}
+
+/// Empty controllers without a backup have only what the brokers report, and a broker that is down reports nothing.
+fn check_anything_to_restore(
+    args: &RestoreOptions,
+    older: &OlderMetadata,
+    losses: &Losses,
+) -> Result<(), CliError> {
+    let has_brokers =
+        !losses.diverged.is_empty() || !losses.topics.is_empty() || !args.expect_brokers.is_empty();
+    if older.is_empty() && !has_brokers && !args.without_missing_brokers {
+        return Err(CliError::Failed(
+            "nothing was restored, because the controllers have no topics and no broker with data has reported. Start every \
+             broker that has its data, and name them all with --expect-brokers"
                 .to_owned(),
         ));
     }

@@ -46,6 +46,11 @@ struct PendingBackup {
 }
 
 impl OlderMetadata {
+    /// Returns true if there is neither a backup, nor a topic, nor an earlier restore to finish.
+    pub fn is_empty(&self) -> bool {
+        self.backup.is_none() && self.image.topics.is_empty() && self.image.rollback.last.is_none()
+    }
+
     /// Checks that the controllers can take a backup.
     ///
     /// # Errors

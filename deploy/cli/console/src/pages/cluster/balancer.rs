@@ -1,7 +1,7 @@
 //! The overview's card of the balancer: its moves, why it waits, and the goals that it cannot meet.
 
-use cli_client::quorum_status::{MoveView, UnmetGoalView};
 use cli_io::terminal::table::format_bytes;
+use findings::snapshot::{MoveView, UnmetGoalView};
 
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::format;
@@ -12,7 +12,7 @@ use crate::ui::table::Table;
 
 /// Returns `None` while no active controller reports a plan.
 pub fn card(view: &ClusterView<'_>, request: &PageRequest) -> Option<Markup> {
-    let balancer = view.state.status.current()?.balancer()?;
+    let balancer = view.state.status.current()?.reports.balancer()?;
     let unmet_goals = balancer
         .unmet_goals
         .iter()

@@ -1,18 +1,14 @@
-//! The stuck groups and the blocking transactions on the overview.
+//! The stuck groups on the overview. Only the console has the samples of their offsets that show it.
 
-use cli_admin::status::transactions::BlockingTransaction;
 use cli_io::terminal::table::pluralize;
-use metadata::security::{Operation, ResourceType};
 
-use crate::monitor::progress::STUCK_AFTER_MS;
 use crate::pages::findings::to_diagnosis;
 use crate::pages::group_state::{explain, is_stuck};
 use crate::pages::lag::visible_partitions;
-use crate::pages::transactions;
 use crate::request::ClusterView;
 use crate::ui::href::Href;
-use crate::ui::markup::{Markup, Tone, link, prose, text};
-use crate::ui::panels::{Diagnosis, Fact, paragraph};
+use crate::ui::markup::{Markup, link, text};
+use crate::ui::panels::{Fact, paragraph};
 
 const LISTED_MAX: usize = 5;
 
@@ -41,44 +37,4 @@ pub fn stuck_groups(view: &ClusterView<'_>) -> Vec<Markup> {
         )));
     }
     blocks
-}
-
-/// Lists the transactions that have been open for long. They also block consumers that have no group.
-pub fn blocking_transactions(view: &ClusterView<'_>) -> Option<Markup> {
-    let is_shown = |transaction: &&BlockingTransaction| {
-        transaction
-            .since_ms
-            .is_none_or(|since_ms| view.now_ms - since_ms >= STUCK_AFTER_MS)
-            && view
-                .access
-                .allows(Operation::Read, ResourceType::Topic, &transaction.hold.at.topic)
-    };
-    let shown = view
-        .state
-        .open_transactions()
-        .iter()
-        .filter(is_shown)
-        .take(LISTED_MAX);
-    let causes: Vec<_> = shown
-        .map(|transaction| Fact {
-            text: prose(&transactions::blocking_sentence(transaction, view.now_ms)),
-            since: None,
-        })
-        .collect();
-    if causes.is_empty() {
-        return None;
-    }
-    let title = [
-        link("open transactions", Href::new("/transactions")),
-        text("hold back records"),
-    ];
-    Some(Markup::of(&Diagnosis {
-        tone: Tone::Warning,
-        state: Fact {
-            text: Markup::from_iter(title),
-            since: None,
-        },
-        causes,
-        next_step: Some(prose(transactions::NEXT_STEP)),
-    }))
 }

@@ -3,12 +3,13 @@
 mod balancer;
 mod consumers;
 mod nodes;
-mod problems;
+mod verdict;
 
-use metadata_history::explain::Health;
-use problems::Assessment;
+use findings::Focus;
+use findings::explain::Health;
+use verdict::Verdict;
 
-use super::findings::{diagnosis, points};
+use super::findings::{current, list, points};
 use super::lag::visible_groups;
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::chart::{Chart, Combine};
@@ -22,32 +23,20 @@ use crate::ui::panels::{Card, banner, columns, loading, notice, stats};
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     let view = request.view()?;
     let page = Page::live("/", "Overview");
-    let Some(mut assessment) = Assessment::new(&view) else {
+    if view.state.status.value.is_none() && view.state.status.error.is_none() {
         return Ok(page.with([loading("Connecting to the cluster…")]));
-    };
-    let mut problems: Vec<_> = assessment
-        .problems
-        .iter()
-        .map(|problem| diagnosis(problem, &view.access))
-        .collect();
-    let groups = consumers::stuck_groups(&view);
-    let transactions = consumers::blocking_transactions(&view);
-    if assessment.health == Health::Healthy && (!groups.is_empty() || transactions.is_some()) {
-        assessment.health = Health::Degraded;
-        assessment.title = if groups.is_empty() {
-            "A transaction blocks consumers"
-        } else {
-            "Some groups are stuck"
-        };
     }
-    problems.extend(transactions);
+    let findings = current(&view, Focus::Cluster);
+    let mut verdict = Verdict::new(&view, &findings);
+    let mut problems = list(&view, findings);
+    let groups = consumers::stuck_groups(&view);
+    if verdict.health == Health::Healthy && !groups.is_empty() {
+        verdict.health = Health::Degraded;
+        verdict.title = "Some groups are stuck";
+    }
     problems.extend(groups);
     let page = page
-        .with([banner(
-            assessment.health.into(),
-            assessment.title,
-            &assessment.summary,
-        )])
+        .with([banner(verdict.health.into(), verdict.title, &verdict.summary)])
         .with((!problems.is_empty()).then(|| Card::new("problems", "Problems").around(problems)))
         .with([totals(&view)]);
     if !view.access.sees_cluster() {

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use cli_admin::status::from_image;
 use cli_admin::status::render::broker_state;
 use cli_admin::status::view::StatusView;
-use cli_client::describe::BrokerView;
-use cli_client::quorum_status::{ControllerView, QuorumView};
 use cli_io::terminal::table::{format_bytes, format_ids};
+use findings::snapshot::{BrokerView, ControllerView, QuorumView};
 use metadata::feature::{format_level, supported_features};
 use metadata::image::Image;
 
@@ -24,13 +23,13 @@ pub fn cards(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
     let unknown = StatusView::default();
     let status = view.state.status.current().unwrap_or(&unknown);
     let small = [
-        restarts(view, status.quorum.as_ref()),
+        restarts(view, status.reports.quorum.as_ref()),
         reassignments(view, status, request),
         features(view.state.image()),
     ];
     vec![
         broker_table(view, status, request),
-        quorum(status.quorum.as_ref()),
+        quorum(status.reports.quorum.as_ref()),
         columns(small),
     ]
 }
@@ -41,7 +40,7 @@ pub fn brokers(state: &ClusterState) -> Vec<BrokerView> {
         .status
         .value
         .as_ref()
-        .and_then(|status| status.brokers.clone());
+        .and_then(|status| status.reports.brokers.clone());
     let mut brokers = listed
         .or_else(|| state.image().map(from_image::brokers))
         .unwrap_or_default();
@@ -76,7 +75,7 @@ fn broker_table(view: &ClusterView<'_>, status: &StatusView, request: &PageReque
     }
     let row = |broker: &BrokerView| {
         let count = |counts: &BTreeMap<i32, usize>| text(format::count(counts.get(&broker.id).unwrap_or(&0)));
-        let state = match broker_state(status, broker).as_str() {
+        let state = match broker_state(&status.reports, broker).as_str() {
             "unfenced" => badge(Tone::Good, "serving"),
             other if broker.fenced || broker.answers == Some(false) => {
                 badge(Tone::Bad, other.trim_start_matches("unfenced, "))
@@ -108,7 +107,7 @@ fn broker_table(view: &ClusterView<'_>, status: &StatusView, request: &PageReque
 
 /// Shows the fullest disk, because free space elsewhere does not help the logs on it.
 fn disk(status: &StatusView, broker: i32) -> Markup {
-    let dirs = status.log_dirs.iter().filter(|dir| dir.broker == broker);
+    let dirs = status.reports.log_dirs.iter().filter(|dir| dir.broker == broker);
     match dirs.min_by_key(|dir| (dir.offline.is_none(), dir.usable_bytes)) {
         Some(dir) if dir.offline.is_some() => badge(Tone::Bad, "offline"),
         dir => dir
@@ -204,6 +203,7 @@ fn restarts(view: &ClusterView<'_>, quorum: Option<&QuorumView>) -> Markup {
 
 fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequest) -> Markup {
     let all = status
+        .reports
         .partitions
         .as_ref()
         .and_then(|partitions| partitions.reassigning.as_ref());

@@ -6,7 +6,7 @@ mod visible;
 
 use askama::Template;
 use cli_admin::metadata::point::HistoryPoint;
-use cli_io::terminal::origin::OriginView;
+use findings::OriginView;
 use metadata_history::history::{Path, Step};
 use tabs::{history_page, path_field, path_param, point_param};
 use visible::{ChangeList, Scope};

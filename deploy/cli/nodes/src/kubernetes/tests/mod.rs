@@ -6,7 +6,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use clap::{Args, Command};
-use cli_client::describe::BrokerView;
+use findings::snapshot::BrokerView;
 use host::WallMs;
 use serde_json::{Value, json};
 

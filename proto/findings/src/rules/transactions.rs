@@ -1,0 +1,66 @@
+//! The rules for transactions that block `read_committed` consumers.
+
+use crate::code::Code;
+use crate::filter::Filter;
+use crate::finding::Finding;
+use crate::snapshot::Snapshot;
+
+/// Most transactions last less than a second.
+const BLOCKING_AFTER_MS: i64 = 20_000;
+
+/// Finds the transactions that no coordinator will end.
+pub fn hanging(snapshot: &Snapshot<'_>, _: &Filter<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for hanging in &snapshot.reports.hanging_transactions {
+        let summary = format!(
+            "read_committed consumers of {}-{} stop at offset {}, because a transaction is hanging",
+            hanging.topic, hanging.partition, hanging.start_offset
+        );
+        let mut finding = Finding::new(Code::TransactionHanging, summary)
+            .partitions([(hanging.topic.as_str(), hanging.partition)])
+            .cause(format!(
+                "no coordinator knows this transaction of producer {}, so none will end it",
+                hanging.producer_id
+            ))
+            .step(format!(
+                "abort it with `{}`; its records were never committed",
+                hanging.abort_command
+            ));
+        if let Some(time_ms) = hanging.last_written_ms {
+            finding = finding.since_ms(time_ms);
+        }
+        findings.push(finding);
+    }
+    findings
+}
+
+/// Finds the transactions that will end, but have been open for long.
+pub fn blocking(snapshot: &Snapshot<'_>, _: &Filter<'_>) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for open in &snapshot.reports.open_transactions {
+        if open
+            .since_ms
+            .is_some_and(|since_ms| snapshot.now_ms.saturating_sub(since_ms) < BLOCKING_AFTER_MS)
+        {
+            continue;
+        }
+        let summary = format!(
+            "read_committed consumers of {}-{} wait at offset {}, because a transaction has been open for long",
+            open.topic, open.partition, open.start_offset
+        );
+        let mut finding = Finding::new(Code::TransactionBlocking, summary)
+            .partitions([(open.topic.as_str(), open.partition)])
+            .cause(format!("it ends {}", open.ends))
+            .step("let its application commit or abort it; `millrace transaction list` shows its producer")
+            .last_resort(
+                "if that application is gone, restart it with the same transactional.id, or run `millrace transaction abort \
+                 ID --execute` with the ID in that list",
+                "the records of the transaction, which were never committed",
+            );
+        if let Some(time_ms) = open.since_ms {
+            finding = finding.since_ms(time_ms);
+        }
+        findings.push(finding);
+    }
+    findings
+}
