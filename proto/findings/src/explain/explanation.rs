@@ -94,11 +94,15 @@ impl Explanation {
         self
     }
 
-    /// Returns the facts, and then the summary and the causes of each finding.
+    /// Returns the facts, and then the summary and the causes of each finding. A summary has the origin of its first cause.
     pub fn causes(&self) -> Vec<Fact> {
         let mut causes = self.facts.clone();
         for finding in crate::listed(&self.findings).0 {
-            for cause in [Fact::new(&finding.summary)].iter().chain(&finding.causes) {
+            let summary = Fact {
+                text: finding.summary.clone(),
+                since: finding.causes.iter().find_map(|cause| cause.since.clone()),
+            };
+            for cause in [summary].iter().chain(&finding.causes) {
                 if !causes.contains(cause) {
                     causes.push(cause.clone());
                 }

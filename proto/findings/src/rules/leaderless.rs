@@ -159,8 +159,8 @@ fn all_online(group: &Group<'_>, situation: &Situation) -> Finding {
             let mut finding = group.finding(STATE, "no replica is known to have all committed records");
             finding.subject.brokers.extend(&group.first.replicas);
             finding.step(format!(
-                "if a disk was replaced or is not mounted, put the original one back and restart its broker. The controller \
-                 elects no leader by itself here: `millrace partition recover --preview {}` then compares the logs, and \
+                "if a broker runs without its original disk, put that back and restart the broker. The controller elects no \
+                 leader by itself here: once every disk is back, `millrace partition recover --preview {}` compares the logs, and \
                  --execute instead of --preview elects the best",
                 group.operand()
             ))
@@ -209,7 +209,7 @@ fn or_unclean_election(finding: Finding, group: &Group<'_>, situation: &Situatio
     finding.last_resort(
         format!(
             "if the missing logs are permanently lost, `millrace partition recover --preview {name}` shows what an unclean \
-             election would lose, and --execute instead of --preview holds it{others}"
+             election would lose, and --execute instead of --preview elects a leader{others}"
         ),
         "the committed records that the running replicas lack",
     )

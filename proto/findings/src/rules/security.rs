@@ -172,12 +172,16 @@ pub fn rejected_stores(snapshot: &Snapshot<'_>, _: &Filter<'_>) -> Vec<Finding> 
         for error in &node.report.reload_errors {
             let summary =
                 format!("{node} keeps its previous certificates, because it rejects the new files: {error}");
-            let restart = hosts::restart(snapshot.reports, node.role, &[node.id]);
-            let finding = Finding::new(Code::CertificateRejected, summary)
-                .step("correct the files, which the node then loads by itself")
-                .disruptive_step(format!(
-                    "if the certificate is meant to have other names, {restart}"
+            let mut finding = Finding::new(Code::CertificateRejected, summary);
+            // Only a running node objects to another subject or to fewer names.
+            if error.contains("ssl.allow.") {
+                let restart = hosts::restart(snapshot.reports, node.role, &[node.id]);
+                finding = finding.disruptive_step(format!(
+                    "if the new certificate has the right names, {restart}; otherwise replace it with one that has them"
                 ));
+            } else {
+                finding = finding.step("correct the files, which the node then loads by itself");
+            }
             findings.push(match node.role {
                 Role::Broker => finding.broker(node.id),
                 Role::Controller => finding.controller(node.id),

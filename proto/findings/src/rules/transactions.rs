@@ -51,10 +51,10 @@ pub fn blocking(snapshot: &Snapshot<'_>, _: &Filter<'_>) -> Vec<Finding> {
         let mut finding = Finding::new(Code::TransactionBlocking, summary)
             .partitions([(open.topic.as_str(), open.partition)])
             .cause(format!("it ends {}", open.ends))
-            .step("let its application commit or abort it; `millrace transaction list` shows its producer")
+            .step("let its application commit or abort it, or start that again if it has died, which aborts it; `millrace \
+                 transaction list` shows its producer")
             .last_resort(
-                "if that application is gone, restart it with the same transactional.id, or run `millrace transaction abort \
-                 ID --execute` with the ID in that list",
+                "if that application is gone for good, run `millrace transaction abort ID --execute` with the ID in that list",
                 "the records of the transaction, which were never committed",
             );
         if let Some(time_ms) = open.since_ms {

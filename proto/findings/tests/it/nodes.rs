@@ -161,3 +161,14 @@ fn the_command_that_starts_a_broker_fits_what_supervises_its_peers() {
         [None, None, None]
     );
 }
+
+#[test]
+fn a_certificate_that_only_has_other_names_needs_a_restart() {
+    let mut cluster = Cluster::of_three();
+    let error = "the new certificate lacks DNS:old; set ssl.allow.san.changes=true to allow this";
+    cluster.node(1).reload_errors = [error.to_owned()].into();
+
+    let steps = cluster.finding(Code::CertificateRejected).next;
+
+    assert!(steps[0].text.contains("restart broker 1"), "{steps:?}");
+}

@@ -94,7 +94,7 @@ fn an_unclean_election_is_suggested_only_if_no_running_replica_is_eligible() {
 #[test]
 fn an_unclean_election_comes_after_the_original_disk_and_says_what_it_gives_up() {
     let steps = without_metadata(vec![orders(3, &[], Some(&[]))]).remove(0).next;
-    assert!(steps[0].text.contains("put the original one back"));
+    assert!(steps[0].text.contains("original disk, put that back"));
     assert_eq!(
         steps[1].command.as_deref(),
         Some("millrace partition recover --preview orders-3")

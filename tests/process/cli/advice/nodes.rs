@@ -44,6 +44,12 @@ fn a_partition_whose_replicas_have_all_crashed_gets_a_leader_from_the_first_step
     let finding = views.agree_on("partition-leaderless")?;
 
     assert!(finding.step(1).gives_up_data);
+    let status: serde_json::Value = serde_json::from_str(&run(&cluster, "status --json").success())?;
+    let causes = status["explained"]["causes"].as_array().context("the causes")?;
+    assert!(
+        !causes.is_empty() && causes.iter().all(|cause| cause["since"].is_object()),
+        "{causes:?}"
+    );
     start_named(&mut cluster, &finding.step(0).text)?;
     views.cleared(&["partition-leaderless"])?;
     check_ledger(&cluster)

@@ -71,7 +71,15 @@ impl StatusView {
         let snapshot = self.snapshot();
         let explained = match snapshot.metadata {
             Some(metadata) if self.has_unavailable_partitions() => {
-                Some(findings::explain::cluster(&snapshot, metadata))
+                let mut explanation = findings::explain::cluster(&snapshot, metadata);
+                // Scripts expect only the unavailable partitions here, and the metadata change behind each cause.
+                explanation.findings.retain(|finding| {
+                    matches!(
+                        finding.code,
+                        Code::PartitionLeaderless | Code::PartitionUnderMinIsr | Code::BrokerFenced
+                    )
+                });
+                Some(explanation)
             }
             _ => None,
         };
