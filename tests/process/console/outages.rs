@@ -134,7 +134,7 @@ fn a_stalled_console_does_not_blame_the_broker() {
 
 /// Pages once failed with "no broker responds" on a busy machine.
 #[test]
-fn a_page_waits_for_a_broker_that_stalls_for_six_seconds() -> anyhow::Result<()> {
+fn a_page_waits_for_a_broker_on_which_a_command_gives_up() -> anyhow::Result<()> {
     let mut cluster = Cluster::builder()
         .set("broker.session.timeout.ms", 60_000)
         .start()?;
@@ -145,8 +145,8 @@ fn a_page_waits_for_a_broker_that_stalls_for_six_seconds() -> anyhow::Result<()>
     cluster.pause(broker(1))?;
     let page = std::thread::scope(|scope| {
         let request = scope.spawn(|| session.get("/clients"));
-        // This is the length of the fault.
-        std::thread::sleep(Duration::from_secs(6));
+        // The stall lasts until a command has given up.
+        harness::session::run(&cluster, "topic list").expect_exit(1, "no response within 5 s");
         cluster.resume(broker(1))?;
         request.join().unwrap()
     })?;
