@@ -126,7 +126,8 @@ fn failed_queries_are_reported_as_unknown_not_healthy() {
             .iter()
             .any(|line| line.ends_with("min.insync.replicas cannot be asked"))
     );
-    (view.reports.brokers, view.reports.partitions) = (None, None);
+    view.reports.brokers = None;
+    view.reports.partitions = None;
     let text = lines(&view).join("\n");
     assert!(
         text.contains("brokers: unknown") && text.contains("partitions: unknown"),
@@ -150,7 +151,8 @@ fn controller(id: i32, state: &str, responded: bool) -> ControllerView {
 #[test]
 fn unresponsive_controller_is_a_problem() {
     let mut view = status_view(None, &[]);
-    (view.reports.brokers, view.reports.partitions) = (Some(vec![]), None);
+    view.reports.brokers = Some(vec![]);
+    view.reports.partitions = None;
     view.reports.quorum = Some(QuorumView {
         leader: Some(101),
         term: Some(3),
@@ -168,7 +170,8 @@ fn unresponsive_controller_is_a_problem() {
 #[test]
 fn quarantined_controller_is_a_problem_with_its_reason() {
     let mut view = status_view(None, &[]);
-    (view.reports.brokers, view.reports.partitions) = (Some(vec![]), None);
+    view.reports.brokers = Some(vec![]);
+    view.reports.partitions = None;
     let held = ControllerView {
         quarantine: Some("offset 7 cannot be replayed".to_owned()),
         certificate_ends_ms: None,
@@ -235,7 +238,8 @@ fn unresponsive_broker_is_shown_before_it_is_fenced() {
 #[test]
 fn unreachable_controllers_are_not_reported_as_leaderless() {
     let mut view = status_view(None, &[]);
-    (view.reports.brokers, view.reports.partitions) = (Some(vec![]), None);
+    view.reports.brokers = Some(vec![]);
+    view.reports.partitions = None;
     let quorum = |responded| QuorumView {
         leader: None,
         term: None,
