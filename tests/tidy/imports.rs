@@ -310,6 +310,7 @@ pub const BROKER_SHELLS: &[&str] = &[
     "broker/remote-log",
     "broker/replication",
     "broker/requests",
+    "broker/repair",
     "broker/network/connections",
     "broker/topics",
     "broker/transactions",

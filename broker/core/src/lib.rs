@@ -8,6 +8,7 @@
 #![deny(clippy::unwrap_used)]
 
 pub mod alter_partition;
+pub mod copy_search;
 pub mod fetch;
 pub mod fetch_session;
 pub mod leader_hint;

@@ -38,4 +38,6 @@ metadata::define_mutants! {
     TruncationNotReported = "truncation_not_reported",
     /// A log that did not count in an election does so after a graceful restart.
     RestartRestoresTrust = "restart_restores_trust",
+    /// A repair replaces a damaged segment although no replica has supplied its records.
+    IncompleteCopyAccepted = "incomplete_copy_accepted",
 }

@@ -399,6 +399,12 @@ impl LifecycleManager {
             logs: logs.into_iter().map(Into::into).collect(),
             topic_defaults: is_ready.then(|| node.topic_defaults()),
             unusable_replicas: node.unusable_replicas().into_iter().map(Into::into).collect(),
+            damaged_replicas: node
+                .partitions
+                .damaged_replicas()
+                .into_iter()
+                .map(Into::into)
+                .collect(),
             lineage: Some(node.lineage()),
             testimony: self.witness_reports.iter().copied().map(Into::into).collect(),
             broker: self.node.id.0,

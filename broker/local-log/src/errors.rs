@@ -47,6 +47,9 @@ pub enum LogFault {
 /// EMFILE, ENFILE and ENOBUFS, for which the standard library has no `ErrorKind`.
 const EXHAUSTION_ERRNOS: [i32; 3] = [24, 23, 105];
 
+/// EIO, ENODATA, EBADMSG, EILSEQ and EUCLEAN, with which devices and file systems report a bad block.
+const BAD_BLOCK_ERRNOS: [i32; 5] = [5, 61, 74, 84, 117];
+
 fn is_exhaustion(error: &io::Error) -> bool {
     use io::ErrorKind::{FileTooLarge, Interrupted, OutOfMemory, WouldBlock};
     let code = error.raw_os_error();
@@ -61,6 +64,26 @@ impl LogFault {
     /// log. Any other error leaves the directory in an unknown state (L-55).
     pub fn is_log_dir_failure(&self) -> bool {
         matches!(self, LogFault::Io { .. })
+    }
+
+    /// Returns true if one file is corrupt, missing or unreadable, which says nothing about the other files.
+    pub fn is_damage(&self) -> bool {
+        match self {
+            LogFault::Corrupt { .. } => true,
+            LogFault::Io {
+                operation, source, ..
+            } => ["open", "read"].contains(operation) && LogFault::is_unreadable(source),
+            LogFault::DiskFull { .. } | LogFault::Exhausted { .. } => false,
+        }
+    }
+
+    pub(crate) fn is_unreadable(error: &io::Error) -> bool {
+        matches!(
+            error.kind(),
+            io::ErrorKind::NotFound | io::ErrorKind::UnexpectedEof
+        ) || error
+            .raw_os_error()
+            .is_some_and(|code| BAD_BLOCK_ERRNOS.contains(&code))
     }
 
     /// Returns the affected file or directory.

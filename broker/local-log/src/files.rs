@@ -146,6 +146,11 @@ impl LazyFile {
         }
     }
 
+    /// Opens a handle that reads the disk instead of the page cache.
+    pub(crate) fn open_direct(&self) -> Result<Arc<dyn File>, LogFault> {
+        self.open_file(&*self.lock_for_open()?, OpenMode::ReadDirect)
+    }
+
     /// Reads the first `size_bytes` of the file.
     pub(crate) fn read_prefix(&self, size_bytes: usize) -> Result<Vec<u8>, LogFault> {
         let mut bytes = vec![0; size_bytes];

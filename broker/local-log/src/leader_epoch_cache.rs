@@ -55,11 +55,8 @@ impl LeaderEpochCache {
 
     /// Returns the epoch in which the record at `offset` was written.
     pub fn epoch_for_offset(&self, offset: Offset) -> Option<LeaderEpoch> {
-        self.entries
-            .iter()
-            .rev()
-            .find(|entry| entry.start <= offset)
-            .map(|entry| entry.epoch)
+        let started = self.entries.partition_point(|entry| entry.start <= offset);
+        self.entries[..started].last().map(|entry| entry.epoch)
     }
 
     /// Returns the entry by which elections compare a log that ends at `log_end`: that of its last record. If retention has

@@ -9,7 +9,7 @@
 //!
 //! - `dir/`: a log directory; `summary` and `dump` inspect logs from outside;
 //! - `recovery/`: opening a log, whatever state the last process left;
-//! - `log/`: appending, rolling, truncating, deleting, moving, syncing and reading;
+//! - `log/`: appending, rolling, truncating, deleting, moving, syncing, reading and repairing;
 //! - `journal/`: one sync for the appends of many logs;
 //! - `cleaner/`: compaction, off the owner's thread;
 //! - `producer_state/`: producer sequences, and open and aborted transactions;
@@ -56,15 +56,16 @@ pub use journal::{Journal, JournalEntry};
 pub use leader_epoch_cache::{EpochEnd, EpochEntry, LeaderEpochCache};
 pub use log::{
     AbortedTransaction, ActiveProducer, AppendInfo, AppendOrigin, AppendOutcome, BatchBuffer, BatchList,
-    CleanableRange, CleaningReason, ClosedSegment, CompletedCopy, CopyProgress, DeletedSegment,
-    DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan, FutureLog, KeptTail,
-    LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail, ProduceVersionLimits,
-    ReadView, ReplacedFiles, RestartPoint, RetentionLimits, RetryRules, ScratchEnvironment, ScratchLog,
-    SyncAction, SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
+    CleanableRange, CleaningReason, ClosedSegment, CompletedCopy, CopyProgress, DamagedSegment,
+    DeletedSegment, DeletionReason, EmptyTail, FileSlice, FirstBatch, FollowerAppendInfo, FullScan,
+    FutureLog, KeptTail, LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail,
+    MissingRange, ProduceVersionLimits, ReadView, RepairScope, RepairStart, ReplacedFiles, RestartPoint,
+    RetentionLimits, RetryRules, ScratchEnvironment, ScratchLog, SegmentRepair, SegmentRewrite, SegmentScan,
+    Sidecar, SyncAction, SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
 };
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};
-pub use segment::{AbortedTxn, Cached};
+pub use segment::{AbortedTxn, Cached, Harm};
 pub use segment_checkpoint::Gap;
 pub use summary::LogSummary;
 pub use truncated::{TRUNCATED_SUFFIX, TruncatedFile};

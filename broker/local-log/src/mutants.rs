@@ -27,6 +27,10 @@ macro_rules! mutants {
 }
 
 mutants! {
+    /// Bytes from the disk are sent to readers unchecked.
+    reads_not_verified,
+    /// A repair does not index the aborted transactions of its new segments.
+    repair_forgets_aborts,
     /// A duplicate batch is appended again (breaks T-2).
     duplicate_sequence_accepted,
     /// An opened log has no state for its earlier producers (breaks L-21).

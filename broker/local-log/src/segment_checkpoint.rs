@@ -3,6 +3,7 @@
 //! ```text
 //! segment BASE END BYTES      a closed segment, and the base offset of the next
 //! gap FROM TO                 offsets that the log has lost
+//! damaged BASE                a segment that needs a repair
 //! epochs CRC                  the CRC-32C of leader-epoch-checkpoint
 //! checksum CRC                the CRC-32C of the lines before
 //! ```
@@ -39,6 +40,10 @@ impl Gap {
             open_txn_start: None,
         }
     }
+
+    pub(crate) fn is_filled_by_repair_of(&self, offsets: &Range<Offset>) -> bool {
+        self.is_certain && offsets.start <= self.offsets.start && self.offsets.end <= offsets.end
+    }
 }
 
 /// A closed segment as it was listed.
@@ -54,6 +59,8 @@ pub(crate) struct SegmentCheckpoint {
     /// By base offset.
     pub segments: BTreeMap<Offset, ListedSegment>,
     pub gaps: Vec<Range<Offset>>,
+    /// The base offsets of the damaged segments.
+    pub damaged: Vec<Offset>,
     pub epochs_crc: Option<u32>,
 }
 
@@ -72,6 +79,9 @@ impl SegmentCheckpoint {
         }
         for gap in &self.gaps {
             let _ = writeln!(text, "gap {} {}", gap.start, gap.end);
+        }
+        for base in &self.damaged {
+            let _ = writeln!(text, "damaged {base}");
         }
         if let Some(crc) = self.epochs_crc {
             let _ = writeln!(text, "epochs {crc}");
@@ -96,6 +106,7 @@ impl SegmentCheckpoint {
                     parsed.segments.insert(offset(base)?, segment);
                 }
                 ["gap", from, to] => parsed.gaps.push(offset(from)?..offset(to)?),
+                ["damaged", base] => parsed.damaged.push(offset(base)?),
                 ["epochs", crc] => parsed.epochs_crc = Some(crc.parse().ok()?),
                 _ => return None,
             }

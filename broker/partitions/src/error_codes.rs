@@ -206,13 +206,14 @@ pub const REMOTE_UNREADABLE: ErrorCode = ErrorCode::KAFKA_STORAGE_ERROR;
 /// A segment file is shorter than the log knows, or its disk fails.
 pub const UNREADABLE_FILE: ErrorCode = ErrorCode::KAFKA_STORAGE_ERROR;
 
-/// Returns the code for an I/O or resource failure, or for corrupt data.
+/// Returns the code for an I/O or resource failure, or for damage. Clients retry it, and so reach the
+/// next leader or the repaired log. CORRUPT_MESSAGE would reach the application.
 pub fn code_for_fault(fault: &LogFault) -> ErrorCode {
     match fault {
-        LogFault::Corrupt { .. } => ErrorCode::CORRUPT_MESSAGE,
-        LogFault::DiskFull { .. } | LogFault::Exhausted { .. } | LogFault::Io { .. } => {
-            ErrorCode::KAFKA_STORAGE_ERROR
-        }
+        LogFault::Corrupt { .. }
+        | LogFault::DiskFull { .. }
+        | LogFault::Exhausted { .. }
+        | LogFault::Io { .. } => ErrorCode::KAFKA_STORAGE_ERROR,
     }
 }
 

@@ -25,6 +25,7 @@ use crate::delayed_produce::{AppendState, DelayedProduce};
 use crate::dirs::{CheckpointOffsets, DirIndex};
 use crate::fetched_data::FetchedData;
 use crate::moves::FinishMove;
+use crate::repairs::RepairStep;
 
 /// An event for a lane.
 pub enum Event {
@@ -91,6 +92,8 @@ pub enum Event {
     CollectCleanable(oneshot::Sender<CleanableRanges>),
     /// A step of a compaction pass.
     Clean(PartitionId, CleaningStep),
+    /// A step of a repair.
+    Repair(PartitionId, Box<RepairStep>),
     /// The partition's future log has caught up.
     Move(PartitionId, Box<FinishMove>),
     /// Adds the leader epochs of the remote log to the local ones.
@@ -127,6 +130,7 @@ impl Event {
             | Self::LowWatermark(partition, _)
             | Self::Synced(partition, _)
             | Self::Clean(partition, _)
+            | Self::Repair(partition, _)
             | Self::RestoreEpochs(partition, _)
             | Self::Diskless(partition, ..)
             | Self::Mirror(partition, ..)

@@ -23,13 +23,17 @@ pub enum FetcherCommand {
     },
     /// Stops fetching the partition.
     Stop(PartitionId),
+    /// Starts the repair of the partition, whatever its role.
+    Repair(PartitionId),
 }
 
 impl FetcherCommand {
     /// Returns the partition that the command is for.
     pub fn partition(&self) -> PartitionId {
         match self {
-            FetcherCommand::Start { partition, .. } | FetcherCommand::Stop(partition) => *partition,
+            FetcherCommand::Start { partition, .. }
+            | FetcherCommand::Stop(partition)
+            | FetcherCommand::Repair(partition) => *partition,
         }
     }
 }

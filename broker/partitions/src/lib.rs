@@ -41,6 +41,7 @@ mod partition;
 pub mod partition_handle;
 pub mod recovery;
 pub mod remote_status;
+pub mod repairs;
 pub mod reports;
 pub mod settings;
 pub mod shared;

@@ -29,6 +29,8 @@ pub enum Change<'a> {
     },
     /// The log was truncated, or restarted at another offset.
     Truncated,
+    /// A repair has replaced segments, or has tried to.
+    Repaired,
     /// A sync has failed.
     SyncFailed,
 }

@@ -27,6 +27,7 @@ use crate::event::{Event, LaneHandle};
 use crate::metrics::TopicMetrics;
 use crate::outages::Outages;
 use crate::remote_status::RemoteStatus;
+use crate::repairs::Repairs;
 use crate::reports::ReplicaReports;
 use crate::stalled_work::StalledWork;
 
@@ -212,6 +213,7 @@ enum HostedPartition {
 pub struct PartitionRegistry {
     by_id: RwLock<BTreeMap<PartitionId, HostedPartition>>,
     pub reports: ReplicaReports,
+    pub repairs: Repairs,
 }
 
 impl PartitionRegistry {
@@ -270,6 +272,26 @@ impl PartitionRegistry {
         }
     }
 
+    /// Returns the replicas whose reads fail, each with its leader epoch.
+    pub fn damaged_replicas(&self) -> BTreeMap<PartitionId, LeaderEpoch> {
+        let handles = self.repairs.all().into_keys().filter_map(|id| self.get(id));
+        let damaged = handles.filter_map(|handle| {
+            let snapshot = handle.snapshot.load();
+            // A diskless partition that does not lead yet is already being loaded again.
+            let is_reloading = snapshot.assignment.is_diskless() && !handle.is_leader();
+            (handle.log.is_damaged() && !is_reloading).then_some((handle.id, snapshot.view.leader_epoch))
+        });
+        damaged.collect()
+    }
+
+    /// Returns the first partition with an open log, from this one on.
+    pub fn first_from(&self, id: PartitionId) -> Option<Arc<PartitionHandle>> {
+        self.by_id.read().range(id..).find_map(|(_, entry)| match entry {
+            HostedPartition::Online(handle) => Some(Arc::clone(handle)),
+            HostedPartition::LogOffline => None,
+        })
+    }
+
     /// Visits each partition with an open log.
     pub fn for_each(&self, mut visit: impl FnMut(&PartitionHandle)) {
         online(&self.by_id.read()).for_each(|handle| visit(handle));
@@ -316,6 +338,7 @@ impl PartitionRegistry {
     pub fn remove(&self, id: PartitionId) {
         self.by_id.write().remove(&id);
         self.reports.remove_synced(id);
+        self.repairs.end(id);
     }
 }
 

@@ -41,6 +41,11 @@ impl ReplicaReports {
         self.added.notify_one();
     }
 
+    /// Asks for a heartbeat, because something else that it reports has changed.
+    pub(crate) fn request_heartbeat(&self) {
+        self.added.notify_one();
+    }
+
     /// Waits for a new report.
     pub async fn added(&self) {
         self.added.notified().await;

@@ -53,5 +53,8 @@ error_responses!(
     CallSchemaRegistryRequest,
     ForwardSchemaWriteRequest,
     FetchSchemasRequest,
-    ListRecordTimesRequest
+    ListRecordTimesRequest,
+    ReadReplicaRequest,
+    DescribeRepairsRequest,
+    AlterRepairsRequest
 );

@@ -101,6 +101,7 @@ pub fn dispatcher(components: &Arc<Components>) -> Arc<Dispatcher> {
     dispatcher.add(broker_mirrors::handlers::HANDLERS, &components.mirrors);
     dispatcher.add(broker_schema_registry::handlers::HANDLERS, &components.schemas);
     dispatcher.add(broker_telemetry::handlers::HANDLERS, &components.telemetry);
+    dispatcher.add(broker_repair::handlers::HANDLERS, &components.scrubber);
     dispatcher.add(HANDLERS, components);
     Arc::new(dispatcher)
 }

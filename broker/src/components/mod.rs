@@ -17,6 +17,8 @@ use broker_partitions::event::LaneHandle;
 use broker_partitions::outbox::OutboxReceivers;
 use broker_produce_fetch::fetch_sessions::FetchSessions;
 use broker_remote_log::{RemoteStorage, Storage};
+use broker_repair::Repairer;
+use broker_repair::scrub::Scrubber;
 use broker_replication::{alter_partition, replica_fetcher, witness};
 use broker_schema_registry::SchemaRegistry;
 use broker_share_groups::registry::ShareRegistry;
@@ -47,6 +49,8 @@ pub struct Components {
     /// `None` unless `schema.registry.listener` is set.
     pub schemas: Option<Arc<SchemaRegistry>>,
     pub telemetry: Arc<Telemetry>,
+    /// Its task is started separately, because most runs of the simulator have none.
+    pub scrubber: Arc<Scrubber>,
 }
 
 impl Components {
@@ -67,6 +71,7 @@ impl Components {
             schemas: has_registry.then(|| SchemaRegistry::new(&node, remote.clone(), &creator)),
             share: Arc::new(ShareRegistry::new(&node, remote.clone(), &creator, share_config)),
             telemetry: Arc::new(Telemetry::new(&node.config)),
+            scrubber: Scrubber::new(&node),
             storage: Arc::new(Storage {
                 node: Arc::clone(&node),
                 remote,
@@ -101,7 +106,10 @@ impl Components {
         directories::start(&node.dirs, lanes, lifecycle_tx);
         task::detach(reports::watch(Arc::clone(&node.partitions), lifecycle_tx.clone()));
         alter_partition::start(node, outbox.proposals);
-        replica_fetcher::start(&self.storage, outbox.fetcher_commands, run_queue);
+        let repairer = Repairer::new(Arc::clone(&self.storage));
+        replica_fetcher::start(&self.storage, outbox.fetcher_commands, run_queue, move |id| {
+            repairer.start(id)
+        });
         let services = NodeServices {
             node: Arc::clone(node),
             remote: remote.clone(),

@@ -30,6 +30,7 @@ fn collect(components: &Components, collected: &mut Collected) {
     let node = &components.node;
     broker_status::gauges::collect(&components.storage, &components.listeners(), collected);
     problem_report::collect_findings(components, collected);
+    broker_repair::report::collect(node, &components.scrubber, collected);
     broker_share_groups::gauges::collect(&components.share, collected);
     broker_remote_log::gauges::collect(&components.storage, collected);
     broker_mirrors::gauges::collect(node, &components.mirrors, collected);

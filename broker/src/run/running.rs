@@ -89,6 +89,7 @@ impl RunningBroker {
             Arc::clone(&node),
             lanes.clone(),
         )));
+        housekeeping.push(components.scrubber.start());
         housekeeping.push(task::spawn_guarded(balancer::run(Arc::clone(&node))));
         Ok(RunningBroker {
             node,

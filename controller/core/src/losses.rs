@@ -74,6 +74,9 @@ fn report_event(broker: BrokerId, id: PartitionId, report: &LossReport) -> LossE
         LossEvidence::ShortLog => {
             format!("broker {broker} has restarted without committed records, and the leader lacks them too")
         }
+        LossEvidence::Damage => {
+            format!("committed records are damaged on broker {broker}, and no other replica has them")
+        }
         LossEvidence::Truncation => {
             format!("broker {broker} has truncated committed records, because the leader lacks them")
         }

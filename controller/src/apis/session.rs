@@ -356,6 +356,7 @@ fn heartbeat(message: v1::Heartbeat) -> Result<Command, MalformedField> {
         log_reports: convert_all(message.logs)?,
         synced_replicas: convert_all(message.synced_replicas)?,
         losses: convert_all(message.losses)?,
+        damaged_replicas: convert_all(message.damaged_replicas)?,
         unusable_replicas: message
             .unusable_replicas
             .iter()

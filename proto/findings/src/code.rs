@@ -104,6 +104,7 @@ codes! {
     CertificateInvalid "certificate-invalid" Degraded Node,
     ClockWrong "clock-wrong" Degraded Console,
     BrokerSecurityFailing "broker-security-failing" Degraded Broker,
+    ReplicaDamaged "replica-damaged" Degraded Broker,
     CoordinatorRecordDamaged "coordinator-record-damaged" Unavailable Broker,
     // What clients notice. The step of a partition names every broker that it needs.
     PartitionLeaderless "partition-leaderless" Unavailable Controller,
@@ -125,6 +126,7 @@ codes! {
     TransactionHanging "transaction-hanging" Degraded Console,
     ScaleDownBlocked "scale-down-blocked" Degraded Console,
     NodeRestarting "node-restarting" Degraded Controller,
+    ReplicaRepairing "replica-repairing" Degraded Broker,
     BrokerCatchingUp "broker-catching-up" Degraded Broker,
     RestartWaiting "restart-waiting" Degraded Controller,
     WorkStalled "work-stalled" Degraded Node,
@@ -141,6 +143,8 @@ codes! {
     StateUnknown "state-unknown" Degraded Console,
     // These do not fail `status --check`.
     PartitionUnderReplicated "partition-under-replicated" Warning Controller,
+    DiskDamaging "disk-damaging" Warning Broker,
+    ScrubOverdue "scrub-overdue" Warning Broker,
     ClientTooOld "client-too-old" Application Broker,
     ApplicationFailing "application-failing" Application Broker,
     TransactionBlocking "transaction-blocking" Application Console,

@@ -2542,8 +2542,22 @@ pub struct Heartbeat {
     /// For the policy checks of requests that reach the controller directly. Absent until the broker is ready.
     #[prost(message, optional, tag = "15")]
     pub topic_defaults: ::core::option::Option<TopicDefaults>,
+    /// The replicas that cannot read some of their records until they are repaired.
+    #[prost(message, repeated, tag = "16")]
+    pub damaged_replicas: ::prost::alloc::vec::Vec<DamagedReplica>,
     #[prost(message, optional, tag = "40")]
     pub lineage: ::core::option::Option<Lineage>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct DamagedReplica {
+    /// Base64url.
+    #[prost(string, tag = "1")]
+    pub topic_id: ::prost::alloc::string::String,
+    #[prost(int32, tag = "2")]
+    pub partition: i32,
+    /// The partition's leader epoch when the report was made.
+    #[prost(int32, tag = "3")]
+    pub leader_epoch: i32,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct SyncedReplica {
@@ -2568,9 +2582,12 @@ pub struct LossReport {
     pub start_offset: i64,
     #[prost(int64, tag = "4")]
     pub end_offset: i64,
-    /// The replica has truncated the records. Otherwise its log lacked them at startup.
+    /// The replica has truncated the records. Without either flag, its log lacked them at startup.
     #[prost(bool, tag = "5")]
     pub is_truncation: bool,
+    /// The records are damaged, and no other replica has them.
+    #[prost(bool, tag = "6")]
+    pub is_damage: bool,
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Testimony {

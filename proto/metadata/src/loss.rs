@@ -56,4 +56,6 @@ pub enum LossEvidence {
     ShortLog,
     /// It has truncated records below its high watermark, because the leader does not have them.
     Truncation,
+    /// Its copy of the records is damaged, and no other replica has them.
+    Damage,
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  apply_image ─► Elect ─► Loading ── log read and committed to its end ──► Active
-//!                             └────── log is corrupt ─────────────────────► Failed
+//!                             └────── while the log is corrupt, requests fail
 //! ```
 //! A coordinator serves only after its whole log is read and committed, because records that a former leader
 //! acknowledged may be above this leader's high watermark. Until then it reports that it is loading, so a committed
@@ -58,8 +58,9 @@ enum ContextState {
         image: Arc<Image>,
         /// Topics deleted since loading started.
         deleted_topics: BTreeSet<TopicId>,
+        /// The log is corrupt. It is loaded again if a repair succeeds.
+        has_failed: bool,
     },
-    Failed,
     Active(Shard),
 }
 
@@ -71,6 +72,7 @@ impl CoordinatorContext {
         Self {
             leader_epoch,
             state: ContextState::Loading {
+                has_failed: false,
                 image,
                 deleted_topics: deleted,
             },
@@ -104,12 +106,13 @@ impl CoordinatorContext {
         let ContextState::Loading {
             image,
             deleted_topics: deleted,
-        } = &self.state
+            has_failed,
+        } = &mut self.state
         else {
             return Vec::new();
         };
         let Some(mut shard) = shard else {
-            self.state = ContextState::Failed;
+            *has_failed = true;
             return Vec::new();
         };
         let is_deleted = |topic: &TopicId| deleted.contains(topic) || !image.topics.contains_key(topic);
@@ -215,8 +218,10 @@ impl CoordinatorContext {
                 convert_effects(shard.handle_request(to, request, at))
             }
             (ContextState::Active(_), _) => return Err(CoordinatorUnavailable::NotCoordinator),
+            (ContextState::Loading { has_failed: true, .. }, _) => {
+                return Err(CoordinatorUnavailable::LoadFailed);
+            }
             (ContextState::Loading { .. }, _) => return Err(CoordinatorUnavailable::LoadInProgress),
-            (ContextState::Failed, _) => return Err(CoordinatorUnavailable::LoadFailed),
         };
         Ok(self.final_replies.hold(effects))
     }
@@ -265,7 +270,7 @@ impl CoordinatorContext {
                 deleted_topics: current,
                 ..
             } => current.extend(deleted),
-            ContextState::Active(Shard::Transactions(_)) | ContextState::Failed => {}
+            ContextState::Active(Shard::Transactions(_)) => {}
         }
         Vec::new()
     }
@@ -298,7 +303,7 @@ impl CoordinatorContext {
             ContextState::Active(Shard::Groups(shard)) => shard.next_tick(),
             ContextState::Active(Shard::Transactions(shard)) => shard.next_tick(),
             ContextState::Active(Shard::Share(shard)) => shard.next_tick(),
-            ContextState::Loading { .. } | ContextState::Failed => None,
+            ContextState::Loading { .. } => None,
         }
     }
 
@@ -318,7 +323,7 @@ impl CoordinatorContext {
     fn shard(&mut self) -> Option<&mut Shard> {
         match &mut self.state {
             ContextState::Active(shard) => Some(shard),
-            ContextState::Loading { .. } | ContextState::Failed => None,
+            ContextState::Loading { .. } => None,
         }
     }
 }

@@ -24,6 +24,9 @@ use super::event::{CoordinatorHandle, CoordinatorReport, CoordinatorServices};
 
 /// The backoff before retrying a load whose read failed.
 const LOAD_RETRY_BACKOFF: Duration = Duration::from_millis(500);
+/// Damage that is repaired within this time does not count as a failure of the load.
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(3);
+const REPAIR_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Loads the log, waits until it is committed, and reports the result. Reports nothing if leadership was lost
 /// meanwhile.
@@ -52,8 +55,20 @@ pub async fn run(
                 return;
             }
             Err(LoadError::Damaged(record)) => {
+                let is_repairable = handle.log.is_damaged();
+                if is_repairable
+                    && task::timeout(REPAIR_TIMEOUT, wait_for_repair(&handle, leader_epoch))
+                        .await
+                        .is_ok()
+                {
+                    continue;
+                }
                 error!(%partition, offset = record.offset.0, why = record.reason, "cannot load the {kind_name}s of this partition; run `millrace status`");
-                return coordinator_handle.report(CoordinatorReport::Loaded(None, vec![record]));
+                coordinator_handle.report(CoordinatorReport::Loaded(None, vec![record]));
+                if !is_repairable {
+                    return;
+                }
+                wait_for_repair(&handle, leader_epoch).await;
             }
             Err(LoadError::Remote(why)) => debug!(%partition, why, "cannot read the remote log; retrying"),
             // Nothing but a retry would load the partition in this leader epoch. If the disk has failed permanently, the
@@ -78,6 +93,15 @@ pub async fn run(
     debug!(%partition, epoch = leader_epoch.0, groups = count_for(CoordinatorType::Groups), ids = count_for(CoordinatorType::Transactions),
         share_partitions = count_for(CoordinatorType::Share), log_end = end.0, "{kind_name} coordinator loaded");
     coordinator_handle.report(CoordinatorReport::Loaded(Some(shard), damaged));
+}
+
+/// Waits until the log has no damage, or another broker leads.
+async fn wait_for_repair(handle: &PartitionHandle, leader_epoch: LeaderEpoch) {
+    while handle.log.is_damaged()
+        && coordinator_core::is_leader_in_epoch(&handle.snapshot.load().view, leader_epoch)
+    {
+        task::sleep(REPAIR_POLL_INTERVAL).await;
+    }
 }
 
 /// Waits until the high watermark reaches `end`. Returns false if leadership is lost.

@@ -130,6 +130,12 @@ impl ReplicaAssignment {
         self.storage_mode == StorageMode::Diskless
     }
 
+    /// Returns true if another broker leads, and no election relies on this replica's log.
+    #[must_use]
+    pub fn is_replaceable(&self) -> bool {
+        self.state.leader.is_some() && !self.state.is_in_isr_or_elr(self.me)
+    }
+
     /// Returns this assignment without its leader, for an elected replica that cannot serve yet.
     #[must_use]
     pub fn without_leader(&self) -> Self {

@@ -90,6 +90,8 @@ pub enum LogWriteOutcome {
     OffsetMismatch(LocalLog),
     /// The records are corrupt. They are fetched again after a backoff (F-26).
     CorruptRecords,
+    /// This log is being repaired. The fetcher retries after a backoff.
+    Repairing,
     /// The remote log could not be read. The fetcher retries after a backoff.
     RemoteUnavailable,
     /// The disk is full. The fetcher retries after the maximum backoff, because space may be freed.

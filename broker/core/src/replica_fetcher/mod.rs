@@ -354,9 +354,9 @@ impl ReplicaFetcher {
         state.stage = FetchStage::Ready;
         match outcome {
             LogWriteOutcome::Done(log) | LogWriteOutcome::OffsetMismatch(log) => state.log = log,
-            LogWriteOutcome::CorruptRecords | LogWriteOutcome::RemoteUnavailable => {
-                state.back_off(backoff_max, now)
-            }
+            LogWriteOutcome::CorruptRecords
+            | LogWriteOutcome::Repairing
+            | LogWriteOutcome::RemoteUnavailable => state.back_off(backoff_max, now),
             LogWriteOutcome::DiskFull => state.back_off_disk_full(backoff_max, now),
             LogWriteOutcome::Failed => state.stage = FetchStage::Failed,
         }

@@ -25,18 +25,17 @@ use wire::batch::HEADER_SIZE;
 
 use self::build_map::OffsetMapResult;
 use self::filter::{BatchFilter, BatchPosition, BatchRetention, FilterResult, FilterState};
-use self::output::SegmentWriter;
-use self::segment_reader::{SegmentReader, Throttler};
+use self::segment_reader::SegmentReader;
 use self::transactions::CleanedTransactions;
 use crate::errors::{CleaningError, LogFault};
-use crate::files::{CLEANED, remove_if_exists};
 
 pub use self::offset_map::OffsetMapSize;
 pub use self::output::SegmentReplacement;
+pub(crate) use self::output::{SegmentWriter, Target};
 pub(crate) use self::plan::CleaningPlan;
 pub use self::plan::{CleanerLimits, CleanerStats, TombstonePolicy};
-pub(crate) use self::segment_reader::SourceSegment;
 pub use self::segment_reader::{CancelToken, ThrottleFn};
+pub(crate) use self::segment_reader::{SourceSegment, Throttler};
 
 /// The maximum number of segments whose files the owner renames between two appends.
 const MAX_SEGMENTS_PER_GROUP: usize = 32;
@@ -117,7 +116,7 @@ impl CleaningPass {
             Some(key_map) => key_map,
             None => {
                 throttler.report()?;
-                self.remove_leftovers()?;
+                self.plan.target().remove_leftovers()?;
                 OffsetMapResult::build(&self.plan, throttler)?
             }
         };
@@ -131,15 +130,6 @@ impl CleaningPass {
         self.stats.utilization_percent = key_map.latest.utilization_percent();
         self.key_map = Some(key_map);
         Ok(replacement)
-    }
-
-    /// Removes leftover `.cleaned` files. One of them would make recovery undo a later replacement whose old segments
-    /// may already be gone (L-18).
-    fn remove_leftovers(&self) -> Result<(), LogFault> {
-        let CleaningPlan { host, dir, .. } = &self.plan;
-        let entries = host.disk.list(dir).map_err(LogFault::io("list", dir))?;
-        let mut leftovers = entries.iter().filter(|entry| entry.name.ends_with(CLEANED));
-        leftovers.try_for_each(|entry| remove_if_exists(&*host.disk, &dir.join(&entry.name)))
     }
 
     fn current_source(&self, key_map: &OffsetMapResult) -> Option<SourceSegment> {
@@ -169,7 +159,7 @@ impl CleaningPass {
             }
             let output = match &mut output {
                 Some(output) => output,
-                None => output.insert(SegmentWriter::new(&self.plan, source.segment.base)?),
+                None => output.insert(SegmentWriter::new(self.plan.target(), source.segment.base)?),
             };
             self.clean_into(key_map, &source, output, throttler)?;
         }
@@ -178,7 +168,7 @@ impl CleaningPass {
         };
         self.stats.after_bytes += output.size_bytes;
         self.stats.written_bytes += output.size_bytes;
-        output.finish(&self.plan, throttler)
+        output.finish(throttler)
     }
 
     fn is_large(&self, size_bytes: u64) -> bool {
@@ -245,10 +235,10 @@ impl CleaningPass {
             output.is_changed |= retention != BatchRetention::Retain;
             match &retention {
                 BatchRetention::Retain => {
-                    output.append(plan, &batch.header, &batch.bytes[HEADER_SIZE..], throttler)?
+                    output.append(&batch.header, &batch.bytes[HEADER_SIZE..], throttler)?
                 }
                 BatchRetention::Rewrite(rewritten) => {
-                    output.append(plan, &rewritten.header, &rewritten.records, throttler)?
+                    output.append(&rewritten.header, &rewritten.records, throttler)?
                 }
                 BatchRetention::Delete => continue,
             }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use host::WallMs;
 
 use super::offset_map::OffsetMapSize;
+use super::output::Target;
 use super::segment_reader::{CancelToken, SourceSegment};
 use crate::config::LogConfig;
 use crate::files::LogHost;
@@ -74,6 +75,17 @@ pub(crate) struct CleaningPlan {
     pub producers: BTreeMap<ProducerId, RetainedBatches>,
     pub epochs: Arc<LeaderEpochCache>,
     pub cancel_token: CancelToken,
+}
+
+impl CleaningPlan {
+    pub(super) fn target(&self) -> Target {
+        Target {
+            host: self.host.clone(),
+            dir: self.dir.clone(),
+            config: self.config.clone(),
+            cancel_token: self.cancel_token.clone(),
+        }
+    }
 }
 
 /// The statistics of a compaction pass.

@@ -16,12 +16,25 @@ use ids::Offset;
 #[derive(Clone, Debug, Default)]
 pub struct CancelToken {
     is_cancelled: Arc<AtomicBool>,
+    /// Shared with the cancelled tokens of the same log.
+    holders: Arc<()>,
 }
 
 impl CancelToken {
     /// Returns true if the log was truncated, reconfigured, closed or deleted.
     pub fn is_cancelled(&self) -> bool {
         self.is_cancelled.load(Ordering::Acquire)
+    }
+
+    /// Cancels the holders of this token, and makes it a new one.
+    pub(crate) fn renew(&mut self) {
+        self.cancel();
+        self.is_cancelled = Arc::default();
+    }
+
+    /// Returns true if a holder of this token or of a cancelled one may still write or remove `.cleaned` files.
+    pub(crate) fn has_holders(&self) -> bool {
+        Arc::strong_count(&self.holders) > 1
     }
 
     pub(crate) fn cancel(&self) {
@@ -42,7 +55,7 @@ impl CancelToken {
 pub type ThrottleFn<'a> = &'a mut dyn FnMut(u64) -> ControlFlow<()>;
 
 /// Calls a [`ThrottleFn`] after each buffer.
-pub(super) struct Throttler<'a> {
+pub(crate) struct Throttler<'a> {
     throttle: ThrottleFn<'a>,
     cancel_token: CancelToken,
     pub buffer_bytes: u32,
@@ -51,7 +64,7 @@ pub(super) struct Throttler<'a> {
 }
 
 impl<'a> Throttler<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         throttle: ThrottleFn<'a>,
         cancel_token: &CancelToken,
         buffer_bytes: u32,

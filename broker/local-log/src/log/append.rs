@@ -376,6 +376,7 @@ impl Log {
         if self.active.has_partial_write {
             self.cut_active_segment()?;
         }
+        segment.prepare_write(&*file);
         if let Err(error) = file.write_vectored_at(parts, u64::from(position)) {
             self.active.has_partial_write = true;
             // This frees the space at once. The next append or roll repeats it.

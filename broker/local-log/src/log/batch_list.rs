@@ -163,8 +163,17 @@ impl LogSnapshot {
                 position: found.position,
             });
         }
+        let file = segment.log.get()?;
+        // The header that has ended the list may be the damaged one.
+        let listed_end = list.batches.last().map(|last| last.positions().end as u32);
+        let size_bytes = listed_end.map_or(start.size, |end| end - start.position);
+        let checked_end = start.position + self.check_bytes(index, &*file, start, size_bytes)?.size_bytes;
+        list.batches.retain(|batch| batch.position < checked_end.into());
+        if let Some(last) = list.batches.last() {
+            list.end = last.offsets().end;
+        }
         list.first = Some(FileSlice {
-            file: segment.log.get().map_err(ScanError::Fault)?,
+            file,
             position: start.position.into(),
             size_bytes: 0,
             base_offset: start.base,

@@ -88,7 +88,7 @@ impl Log {
         })
     }
 
-    /// Returns the cleanable range, or `None` if `cleanup.policy` does not compact or the log has a gap.
+    /// Returns the cleanable range, or `None` if `cleanup.policy` does not compact or the log needs a repair.
     ///
     /// # Errors
     /// I/O errors.
@@ -97,7 +97,11 @@ impl Log {
         now: WallMs,
         tombstones: TombstonePolicy,
     ) -> Result<Option<CleanableRange>, LogFault> {
-        if !self.config.cleanup.compacts() || self.config.is_diskless() || self.gaps.is_some() {
+        if !self.config.cleanup.compacts()
+            || self.config.is_diskless()
+            || !self.view().repair_targets().is_empty()
+            || self.gaps.is_some()
+        {
             return Ok(None);
         }
         let from = self.cleaner_state.first_dirty_offset.max(self.bounds.log_start);
@@ -185,7 +189,7 @@ impl Log {
         self.apply_pending_renames()?;
         let cleanable = self.cleanable_range(now, tombstones)?;
         let Some(cleanable) = cleanable
-            .filter(|cleanable| cleanable.reason.is_some() && !self.cleaner_state.is_being_cleaned())
+            .filter(|cleanable| cleanable.reason.is_some() && !self.cleaner_state.cancel_token.has_holders())
         else {
             return Ok(None);
         };

@@ -27,7 +27,7 @@ pub(super) enum DeleteHorizon {
 impl CleanerState {
     /// Cancels the running pass, whose view of the log is outdated.
     pub(super) fn abort(&mut self) {
-        std::mem::take(&mut self.cancel_token).cancel();
+        self.cancel_token.renew();
     }
 
     /// Records that the log was truncated to `end`.

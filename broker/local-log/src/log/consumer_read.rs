@@ -68,11 +68,14 @@ impl LogSnapshot {
                 self.segments[index].scan(start.position, self.segment_size(index), ReadAhead::Small);
             let mut scanner = scanner.map_err(ScanError::Fault)?;
             while let Some(found) = scanner.next_header()? {
+                if found.header.record_count > 0 && found.header.last_offset() < upto.0 {
+                    return Ok(Ahead::Records(next));
+                }
+                // No read returns this batch, so nothing else would notice that its header is damaged.
+                scanner.seek(found.position);
+                scanner.next_verified_batch(self.expectation(index), next.min(start.base))?;
                 if upto.0 <= found.header.last_offset() {
                     return Ok(ahead);
-                }
-                if found.header.record_count > 0 {
-                    return Ok(Ahead::Records(next));
                 }
                 ahead = Ahead::OnlyEmpty(Offset(found.header.base_offset));
                 next = Offset(found.header.last_offset()).next().max(next.next());

@@ -209,7 +209,7 @@ impl LogSnapshot {
     }
 
     /// Returns the producer state at the base offset of a segment. It is rebuilt if a crash has lost that snapshot.
-    fn producers_before(&self, index: usize) -> Result<ProducerStateTable, LogFault> {
+    pub(super) fn producers_before(&self, index: usize) -> Result<ProducerStateTable, LogFault> {
         let mut producers = ProducerStateTable::default();
         let mut from = self.segments[0].base;
         for segment in self.segments[..=index].iter().rev() {

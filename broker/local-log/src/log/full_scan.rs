@@ -12,7 +12,8 @@ use wire::batch::{Batch, BatchHeader};
 
 use super::view::{LogBounds, ReadView};
 use crate::errors::LogFault;
-use crate::segment::{BatchScanner, ReadAhead, ScanError, Segment, none_if_corrupt};
+use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::segment::{BatchScanner, Expectation, ReadAhead, ScanError, Segment, none_if_corrupt};
 
 /// An iterator over all batches of a log, which verifies their checksums and offsets. It holds the segment files open, so
 /// compaction and retention do not affect it. After an error it stays where it is.
@@ -21,7 +22,11 @@ pub struct FullScan {
     pub bounds: LogBounds,
     /// The scan starts here. Earlier records are in the object store.
     pub local_start: Offset,
+    view: ReadView,
+    epochs: Arc<LeaderEpochCache>,
     segments: VecDeque<(Arc<Segment>, BatchScanner)>,
+    /// The offset after the last batch.
+    expected: Offset,
 }
 
 impl ReadView {
@@ -46,6 +51,9 @@ impl ReadView {
             Ok(FullScan {
                 bounds: snapshot.bounds,
                 local_start: snapshot.local_start(),
+                view: self.clone(),
+                epochs: Arc::clone(&snapshot.epochs),
+                expected: snapshot.segments[0].base,
                 segments: scanners.collect::<Result<_, _>>().map_err(ScanError::Fault)?,
             })
         })
@@ -87,28 +95,23 @@ impl Iterator for FullScan {
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            let (segment, scanner) = self.segments.front_mut()?;
-            let (position, batch) = match scanner.next_batch() {
-                Ok(Some(found)) => found,
-                Ok(None) => {
-                    self.segments.pop_front();
-                    continue;
-                }
-                Err(error) => return Some(Err(error.into_fault())),
+            let expectation = Expectation {
+                end: (self.segments.get(1)).map_or(self.bounds.log_end, |(next, _)| next.base),
+                epochs: &self.epochs,
             };
-            let reason = match batch.check() {
-                Err(error) => error.to_string(),
-                Ok(()) if is_within(&batch.header, &(segment.base..self.bounds.log_end)) => {
+            let (segment, scanner) = self.segments.front_mut()?;
+            match scanner.next_verified_batch(expectation, self.expected.max(segment.base)) {
+                Ok(Some((_, batch))) => {
+                    self.expected = Offset(batch.header.last_offset()).next();
                     return Some(Ok(batch));
                 }
-                Ok(()) => format!("the base offset {} is outside the log", batch.header.base_offset),
-            };
-            scanner.seek(position);
-            return Some(Err(LogFault::Corrupt {
-                path: segment.log.path().to_owned(),
-                position,
-                reason,
-            }));
+                Ok(None) => drop(self.segments.pop_front()),
+                Err(error) => {
+                    let fault = error.into_fault();
+                    self.view.suspect_segment(segment, &fault);
+                    return Some(Err(fault));
+                }
+            }
         }
     }
 }

@@ -308,8 +308,11 @@ impl Log {
         dir: &Path,
         rename: impl FnOnce() -> Result<(), LogFault>,
     ) -> Result<(), LogFault> {
-        let renaming = self.rename_lock.clone();
-        let _renaming = renaming.lock().expect("a thread must not panic while it renames");
+        let shared = Arc::clone(&self.shared);
+        let _renaming = shared
+            .rename_lock
+            .lock()
+            .expect("a thread must not panic while it renames");
         let renamed = rename();
         if renamed.is_ok() {
             for segment in &mut self.segments {

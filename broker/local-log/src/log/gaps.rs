@@ -11,6 +11,7 @@ use super::view::ReadView;
 use super::{DirState, Log};
 use crate::errors::LogFault;
 use crate::files::{remove_if_exists, replace_unsynced};
+use crate::segment::Harm;
 use crate::segment_checkpoint::{Gap, ListedSegment, SEGMENT_CHECKPOINT, SegmentCheckpoint};
 
 /// A log with more segments than this lists new ones only at every so many rolls, because the list grows with it.
@@ -69,6 +70,30 @@ impl Log {
         self.checkpoint_segments()
     }
 
+    /// Treats these offsets as missing, so that a follower copies its log again from there.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn add_gap(&mut self, offsets: Range<Offset>) -> Result<(), LogFault> {
+        let mut gaps = self.gaps().to_vec();
+        gaps.retain(|gap| gap.offsets != offsets);
+        gaps.push(Gap::new(offsets, true));
+        gaps.sort_by_key(|gap| gap.offsets.start);
+        self.gaps = Some(gaps.into());
+        self.trim_gaps();
+        self.publish_snapshot();
+        self.checkpoint_segments()
+    }
+
+    /// Forgets the certain gaps that a repair of these offsets has filled.
+    pub(super) fn close_gaps_within(&mut self, offsets: &Range<Offset>) -> Result<(), LogFault> {
+        let mut gaps = self.gaps().to_vec();
+        gaps.retain(|gap| !gap.is_filled_by_repair_of(offsets));
+        self.gaps = (!gaps.is_empty()).then(|| gaps.into());
+        self.publish_snapshot();
+        self.checkpoint_segments()
+    }
+
     /// Forgets the gaps outside the local log. Call it when that has shrunk.
     pub(crate) fn trim_gaps(&mut self) {
         self.clip_gaps(self.bounds.log_start.max(self.segments[0].base)..self.bounds.log_end);
@@ -108,7 +133,8 @@ impl Log {
     pub(super) fn checkpoint_segments_except(&mut self, changing: Range<usize>) -> Result<(), LogFault> {
         let has_certain_gap = self.gaps().iter().any(|gap| gap.is_certain);
         let must_stay = changing.is_empty() && has_certain_gap;
-        let text = self.segment_checkpoint(changing).format();
+        let checkpoint = self.segment_checkpoint(changing);
+        let text = checkpoint.format();
         let crc = crc32c::crc32c(text.as_bytes());
         if self.segment_checkpoint_crc == Some(crc) {
             return Ok(());
@@ -117,8 +143,8 @@ impl Log {
         self.segment_checkpoint_crc = None;
         if !text.is_empty() {
             let disk = &*self.host.disk;
-            // A power loss can empty an unsynced file, and nothing else may show the gap.
-            let written = if has_certain_gap {
+            // A power loss can empty an unsynced file, and nothing else may show the gap or the damage.
+            let written = if has_certain_gap || !checkpoint.damaged.is_empty() {
                 host::replace_file(disk, &path, text.as_bytes()).map_err(LogFault::io("write", &path))
             } else {
                 replace_unsynced(disk, &path, text.as_bytes())
@@ -160,6 +186,9 @@ impl Log {
             }
         }
         checkpoint.gaps = certain.iter().map(|gap| gap.offsets.clone()).collect();
+        let damaged = self.view().damaged_segments().into_iter();
+        let damaged = damaged.filter(|segment| segment.harm == Harm::FailedReads);
+        checkpoint.damaged = damaged.map(|segment| segment.offsets.start).collect();
         let is_worth_listing =
             !checkpoint.segments.is_empty() || self.epochs.entries().len() > UNLISTED_EPOCHS_MAX;
         if uncertain.is_empty() && is_worth_listing {

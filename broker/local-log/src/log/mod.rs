@@ -8,10 +8,12 @@ mod active;
 mod append;
 mod batch_buffer;
 mod batch_list;
+mod checked_read;
 mod cleanable;
 mod cleaner_state;
 mod consumer_read;
 mod create;
+mod damage;
 mod delete_horizon;
 mod diskless;
 mod duplicates;
@@ -25,6 +27,7 @@ mod journaling;
 mod keep_truncated;
 mod leader_epoch_checkpoint;
 mod mirror;
+mod repair;
 mod replace;
 mod retention;
 mod retention_policy;
@@ -43,12 +46,13 @@ mod writeback;
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use host::WallMs;
 
 use self::cleaner_state::CleanerState;
+use self::damage::Shared;
 use self::journal_state::JournalState;
 use self::sync_state::{SyncState, UnsyncedFiles};
 use self::view::LogSnapshot;
@@ -69,6 +73,7 @@ pub use self::batch_list::{BatchList, ListLimits, ListedBatch};
 pub use self::cleanable::{CleanableRange, CleaningReason};
 pub use self::consumer_read::EmptyTail;
 pub(crate) use self::create::create_log_files;
+pub use self::damage::DamagedSegment;
 pub use self::duplicates::RetryRules;
 pub use self::excerpt::{ClosedSegment, LogExcerpt, LogTail};
 pub use self::file_slice::FileSlice;
@@ -77,6 +82,9 @@ pub use self::future_log::{CompletedCopy, CopyProgress, FutureLog};
 pub use self::keep_truncated::KeptTail;
 pub(crate) use self::leader_epoch_checkpoint::write_epochs;
 pub use self::mirror::mirrored_header;
+pub use self::repair::{
+    MissingRange, RepairScope, RepairStart, SegmentRepair, SegmentRewrite, SegmentScan, Sidecar,
+};
 pub use self::replace::ReplacedFiles;
 pub use self::retention::DeletedSegment;
 pub use self::retention_policy::{DeletionReason, RetentionLimits};
@@ -138,8 +146,7 @@ pub struct Log {
     /// The remaining renames of a segment replacement, in order. Empty unless a rename failed.
     pending_renames: VecDeque<PendingRename>,
     published: Arc<ArcSwap<LogSnapshot>>,
-    /// Held while the directory's name differs from the one that readers know.
-    rename_lock: Arc<Mutex<()>>,
+    shared: Arc<Shared>,
 }
 
 /// The durability of the directory's `partition.metadata`.
@@ -202,6 +209,7 @@ impl Log {
             end_position,
             epochs: epochs.clone(),
             batch_bytes_max: parts.config.batch_bytes_max(),
+            index_interval_bytes: parts.config.index_interval_bytes,
             is_diskless: parts.config.is_diskless(),
             empty_batches_below: Offset::ZERO,
             gaps: None,
@@ -240,7 +248,7 @@ impl Log {
             empty_batches_below: Offset::ZERO,
             pending_renames: VecDeque::new(),
             published: Arc::new(ArcSwap::from_pointee(snapshot)),
-            rename_lock: Arc::default(),
+            shared: Arc::default(),
         }
     }
 
@@ -273,7 +281,7 @@ impl Log {
     pub fn view(&self) -> ReadView {
         ReadView {
             current: self.published.clone(),
-            rename_lock: self.rename_lock.clone(),
+            shared: self.shared.clone(),
         }
     }
 
@@ -371,6 +379,7 @@ impl Log {
             end_position: self.active_segment().size(),
             epochs: self.epochs.clone(),
             batch_bytes_max: self.config.batch_bytes_max(),
+            index_interval_bytes: self.config.index_interval_bytes,
             is_diskless: self.config.is_diskless(),
             empty_batches_below: self.empty_batches_below,
             gaps: self.gaps.clone(),

@@ -1,4 +1,4 @@
-//! Replaces old segments with compacted ones (L-42).
+//! Replaces old segments with compacted or repaired ones (L-42).
 //!
 //! Readers switch atomically to files that are already open. The files are then renamed in Kafka's order, shown in
 //! `recovery/swap.rs`, so that recovery finds either the old or the new log after a crash at any step. This module must
@@ -62,6 +62,19 @@ impl Log {
         if !self.cleaner_state.is_current(&replacement.cancel_token) {
             return Err(CleaningError::Cancelled);
         }
+        let end = replacement.offsets().end;
+        assert!(
+            end <= self.bounds.high_watermark,
+            "only committed segments may be compacted"
+        );
+        self.empty_batches_below = end.max(self.empty_batches_below);
+        Ok(self.swap_segments(replacement)?)
+    }
+
+    pub(super) fn swap_segments(
+        &mut self,
+        replacement: &mut SegmentReplacement,
+    ) -> Result<ReplacedFiles, LogFault> {
         self.leave_journal_before_compaction()?;
         let SegmentReplacement { old, new, files, .. } = replacement;
         let first = self
@@ -74,8 +87,8 @@ impl Log {
             "source segments must stay in the log until they are replaced"
         );
         assert!(
-            old[old.len() - 1].end <= self.recovery_point.min(self.bounds.high_watermark),
-            "only durable and committed segments may be compacted"
+            old[old.len() - 1].end <= self.recovery_point,
+            "only durable segments may be replaced"
         );
         self.checkpoint_segments_except(indexes.clone())?;
         // The segments are durable. A leftover roll marker would make compaction gaps look like lost records.
@@ -88,11 +101,13 @@ impl Log {
         self.invalidate_delete_horizon()?;
         files.keep();
         self.segments.splice(indexes, new.iter().cloned());
-        self.empty_batches_below = old[old.len() - 1].end.max(self.empty_batches_below);
+        let shared = Arc::clone(&self.shared);
+        let renaming = shared.rename_lock.lock();
         self.publish_snapshot();
         old.iter().for_each(|source| source.segment.retire());
         let paths = self.queue_renames(old, new);
         self.apply_pending_renames()?;
+        drop(renaming);
         self.checkpoint_txn_indexes()?;
         self.checkpoint_segments()?;
         new.iter().for_each(|segment| segment.release());
@@ -149,8 +164,8 @@ impl Log {
         while let Some(PendingRename { from, to }) = self.pending_renames.front() {
             self.unsynced.dir_state = DirState::Changed;
             match self.host.disk.rename(from, to) {
-                // A transaction index or a snapshot may be missing, but the `.log` file must exist.
-                Err(e) if e.kind() == std::io::ErrorKind::NotFound && !is_log_file(from) => {}
+                // A transaction index, a snapshot or a damaged segment may be missing, but a new `.log` file must exist.
+                Err(e) if e.kind() == std::io::ErrorKind::NotFound && !is_new_log_file(from) => {}
                 renamed => renamed.map_err(LogFault::io("rename", from))?,
             }
             self.pending_renames.pop_front();
@@ -160,7 +175,7 @@ impl Log {
     }
 }
 
-fn is_log_file(path: &std::path::Path) -> bool {
+fn is_new_log_file(path: &std::path::Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str());
-    name.is_some_and(|name| name.split('.').nth(1) == Some("log"))
+    name.is_some_and(|name| name.contains(".log."))
 }

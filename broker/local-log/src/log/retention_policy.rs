@@ -38,7 +38,7 @@ impl ReadView {
     /// # Errors
     /// I/O errors.
     pub fn expiring_bytes(&self, limits: RetentionLimits, now: WallMs) -> Result<u64, LogFault> {
-        let _no_renames = self.rename_lock.lock();
+        let _no_renames = self.shared.rename_lock.lock();
         let snapshot = self.current.load();
         let count = deletable_segments(&snapshot.segments, snapshot.bounds, limits, now)?.len();
         Ok(snapshot.segments[..count]

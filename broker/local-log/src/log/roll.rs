@@ -9,7 +9,7 @@ use super::{DirState, Log};
 use crate::errors::LogFault;
 use crate::files::remove_if_exists;
 use crate::roll_markers;
-use crate::segment::{ReadAhead, Segment};
+use crate::segment::{ReadAhead, Segment, none_if_corrupt};
 use ids::Offset;
 
 /// The result of checking for a roll before an append.
@@ -81,7 +81,8 @@ impl Log {
         }
         if self.active.roll_timestamp == RollTimestamp::Unknown {
             let mut scanner = segment.scan(0, segment.size(), ReadAhead::Small)?;
-            let first = scanner.next_header().map_err(|error| error.into_fault())?;
+            // A damaged first batch must not stop the appends.
+            let first = none_if_corrupt(scanner.next_header())?;
             self.active.roll_timestamp = first.map_or(RollTimestamp::Empty, |f| {
                 RollTimestamp::Record(f.header.max_timestamp)
             });

@@ -51,6 +51,11 @@ impl Log {
         let found = first_removed_batch(&target, end)?;
         let truncated = Arc::new(target.truncated(found)?);
         truncated.max_timestamp()?;
+        // Compaction may have left no batch around `end`. The log still ends there.
+        let new_end = found.map_or(end, |batch| batch.base.min(end));
+        let remaining = [&self.segments[..kept - 1], std::slice::from_ref(&truncated)].concat();
+        // This may meet a damaged batch, which must leave the log as it is.
+        let (producers, snapshot_offset) = self.replay_producers(&remaining, new_end)?;
         self.assert_independent_of_journal();
         self.checkpoint_segments_except(kept - 1..self.segments.len())?;
         let removed = self.segments.split_off(kept);
@@ -61,12 +66,15 @@ impl Log {
             RollTimestamp::Unknown
         };
         self.active = ActiveSegment::new(&self.host, &self.config, roll_timestamp, self.active.created);
-        // Compaction may have left no batch around `end`. The log still ends there.
-        self.clamp_bounds(found.map_or(end, |batch| batch.base.min(end)));
+        self.clamp_bounds(new_end);
         // Readers must stop using the data before it is removed.
         self.publish_snapshot();
         // A truncated batch that is resent must not look like a duplicate, even if removing the files fails.
-        self.rebuild_state_after_truncation()?;
+        self.producers = producers;
+        self.snapshot_offset = snapshot_offset;
+        self.remove_snapshots_after(snapshot_offset)?;
+        self.truncate_epochs_from_end()?;
+        self.publish_snapshot();
         self.remove_segment_files(&removed)?;
         truncated.truncate_files()?;
         self.checkpoint_segments()?;
@@ -140,9 +148,7 @@ impl Log {
             // The disk is full. After a restart, the old file would claim that its last epoch reaches up to `start`.
             remove_if_exists(&*self.host.disk, &self.dir.join(EPOCH_CHECKPOINT))?;
         }
-        for offset in self.snapshot_offsets()? {
-            remove_if_exists(&*self.host.disk, &self.dir.join(file_name(offset, ".snapshot")))?;
-        }
+        self.remove_snapshots_after(None)?;
         self.segments[0] = Arc::new(Segment::create(&self.host.disk, &self.dir, start)?);
         self.publish_snapshot();
         Ok(())
@@ -187,28 +193,35 @@ impl Log {
         self.trim_gaps();
     }
 
-    /// Rebuilds the producer state and the leader epochs from the remaining records.
-    fn rebuild_state_after_truncation(&mut self) -> Result<(), LogFault> {
-        let end = self.bounds.log_end;
-        let mut from = self.segments[0].base;
+    /// Returns the producer state of segments that end at `end`, and the offset of the snapshot on which it rests.
+    fn replay_producers(
+        &self,
+        segments: &[Arc<Segment>],
+        end: Offset,
+    ) -> Result<(ProducerStateTable, Option<Offset>), LogFault> {
         let mut producers = ProducerStateTable::default();
-        self.snapshot_offset = None;
+        let mut snapshot_offset = None;
         for offset in self.snapshot_offsets()?.into_iter().rev() {
             let path = self.dir.join(file_name(offset, ".snapshot"));
             if offset <= end
                 && let Some(loaded) = read_snapshot(&*self.host.disk, &path)?
             {
                 producers = loaded;
-                from = offset;
-                self.snapshot_offset = Some(offset);
+                snapshot_offset = Some(offset);
                 break;
             }
-            remove_if_exists(&*self.host.disk, &path)?;
         }
-        replay_from(&self.segments, &mut producers, from, Offset(i64::MAX))?;
-        self.producers = producers;
-        self.truncate_epochs_from_end()?;
-        self.publish_snapshot();
+        let from = snapshot_offset.unwrap_or(segments[0].base);
+        replay_from(segments, &mut producers, from, Offset(i64::MAX))?;
+        Ok((producers, snapshot_offset))
+    }
+
+    fn remove_snapshots_after(&self, kept: Option<Offset>) -> Result<(), LogFault> {
+        for offset in self.snapshot_offsets()?.into_iter().rev() {
+            if kept < Some(offset) {
+                remove_if_exists(&*self.host.disk, &self.dir.join(file_name(offset, ".snapshot")))?;
+            }
+        }
         Ok(())
     }
 
@@ -244,13 +257,17 @@ impl Log {
     }
 }
 
-/// Finds the batch with which a truncation to `end` starts. A segment that goes completely is not read, so it may be damaged.
+/// Finds the batch with which a truncation to `end` starts. That batch may be damaged if it is the first, or is known to be.
 fn first_removed_batch(segment: &Segment, end: Offset) -> Result<Option<BatchLocation>, LogFault> {
-    if end == segment.base {
+    let start = match segment.damaged_range_of(end) {
+        Some(range) => Some((range.offsets.start, range.positions.start)),
+        None => (end == segment.base).then_some((end, 0)),
+    };
+    if let Some((base, position)) = start {
         return Ok(Some(BatchLocation {
-            base: end,
-            last: end,
-            position: 0,
+            base,
+            last: base,
+            position,
             size: 0,
         }));
     }

@@ -4,12 +4,13 @@
 //! see a partial change, and inside [`host::without_waiting`] wait neither for the disk nor for the owner. This module must
 //! not change anything.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 use host::File;
 use wire::batch::{Batch, BatchError};
 
+use super::damage::Shared;
 use super::file_slice::FileSlice;
 use super::validate::record_timestamp;
 use crate::errors::{LogFault, ReadError};
@@ -68,6 +69,7 @@ pub(super) struct LogSnapshot {
     pub end_position: u32,
     pub epochs: Arc<LeaderEpochCache>,
     pub batch_bytes_max: u32,
+    pub index_interval_bytes: u32,
     pub is_diskless: bool,
     /// No empty batch is at or above this offset.
     pub empty_batches_below: Offset,
@@ -79,7 +81,7 @@ pub(super) struct LogSnapshot {
 #[derive(Clone, Debug)]
 pub struct ReadView {
     pub(super) current: Arc<ArcSwap<LogSnapshot>>,
-    pub(super) rename_lock: Arc<Mutex<()>>,
+    pub(super) shared: Arc<Shared>,
 }
 
 impl ReadView {
@@ -160,7 +162,7 @@ impl ReadView {
     /// Returns the first record between the log start offset and `upto` whose timestamp is at least `timestamp`.
     ///
     /// # Errors
-    /// I/O errors; `Corrupt` if a batch cannot be decoded.
+    /// I/O errors, also for a batch that cannot be decoded; `Corrupt` if one is damaged.
     pub fn offset_for_timestamp(
         &self,
         timestamp: i64,
@@ -224,14 +226,22 @@ impl ReadView {
             };
             // A deleted or truncated segment looks corrupt in an old snapshot. Only an error in the current one is
             // real.
-            snapshot = self.newer_than(&snapshot).ok_or_else(|| error.into_fault())?;
+            let Some(newer) = self.newer_than(&snapshot) else {
+                let fault = error.into_fault();
+                // A read that may not wait is repeated by one that may.
+                if host::check_may_wait().is_ok() {
+                    self.suspect_in(&snapshot, &fault);
+                }
+                return Err(fault);
+            };
+            snapshot = newer;
         }
     }
 
     /// Returns the current snapshot if its segments differ from those of `previous`.
     pub(super) fn newer_than(&self, previous: &LogSnapshot) -> Option<Arc<LogSnapshot>> {
         host::check_may_wait().ok()?;
-        drop(self.rename_lock.lock());
+        drop(self.shared.rename_lock.lock());
         Some(self.current.load_full()).filter(|snapshot| !Arc::ptr_eq(&previous.segments, &snapshot.segments))
     }
 }
@@ -264,10 +274,7 @@ impl LogSnapshot {
                 continue;
             };
             // No later batch shows that the base offset of a segment's last batch is too high.
-            let end = self
-                .segments
-                .get(index + 1)
-                .map_or(self.bounds.log_end, |next| next.base);
+            let end = self.segment_end(index);
             if end <= found.last {
                 return Err(ScanError::Corrupt {
                     path: segment.log.path().to_owned(),
@@ -317,9 +324,7 @@ impl LogSnapshot {
         // Compaction may leave nothing between the two offsets.
         let ends_here = self.segments.get(index + 1).is_none_or(|next| upto < next.base);
         let end = if ends_here && upto < self.bounds.log_end {
-            segment
-                .find(upto, self.segment_size(index))?
-                .map_or(self.segment_size(index), |batch| batch.position)
+            segment.position_of(upto, self.segment_size(index))?
         } else {
             self.segment_size(index)
         };
@@ -334,15 +339,15 @@ impl LogSnapshot {
             }
         }
         let file = segment.log.get().map_err(ScanError::Fault)?;
-        let position = u64::from(start.position);
+        let checked = self.check_bytes(index, &*file, start, size_bytes)?;
         Ok(Some(FileSlice {
             file,
-            position,
-            size_bytes,
+            position: start.position.into(),
+            size_bytes: checked.size_bytes,
             base_offset: start.base,
-            is_in_older_segment: !ends_here,
+            is_in_older_segment: !ends_here || checked.size_bytes < size_bytes,
             holes: Vec::new(),
-            cached: segment.cached(start.position, size_bytes),
+            cached: checked.cached,
         }))
     }
 
@@ -355,14 +360,8 @@ impl LogSnapshot {
             if segment.max_timestamp().map_err(ScanError::Fault)?.timestamp < timestamp {
                 continue;
             }
-            // Every batch up to the entry's offset is older than the target, so the search can start there.
-            let entry = segment.search_index(
-                |all| &all.times,
-                |index| index.last_where(|entry| entry.timestamp < timestamp),
-            );
-            let relative = entry.map_err(ScanError::Fault)?.map_or(0, |entry| entry.relative);
-            let start_offset =
-                Offset(segment.base.0.saturating_add(relative.into())).max(self.bounds.log_start);
+            let start_offset = segment.indexed_before(timestamp, self.segment_size(index))?;
+            let start_offset = start_offset.max(self.bounds.log_start);
             let found = self.search(index, start_offset, self.bounds.log_start, |time| {
                 timestamp <= time
             })?;
@@ -407,12 +406,14 @@ impl LogSnapshot {
         let mut scanner = segment
             .scan(start.position, size, ReadAhead::Small)
             .map_err(ScanError::Fault)?;
-        while let Some((position, batch)) = scanner.next_batch()? {
-            let path = segment.log.path();
-            let bad = |e: BatchError| ScanError::Corrupt {
-                path: path.to_owned(),
-                position,
-                reason: e.to_string(),
+        let mut expected = start.base;
+        while let Some((position, batch)) = scanner.next_verified_batch(self.expectation(index), expected)? {
+            expected = Offset(batch.header.last_offset()).next();
+            // The batch is as it was written, so no repair would help.
+            let bad = |error: BatchError| LogFault::Io {
+                operation: "decode a batch of",
+                path: segment.log.path().to_owned(),
+                source: std::io::Error::other(format!("at byte {position}: {error}")),
             };
             if let Some(found) = find_record(&batch, lowest, &matches_time).map_err(bad)? {
                 return Ok(Some(found));
@@ -426,10 +427,7 @@ impl LogSnapshot {
         let index = self.segment_index(slice.base_offset);
         let segment = &self.segments[index];
         let end = slice.end();
-        let next = self
-            .segments
-            .get(index + 1)
-            .map_or(self.bounds.log_end, |next| next.base);
+        let next = self.segment_end(index);
         // Positions are meaningless if the file has been replaced since the read.
         let is_same = |file: Arc<dyn File>| Arc::ptr_eq(&file, &slice.file);
         if !segment.log.get().is_ok_and(is_same) {

@@ -26,7 +26,8 @@ use crate::errors::LogFault;
 use crate::files::{EPOCH_CHECKPOINT, LogHost, PARTITION_METADATA, read_text};
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::log::{ActiveSegment, DirState, Log, LogBounds, LogParts, RollTimestamp};
-use crate::segment::Segment;
+use crate::segment::{Harm, Segment, SegmentDamage};
+use crate::segment_checkpoint::SegmentCheckpoint;
 use ids::Offset;
 
 pub use self::report::{OpenOptions, OpenReport, TruncatedTail};
@@ -69,6 +70,7 @@ impl Log {
         let listed = listing.parse_segment_checkpoint();
         let checked_from = recovery.load_segments(&listing)?;
         recovery.find_gaps(&listed)?;
+        suspect_listed(&recovery.segments, &listed);
         let log_start = recovery.recover_log_start()?;
         let epoch_checkpoint = recovery.recover_epochs(log_start, stored_epoch, &listed)?;
         recovery.find_open_txns_at_gaps(&listing.snapshots)?;
@@ -119,6 +121,20 @@ impl Log {
         let high_watermark = self.bounds().high_watermark;
         self.publish(high_watermark, self.last_stable_offset(high_watermark));
         Ok(())
+    }
+}
+
+/// Resumes the repairs of an earlier process.
+fn suspect_listed(segments: &[Arc<Segment>], listed: &SegmentCheckpoint) {
+    for segment in segments
+        .iter()
+        .filter(|segment| listed.damaged.contains(&segment.base))
+    {
+        let reason = format!(
+            "{} was found damaged before this start",
+            segment.log.path().display()
+        );
+        segment.set_damage(Some(SegmentDamage::suspected(Harm::FailedReads, reason)));
     }
 }
 

@@ -219,7 +219,11 @@ impl LogLoader<'_> {
             let Some(end) = segment.find_end_offset()? else {
                 return Ok(false);
             };
-            if self.options.closed_end.is_some_and(|closed_end| closed_end < end) {
+            if self
+                .options
+                .closed_end
+                .is_some_and(|closed_end| closed_end != end)
+            {
                 return Ok(false);
             }
             self.log_end = end.max(self.log_end);

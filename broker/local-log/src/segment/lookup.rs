@@ -1,6 +1,6 @@
 //! Finds batches by their offsets.
 //!
-//! The offset index has no checksum, and neither has a batch's base offset. So an entry counts only if the batch at its
+//! The indexes have no checksum, and neither has a batch's base offset. So an entry counts only if the batch at its
 //! position confirms it, and every batch on the way must be in order. A damaged index only makes a lookup slower.
 
 use ids::Offset;
@@ -19,17 +19,56 @@ impl Segment {
         if let Some(location) = in_tail {
             return Ok(location.filter(|location| location.position < size));
         }
-        let (mut scanner, mut expected) = self.scan_towards(offset, size)?;
+        let (intact, start) = self.intact_around(offset, size)?;
+        let (mut scanner, mut expected) = self.scan_towards(offset, intact.end)?;
+        if scanner.position() < intact.start.into() {
+            scanner.seek(intact.start.into());
+            expected = start;
+        }
+        let mut skipped = None;
         loop {
             scanner.check_order(expected)?;
-            let Some(found) = scanner.next_header()? else {
-                return Ok(None);
-            };
-            if offset.0 <= found.header.last_offset() {
-                return Ok(Some(BatchLocation::from_header(&found)));
+            let next = scanner.next_header()?;
+            if let Some(found) = next.filter(|found| found.header.last_offset() < offset.0) {
+                expected = Offset(found.header.last_offset()).next();
+                skipped = Some(found.position);
+                continue;
             }
-            expected = Offset(found.header.last_offset()).next();
+            // A damaged length or last offset in the batch before would look like a gap that compaction has left.
+            if let Some(position) = skipped
+                && next.is_none_or(|found| offset.0 < found.header.base_offset)
+            {
+                scanner.seek(position);
+                scanner.next_intact_batch()?;
+            }
+            return Ok(next.as_ref().map(BatchLocation::from_header));
         }
+    }
+
+    /// Returns the position before which all batches end below `offset`.
+    pub(crate) fn position_of(&self, offset: Offset, size: u32) -> Result<u32, ScanError> {
+        if let Some(range) = self.damaged_range_of(offset) {
+            return Ok(range.positions.start);
+        }
+        Ok(self.find(offset, size)?.map_or(size, |batch| batch.position))
+    }
+
+    /// Returns an offset before which every record is older than `timestamp`.
+    pub(crate) fn indexed_before(&self, timestamp: i64, size: u32) -> Result<Offset, ScanError> {
+        let entry = self.search_index(
+            |all| &all.times,
+            |index| index.last_where(|entry| entry.timestamp < timestamp),
+        )?;
+        let Some(entry) = entry else {
+            return Ok(self.base);
+        };
+        let offset = Offset(self.base.0.saturating_add(entry.relative.into()));
+        let Some(batch) = none_if_corrupt(self.find(offset, size))? else {
+            return Ok(self.base);
+        };
+        let found = none_if_corrupt(self.scan(batch.position, size, ReadAhead::Small)?.peek())?;
+        let is_confirmed = found.is_some_and(|found| found.header.max_timestamp == entry.timestamp);
+        Ok(if is_confirmed { offset } else { self.base })
     }
 
     /// Returns the last batch that starts below `offset`.

@@ -5,7 +5,10 @@
 //! segments before or after it.
 
 mod age;
+mod damage;
+mod expectation;
 mod index;
+mod index_check;
 mod lookup;
 mod max_timestamp;
 mod recent;
@@ -13,6 +16,8 @@ mod relocate;
 mod scan;
 mod txn_index;
 pub(crate) mod txn_index_checkpoint;
+mod verify;
+mod written;
 
 use std::collections::VecDeque;
 use std::io::IoSlice;
@@ -26,13 +31,19 @@ use wire::batch::BatchHeader;
 use self::index::{IndexEntry, OffsetEntry, SparseIndex, TimeEntry};
 use self::recent::RecentAppends;
 use self::txn_index::TxnIndex;
+use self::written::Written;
 use crate::errors::LogFault;
 use crate::files::{Existence, LazyFile, clear, file_name, remove_if_exists, with_suffix};
 use ids::Offset;
 
+pub use self::damage::Harm;
+pub(crate) use self::damage::{DamagedRange, SegmentDamage};
+pub(crate) use self::expectation::Expectation;
+pub(crate) use self::index_check::IndexCheck;
 pub use self::recent::Cached;
 pub(crate) use self::scan::{BatchScanner, LocatedHeader, ReadAhead, ScanError, none_if_corrupt};
 pub use self::txn_index::AbortedTxn;
+pub(crate) use self::verify::{Cursor, Verifier};
 
 /// The number of newest batches whose exact location is cached, so that readers at the tail need no disk lookup.
 const TAIL_BATCHES: usize = 64;
@@ -61,6 +72,8 @@ pub(crate) struct Segment {
     first_timestamp: OnceLock<i64>,
     /// True if this process has built the indexes from the batches.
     has_own_indexes: bool,
+    written: parking_lot::Mutex<Written>,
+    damage: parking_lot::Mutex<Option<Box<SegmentDamage>>>,
 }
 
 #[derive(Debug)]
@@ -115,6 +128,8 @@ impl Segment {
             max_timestamp: Mutex::new(None),
             first_timestamp: OnceLock::new(),
             has_own_indexes: false,
+            written: Default::default(),
+            damage: Default::default(),
         }
     }
 
@@ -161,6 +176,8 @@ impl Segment {
             txn_index: TxnIndex::on_disk(txn_index, 0),
             first_timestamp: OnceLock::new(),
             has_own_indexes: true,
+            written: Default::default(),
+            damage: Default::default(),
             size: AtomicU32::new(size),
             indexes: RwLock::new(indexes),
             max_timestamp: Mutex::new(Some(MaxTimestamp {
@@ -197,6 +214,8 @@ impl Segment {
             first_timestamp: OnceLock::new(),
             has_own_indexes: false,
             max_timestamp: Mutex::new(None),
+            written: parking_lot::Mutex::new(self.written.lock().up_to(size)),
+            damage: parking_lot::Mutex::new(self.damage().and_then(|damage| damage.up_to(size))),
         })
     }
 
@@ -293,6 +312,7 @@ impl Segment {
     }
 
     pub(crate) fn forget_appends(&self) {
+        self.written.lock().is_appending = false;
         if self.indexes().recent.is_some() {
             self.indexes_mut().recent = None;
         }

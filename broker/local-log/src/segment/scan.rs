@@ -10,6 +10,7 @@ use bytes::Bytes;
 use host::File;
 use wire::batch::{Batch, BatchError, BatchHeader, HEADER_SIZE};
 
+use super::expectation::Expectation;
 use crate::errors::LogFault;
 use ids::Offset;
 
@@ -200,6 +201,33 @@ impl BatchScanner {
                 bytes,
             },
         )))
+    }
+
+    /// Like [`Self::next_batch`], but fails at a wrong checksum, and then stays at that batch.
+    pub(crate) fn next_intact_batch(&mut self) -> Result<Option<(u64, Batch)>, ScanError> {
+        let next = self.next_batch()?;
+        if let Some((position, batch)) = &next
+            && let Err(error) = batch.check()
+        {
+            self.position = *position;
+            return Err(self.corrupt(error.to_string()));
+        }
+        Ok(next)
+    }
+
+    /// Like [`Self::next_intact_batch`], and also checks the offsets and the leader epoch of a batch that follows `expected`.
+    pub(crate) fn next_verified_batch(
+        &mut self,
+        expectation: Expectation<'_>,
+        expected: Offset,
+    ) -> Result<Option<(u64, Batch)>, ScanError> {
+        self.check_order(expected)?;
+        if let Some(found) = self.peek()? {
+            expectation
+                .check(&found.header, expected)
+                .map_err(|reason| self.corrupt(reason))?;
+        }
+        self.next_intact_batch()
     }
 
     /// Returns true if the file ends within the next batch.

@@ -20,6 +20,8 @@ use ids::{Offset, ProducerId};
 const ENTRY_BYTES: usize = 34;
 /// The number of entries that a lookup reads at a time.
 const ENTRIES_PER_READ: u64 = 128;
+/// Reads are verified in blocks of this size.
+const BLOCK_BYTES: u64 = ENTRIES_PER_READ * ENTRY_BYTES as u64;
 
 /// One aborted transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +56,23 @@ struct TxnIndexState {
     unwritten: Vec<u8>,
     /// The checksum of the prefix covered by the last call to `checksum`.
     checksum: IndexChecksum,
+    /// The CRC of that prefix at the end of each full block.
+    block_crcs: Vec<u32>,
+}
+
+impl TxnIndexState {
+    fn extend_checksum(&mut self, mut bytes: &[u8]) {
+        while !bytes.is_empty() {
+            let free_bytes = (BLOCK_BYTES - self.checksum.size_bytes % BLOCK_BYTES) as usize;
+            let (part, rest) = bytes.split_at(free_bytes.min(bytes.len()));
+            self.checksum.crc = crc32c::crc32c_append(self.checksum.crc, part);
+            self.checksum.size_bytes += part.len() as u64;
+            if part.len() == free_bytes {
+                self.block_crcs.push(self.checksum.crc);
+            }
+            bytes = rest;
+        }
+    }
 }
 
 impl TxnIndex {
@@ -70,7 +89,12 @@ impl TxnIndex {
 
     /// Appends an entry. Fails only on a non-retriable disk error.
     pub(crate) fn append(&self, entry: AbortedTxn) -> Result<(), LogFault> {
-        self.state().unwritten.extend(entry.to_bytes());
+        let mut state = self.state();
+        if state.checksum.size_bytes == state.written_bytes + state.unwritten.len() as u64 {
+            state.extend_checksum(&entry.to_bytes());
+        }
+        state.unwritten.extend(entry.to_bytes());
+        drop(state);
         match self.flush() {
             Err(fault) if fault.is_retriable() => Ok(()),
             written => written,
@@ -152,12 +176,11 @@ impl TxnIndex {
 
     /// Returns the checksum of the current contents, reading only the bytes added since the last call.
     pub(crate) fn checksum(&self) -> Result<IndexChecksum, LogFault> {
-        let previous = self.state().checksum;
-        let size_bytes = self.size_bytes();
-        let crc = crc32c::crc32c_append(previous.crc, &self.bytes_at(previous.size_bytes..size_bytes)?);
-        let checksum = IndexChecksum { size_bytes, crc };
-        self.state().checksum = checksum;
-        Ok(checksum)
+        let covered_bytes = self.state().checksum.size_bytes;
+        let added = self.bytes_at(covered_bytes..self.size_bytes())?;
+        let mut state = self.state();
+        state.extend_checksum(&added);
+        Ok(state.checksum)
     }
 
     /// Returns all entries. Fails if the file has changed since its checksum was taken.
@@ -170,13 +193,17 @@ impl TxnIndex {
         let expected = self.state().checksum;
         let bytes = self.bytes()?;
         if crc32c::crc32c(&bytes[..expected.size_bytes as usize]) != expected.crc {
-            return Err(LogFault::Corrupt {
-                path: self.file.path().to_owned(),
-                position: 0,
-                reason: "the checksum differs; a restart of the broker rebuilds the file".to_owned(),
-            });
+            return Err(self.wrong_checksum(0));
         }
         Ok(bytes)
+    }
+
+    fn wrong_checksum(&self, position: u64) -> LogFault {
+        LogFault::Corrupt {
+            path: self.file.path().to_owned(),
+            position,
+            reason: "the checksum differs".to_owned(),
+        }
     }
 
     fn count(&self) -> u64 {
@@ -189,8 +216,30 @@ impl TxnIndex {
     }
 
     fn entries_at(&self, indexes: Range<u64>) -> Result<Vec<AbortedTxn>, LogFault> {
-        let bytes = self.bytes_at(indexes.start * ENTRY_BYTES as u64..indexes.end * ENTRY_BYTES as u64)?;
-        Ok(AbortedTxn::parse_all(&bytes))
+        let wanted = indexes.start * ENTRY_BYTES as u64..indexes.end * ENTRY_BYTES as u64;
+        let first_block = (wanted.start / BLOCK_BYTES) as usize;
+        let start = first_block as u64 * BLOCK_BYTES;
+        let state = self.state();
+        let verified_end = wanted
+            .end
+            .next_multiple_of(BLOCK_BYTES)
+            .min(state.checksum.size_bytes);
+        let crc_at = |position: u64| match (position / BLOCK_BYTES) as usize {
+            _ if state.checksum.size_bytes <= position => state.checksum.crc,
+            0 => 0,
+            blocks => state.block_crcs[blocks - 1],
+        };
+        let crc_before = crc_at(start);
+        let crc_after = crc_at(verified_end);
+        drop(state);
+        let bytes = self.bytes_at(start..wanted.end.max(verified_end))?;
+        let verified = &bytes[..verified_end.saturating_sub(start) as usize];
+        if crc32c::crc32c_append(crc_before, verified) != crc_after {
+            return Err(self.wrong_checksum(start));
+        }
+        Ok(AbortedTxn::parse_all(
+            &bytes[(wanted.start - start) as usize..(wanted.end - start) as usize],
+        ))
     }
 
     fn bytes_at(&self, range: Range<u64>) -> Result<Vec<u8>, LogFault> {
@@ -213,8 +262,8 @@ impl TxnIndex {
     /// Returns an index over the same file without the transactions whose marker is at or after `end`. Call
     /// [`TxnIndex::truncate_file`] to shorten the file.
     pub(crate) fn prefix(&self, end: Offset) -> Result<TxnIndex, LogFault> {
-        let kept = self
-            .verified_entries()?
+        let bytes = self.verified_bytes()?;
+        let kept = AbortedTxn::parse_all(&bytes)
             .iter()
             .take_while(|entry| entry.last_offset < end)
             .count();
@@ -223,6 +272,7 @@ impl TxnIndex {
         let written_bytes = state.written_bytes.min(size_bytes);
         let prefix = TxnIndex::on_disk(self.file.duplicate(), written_bytes);
         prefix.state().unwritten = state.unwritten[..(size_bytes - written_bytes) as usize].to_vec();
+        prefix.state().extend_checksum(&bytes[..size_bytes as usize]);
         Ok(prefix)
     }
 

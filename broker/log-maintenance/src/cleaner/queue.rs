@@ -38,6 +38,8 @@ struct RetryState {
     retry_at: Moment,
     /// The free bytes of the disk, if the pass has failed for lack of them.
     free_bytes: Option<u64>,
+    /// The failure, which the log is not told of twice.
+    suspicion: Option<String>,
 }
 
 impl RetryState {
@@ -166,11 +168,27 @@ impl CleanerQueue {
         if !node.dirs.owns_name(&handle.name, handle.id.topic) {
             return;
         }
-        if let CleaningError::Fault(fault) = stop
-            && !matches!(fault, LogFault::Corrupt { .. })
-        {
-            node.dirs
-                .report_fault(handle.dir(), "cannot clean a log", &handle.name, fault);
+        if let CleaningError::Fault(fault) = stop {
+            // The same failure after a repair is not damage: the batch was written that way.
+            let suspicion = Some(fault.to_string());
+            let is_new = self
+                .failed
+                .get(&handle.id)
+                .is_none_or(|failed| failed.suspicion != suspicion);
+            if is_new && handle.log.suspect(fault) {
+                let retry = RetryState {
+                    backoff,
+                    retry_at: node.now().after(RETRY_BACKOFF_RANGE.0),
+                    free_bytes: None,
+                    suspicion,
+                };
+                self.failed.insert(handle.id, retry);
+                return;
+            }
+            if !matches!(fault, LogFault::Corrupt { .. }) {
+                node.dirs
+                    .report_fault(handle.dir(), "cannot clean a log", &handle.name, fault);
+            }
         }
         let delay = self
             .failed
@@ -183,6 +201,7 @@ impl CleanerQueue {
             RetryState {
                 backoff: delay,
                 retry_at: until,
+                suspicion: Some(stop.to_string()),
                 free_bytes: if is_disk_full(stop) {
                     free_bytes(node).remove(&handle.dir())
                 } else {
@@ -220,8 +239,8 @@ fn remediation_hint(stop: &CleaningError) -> &'static str {
             "raise log.cleaner.dedupe.buffer.size"
         }
         CleaningError::Fault(LogFault::Corrupt { .. }) => {
-            "if another replica is in the ISR, stop this broker, move the partition's directory away \
-             and restart the broker"
+            "the batch is stored as it was written, but cannot be decoded; delete the records up to it, or copy the topic \
+             without it"
         }
         CleaningError::Fault(LogFault::Io { .. }) => "repair the disk, then restart this broker",
         CleaningError::Fault(LogFault::Exhausted { .. }) | CleaningError::Cancelled => {
@@ -239,6 +258,7 @@ mod tests {
         let now = Moment::default();
         let backoff = RETRY_BACKOFF_RANGE.1;
         let failed = |free_bytes| RetryState {
+            suspicion: None,
             backoff,
             retry_at: now.after(backoff),
             free_bytes,

@@ -322,6 +322,26 @@ impl LogDirs {
         self.release_as_stray(partition)
     }
 
+    /// Renames and keeps a log that is too damaged to open. The next one is known to lack its records.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn set_aside_damaged(
+        &self,
+        partition: &TopicPartition,
+        topic: TopicId,
+        fault: &LogFault,
+    ) -> Result<(), LogFault> {
+        let _owners = self.owners.lock();
+        self.check_name_is_not_reused(partition, topic)?;
+        let earlier_ends = self.take_earlier_ends(partition, topic);
+        let released = self.release_as_stray(partition);
+        self.earlier_ends.lock().insert(partition.clone(), earlier_ends);
+        released?;
+        warn!(%partition, %fault, "a log is too damaged to open; it is renamed and kept as a stray log, and copied again");
+        Ok(())
+    }
+
     fn release_as_stray(&self, partition: &TopicPartition) -> Result<(), LogFault> {
         self.finish_replay(partition)?;
         if let Some((dir, path)) = self.release_name(partition, LogDir::rename_to_stray)? {

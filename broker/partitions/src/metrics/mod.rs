@@ -27,6 +27,9 @@ pub struct StorageMetrics {
     pub syncs: Arc<LatencyHistogram>,
     /// Committed records truncated after an unclean leader election.
     pub committed_truncated: Counter,
+    pub damaged_files: Counter,
+    pub repairs: Counter,
+    pub scrubbed_bytes: Counter,
     pub outages: Outages,
 }
 
@@ -62,6 +65,18 @@ impl StorageMetrics {
             syncs: metrics.histogram(
                 "kafka_log_logflushstats_logflushrateandtimems",
                 "Time to fsync a log, in milliseconds.",
+            ),
+            damaged_files: metrics.counter(
+                "millrace_broker_damaged_files_total",
+                "Segments and other files of logs that a read or the scrub has found damaged.",
+            ),
+            repairs: metrics.counter(
+                "millrace_broker_repairs_total",
+                "Times that damaged or missing segments were replaced with repaired ones.",
+            ),
+            scrubbed_bytes: metrics.counter(
+                "millrace_broker_scrubbed_bytes_total",
+                "Bytes that the scrub has checked.",
             ),
             committed_truncated: metrics.counter(
                 "millrace_broker_committed_records_cut_total",

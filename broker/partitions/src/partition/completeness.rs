@@ -19,6 +19,7 @@ impl LocalPartition {
 
     /// Call it after the log may have lost or regained records.
     pub(super) fn publish_completeness(&self, shared: &LaneContext) {
+        self.publish_damage(shared);
         let assignment = self.replica.assignment();
         let gap = self.log.gaps().first();
         shared.dirs.review_distrust(&self.handle.name, |reason| {

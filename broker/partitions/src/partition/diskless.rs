@@ -114,6 +114,7 @@ impl LocalPartition {
                 self.replica
                     .on_log_replaced(convert::log_offsets(self.log.bounds()));
                 self.observe(shared, Change::Truncated);
+                self.publish_damage(shared);
                 restarted?;
             }
             LogCommand::Append(batches) => {

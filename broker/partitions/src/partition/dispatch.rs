@@ -35,6 +35,7 @@ impl LocalPartition {
             Event::Diskless(_, epoch, command, reply) => self.on_log_command(shared, epoch, *command, reply),
             Event::Mirror(_, epoch, write) => self.on_mirror_write(shared, epoch, write),
             Event::Clean(_, step) => self.clean(shared, step),
+            Event::Repair(_, step) => self.repair(shared, *step),
             Event::Move(_, step) => self.finish_move(shared, *step),
             _ => unreachable!("the event belongs to the whole lane"),
         }

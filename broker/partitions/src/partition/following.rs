@@ -47,6 +47,8 @@ impl LocalPartition {
                 self.handle_fault(shared, "a follower write failed", &fault);
                 if fault.is_retriable() {
                     LogWriteOutcome::DiskFull
+                } else if fault.is_damage() && self.handle.log.is_damaged() {
+                    LogWriteOutcome::Repairing
                 } else {
                     LogWriteOutcome::Failed
                 }
@@ -66,6 +68,9 @@ impl LocalPartition {
         self.ensure_synced(shared)?;
         if let Some(outcome) = self.on_fetched_at_gap(shared, &op)? {
             return Ok(outcome);
+        }
+        if self.awaits_repair(shared, &op) {
+            return Ok(LogWriteOutcome::Repairing);
         }
         match op {
             FollowerOp::Append {
@@ -136,6 +141,7 @@ impl LocalPartition {
             self.replica.on_truncated_fully(start);
         }
         self.observe(shared, Change::Truncated);
+        self.publish_damage(shared);
         self.sync_as_needed(truncated?, shared)?;
         info!(partition = %self.handle.name, log_start = start.0.0, "truncated the whole log and restarted it at the leader's log start offset");
         self.publish_high_watermark(self.high_watermark());

@@ -87,12 +87,18 @@ impl LocalPartition {
             _ if self.may_be_elected() => return Ok(Some(LogWriteOutcome::CorruptRecords)),
             _ => return Ok(None),
         };
+        // A repair fills the gap without giving up the later records.
+        let is_left_to_fetcher = || {
+            let repair = shared.partitions.repairs.get(self.handle.id);
+            repair.is_some_and(|repair| repair.state.lock().is_left_to_fetcher)
+        };
         match action {
             GapAction::Wait => {}
             GapAction::Accept => {
                 self.report_gaps(shared, gap.offsets.clone());
                 self.log.accept_gaps_below(gap.offsets.end)?;
             }
+            _ if gap.is_certain && !is_left_to_fetcher() => return Ok(Some(LogWriteOutcome::Repairing)),
             _ if self.may_be_elected() => return Ok(Some(LogWriteOutcome::CorruptRecords)),
             GapAction::CopyFromGap => self.copy_again_from(shared, from)?,
             GapAction::CopyAll => self.copy_again_from(shared, from.min(self.log.log_start()))?,

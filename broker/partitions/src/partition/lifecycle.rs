@@ -110,6 +110,7 @@ impl LocalPartition {
 
     /// Makes the partition visible, once its report for an election has what the checkpoints know.
     fn register(&mut self, shared: &LaneContext) {
+        self.watch_for_damage();
         self.notice_short_log(shared);
         self.notice_gaps(shared);
         if shared.partitions.insert(Arc::clone(&self.handle)) {
@@ -209,7 +210,7 @@ impl LocalPartition {
     }
 }
 
-/// Opens a log, or replaces it if the metadata has the record with which an operator discarded it.
+/// Opens a log. Replaces it if it is too damaged to open, or the metadata has the record with which an operator discarded it.
 fn open_log(
     shared: &LaneContext,
     name: &TopicPartition,
@@ -219,7 +220,13 @@ fn open_log(
     let topic = assignment.partition.topic;
     let assigned = assigned_directory(assignment);
     let open = |config| shared.dirs.open_log(name, topic, assigned, config, shared.wall());
-    let (log, dir, report) = open(config)?;
+    let (log, dir, report) = match open(config.clone()) {
+        Err(fault) if fault.is_damage() && assignment.is_replaceable() => {
+            shared.dirs.set_aside_damaged(name, topic, &fault)?;
+            open(config)?
+        }
+        opened => opened?,
+    };
     if !assignment.discards_log(log.latest_epoch()) {
         return Ok((log, dir, report));
     }
@@ -287,8 +294,8 @@ fn report_open_failure(
             "the broker opens the log automatically when enough file descriptors and memory are available",
         ),
         LogFault::Corrupt { .. } => Some(
-            "if another replica is in the ISR, stop this broker, move the partition's directory away \
-             and restart the broker; it then fetches the log from that replica",
+            "start the partition's other brokers; once one of them leads, this broker keeps its log as a stray and \
+             copies a new one",
         ),
         // This is reported for the whole directory.
         LogFault::Io { .. } => None,

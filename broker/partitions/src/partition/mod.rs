@@ -19,6 +19,7 @@ mod lifecycle;
 mod losses;
 mod mirror;
 mod moving;
+mod repairing;
 mod retention;
 mod role;
 mod sequences;
@@ -220,8 +221,12 @@ impl LocalPartition {
     }
 
     /// Reports a disk error. If it fails the directory, the replica goes offline and the heartbeat reports that to the
-    /// controller.
+    /// controller. A segment that cannot be read is repaired instead.
     fn handle_fault(&mut self, shared: &LaneContext, operation: &'static str, fault: &LogFault) {
+        if self.handle.log.suspect(fault) {
+            debug!(partition = %self.handle.name, what = operation, %fault, "an operation waits for a repair");
+            return;
+        }
         self.report_fault(shared, operation, fault);
         if fault.is_log_dir_failure() {
             self.go_offline(shared);
@@ -253,6 +258,7 @@ impl LocalPartition {
         // A replica that is still the leader would commit the batches whose sync has failed.
         self.fail_unsynced(shared);
         self.publish_role();
+        self.publish_damage(shared);
     }
 
     fn is_offline(&self) -> bool {

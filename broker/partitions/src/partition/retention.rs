@@ -118,7 +118,7 @@ impl LocalPartition {
         }
     }
 
-    /// Returns why expired segments stay, and the next step. A full or failed disk has its own report.
+    /// Returns why expired segments stay, and the next step. A full or failed disk and a damaged segment have their own reports.
     fn retention_obstacle(&self, shared: &LaneContext, fault: Option<&LogFault>) -> Option<(String, String)> {
         let name = &self.handle.name;
         let delete_records = format!(
@@ -126,16 +126,10 @@ impl LocalPartition {
             name.topic, name.partition
         );
         match fault {
-            Some(LogFault::DiskFull { .. } | LogFault::Io { .. }) => None,
+            Some(LogFault::DiskFull { .. } | LogFault::Io { .. } | LogFault::Corrupt { .. }) => None,
             Some(fault @ LogFault::Exhausted { .. }) => Some((
                 fault.to_string(),
                 "raise the broker's limit of open files or memory".to_owned(),
-            )),
-            Some(fault @ LogFault::Corrupt { .. }) => Some((
-                fault.to_string(),
-                format!(
-                    "if that segment's records are no longer needed, run `{delete_records} OFFSET` with the offset of the next one"
-                ),
             )),
             None if !self.handle.is_leader() => None,
             None => {

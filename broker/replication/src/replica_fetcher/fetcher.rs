@@ -160,6 +160,7 @@ impl FetcherTask {
                     self.clients.clear();
                 }
             }
+            FetcherCommand::Repair(_) => unreachable!("a repair has no leader"),
         }
     }
 
@@ -321,7 +322,9 @@ impl FetcherTask {
             LogWriteOutcome::Done(_) | LogWriteOutcome::OffsetMismatch(_) => return,
             LogWriteOutcome::CorruptRecords => CopyFailure::LeaderLog,
             LogWriteOutcome::RemoteUnavailable => CopyFailure::ObjectStore,
-            LogWriteOutcome::DiskFull | LogWriteOutcome::Failed => CopyFailure::OwnLog,
+            LogWriteOutcome::DiskFull | LogWriteOutcome::Failed | LogWriteOutcome::Repairing => {
+                CopyFailure::OwnLog
+            }
         };
         self.record_failure(partition, failure);
     }

@@ -19,12 +19,14 @@ pub fn start(
     storage: &Storage,
     commands: UnboundedReceiver<FetcherCommand>,
     run_queue: Option<Arc<RunQueue>>,
+    start_repair: impl Fn(PartitionId) + Send + 'static,
 ) {
     task::detach(run(
         Arc::clone(&storage.node),
         storage.remote.clone(),
         commands,
         run_queue,
+        start_repair,
     ));
 }
 
@@ -33,6 +35,7 @@ async fn run(
     remote: Option<Arc<RemoteStorage>>,
     mut commands: UnboundedReceiver<FetcherCommand>,
     run_queue: Option<Arc<RunQueue>>,
+    start_repair: impl Fn(PartitionId),
 ) {
     let mut leaders: BTreeMap<BrokerId, UnboundedSender<FetcherCommand>> = BTreeMap::new();
     let mut followed: BTreeMap<PartitionId, BrokerId> = BTreeMap::new();
@@ -41,6 +44,10 @@ async fn run(
         let next = match &command {
             FetcherCommand::Start { leader, .. } => Some(*leader),
             FetcherCommand::Stop(_) => None,
+            FetcherCommand::Repair(_) => {
+                start_repair(partition);
+                continue;
+            }
         };
         if let Some(before) = followed.remove(&partition)
             && Some(before) != next

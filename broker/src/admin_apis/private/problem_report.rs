@@ -47,6 +47,11 @@ pub fn build(
     findings.extend(broker_status::missing_files::finding(node, |topic| {
         is_visible(ResourceType::Topic, topic)
     }));
+    findings.extend(broker_repair::report::findings(
+        node,
+        &components.scrubber,
+        |topic| is_visible(ResourceType::Topic, topic),
+    ));
     v1::BrokerReport {
         outages,
         outage_count,

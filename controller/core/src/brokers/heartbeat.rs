@@ -13,7 +13,7 @@ use super::cordon;
 use crate::command::{Heartbeat, HeartbeatReply, Reply};
 use crate::decision::{Decision, DecisionContext, check_broker_epoch, image_after};
 use crate::diskless::handovers::can_hand_over;
-use crate::leaders::{awaited_syncs, broker_changes, full_disk};
+use crate::leaders::{awaited_syncs, broker_changes, damaged_replicas, full_disk};
 use crate::liveness::BrokerLiveness;
 use crate::losses;
 use crate::refusal::Refusal;
@@ -79,6 +79,11 @@ pub fn heartbeat(
     if next == BrokerControlState::Unfenced {
         let full = full_directory_records(context, liveness, command, &records);
         add(&mut records, full, "a disk is full");
+        if !command.damaged_replicas.is_empty() {
+            let image = image_after(context.image, &records);
+            let damaged = damaged_replicas::step_aside(&image, context.settings, liveness, command);
+            add(&mut records, damaged, "a replica is damaged");
+        }
     }
     let synced = synced_replica_records(context, liveness, command, &records);
     add(&mut records, synced, "the replicas have synced their logs");

@@ -2,7 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ids::{BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, PartitionEpoch, PartitionId};
+use ids::{
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, PartitionEpoch,
+    PartitionId,
+};
 use metadata::image::LogReport;
 use metadata::loss::LossReport;
 use metadata::record::{Endpoint, LevelRange};
@@ -59,6 +62,8 @@ pub struct Heartbeat {
     pub synced_replicas: Vec<(PartitionId, PartitionEpoch)>,
     /// The losses that the broker has noticed. The reply confirms that they are recorded.
     pub losses: Vec<(PartitionId, LossReport)>,
+    /// The replicas that cannot read some of their records until they are repaired, each with its leader epoch.
+    pub damaged_replicas: Vec<(PartitionId, LeaderEpoch)>,
     /// The broker's observations of the brokers that it monitors.
     pub witness_reports: Vec<WitnessReport>,
     /// The replicas that a restart cannot make worse: leaders that have not begun to serve, and followers outside the ISR

@@ -5,7 +5,7 @@ use metadata::image::{Image, Partition};
 use metadata::record::{LeaderRecovery, Record};
 
 use super::election::PartitionChangeBuilder;
-use super::full_disk;
+use super::{damaged_replicas, full_disk};
 use crate::command::{AlterPartition, AlterPartitionEntry, LeaderAndIsr, PartitionOutcome, Reply};
 use crate::decision::{Decision, DecisionContext, check_broker_epoch};
 use crate::election_config::ElectionConfigCache;
@@ -36,15 +36,20 @@ pub fn alter(
                 .expect("the topic must exist, because the partition was validated");
             let config = config.for_topic(topic);
             let isr: Vec<BrokerId> = proposal.isr.iter().map(|member| member.broker).collect();
-            let is_disk_full = |id: &&BrokerId| {
-                !partition.isr.contains(id)
-                    && full_disk::should_leave_isr(&after, liveness, config, partition, &isr, **id)
-            };
-            if let Some(broker) = isr.iter().find(is_disk_full) {
+            for broker in isr.iter().copied().filter(|id| !partition.isr.contains(id)) {
+                let id = proposal.partition;
+                let reason = if full_disk::should_leave_isr(&after, liveness, config, partition, &isr, broker)
+                {
+                    "its disk is full"
+                } else if damaged_replicas::should_leave_isr(&after, liveness, config, id, &isr, broker) {
+                    "its log is damaged"
+                } else {
+                    continue;
+                };
                 return Err(Refusal::IneligibleReplica {
-                    partition: proposal.partition,
-                    broker: *broker,
-                    reason: "its disk is full".to_owned(),
+                    partition: id,
+                    broker,
+                    reason: reason.to_owned(),
                 });
             }
             Ok(

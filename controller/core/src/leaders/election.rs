@@ -41,6 +41,8 @@ pub struct PartitionChangeBuilder<'a> {
     elr_enabled: bool,
     election: Election,
     overrides: BrokerOverrides,
+    /// The replica that takes over from the current leader, if it can lead.
+    successor: Option<BrokerId>,
     /// The leader to elect if no member of the ISR or the ELR can lead; `None` if the logs were not compared.
     best_log: Option<ElectionResult>,
     replicas: Vec<BrokerId>,
@@ -80,6 +82,7 @@ impl<'a> PartitionChangeBuilder<'a> {
             elr_enabled: crate::election_config::is_elr_enabled(image),
             election: Election::Any,
             overrides: BrokerOverrides::default(),
+            successor: None,
             best_log: None,
             replicas: before.replicas.clone(),
             new_directories: Vec::new(),
@@ -192,6 +195,13 @@ impl<'a> PartitionChangeBuilder<'a> {
     #[must_use]
     pub fn with_election(mut self, election: Election) -> Self {
         self.election = election;
+        self
+    }
+
+    /// Moves the leadership to this member of the ISR.
+    #[must_use]
+    pub(super) fn with_successor(mut self, successor: BrokerId) -> Self {
+        self.successor = Some(successor);
         self
     }
 
@@ -388,6 +398,9 @@ impl<'a> PartitionChangeBuilder<'a> {
 
     /// Chooses the leader according to R3.13–R3.15 and the table above them.
     fn elect_leader(&self) -> ElectionResult {
+        if let Some(successor) = self.successor.filter(|id| self.is_valid_leader(*id)) {
+            return ElectionResult::Clean(successor);
+        }
         let current = self.before.leader.filter(|id| self.is_valid_leader(*id));
         let mut valid = self
             .replicas

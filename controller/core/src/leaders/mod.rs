@@ -6,6 +6,7 @@
 pub mod alter_partition;
 pub mod awaited_syncs;
 pub mod broker_changes;
+pub mod damaged_replicas;
 pub mod elect_leaders;
 pub mod election;
 pub(crate) mod emptied_logs;

@@ -109,12 +109,13 @@ impl BrokerLiveness {
         }
     }
 
-    /// Records a heartbeat's full directories, unusable replicas and witness reports.
+    /// Records a heartbeat's full directories, damaged and unusable replicas, and witness reports.
     pub fn record_reports(&mut self, heartbeat: &Heartbeat) {
         let session = self.sessions.get_mut(&heartbeat.broker);
         if let Some(session) = session.filter(|session| session.epoch == heartbeat.epoch) {
             session.full_directories.clone_from(&heartbeat.full_directories);
             session.unusable_replicas.clone_from(&heartbeat.unusable_replicas);
+            session.damaged_replicas = heartbeat.damaged_replicas.iter().map(|(id, _)| *id).collect();
             session.witness_reports.clone_from(&heartbeat.witness_reports);
             session.synced_replicas = heartbeat.synced_replicas.iter().copied().collect();
         }
@@ -129,6 +130,14 @@ impl BrokerLiveness {
         image
             .partition(id)
             .is_some_and(|state| synced_in == Some(&state.epoch))
+    }
+
+    /// Returns true if the broker's registered incarnation has last reported its replica as damaged.
+    #[must_use]
+    pub fn is_damaged(&self, image: &Image, broker: BrokerId, id: PartitionId) -> bool {
+        let registration = image.brokers.get(&broker);
+        let session = registration.and_then(|registration| self.session(broker, registration.epoch));
+        session.is_some_and(|session| session.damaged_replicas.contains(&id))
     }
 
     /// Returns the directories that this incarnation last reported as full.

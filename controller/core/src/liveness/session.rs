@@ -109,6 +109,7 @@ pub(super) struct BrokerSession {
     pub(super) stream_state: StreamState,
     /// The directories that the broker last reported as full.
     pub(super) full_directories: Vec<DirectoryId>,
+    pub(super) damaged_replicas: BTreeSet<PartitionId>,
     pub(super) unusable_replicas: BTreeSet<PartitionId>,
     pub(super) synced_replicas: BTreeMap<PartitionId, PartitionEpoch>,
     /// The broker's latest observations of other brokers.
@@ -152,6 +153,7 @@ impl BrokerSession {
             shutdown_end: None,
             stream_state: StreamState::Unknown,
             full_directories: Vec::new(),
+            damaged_replicas: BTreeSet::new(),
             unusable_replicas: BTreeSet::new(),
             synced_replicas: BTreeMap::new(),
             witness_reports: Vec::new(),

@@ -405,6 +405,7 @@ impl Fixture {
             losses: Vec::new(),
             witness_reports: self.witness_reports(broker),
             unusable_replicas: BTreeSet::new(),
+            damaged_replicas: Vec::new(),
         }
     }
 

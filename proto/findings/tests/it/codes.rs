@@ -156,6 +156,18 @@ const CASES: [Case; Code::ALL.len()] = [
             cluster.broker(1).findings = vec![Finding::new(Code::PartitionFilesMissing, text()).step(text())]
         },
     ),
+    (Code::ReplicaDamaged, Snapshot, |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::ReplicaDamaged, text()).step(text())]
+    }),
+    (Code::ReplicaRepairing, Snapshot, |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::ReplicaRepairing, text()).step(text())]
+    }),
+    (Code::DiskDamaging, Snapshot, |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::DiskDamaging, text()).step(text())]
+    }),
+    (Code::ScrubOverdue, Snapshot, |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::ScrubOverdue, text()).step(text())]
+    }),
     (Code::BrokerFenced, Process("cli/advice/nodes.rs"), |cluster| {
         cluster.fence(&[1])
     }),

@@ -68,3 +68,22 @@ impl TryFrom<v1::SyncedReplica> for (PartitionId, PartitionEpoch) {
         Ok((id, PartitionEpoch(message.partition_epoch)))
     }
 }
+
+impl From<(PartitionId, LeaderEpoch)> for v1::DamagedReplica {
+    fn from((id, leader_epoch): (PartitionId, LeaderEpoch)) -> Self {
+        Self {
+            topic_id: id.topic.to_string(),
+            partition: id.index.0,
+            leader_epoch: leader_epoch.0,
+        }
+    }
+}
+
+impl TryFrom<v1::DamagedReplica> for (PartitionId, LeaderEpoch) {
+    type Error = MalformedField;
+
+    fn try_from(message: v1::DamagedReplica) -> Result<Self, MalformedField> {
+        let id = parse_partition(&message.topic_id, message.partition)?;
+        Ok((id, LeaderEpoch(message.leader_epoch)))
+    }
+}

@@ -31,6 +31,7 @@ impl From<(PartitionId, LossReport)> for v1::LossReport {
             start_offset: report.offsets.start,
             end_offset: report.offsets.end,
             is_truncation: report.evidence == LossEvidence::Truncation,
+            is_damage: report.evidence == LossEvidence::Damage,
         }
     }
 }
@@ -48,6 +49,8 @@ impl TryFrom<v1::LossReport> for (PartitionId, LossReport) {
         }
         let evidence = if message.is_truncation {
             LossEvidence::Truncation
+        } else if message.is_damage {
+            LossEvidence::Damage
         } else {
             LossEvidence::ShortLog
         };

@@ -10,13 +10,15 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::WallMs;
+use crate::{CacheGeneration, WallMs};
 
 /// The access and creation mode for [`Disk::open`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OpenMode {
     /// Read-only. The file must exist.
     Read,
+    /// Like [`OpenMode::Read`], but reads the disk and leaves the page cache alone, if the file system can.
+    ReadDirect,
     /// Read and write. The file must exist.
     Write,
     /// Reads and writes; created empty if it does not exist.
@@ -85,6 +87,12 @@ pub trait File: Debug + Send + Sync {
     /// write. A later write to the range then starts from fresh pages.
     fn evict_page_cache(&self, _at: u64, _size_bytes: u64) -> io::Result<()> {
         Ok(())
+    }
+
+    /// Returns the file's generation in the page cache, or `None` unless all of this range is known to be cached. Bytes that
+    /// were written within one generation have not been read from the disk.
+    fn cache_generation(&self, _at: u64, _size_bytes: u64) -> Option<CacheGeneration> {
+        None
     }
 
     /// Starts writeback of this range without waiting. It gives no durability guarantee.

@@ -23,6 +23,7 @@ mod memory;
 mod named_file;
 mod no_wait;
 mod os_disk;
+mod page_cache;
 mod private_file;
 mod process;
 mod processes;
@@ -48,6 +49,7 @@ pub use memory::{keep_freed_memory, limit_allocator_arenas, memory_limit, releas
 pub use named_file::{PathKind, open_sequential, path_kind, publish_private_file};
 pub use no_wait::{check_may_wait, without_waiting};
 pub use os_disk::OsDisk;
+pub use page_cache::CacheGeneration;
 pub use private_file::{create_files_as_private, replace_private_file, set_owner};
 pub use process::{
     ProcessUsage, disable_huge_pages, ignores_signal, lower_thread_priority, process_cpu_time, process_usage,

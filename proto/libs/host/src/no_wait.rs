@@ -42,11 +42,11 @@ pub fn check_may_wait() -> io::Result<()> {
     if may_wait() { Ok(()) } else { Err(would_block()) }
 }
 
-pub(crate) fn may_wait() -> bool {
+fn may_wait() -> bool {
     MODE.get() == Mode::MayWait
 }
 
-pub(crate) fn would_block() -> io::Error {
+fn would_block() -> io::Error {
     MODE.set(Mode::Refused);
     io::ErrorKind::WouldBlock.into()
 }

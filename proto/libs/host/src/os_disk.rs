@@ -6,56 +6,87 @@ use std::fs;
 use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::os::unix::fs::FileExt;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::FallocateFlags;
+use rustix::fs::{FallocateFlags, OFlags, fcntl_getfl, fcntl_setfl};
 
 use crate::{
-    DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, WallMs, lock_file, no_wait, symlinked_dir,
+    CacheGeneration, DirEntry, Disk, EntryKind, File, LockGuard, OpenMode, WallMs, lock_file, no_wait,
+    page_cache, symlinked_dir,
 };
 
 /// The file system of the operating system.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct OsDisk;
 
+/// Direct reads are aligned to this, which is a multiple of every device's block size.
+const DIRECT_ALIGNMENT: usize = 4096;
+
 #[derive(Debug)]
-struct OsFile(fs::File);
+struct OsFile {
+    file: fs::File,
+    is_direct: bool,
+}
 
 impl OsFile {
     /// Any failure is left to a read that may wait. That covers file systems without `RWF_NOWAIT`, and Linux 5.9 and 5.10,
     /// which return 0 before the end of the file.
-    fn read_cached(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+    fn read_cached(&self, buf: &mut [u8], at: u64) -> Option<usize> {
         let into = &mut [io::IoSliceMut::new(buf)];
-        match rustix::io::preadv2(&self.0, into, at, rustix::io::ReadWriteFlags::NOWAIT) {
-            Ok(0) | Err(_) => Err(no_wait::would_block()),
-            Ok(read) => Ok(read),
-        }
+        let read = rustix::io::preadv2(&self.file, into, at, rustix::io::ReadWriteFlags::NOWAIT);
+        read.ok().filter(|read| *read > 0)
     }
-}
 
-impl File for OsFile {
-    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
-        if !no_wait::may_wait() {
-            return self.read_cached(buf, at);
-        }
+    fn read_waiting(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        no_wait::check_may_wait()?;
         loop {
-            match self.0.read_at(buf, at) {
+            match self.file.read_at(buf, at) {
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 done => return done,
             }
         }
     }
 
+    fn read_direct(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        let skipped = at as usize % DIRECT_ALIGNMENT;
+        let size = (skipped + buf.len()).next_multiple_of(DIRECT_ALIGNMENT);
+        let mut memory = vec![0; size + DIRECT_ALIGNMENT];
+        let start = memory.as_ptr().align_offset(DIRECT_ALIGNMENT);
+        let aligned = &mut memory[start..start + size];
+        let read = self.read_waiting(aligned, at - skipped as u64)?;
+        let wanted = read.saturating_sub(skipped).min(buf.len());
+        buf[..wanted].copy_from_slice(&aligned[skipped..skipped + wanted]);
+        Ok(wanted)
+    }
+}
+
+impl File for OsFile {
+    fn read_at(&self, buf: &mut [u8], at: u64) -> io::Result<usize> {
+        if self.is_direct {
+            return self.read_direct(buf, at);
+        }
+        let cached = self.read_cached(buf, at);
+        if cached != Some(buf.len()) {
+            // Even a read that does not wait starts to load the pages.
+            page_cache::record_miss(&self.file)?;
+        }
+        cached.map_or_else(|| self.read_waiting(buf, at), Ok)
+    }
+
+    fn cache_generation(&self, at: u64, size_bytes: u64) -> Option<CacheGeneration> {
+        page_cache::generation(&self.file, at, size_bytes)
+    }
+
     fn write_at(&self, bytes: &[u8], at: u64) -> io::Result<()> {
-        self.0.write_all_at(bytes, at)
+        self.file.write_all_at(bytes, at)
     }
 
     fn write_vectored_at(&self, parts: &[IoSlice<'_>], at: u64) -> io::Result<()> {
         let total: usize = parts.iter().map(|part| part.len()).sum();
-        let mut written = match rustix::io::pwritev(&self.0, parts, at) {
+        let mut written = match rustix::io::pwritev(&self.file, parts, at) {
             Ok(written) => written,
             Err(rustix::io::Errno::INTR) => 0,
             Err(e) => return Err(e.into()),
@@ -68,22 +99,22 @@ impl File for OsFile {
         for part in parts {
             let done = written.min(part.len());
             written -= done;
-            self.0.write_all_at(&part[done..], at)?;
+            self.file.write_all_at(&part[done..], at)?;
             at += (part.len() - done) as u64;
         }
         Ok(())
     }
 
     fn len(&self) -> io::Result<u64> {
-        Ok(self.0.metadata()?.len())
+        Ok(self.file.metadata()?.len())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+        self.file.set_len(len)
     }
 
     fn allocate(&self, at: u64, size_bytes: u64) -> io::Result<()> {
-        match rustix::fs::fallocate(&self.0, FallocateFlags::KEEP_SIZE, at, size_bytes) {
+        match rustix::fs::fallocate(&self.file, FallocateFlags::KEEP_SIZE, at, size_bytes) {
             Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => Ok(()),
             done => Ok(done?),
         }
@@ -92,7 +123,7 @@ impl File for OsFile {
     fn evict_page_cache(&self, at: u64, size_bytes: u64) -> io::Result<()> {
         let size = std::num::NonZeroU64::new(size_bytes);
         Ok(rustix::fs::fadvise(
-            &self.0,
+            &self.file,
             at,
             size,
             rustix::fs::Advice::DontNeed,
@@ -106,20 +137,20 @@ impl File for OsFile {
             return;
         };
         // SAFETY: the call takes numbers only, and the descriptor is open.
-        unsafe { libc::sync_file_range(self.0.as_raw_fd(), at, size, libc::SYNC_FILE_RANGE_WRITE) };
+        unsafe { libc::sync_file_range(self.file.as_raw_fd(), at, size, libc::SYNC_FILE_RANGE_WRITE) };
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.file.sync_data()
     }
 
     fn sync_all(&self) -> io::Result<()> {
-        self.0.sync_all()
+        self.file.sync_all()
     }
 
     fn modified(&self) -> io::Result<WallMs> {
         let since_epoch = self
-            .0
+            .file
             .metadata()?
             .modified()?
             .duration_since(UNIX_EPOCH)
@@ -129,11 +160,11 @@ impl File for OsFile {
 
     fn set_modified(&self, time: WallMs) -> io::Result<()> {
         let since_epoch = Duration::from_millis(u64::try_from(time.0).unwrap_or(0));
-        self.0.set_modified(UNIX_EPOCH + since_epoch)
+        self.file.set_modified(UNIX_EPOCH + since_epoch)
     }
 
     fn as_fd(&self) -> Option<BorrowedFd<'_>> {
-        Some(self.0.as_fd())
+        Some(self.file.as_fd())
     }
 }
 
@@ -149,11 +180,22 @@ impl Disk for OsDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         no_wait::check_may_wait()?;
         let mut options = fs::OpenOptions::new();
-        options.read(true).write(mode != OpenMode::Read);
+        options
+            .read(true)
+            .write(!matches!(mode, OpenMode::Read | OpenMode::ReadDirect));
         options
             .create(mode == OpenMode::CreateOrWrite)
             .create_new(mode == OpenMode::CreateNew);
-        Ok(Arc::new(OsFile(options.open(path)?)))
+        let file = match options.custom_flags(libc::O_NOATIME).open(path) {
+            // Only the file's owner may keep the access time.
+            Err(e) if e.raw_os_error() == Some(libc::EPERM) => options.custom_flags(0).open(path)?,
+            opened => opened?,
+        };
+        let is_direct = mode == OpenMode::ReadDirect
+            && fcntl_getfl(&file)
+                .and_then(|flags| fcntl_setfl(&file, flags | OFlags::DIRECT))
+                .is_ok();
+        Ok(Arc::new(OsFile { file, is_direct }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {

@@ -186,6 +186,7 @@ impl Broker {
         }
         self.send_command(Command::Heartbeat(Heartbeat {
             unusable_replicas,
+            damaged_replicas: self.node.partitions.damaged_replicas().into_iter().collect(),
             log_reports,
             synced_replicas: self.node.partitions.reports.synced(),
             losses: self.node.partitions.reports.losses_to_send(),

@@ -35,6 +35,7 @@ impl PartitionObserver for Watcher {
             Change::Mirrored => self.on_appended(replica, log),
             Change::Truncating { from, is_kept } => self.on_truncating(replica, log, from, is_kept),
             Change::Truncated => self.on_truncated(replica, log),
+            Change::Repaired => {}
             Change::SyncFailed => self.ports.mark(Mark::SyncFailed),
         }
     }

@@ -21,7 +21,7 @@ const LENGTH_END: usize = 12;
 const MAGIC_AT: usize = 16;
 const CRC_AT: usize = 17;
 /// The start of the bytes that the checksum covers.
-const CRC_START: usize = 21;
+pub const CRC_START: usize = 21;
 /// The only supported format.
 const MAGIC: i8 = 2;
 /// The minimum length in the oldest format. A smaller length is invalid in every format.

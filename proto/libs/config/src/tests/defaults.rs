@@ -116,6 +116,8 @@ const MILLRACE_KEYS: &[&str] = &[
     "confluent.value.subject.name.strategy",
     "super.users",
     "log.lazy.creation.threshold",
+    "log.scrub.interval.ms",
+    "log.scrub.io.max.bytes.per.second",
     "log.truncated.retention.bytes",
     "log.truncated.retention.ms",
     "coordinator.load.skip.offsets",

@@ -167,6 +167,8 @@ const UNRECORDED_BROKER_KEYS: &[&str] = &[
     "balancer.repair.delay.ms",
     "balancer.throttle.bytes.per.second",
     "schema.registry.listener",
+    "log.scrub.interval.ms",
+    "log.scrub.io.max.bytes.per.second",
     "log.truncated.retention.bytes",
     "log.truncated.retention.ms",
     "telemetry.max.series",

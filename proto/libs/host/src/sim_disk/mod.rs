@@ -533,7 +533,9 @@ impl Disk for SimDisk {
                 return Err(io::ErrorKind::AlreadyExists.into());
             }
             (Some(NameEntry::File(inode)), _) => inode,
-            (None, OpenMode::Read | OpenMode::Write) => return Err(io::ErrorKind::NotFound.into()),
+            (None, OpenMode::Read | OpenMode::ReadDirect | OpenMode::Write) => {
+                return Err(io::ErrorKind::NotFound.into());
+            }
             (None, OpenMode::CreateOrWrite | OpenMode::CreateNew) => {
                 state.check_parent(path)?;
                 state.check_free_inode()?;
@@ -558,7 +560,7 @@ impl Disk for SimDisk {
             disk: self.clone(),
             inode,
             boot,
-            writable: mode != OpenMode::Read,
+            writable: !matches!(mode, OpenMode::Read | OpenMode::ReadDirect),
             seen_errors,
         }))
     }
