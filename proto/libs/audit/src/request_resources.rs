@@ -93,6 +93,7 @@ pub(crate) fn summarize(
             summary.validate_only = request.validate_only;
             summary.add_policy(&request.name, &request.policy);
         }
+        ApiKey::AlterRepairs => summary.alter_repairs(request.decode()?),
         _ => return None,
     }
     Some(summary)
@@ -323,6 +324,27 @@ impl Summary {
             policy => format!("set {}", policy.unwrap_or_default()),
         };
         self.add(self.part_ids.whole(), "POLICY", name, &change);
+    }
+
+    fn alter_repairs(&mut self, request: messages::AlterRepairsRequest) {
+        let whole = self.part_ids.whole();
+        for skip in request.skips {
+            let ranges = skip.unreadable.iter();
+            let offsets = Vec::from_iter(ranges.map(|range| range.start_offset..range.end_offset));
+            let change = format!(
+                "skip partition={} without-missing-brokers={} offsets={offsets:?}",
+                skip.partition_index, skip.ignore_unavailable
+            );
+            self.add(whole, TOPIC, &skip.topic, &change);
+        }
+        if request.start_scrub {
+            if request.scrub_topics.is_empty() {
+                self.add(whole, "CLUSTER", CLUSTER_NAME, "scrub");
+            }
+            for topic in request.scrub_topics {
+                self.add(whole, TOPIC, &topic, "scrub");
+            }
+        }
     }
 
     fn alter_configs(&mut self, request: messages::IncrementalAlterConfigsRequest) {

@@ -313,6 +313,7 @@ fn single_result(api: ApiKey, response: Undecoded) -> Option<ErrorCode> {
         ApiKey::RemoveRaftVoter => response.decode::<messages::RemoveRaftVoterResponse>()?.error_code,
         ApiKey::AlterMirror => response.decode::<messages::AlterMirrorResponse>()?.error_code,
         ApiKey::AlterPolicy => response.decode::<messages::AlterPolicyResponse>()?.error_code,
+        ApiKey::AlterRepairs => response.decode::<messages::AlterRepairsResponse>()?.error_code,
         _ => return None,
     })
 }
