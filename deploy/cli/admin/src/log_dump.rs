@@ -15,11 +15,18 @@ use serde_json::{Value, json};
 use wire::batch::{Batch, Record, TimestampType};
 use wire::codec::Codec;
 
+use crate::log_scrub::ScrubArgs;
+
 /// Subcommands for log files.
 #[derive(Debug, Subcommand)]
 pub enum LogCommand {
     /// Print the batches and records of segment files. Exits with code 1 if a segment is corrupt.
     Dump(DumpArgs),
+    /// Have the brokers check their logs on the disk now, and wait until the damage that they find is repaired.
+    ///
+    /// Without options, this checks every log on every broker. Exits with code 1 unless every selected replica was
+    /// checked and nothing stays damaged. After Ctrl-C, the brokers continue.
+    Scrub(ScrubArgs),
     /// List the files in which replicas keep the committed records that they had to truncate.
     ///
     /// `millrace log dump` prints such a file.

@@ -1,4 +1,4 @@
-//! `millrace loss`: lists and acknowledges the events that lost or may have lost records.
+//! `millrace loss`: lists and acknowledges the events that lost or may have lost records, and skips damaged records.
 
 use std::collections::BTreeSet;
 
@@ -17,6 +17,8 @@ use metadata::feature::RequiredLevel;
 use metadata::image::Image;
 use serde_json::json;
 
+use crate::loss_skip::{self, SkipArgs};
+
 /// The next step for any loss.
 pub const NEXT_STEP: &str = "once the records are replaced or given up, run `millrace loss acknowledge NAME`";
 
@@ -27,6 +29,10 @@ pub enum LossCommand {
     List(ControllerArgs),
     /// Acknowledge losses, so that `millrace status` no longer shows them. This changes no records.
     Acknowledge(AcknowledgeArgs),
+    /// Let consumers continue past damaged records of which no replica has an intact copy.
+    ///
+    /// Without --execute, this only shows the offsets, and what skipping them costs.
+    Skip(SkipArgs),
 }
 
 /// Options of `acknowledge`.
@@ -48,12 +54,13 @@ pub struct AcknowledgeArgs {
 /// Runs a `loss` subcommand.
 ///
 /// # Errors
-/// No controller is active, or a name has no loss.
+/// No controller is active, a name has no loss, or a partition has nothing that can be skipped.
 pub fn run(command: &LossCommand, style: Style) -> CommandFuture<'_> {
     Box::pin(async move {
         match command {
             LossCommand::List(at) => list(at, style).await,
             LossCommand::Acknowledge(args) => acknowledge(args, style).await,
+            LossCommand::Skip(args) => loss_skip::run(args, style).await,
         }
     })
 }

@@ -50,6 +50,7 @@ pub mod quorum_status;
 pub mod quotas;
 pub mod reassignments;
 pub mod recovery;
+pub mod repairs;
 pub mod restart_lease;
 pub mod retry;
 pub mod round_trip;

@@ -52,6 +52,7 @@ const fn write_hint(api: ApiKey) -> &'static str {
         | ApiKey::IncrementalAlterConfigs
         | ApiKey::AlterMirror
         | ApiKey::AlterPolicy
+        | ApiKey::AlterRepairs
         | ApiKey::AlterPartitionReassignments
         | ApiKey::ElectLeaders
         | ApiKey::UnregisterBroker

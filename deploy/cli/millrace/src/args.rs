@@ -245,7 +245,7 @@ pub enum Command {
     /// Write the files for a cluster on servers, show what its next failure would cost, or restore it from its object store.
     #[command(subcommand)]
     Cluster(ClusterCommands),
-    /// List and acknowledge the events that lost or may have lost records.
+    /// List and acknowledge the events that lost or may have lost records, and skip records that no replica has.
     #[command(subcommand)]
     Loss(LossCommand),
     /// Explain the state of a topic, partition, broker, controller, group or feature, and suggest the least costly next step.
@@ -259,7 +259,7 @@ pub enum Command {
     /// Check the object store for tiered and diskless topics, and rebuild lost objects.
     #[command(subcommand)]
     Store(StoreCommand),
-    /// Inspect the files of a partition log.
+    /// Inspect the files of a partition log, or have the brokers check their logs for damage.
     Log {
         /// The subcommand to run.
         #[command(subcommand)]

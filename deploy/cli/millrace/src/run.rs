@@ -99,6 +99,9 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Log {
             command: LogCommand::Dump(args),
         } => log_dump::run(args, style),
+        Command::Log {
+            command: LogCommand::Scrub(args),
+        } => cli_admin::log_scrub::run(args, style).await,
         Command::Status(args) => status::run(args, style).await,
         Command::Log {
             command: LogCommand::Truncated { dirs },
