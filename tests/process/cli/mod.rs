@@ -16,6 +16,7 @@ mod json_output;
 mod outages;
 mod reading;
 mod records;
+mod scrub;
 mod smoke;
 pub mod speed;
 mod unresponsive;

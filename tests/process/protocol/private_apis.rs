@@ -150,6 +150,7 @@ fn private_apis_are_hidden_from_stock_clients_and_are_counted_audited_and_author
     let mut workload = Workload::start(&cluster.bootstrap()).unwrap();
     workload.run(&registry).unwrap();
     record_times_need_cluster_action(cluster);
+    repairs_need_their_permissions(cluster);
 
     assert_eq!(counted(cluster), Vec::from_iter(private_apis()));
     for api in [
@@ -222,6 +223,40 @@ fn record_times_need_cluster_action(cluster: &Cluster) {
     expect_event(
         cluster,
         "--kind denial --principal bob --operation ListRecordTimes",
+    );
+}
+
+fn repairs_need_their_permissions(cluster: &Cluster) {
+    let mut eve = authentication::fixture::connect(cluster, "eve");
+    let mut bob = authentication::fixture::connect(cluster, "bob");
+    let read = messages::ReadReplicaRequest::default();
+    assert_eq!(bob.call(0, &read).unwrap().error_code, DENIED);
+    expect_event(cluster, "--kind denial --principal bob --operation ReadReplica");
+
+    let describe = messages::DescribeRepairsRequest::default();
+    assert_eq!(eve.call(0, &describe).unwrap().error_code, DENIED);
+    expect_event(
+        cluster,
+        "--kind denial --principal eve --operation DescribeRepairs",
+    );
+
+    let scrub = messages::AlterRepairsRequest {
+        start_scrub: true,
+        scrub_topics: vec!["orders".to_owned()],
+        ..Default::default()
+    };
+    assert_eq!(bob.call(0, &scrub).unwrap().error_code, DENIED);
+    expect_event(
+        cluster,
+        "--failed --principal bob --operation AlterRepairs --resource orders",
+    );
+    let described = bob.call(0, &describe).unwrap();
+    assert_eq!((described.error_code, described.scrub_id), (ErrorCode::NONE, 0));
+
+    run(cluster, "log scrub --topic orders").success();
+    expect_event(
+        cluster,
+        "--kind admin --principal ANONYMOUS --operation AlterRepairs --resource orders",
     );
 }
 
@@ -318,6 +353,8 @@ fn cli_and_brokers_use_the_tagged_fields_of_a_broker_without_private_apis() {
     let mut workload = Workload::start(&bootstrap.join(",")).unwrap();
     workload.run(&registry).unwrap();
 
+    let scrub = millrace(&bootstrap.join(","), "log scrub");
+    assert!(format!("{scrub:?}").contains("an earlier release"), "{scrub:?}");
     assert_eq!(counted(cluster), []);
     assert!(proxies.iter().all(|proxy| proxy.take_seen_versions().is_empty()));
     expect_event(cluster, "--operation IncrementalAlterConfigs --resource m");

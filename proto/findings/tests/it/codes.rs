@@ -156,13 +156,13 @@ const CASES: [Case; Code::ALL.len()] = [
             cluster.broker(1).findings = vec![Finding::new(Code::PartitionFilesMissing, text()).step(text())]
         },
     ),
-    (Code::ReplicaDamaged, Snapshot, |cluster| {
+    (Code::ReplicaDamaged, Process("cli/scrub.rs"), |cluster| {
         cluster.broker(1).findings = vec![Finding::new(Code::ReplicaDamaged, text()).step(text())]
     }),
     (Code::ReplicaRepairing, Snapshot, |cluster| {
         cluster.broker(1).findings = vec![Finding::new(Code::ReplicaRepairing, text()).step(text())]
     }),
-    (Code::DiskDamaging, Snapshot, |cluster| {
+    (Code::DiskDamaging, Process("cli/scrub.rs"), |cluster| {
         cluster.broker(1).findings = vec![Finding::new(Code::DiskDamaging, text()).step(text())]
     }),
     (Code::ScrubOverdue, Snapshot, |cluster| {
