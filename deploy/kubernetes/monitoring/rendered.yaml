@@ -214,6 +214,22 @@ spec:
             summary: "A log directory of {{ $labels.pod }} is offline after a disk failure."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
             manual: "operate/findings.md#log-dir-offline"
+        - alert: MillraceReplicaDamaged
+          expr: 'max by (pod) (millrace_broker_damaged_replicas{namespace="millrace",millrace_cluster="millrace"} or millrace_findings{namespace="millrace",millrace_cluster="millrace",code=~"replica-damaged|replica-repairing"}) > 0'
+          for: 5m
+          labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "A replica on {{ $labels.pod }} stays damaged, so some records have one copy less, or none."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/findings.md#replica-damaged, operate/findings.md#replica-repairing"
+        - alert: MillraceDiskDamaging
+          expr: 'max by (pod) (millrace_findings{namespace="millrace",millrace_cluster="millrace",code="disk-damaging"}) > 0'
+          for: 0m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "The volume of {{ $labels.pod }} has damaged several files within a day, and may be failing."
+            description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status"
+            manual: "operate/findings.md#disk-damaging"
         - alert: MillraceBrokerDiskFilling
           expr: 'millrace_log_directory_usable_bytes{namespace="millrace",millrace_cluster="millrace"} / millrace_log_directory_total_bytes{namespace="millrace",millrace_cluster="millrace"} < 0.15'
           for: 5m
@@ -315,7 +331,7 @@ spec:
             description: "To diagnose, run: kubectl -n millrace describe cronjob millrace-backup"
             manual: "operate/findings.md#backup-missing"
         - alert: MillraceRequestsFail
-          expr: 'sum by (code) (millrace_findings{namespace="millrace",millrace_cluster="millrace",severity=~"unavailable|read-only",code!~"quorum-leaderless|partition-leaderless|partition-under-min-isr|partition-under-replicated|broker-catching-up|controller-down|broker-fenced|node-restarting|restart-waiting|scale-down-blocked|log-dir-offline|log-uncleanable|object-store-failing|partition-outage|listener-failing|records-lost|mirror-failing|controller-disk-full|certificate-expiring|backup-missing"}) > 0'
+          expr: 'sum by (code) (millrace_findings{namespace="millrace",millrace_cluster="millrace",severity=~"unavailable|read-only",code!~"quorum-leaderless|partition-leaderless|partition-under-min-isr|partition-under-replicated|broker-catching-up|controller-down|broker-fenced|node-restarting|restart-waiting|scale-down-blocked|log-dir-offline|replica-damaged|replica-repairing|disk-damaging|log-uncleanable|object-store-failing|partition-outage|listener-failing|records-lost|mirror-failing|controller-disk-full|certificate-expiring|backup-missing"}) > 0'
           for: 1m
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
@@ -323,7 +339,7 @@ spec:
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
             manual: "operate/findings.md#{{ $labels.code }}"
         - alert: MillraceDegraded
-          expr: 'sum by (code) (millrace_findings{namespace="millrace",millrace_cluster="millrace",severity="degraded",code!~"quorum-leaderless|partition-leaderless|partition-under-min-isr|partition-under-replicated|broker-catching-up|controller-down|broker-fenced|node-restarting|restart-waiting|scale-down-blocked|log-dir-offline|log-uncleanable|object-store-failing|partition-outage|listener-failing|records-lost|mirror-failing|controller-disk-full|certificate-expiring|backup-missing"}) > 0'
+          expr: 'sum by (code) (millrace_findings{namespace="millrace",millrace_cluster="millrace",severity="degraded",code!~"quorum-leaderless|partition-leaderless|partition-under-min-isr|partition-under-replicated|broker-catching-up|controller-down|broker-fenced|node-restarting|restart-waiting|scale-down-blocked|log-dir-offline|replica-damaged|replica-repairing|disk-damaging|log-uncleanable|object-store-failing|partition-outage|listener-failing|records-lost|mirror-failing|controller-disk-full|certificate-expiring|backup-missing"}) > 0'
           for: 5m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:

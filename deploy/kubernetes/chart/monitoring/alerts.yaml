@@ -138,6 +138,21 @@ alerts:
     severity: critical
     summary: A log directory of POD is offline after a disk failure.
     command: exec POD -- millrace status --check
+  - name: ReplicaDamaged
+    findings: [replica-damaged, replica-repairing]
+    # The gauge leaves out a damaged replica that can still read all of its records.
+    when: max by (pod) (millrace_broker_damaged_replicas{OURS} or millrace_findings{OURS,code=~"replica-damaged|replica-repairing"}) > 0
+    for: 5m
+    severity: critical
+    summary: A replica on POD stays damaged, so some records have one copy less, or none.
+    command: exec POD -- millrace status --check
+  - name: DiskDamaging
+    findings: [disk-damaging]
+    when: max by (pod) (millrace_findings{OURS,code="disk-damaging"}) > 0
+    for: 0m
+    severity: warning
+    summary: The volume of POD has damaged several files within a day, and may be failing.
+    command: exec POD -- millrace status
   - name: BrokerDiskFilling
     when: millrace_log_directory_usable_bytes{OURS} / millrace_log_directory_total_bytes{OURS} < 0.15
     for: 5m
