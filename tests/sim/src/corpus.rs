@@ -7,13 +7,18 @@ pub const SEEDS: std::ops::Range<u64> = 1..47;
 
 /// Marks for corrupt batches. The corpus hits corruption too rarely, so dedicated runs must reach these.
 pub const BIT_ROT_MARKS: &[Mark] = &[
-    Mark::CorruptionRejectedByConsumer,
-    Mark::CorruptionRejectedByFollower,
+    Mark::HeaderDamaged,
+    Mark::PageZeroed,
+    Mark::DamagedReadFailed,
+    Mark::SegmentRepaired,
     Mark::CorruptionTruncated,
 ];
 
+/// Marks for repairs under further faults, which dedicated runs must reach.
+pub const REPAIR_MARKS: &[Mark] = &[Mark::ReplicasDamaged, Mark::CrashDuringRepair];
+
 /// Marks for files that are missing or damaged, which dedicated runs must reach.
-pub const FILE_DAMAGE_MARKS: &[Mark] = &[Mark::FileDamaged, Mark::GapCopied];
+pub const FILE_DAMAGE_MARKS: &[Mark] = &[Mark::FileDamaged, Mark::GapFilled];
 
 /// Marks for a crash during compaction, which dedicated runs must reach.
 pub const CLEANER_MARKS: &[Mark] = &[
@@ -174,6 +179,7 @@ pub fn required() -> Vec<Mark> {
         ![
             NOT_REQUIRED,
             BIT_ROT_MARKS,
+            REPAIR_MARKS,
             FILE_DAMAGE_MARKS,
             CLEANER_MARKS,
             VERSION_MARKS,

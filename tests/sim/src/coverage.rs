@@ -69,12 +69,20 @@ named_enum! {
         DiskWiped = "disk_wiped",
         /// A broker started with a file missing or damaged.
         FileDamaged = "file_damaged",
-        /// A follower copied its log again, because a segment was missing or cut short.
-        GapCopied = "gap_copied",
-        /// A consumer rejected a batch with a bad checksum.
-        CorruptionRejectedByConsumer = "corruption_rejected_by_consumer",
-        /// A follower rejected a batch with a bad checksum.
-        CorruptionRejectedByFollower = "corruption_rejected_by_follower",
+        /// A replica filled the gap of a segment that was missing or cut short.
+        GapFilled = "gap_filled",
+        /// A bit flipped in a part of a batch that its checksum does not cover.
+        HeaderDamaged = "header_damaged",
+        /// A page of a segment was zeroed.
+        PageZeroed = "page_zeroed",
+        /// Several replicas of a partition were damaged at once.
+        ReplicasDamaged = "replicas_damaged",
+        /// A consumer's fetch failed at a damaged batch.
+        DamagedReadFailed = "damaged_read_failed",
+        /// A repair swapped new segments in.
+        SegmentRepaired = "segment_repaired",
+        /// A broker crashed during a repair, or just after it.
+        CrashDuringRepair = "crash_during_repair",
         /// Recovery truncated a log at a corrupt batch.
         CorruptionTruncated = "corruption_truncated",
         /// A topic's `min.insync.replicas` was changed while it was used.

@@ -35,6 +35,7 @@ mod recopy_epochs;
 pub mod rng;
 pub mod run;
 pub mod seed_search;
+mod segment_files;
 pub mod setup;
 pub mod share_event;
 pub mod store;

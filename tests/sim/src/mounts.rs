@@ -24,6 +24,11 @@ impl Mounts {
     fn disk(&self, path: &Path) -> &SimDisk {
         &self.0[disk_index(path)]
     }
+
+    /// See [`SimDisk::flip_bit`].
+    pub fn flip_bit(&self, path: &Path, at: u64, bit: u8) -> io::Result<()> {
+        self.disk(path).flip_bit(&path_on_disk(path), at, bit)
+    }
 }
 
 impl Disk for Mounts {

@@ -274,6 +274,35 @@ pub enum Observation {
     BitRot {
         broker: BrokerId,
     },
+    /// The segments of a broker with bit rot are intact again, and it is in every ISR.
+    DamageGone {
+        broker: BrokerId,
+    },
+    /// Any file of a stopped broker was damaged or removed.
+    FileDamaged {
+        broker: BrokerId,
+    },
+    /// A broker responds to a consumer or a share consumer with records.
+    Served {
+        by: Incarnation,
+        partition: PartitionId,
+        batches: Vec<StoredBatch>,
+        /// The reason why the client cannot decode one of them.
+        damage: Option<String>,
+    },
+    /// The segment files of a replica at the end of a run with damage.
+    ReplicaFiles {
+        broker: BrokerId,
+        partition: PartitionId,
+        /// The committed offsets that the replica must have on its disk.
+        offsets: Range<Offset>,
+        is_compacted: bool,
+        batches: Vec<StoredBatch>,
+        /// A batch with a bad checksum.
+        corrupt: Option<Offset>,
+        /// A batch of an aborted transaction that the transaction index lacks.
+        unlisted_abort: Option<Offset>,
+    },
     /// A stopped broker lost a file with records, or one that says whose they are.
     FileLost {
         broker: BrokerId,
@@ -578,7 +607,9 @@ impl Observation {
             } => {
                 digest.update(format!("{controller} {what:?}").as_bytes());
             }
-            Self::CommittedBatches { batches, .. } => {
+            Self::CommittedBatches { batches, .. }
+            | Self::Served { batches, .. }
+            | Self::ReplicaFiles { batches, .. } => {
                 batches
                     .iter()
                     .for_each(|batch| number(digest, i64::from(batch.crc)));

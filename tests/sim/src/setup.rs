@@ -340,6 +340,9 @@ pub fn node_config(plan: &Plan, broker: BrokerId) -> NodeConfig {
     if let Some((_, rack)) = plan.racks.iter().find(|(id, _)| *id == broker.0) {
         keys.push(("broker.rack", rack.clone()));
     }
+    if plan.has_damage() {
+        keys.push(("log.scrub.interval.ms", millis(plan.scrub_interval())));
+    }
     if plan.has_lazy_logs {
         keys.push(("log.lazy.creation.threshold", "0".to_owned()));
     }
@@ -379,6 +382,7 @@ controller.quorum.bootstrap.servers=controller:9093
 log.index.interval.bytes=256
 log.retention.ms=-1
 log.message.timestamp.after.max.ms=9223372036854775807
+log.scrub.io.max.bytes.per.second=10000000
 log.segment.delete.delay.ms=0
 log.cleaner.dedupe.buffer.size=100000
 log.cleaner.io.buffer.size=8192

@@ -183,24 +183,7 @@ impl RequestScope {
         leader_epoch: Option<LeaderEpoch>,
         isolation: IsolationLevel,
     ) -> Option<Result<FetchedData, ClientError>> {
-        let fetched = FetchPartition {
-            partition: partition.index.0,
-            current_leader_epoch: leader_epoch.map_or(-1, |epoch| epoch.0),
-            fetch_offset: offset.0,
-            partition_max_bytes: PARTITION_BYTES_MAX,
-            ..Default::default()
-        };
-        let request = FetchRequest {
-            max_wait_ms: FETCH_WAIT_MS,
-            min_bytes: 1,
-            isolation_level: i8::from(isolation == IsolationLevel::ReadCommitted),
-            topics: vec![FetchTopic {
-                topic_id: partition.topic.0,
-                partitions: vec![fetched],
-                ..Default::default()
-            }],
-            ..Default::default()
-        };
+        let request = fetch_request(partition, offset, leader_epoch, isolation);
         let data = self.call(16, request).await?.responses.pop()?.partitions.pop()?;
         let log = self
             .components
@@ -217,7 +200,12 @@ impl RequestScope {
                     .max(self.image().remote.log(partition).start);
                 return Some(Err(ClientError::OffsetOutOfRange { log_start }));
             }
-            (code, _) => return Some(Err(ClientError::Retriable(code))),
+            (code, log) => {
+                if code == ErrorCode::KAFKA_STORAGE_ERROR && log.is_some_and(|log| log.is_damaged()) {
+                    self.ports.mark(Mark::DamagedReadFailed);
+                }
+                return Some(Err(ClientError::Retriable(code)));
+            }
         };
         let aborted = data
             .aborted_transactions
@@ -232,6 +220,7 @@ impl RequestScope {
             aborted: aborted.collect(),
             high_watermark: HighWatermark(Offset(data.high_watermark)),
         };
+        self.watcher.on_served(partition, &fetched.batches);
         if offset < log.local_start() && !fetched.batches.is_empty() {
             self.ports.mark(if fetched.aborted.is_empty() {
                 Mark::RemoteRead
@@ -255,6 +244,9 @@ impl RequestScope {
                     topic: TopicId(topic.topic_id),
                     index: PartitionIndex(data.partition_index),
                 };
+                if let Some(records) = data.records.bytes() {
+                    self.watcher.on_served(partition, records);
+                }
                 let has_acknowledgements = fetch.acknowledgements.iter().any(|(id, _)| *id == partition);
                 if has_acknowledgements && !data.acknowledge_error_code.is_error() {
                     fetched.confirmed.push(partition);
@@ -272,6 +264,32 @@ impl RequestScope {
             }
         }
         Some(Some(fetched))
+    }
+}
+
+fn fetch_request(
+    partition: PartitionId,
+    offset: Offset,
+    leader_epoch: Option<LeaderEpoch>,
+    isolation: IsolationLevel,
+) -> FetchRequest {
+    let fetched = FetchPartition {
+        partition: partition.index.0,
+        current_leader_epoch: leader_epoch.map_or(-1, |epoch| epoch.0),
+        fetch_offset: offset.0,
+        partition_max_bytes: PARTITION_BYTES_MAX,
+        ..Default::default()
+    };
+    FetchRequest {
+        max_wait_ms: FETCH_WAIT_MS,
+        min_bytes: 1,
+        isolation_level: i8::from(isolation == IsolationLevel::ReadCommitted),
+        topics: vec![FetchTopic {
+            topic_id: partition.topic.0,
+            partitions: vec![fetched],
+            ..Default::default()
+        }],
+        ..Default::default()
     }
 }
 

@@ -22,6 +22,7 @@ use host::{Clock, SeededEntropy, SimClock, SimDisk, WallMs};
 use ids::{BrokerId, IncarnationId, MetadataOffset, Moment};
 use local_log::{DirOwner, LogHost, LogSummary, TopicPartition};
 use metadata::feature::SupportedFeatures;
+use task::TaskGuard;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::lanes::{LANES, Lanes};
@@ -36,6 +37,7 @@ use crate::observation::Incarnation;
 use crate::plan::Plan;
 use crate::ports::Ports;
 use crate::rng::Rng;
+use crate::segment_files::SegmentFiles;
 use crate::setup::{self, CLUSTER};
 use crate::watch::{Watcher, log_lines};
 
@@ -49,6 +51,7 @@ pub struct Config {
     pub source: Option<SharedSource>,
     /// One for each log directory.
     pub disks: Vec<SimDisk>,
+    pub(crate) segment_files: SegmentFiles,
 }
 
 impl Config {
@@ -81,7 +84,7 @@ impl Broker {
         let ports = Ports::new(config.incarnation, at, config.source.clone(), config.rng("ports"));
         let (node, coordinator_lane) = new_node(&config, Arc::<SimClock>::clone(&clock), &ports)?;
         let id = node.incarnation;
-        let watcher = Watcher::new(ports.clone(), Arc::clone(&plan), id, &node);
+        let watcher = Watcher::new(ports.clone(), Arc::clone(&plan), &node, &config.segment_files);
         node.metrics.observer.get_or_init(|| Box::new(watcher.clone()));
         let remote = open_store(&plan, &ports).map(|store| RemoteStorage::new(&node, store));
         let share_config = plan.share_group().map(|group| group.config());
@@ -95,9 +98,7 @@ impl Broker {
             &lifecycle_tx,
             plan.checkpoint_interval,
         );
-        if plan.balancer.is_some() {
-            housekeeping.push(task::spawn_guarded(broker::balancer::run(Arc::clone(&node))));
-        }
+        housekeeping.extend(start_optional_tasks(&plan, &components));
         let (signal_tx, signals) = unbounded_channel();
         let lane_count = NonZeroUsize::new(LANES).expect("there are lanes");
         let loader = MetadataLoader::new(
@@ -143,6 +144,19 @@ impl Broker {
             disk_delay: std::time::Duration::ZERO,
         })
     }
+}
+
+fn start_optional_tasks(plan: &Plan, components: &Components) -> Vec<TaskGuard> {
+    let mut tasks = Vec::new();
+    if plan.balancer.is_some() {
+        tasks.push(task::spawn_guarded(broker::balancer::run(Arc::clone(
+            &components.node,
+        ))));
+    }
+    if plan.has_damage() {
+        tasks.push(components.scrubber.start());
+    }
+    tasks
 }
 
 fn new_session(config: Config, id: IncarnationId, inputs: UnboundedReceiver<LifecycleInput>) -> Session {

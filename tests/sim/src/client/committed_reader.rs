@@ -162,7 +162,7 @@ impl CommittedReader {
             (FetchTarget::Records(partition), ResponseBody::Fetch(Ok(fetched))) => {
                 let before = self.position(partition);
                 self.read(partition, fetched, out);
-                // There was no data yet, or it was corrupt.
+                // There was no data yet.
                 if self.position(partition) == before {
                     self.requests.retry(request, now);
                 }

@@ -10,7 +10,6 @@ use ids::{BrokerId, Offset, PartitionId};
 use wire::batch::Batches;
 
 use super::connections::Connections;
-use crate::coverage::Mark;
 use crate::message::{ClientError, NodeId, RequestBody, ResponseBody, StreamKey, StreamMessage};
 use crate::node::{ClientCommand, Input, Output, Process, SimTime};
 use crate::rng::Rng;
@@ -190,7 +189,6 @@ impl Process for Consumer {
                             if *from < next {
                                 *from = next;
                             } else if !is_empty {
-                                out.push(Output::Mark(Mark::CorruptionRejectedByConsumer));
                                 self.pause_until
                                     .insert(partition, at.elapsed + Duration::from_millis(50));
                             }

@@ -22,7 +22,7 @@ impl Invariant for CorruptionNotReplicated {
 
     fn observe(&mut self, observation: &Observation) -> Result<(), String> {
         match observation {
-            Observation::BitRot { broker } => {
+            Observation::BitRot { broker } | Observation::FileDamaged { broker } => {
                 self.0.insert(*broker);
             }
             Observation::DiskReplaced { broker } => {

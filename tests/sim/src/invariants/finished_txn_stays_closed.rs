@@ -46,7 +46,9 @@ impl Invariant for FinishedTxnStaysClosed {
                 });
             }
             Observation::BitRot { broker } => self.corrupted.extend([broker]),
-            Observation::DiskReplaced { broker } => self.corrupted.retain(|corrupted| *corrupted != broker),
+            Observation::DiskReplaced { broker } | Observation::DamageGone { broker } => {
+                self.corrupted.retain(|corrupted| *corrupted != broker)
+            }
             Observation::TransactionOpen {
                 by,
                 partition,

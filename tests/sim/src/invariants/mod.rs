@@ -57,10 +57,13 @@ mod remote_commits_fenced;
 mod remote_log_is_committed;
 mod removal_follows_sync;
 mod replay_is_image;
+mod replicas_are_whole;
 mod requests_get_responses;
 mod responses_in_order;
 mod restarted_has_acknowledged;
 mod retention_respected;
+mod served_is_committed;
+mod served_is_intact;
 mod tiering_within_limits;
 mod wal_end_is_final;
 mod wal_within_limits;
@@ -135,5 +138,8 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::<losses_are_listed::LossesAreListed>::default(),
         Box::<no_false_loss::NoFalseLoss>::default(),
         Box::<removal_follows_sync::RemovalFollowsSync>::default(),
+        Box::<served_is_intact::ServedIsIntact>::default(),
+        Box::<served_is_committed::ServedIsCommitted>::default(),
+        Box::<replicas_are_whole::ReplicasAreWhole>::default(),
     ]
 }

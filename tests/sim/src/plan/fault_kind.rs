@@ -42,7 +42,7 @@ named_enum! {
         RollingRestart = "roll",
         /// A topic is deleted, and another one created under its name.
         DeleteTopic = "delete-topic",
-        /// A byte of a record in a log file is corrupted.
+        /// A bit of a batch flips, or a page of a segment is zeroed.
         BitRot = "bit-rot",
         /// A topic's configuration changes.
         AlterConfigs = "alter-configs",
@@ -117,6 +117,10 @@ named_enum! {
         DamageFile = "damage-file",
         /// The quorum is recovered while one broker is behind, one is down, and one has lost its power or its disk.
         LossyRecovery = "lossy-recovery",
+        /// Two or all replicas of a partition get bit rot, each at other offsets.
+        RotReplicas = "rot-replicas",
+        /// A replica gets bit rot, and its broker crashes, with a power loss if allowed, during the repair.
+        RepairCrash = "repair-crash",
     }
 }
 
@@ -147,6 +151,8 @@ impl FaultKind {
             Self::CleanerCrash => Some(Feature::Compaction),
             Self::Upgrade => Some(Feature::Upgrades),
             Self::DamageFile => Some(Feature::FileDamage),
+            Self::RotReplicas => Some(Feature::RotReplicas),
+            Self::RepairCrash => Some(Feature::RepairCrash),
             Self::Rollback => Some(Feature::Rollback),
             Self::LossyRecovery => Some(Feature::LossyRecovery),
             Self::LoseCheckpoints => Some(Feature::Retention),

@@ -88,6 +88,8 @@ named_enum! {
         PowerLossAll = "power-loss-all",
         CancelStuckMove = "cancel-stuck-move",
         LossyRecovery = "lossy-recovery",
+        RotReplicas = "rot-replicas",
+        RepairCrash = "repair-crash",
     }
 }
 

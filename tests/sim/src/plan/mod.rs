@@ -5,6 +5,7 @@ mod balancer;
 mod benign_faults;
 mod constraints;
 mod consumer_group;
+mod damage;
 mod deletions;
 mod diskless;
 mod excess_power_loss;
@@ -451,6 +452,7 @@ impl Plan {
                 FaultKind::CancelStuckMove => rng.per_mille(300),
                 FaultKind::ExcessPowerLoss => false,
                 FaultKind::DamageFile => rng.per_mille(600),
+                FaultKind::RotReplicas | FaultKind::RepairCrash => rng.per_mille(300),
                 FaultKind::LossyRecovery => rng.per_mille(100),
                 FaultKind::Upgrade => self.upgrades,
                 FaultKind::LoseIsr => self.unclean,

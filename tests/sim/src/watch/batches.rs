@@ -1,5 +1,6 @@
 //! Reads logs in the forms that the checkers compare.
 
+use std::io;
 use std::ops::Range;
 
 use ids::{LeaderEpoch, Offset, ProducerId};
@@ -12,6 +13,7 @@ use wire::batch::{Batch, Batches};
 
 use crate::digest::Digest;
 use crate::observation::{KeyedBatch, KeyedRecord, StoredBatch, TxnBatch};
+use crate::segment_files::{SegmentFiles, offsets_of};
 
 /// Returns the last epoch and end offset of a log.
 #[must_use]
@@ -35,10 +37,26 @@ pub(super) struct NewlyCommitted {
 }
 
 /// Reads the local batches from `observed_below` to the high watermark, and advances `observed_below`.
-pub(super) fn newly_committed(log: &Log, observed_below: &mut Offset) -> NewlyCommitted {
+pub(super) fn newly_committed(
+    log: &Log,
+    files: &SegmentFiles,
+    observed_below: &mut Offset,
+) -> NewlyCommitted {
     let view = log.view();
     let high_watermark = log.bounds().high_watermark;
     let mut committed = NewlyCommitted::default();
+    if let Some(read) = read_if_damaged(
+        log,
+        files,
+        view.local_start().max(*observed_below)..high_watermark,
+    ) {
+        let batches = read.unwrap_or_default();
+        *observed_below = batches
+            .last()
+            .map_or(*observed_below, |last| offsets_of(last).end);
+        committed.batches = batches;
+        return committed;
+    }
     loop {
         let from = view.local_start().max(*observed_below);
         let read = view.read(from, high_watermark, u32::MAX, FirstBatch::Always);
@@ -68,8 +86,39 @@ pub(super) fn newly_committed(log: &Log, observed_below: &mut Offset) -> NewlyCo
     }
 }
 
+/// Returns the batches of these offsets up to the first gap, as they were written. Returns `None` if the broker can read them.
+fn read_if_damaged(
+    log: &Log,
+    files: &SegmentFiles,
+    offsets: Range<Offset>,
+) -> Option<io::Result<Vec<Batch>>> {
+    // The broker would take the errors of a failed disk for damage.
+    if let Err(error) = files.check_disk(log.dir()) {
+        return Some(Err(error));
+    }
+    if !files.was_damaged(log.dir()) {
+        return None;
+    }
+    let segments = match files.read(log.dir(), offsets.start) {
+        Ok(segments) => segments,
+        Err(error) => return Some(Err(error)),
+    };
+    if segments
+        .iter()
+        .all(|segment| segment.damaged.is_empty() && !segment.has_remainder)
+    {
+        return None;
+    }
+    let gap = log.gaps().iter().find(|gap| offsets.start < gap.offsets.end);
+    let end = gap.map_or(offsets.end, |gap| gap.offsets.start.min(offsets.end));
+    let batches = segments.into_iter().flat_map(|segment| segment.batches);
+    let is_wanted = |batch: &Batch| (offsets.start.0..end.0).contains(&batch.header.last_offset());
+    Some(Ok(batches.map(|(_, batch)| batch).filter(is_wanted).collect()))
+}
+
 /// Compaction rewrites batches, so those of a compacted log are compared without their checksums.
-pub(super) fn stored_batch(batch: &Batch, is_compacted: bool) -> StoredBatch {
+#[must_use]
+pub fn stored_batch(batch: &Batch, is_compacted: bool) -> StoredBatch {
     let header = batch.header;
     StoredBatch {
         base: Offset(header.base_offset),
@@ -90,7 +139,15 @@ pub(super) fn txn_batch(batch: &Batch) -> Option<TxnBatch> {
 }
 
 /// Returns every readable batch, and true if no batch was unreadable.
-pub(super) fn keyed_batches(log: &Log) -> (Vec<KeyedBatch>, bool) {
+pub(super) fn keyed_batches(log: &Log, files: &SegmentFiles) -> (Vec<KeyedBatch>, bool) {
+    if let Some(read) = read_if_damaged(log, files, log.log_start()..log.log_end()) {
+        let Ok(batches) = read else {
+            return (Vec::new(), false);
+        };
+        let keyed: Vec<_> = batches.iter().filter_map(keyed_batch).collect();
+        let is_complete = keyed.len() == batches.len();
+        return (keyed, is_complete);
+    }
     let view = log.view();
     let mut from = log.log_start();
     let mut batches = Vec::new();

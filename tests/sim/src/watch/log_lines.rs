@@ -19,12 +19,7 @@ use crate::timeline::TimelineEvent;
 
 /// The starts of the messages that show a rare branch.
 const MARKS: &[(&str, Mark)] = &[
-    (
-        "cannot append the batches fetched from the leader",
-        Mark::CorruptionRejectedByFollower,
-    ),
     ("cannot read remote records", Mark::ObjectUnreadable),
-    ("copying the log again, to get its missing", Mark::GapCopied),
     ("deleting old segments", Mark::SegmentsExpired),
     (
         "kept a copy of the records to truncate",
@@ -35,6 +30,7 @@ const MARKS: &[(&str, Mark)] = &[
         Mark::DiscardedLogFound,
     ),
     ("log moved", Mark::LogMoved),
+    ("repaired the log", Mark::SegmentRepaired),
     ("the cluster has no such partition", Mark::StrayFound),
     ("the disk is full", Mark::DiskFull),
     ("the partition is not assigned to this broker", Mark::StrayFound),
@@ -134,10 +130,14 @@ impl Watcher {
         };
         let is_corrupt = [
             "the data on disk is corrupt",
+            "a segment is damaged",
             "cannot load the",
             "cannot decode some records",
         ];
-        if is_corrupt.iter().any(|start| line.message.starts_with(start)) {
+        // The broker cannot tell a bad block from a device that has failed.
+        let is_device_error =
+            line.message.starts_with("a segment is damaged") && line.fields.contains("os error 5");
+        if is_corrupt.iter().any(|start| line.message.starts_with(start)) && !is_device_error {
             Some(Observation::CorruptBatch {
                 by,
                 partition,

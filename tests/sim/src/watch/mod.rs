@@ -8,6 +8,7 @@ mod facts;
 mod lane_events;
 pub mod log_lines;
 mod partitions;
+mod served;
 mod share;
 mod stored_members;
 mod tiering;
@@ -16,7 +17,7 @@ mod watcher;
 
 use broker_metrics::{Observed, Observer};
 
-pub use self::batches::{keyed_batch, list_batches, list_remote_batches, log_end_position};
+pub use self::batches::{keyed_batch, list_batches, list_remote_batches, log_end_position, stored_batch};
 pub use self::watcher::Watcher;
 
 impl Observer for Watcher {

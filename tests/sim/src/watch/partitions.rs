@@ -15,7 +15,7 @@ use super::watcher::{WatchedReplica, Watcher};
 use crate::coverage::Mark;
 use crate::message::{DEAD_LETTERS, MIRRORED};
 use crate::observation::{Observation, StoredBatch};
-use crate::plan::{FaultKind, TopicKind};
+use crate::plan::TopicKind;
 use crate::setup;
 use crate::store::TieringEvent;
 
@@ -35,7 +35,7 @@ impl PartitionObserver for Watcher {
             Change::Mirrored => self.on_appended(replica, log),
             Change::Truncating { from, is_kept } => self.on_truncating(replica, log, from, is_kept),
             Change::Truncated => self.on_truncated(replica, log),
-            Change::Repaired => {}
+            Change::Repaired => self.on_repaired(replica, log),
             Change::SyncFailed => self.ports.mark(Mark::SyncFailed),
         }
     }
@@ -70,6 +70,7 @@ impl Watcher {
             topic,
             observed_below: Offset::ZERO,
             isr_size: replica.assignment().state.isr.len(),
+            has_gap: !log.gaps().is_empty(),
             starts: None,
         };
         self.state.lock().replicas.insert(partition, watched);
@@ -187,17 +188,8 @@ impl Watcher {
             last < log.recovery_point() || (last < log.synced_end() && !header.crc.is_multiple_of(16));
         let is_durable = |bytes: &[u8]| disks.iter().any(|disk| disk.has_durable(bytes));
         let records = &batch[HEADER_SIZE..];
-        // Followers get the newest batch from the leader's memory, so it is acknowledged even if the leader's disk has
-        // flipped one of its bits. One half of a synced batch is still intact then.
-        let is_synced_with_damage = || {
-            let has_bit_rot = self
-                .plan
-                .faults
-                .iter()
-                .any(|fault| fault.kind == FaultKind::BitRot);
-            let (first, second) = records.split_at(records.len() / 2);
-            has_bit_rot && last < log.synced_end() && (is_durable(first) || is_durable(second))
-        };
+        // Followers get the newest batch from the leader's memory, so it is acknowledged even if the leader's disk has damaged it.
+        let is_synced_with_damage = || last < log.synced_end() && self.files.was_damaged(log.dir());
         self.ports.observe(Observation::BatchAcknowledged {
             partition: local.replica().partition(),
             batch: StoredBatch {
@@ -239,12 +231,27 @@ impl Watcher {
         });
     }
 
+    /// Reports the whole log again, so that the checkers compare the new segments with what was committed.
+    fn on_repaired(&self, replica: &Replica, log: &Log) {
+        let partition = replica.partition();
+        let has_gap = !log.gaps().is_empty();
+        let had_gap = self.with_replica(partition, |watched| {
+            watched.observed_below = Offset::ZERO;
+            std::mem::replace(&mut watched.has_gap, has_gap)
+        });
+        if had_gap && !has_gap {
+            self.ports.mark(Mark::GapFilled);
+        }
+        self.report_committed(replica, log);
+        self.report_compacted_log(partition, log);
+    }
+
     fn report_committed(&self, replica: &Replica, log: &Log) {
         let by = self.ports.incarnation;
         let partition = replica.partition();
         let is_compacted = self.with_replica(partition, |watched| watched.is_compacted);
         let committed = self.with_replica(partition, |watched| {
-            batches::newly_committed(log, &mut watched.observed_below)
+            batches::newly_committed(log, &self.files, &mut watched.observed_below)
         });
         let all = &committed.batches;
         for batch in all.iter().filter(|batch| batch.check().is_err()) {
@@ -347,7 +354,7 @@ impl Watcher {
         if !log.config().cleanup.compacts() || log.config().is_diskless() {
             return None;
         }
-        let (batches, is_complete) = batches::keyed_batches(log);
+        let (batches, is_complete) = batches::keyed_batches(log, &self.files);
         let observed_below = self.with_replica(partition, |watched| watched.observed_below);
         Some(Observation::CompactedLog {
             by: self.ports.incarnation,

@@ -12,6 +12,7 @@ use transactions_core::{TransactionalId, TxnMarker};
 use super::stored_members::StoredMembers;
 use crate::plan::Plan;
 use crate::ports::Ports;
+use crate::segment_files::SegmentFiles;
 
 /// The observer of one broker process. Its clones share their state.
 #[derive(Clone)]
@@ -20,6 +21,7 @@ pub struct Watcher {
     pub(super) plan: Arc<Plan>,
     /// The ID with which the process registers.
     pub(super) registered: IncarnationId,
+    pub(super) files: SegmentFiles,
     node: Weak<Node>,
     pub(super) state: Arc<Mutex<WatchState>>,
 }
@@ -46,6 +48,7 @@ pub(super) struct WatchedReplica {
     /// Everything below this offset has been reported.
     pub observed_below: Offset,
     pub isr_size: usize,
+    pub has_gap: bool,
     /// The log start offset and the local start.
     pub starts: Option<(Offset, Offset)>,
 }
@@ -53,11 +56,12 @@ pub(super) struct WatchedReplica {
 impl Watcher {
     /// Creates the observer of a node.
     #[must_use]
-    pub fn new(ports: Ports, plan: Arc<Plan>, registered: IncarnationId, node: &Arc<Node>) -> Self {
+    pub(crate) fn new(ports: Ports, plan: Arc<Plan>, node: &Arc<Node>, files: &SegmentFiles) -> Self {
         Self {
             ports,
             plan,
-            registered,
+            registered: node.incarnation,
+            files: files.clone(),
             node: Arc::downgrade(node),
             state: Arc::default(),
         }

@@ -100,6 +100,10 @@ impl World {
         for (entropy, disk) in (entropy..).zip(&self.disks[&broker]) {
             disk.crash(entropy);
         }
+        // The swap of a repair may not have been durable.
+        if !self.corrupted.contains(&broker) && self.segment_files[&broker].has_damage().unwrap_or(false) {
+            self.on_damaged(broker);
+        }
     }
 
     /// Leaves a disk with little free space, and sometimes no free inodes. Half of the time an operator deletes a

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use ids::{BrokerId, Offset, PartitionId};
+use ids::{BrokerId, PartitionId};
 use metadata::image::{Image, Partition};
 use metadata::record::ConfigResource;
 
@@ -90,12 +90,6 @@ impl World {
             Observation::ClientFails {
                 status: Some(cause), ..
             } => self.note(TimelineEvent::Status(cause.clone()), None, None),
-            Observation::Tiering(TieringEvent::Committed(partition, batches)) => {
-                if let Some(damaged) = batches.iter().find(|batch| batch.check().is_err()) {
-                    let last = Offset(damaged.header.last_offset());
-                    self.timeline.damaged_batches.insert(*partition, last);
-                }
-            }
             Observation::Tiering(TieringEvent::StartMoved {
                 partition, log_start, ..
             }) => {

@@ -14,6 +14,7 @@ use crate::message::{CallKey, NodeId, NodeRequest, OPERATOR};
 use crate::node::Input;
 use crate::observation::Observation;
 use crate::plan::{Fault, FaultKind};
+use crate::segment_files::SegmentFiles;
 use crate::setup;
 use crate::streams::Address;
 use crate::timeline::Fact;
@@ -70,6 +71,8 @@ impl World {
             FaultKind::RollingRestart => Some(self.rolling_restart(fault)),
             FaultKind::DeleteTopic => self.delete_topic(fault),
             FaultKind::BitRot => self.inject_bit_rot(broker, fault),
+            FaultKind::RotReplicas => self.rot_replicas(fault),
+            FaultKind::RepairCrash => self.plan_repair_crash(broker, fault),
             FaultKind::AlterConfigs => self.alter_configs(fault),
             FaultKind::FailedSync => self.fail_sync(broker, fault),
             FaultKind::NearlyFullDisk => self.limit_disk_space(broker, fault),
@@ -349,6 +352,7 @@ impl World {
         self.lost_data.insert(broker, self.brokers[&broker].boot);
         let disks = self.disks.get_mut(&broker).expect("each broker has some");
         disks.iter_mut().for_each(|disk| *disk = SimDisk::new());
+        self.segment_files.insert(broker, SegmentFiles::new(disks));
         self.lineages.insert(broker, Default::default());
         self.timeline.brokers_without_inodes.remove(&broker);
         self.coverage.hit(Mark::DiskWiped);
@@ -567,24 +571,25 @@ impl World {
 
     /// Treats a broker that lost data as recovered once its new process is in every ISR.
     fn clear_recovered(&mut self, image: &Image) {
-        let brokers = &self.brokers;
-        let is_missing = |id: &i32, boot: &mut u32| {
-            let broker = ids::BrokerId(*id);
-            let Some(slot) = brokers.get(id).filter(|slot| *boot < slot.boot) else {
-                return true;
-            };
-            let Some(process) = &slot.process else { return true };
-            let registered = image.brokers.get(&broker);
-            let is_present = registered
-                .is_some_and(|existing| Some(existing.epoch) == process.epoch() && !existing.fenced);
-            let mut states = image.topics.values().flat_map(|topic| topic.partitions.values());
-            let is_in_sync =
-                states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker));
-            !(is_present && is_in_sync)
+        let mut lost_data = std::mem::take(&mut self.lost_data);
+        let mut killed = std::mem::take(&mut self.killed);
+        let is_missing =
+            |id: &i32, boot: &mut u32| self.brokers[id].boot <= *boot || !self.is_in_every_isr(*id, image);
+        lost_data.retain(|id, boot| self.corrupted.contains(id) || is_missing(id, boot));
+        killed.retain(is_missing);
+        self.lost_data = lost_data;
+        self.killed = killed;
+    }
+
+    /// Returns true if the running process of a broker is unfenced, and in the ISR of all its partitions.
+    pub(super) fn is_in_every_isr(&self, id: i32, image: &Image) -> bool {
+        let broker = BrokerId(id);
+        let Some(process) = &self.brokers[&id].process else {
+            return false;
         };
-        let corrupted = &self.corrupted;
-        self.lost_data
-            .retain(|id, boot| corrupted.contains(id) || is_missing(id, boot));
-        self.killed.retain(is_missing);
+        let registered = image.brokers.get(&broker);
+        let mut states = image.topics.values().flat_map(|topic| topic.partitions.values());
+        registered.is_some_and(|existing| Some(existing.epoch) == process.epoch() && !existing.fenced)
+            && states.all(|state| !state.replicas.contains(&broker) || state.isr.contains(&broker))
     }
 }

@@ -97,6 +97,9 @@ impl World {
                 broker: BrokerId(broker),
             });
         }
+        self.observe(&Observation::FileDamaged {
+            broker: BrokerId(broker),
+        });
         self.coverage.hit(Mark::FileDamaged);
         self.log_trace(format!("{} of broker {broker} is {damage:?}", path.display()));
     }

@@ -69,8 +69,8 @@ impl World {
         for node in down {
             self.queue.schedule(self.now, WorldEvent::Restart(node));
         }
-        for id in self.corrupted.clone() {
-            self.queue.schedule(self.now, WorldEvent::ReplaceDisk(id));
+        for id in self.brokers.keys().copied().collect::<Vec<_>>() {
+            self.cancel_repair_crash(id);
         }
         let ids: Vec<u32> = self
             .producers
@@ -162,9 +162,6 @@ impl World {
         if image.rollback.is_retention_paused() {
             return Some("retention is paused".to_owned());
         }
-        if let Some(id) = self.corrupted.first() {
-            return Some(format!("the disk of broker {id} is damaged"));
-        }
         let mut indexes = 0..setup::topics(&self.plan).len();
         if let Some(topic_index) = indexes.find(|topic_index| !self.topics_created.contains(topic_index)) {
             return Some(format!("topic {topic_index} is not created"));
@@ -199,6 +196,7 @@ impl World {
         self.lagging_client(image)
             .or_else(|| self.lagging_mirror(image))
             .or_else(|| self.lagging_remote_log())
+            .or_else(|| self.unrepaired_replica())
     }
 
     fn lagging_client(&self, image: &Image) -> Option<String> {
@@ -283,6 +281,7 @@ impl World {
             image,
             replayed,
         });
+        self.report_replica_files();
         self.finish_txn_clients();
         self.finish_share_group();
         self.finish_mirror();

@@ -1,6 +1,8 @@
 //! Decides which faults stay within the guarantee of `acks=all`: any number of kills, together with data loss on fewer than
 //! `min.insync.replicas` brokers.
 
+use std::collections::BTreeSet;
+
 use ids::BrokerId;
 use metadata::feature::RequiredLevel;
 use metadata::image::Partition;
@@ -45,13 +47,25 @@ impl World {
         self.needs_no_disks() || self.tolerates_kills() || self.lost_data.keys().all(|id| *id == broker)
     }
 
+    /// Returns true if any replicas may be damaged, as long as each committed batch stays intact on one of them.
+    pub(super) fn may_damage_replicas(&self) -> bool {
+        self.lost_data.is_empty()
+            && self.corrupted.is_empty()
+            && self.killed.is_empty()
+            && self.may_exit.is_empty()
+            && self.with_failed_dir().next().is_none()
+            && self.unaccepted_rollback.is_none()
+            && !self.plan.unclean
+    }
+
     /// A log with bit rot has its full length. Without the last known ELR, an empty disk can need an operator.
     fn tolerates_kills(&self) -> bool {
         self.corrupted.is_empty() && RequiredLevel::FOR_LAST_KNOWN_ELR.is_met(&self.latest_image)
     }
 
     fn is_within_guarantee(&self, broker: i32) -> bool {
-        let others = self.lost_data.keys().filter(|id| **id != broker).count();
+        let affected: BTreeSet<_> = self.lost_data.keys().chain(&self.corrupted).collect();
+        let others = affected.into_iter().filter(|id| **id != broker).count();
         // After a rollback, the latest image does not show which replicas are needed.
         self.unaccepted_rollback.is_none() && (self.needs_no_disks() || others + 1 < self.min_isr)
     }

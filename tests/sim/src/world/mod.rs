@@ -32,6 +32,7 @@ mod operator;
 mod outputs;
 mod probe;
 mod reassignment;
+mod repairs;
 mod restarts;
 mod restore;
 mod rollback;
@@ -82,6 +83,7 @@ use crate::observation::Incarnation;
 use crate::plan::{Fault, Plan};
 use crate::quorum::{self, Quorum};
 use crate::rng::Rng;
+use crate::segment_files::SegmentFiles;
 use crate::setup;
 use crate::streams::{Address, Delivery, Streams};
 use crate::timeline::Fact;
@@ -111,7 +113,8 @@ enum WorldEvent {
     /// Kills a broker for this long.
     Kill(i32, Duration),
     CreateTopic(usize),
-    ReplaceDisk(i32),
+    /// Looks whether a broker has repaired its damage.
+    CheckRepair(i32),
     /// Partitions the producers from the brokers.
     BlockClients,
     UnblockClients,
@@ -182,7 +185,7 @@ pub struct World {
     invariants: Vec<Box<dyn Invariant>>,
     refuse_until: Duration,
     /// Brokers that lost unsynced data or a whole disk and are not back in every ISR, with their boot number at that
-    /// time.
+    /// time. It is zero after bit rot, whose repair needs no restart.
     lost_data: BTreeMap<i32, u32>,
     deleted_topics: BTreeSet<ids::TopicId>,
     /// Brokers that were killed, or exited on a full disk, and are not back in every ISR.
@@ -196,8 +199,11 @@ pub struct World {
     restarted: BTreeMap<i32, u32>,
     /// The lowest `min.insync.replicas` under which anything may have been acknowledged.
     min_isr: usize,
-    /// Brokers whose disk has corrupted a record and has not been replaced.
+    /// Brokers whose disk has damaged a segment, until they are whole and back in every ISR.
     corrupted: BTreeSet<i32>,
+    segment_files: BTreeMap<i32, SegmentFiles>,
+    pending_rot: BTreeMap<i32, bit_rot::PendingRot>,
+    pending_crashes: BTreeMap<i32, repairs::PendingCrash>,
     /// The brokers that start with a damaged file next time.
     pending_damage: BTreeMap<i32, Fault>,
     stopping: BTreeSet<i32>,
@@ -270,6 +276,9 @@ impl World {
             power_cuts: BTreeMap::new(),
             restarted: BTreeMap::new(),
             corrupted: BTreeSet::new(),
+            segment_files: BTreeMap::new(),
+            pending_rot: BTreeMap::new(),
+            pending_crashes: BTreeMap::new(),
             pending_damage: BTreeMap::new(),
             min_isr: plan.min_isr,
             stopping: BTreeSet::new(),
@@ -313,6 +322,7 @@ impl World {
             self.brokers.insert(id, NodeSlot::empty());
             let disks = (0..self.plan.directories).map(|_| SimDisk::new());
             self.disks.insert(id, disks.collect());
+            self.segment_files.insert(id, SegmentFiles::new(&self.disks[&id]));
             self.lineages.insert(id, LineageFile::default());
             let at = self.jitter();
             self.queue.schedule(at, WorldEvent::Restart(NodeId::Broker(id)));
@@ -503,7 +513,7 @@ impl World {
             }
             WorldEvent::Kill(broker, downtime) => self.kill_again(broker, downtime),
             WorldEvent::CreateTopic(topic) => self.create_topic(topic),
-            WorldEvent::ReplaceDisk(broker) => self.replace_disk(broker),
+            WorldEvent::CheckRepair(broker) => self.check_repair(broker),
             WorldEvent::BlockClients => self.block_clients(),
             WorldEvent::UnblockClients => self.unblock_clients(),
             WorldEvent::FreeSpace(fault) => self.free_space(fault),
@@ -650,6 +660,7 @@ impl World {
 
     fn start_broker(&mut self, id: i32) {
         if self.brokers.get(&id).is_some_and(|slot| slot.process.is_none()) {
+            self.cancel_repair_crash(id);
             self.apply_file_damage(id);
         }
         let levels = self.supported_features(id);
@@ -675,6 +686,7 @@ impl World {
             lineage: self.lineages[&id].clone(),
             source: self.mirror_source.clone(),
             disks,
+            segment_files: self.segment_files[&id].clone(),
         };
         match Broker::start(config, at) {
             Ok(process) => {
@@ -781,6 +793,10 @@ impl World {
         }
         for output in outputs {
             self.apply_output(to, output);
+        }
+        if let NodeId::Broker(id) = to.node {
+            self.rot_new_batch(id);
+            self.crash_during_repair(id);
         }
     }
 

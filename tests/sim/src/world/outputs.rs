@@ -64,6 +64,17 @@ impl World {
         }
     }
 
+    /// Records that a process reached a rare branch.
+    fn hit_mark(&mut self, by: Address, mark: Mark) {
+        self.coverage.hit(mark);
+        if let NodeId::Broker(id) = by.node
+            && mark == Mark::TailLost
+            && self.corrupted.contains(&id)
+        {
+            self.coverage.hit(Mark::CorruptionTruncated);
+        }
+    }
+
     fn boot_of(&self, node: NodeId) -> u32 {
         match node {
             NodeId::Controller(id) => self.controllers.get(&id).map_or(0, |slot| slot.boot),

@@ -42,7 +42,7 @@ pub(super) struct Point {
 impl World {
     pub(super) fn roll_back(&mut self, fault: Fault) -> Option<String> {
         // A `LossyRecovery` combines the two.
-        if !self.lost_data.is_empty() && !self.needs_no_disks() {
+        if !(self.lost_data.is_empty() && self.corrupted.is_empty()) && !self.needs_no_disks() {
             return None;
         }
         self.roll_back_despite_losses(fault)

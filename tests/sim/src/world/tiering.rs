@@ -90,27 +90,13 @@ impl World {
         Some(format!("the tiering of {name} becomes {mode:?}"))
     }
 
-    /// Returns the bytes of a batch. Bit rot can change a diskless batch on disk after its upload and before its commit.
-    fn intact_copy(&self, batch: &wire::batch::Batch) -> bytes::Bytes {
-        if batch.check().is_ok() {
-            return batch.bytes.clone();
-        }
-        let header = batch.header.to_bytes();
-        let uploaded = self.tiering.store.bucket.objects.values().find_map(|object| {
-            let start = object.windows(header.len()).position(|bytes| bytes == header)?;
-            Some(object.slice(start..start + batch.bytes.len()))
-        });
-        uploaded.unwrap_or_else(|| batch.bytes.clone())
-    }
-
     pub(super) fn track_tiering(&mut self, event: &TieringEvent) {
         match event {
             TieringEvent::Committed(partition, batches) => {
                 self.track_remote_batches(*partition, batches);
-                let intact: Vec<_> = batches.iter().map(|batch| self.intact_copy(batch)).collect();
-                let records = intact
-                    .into_iter()
-                    .flat_map(|bytes| client::decode_records(*partition, Offset::ZERO, bytes).0);
+                let records = batches.iter().flat_map(|batch| {
+                    client::decode_records(*partition, Offset::ZERO, batch.bytes.clone()).0
+                });
                 self.tiering
                     .committed
                     .extend(records.map(|record| ((record.partition, record.offset), record.payload)));

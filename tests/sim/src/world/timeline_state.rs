@@ -22,6 +22,6 @@ pub(super) struct TimelineState {
     pub brokers_without_inodes: BTreeSet<i32>,
     /// Includes those of lost histories.
     pub committed_manifests: BTreeSet<ObjectId>,
-    /// The last offset of a batch that had a bad checksum when it was committed.
+    /// The last offset of a batch that was damaged before its commit.
     pub damaged_batches: BTreeMap<PartitionId, Offset>,
 }

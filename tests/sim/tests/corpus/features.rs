@@ -30,6 +30,7 @@ const SEEDS: &[&str] = &[
     "20300045 --features base,txn-members,balancer,fast-fencing,cancel-stuck-move",
     "20400007 --features base,crash-all,acks-one,lazy-logs,fast-fencing,file-damage",
     "4 --topology 1+1 --only cleaner-crash --features cleaner-syncs",
+    "3 --only rot-replicas,repair-crash --topology 1+3 --features none",
     "317 --only lossy-recovery --topology 1+3 --features directories,compaction,witnesses",
 ];
 
@@ -129,5 +130,7 @@ fn is_exercised(feature: Feature, plan: &Plan, outcome: &RunOutcome) -> bool {
         Feature::PowerLossAll => injected(FaultKind::PowerLossAll),
         Feature::CancelStuckMove => injected(FaultKind::CancelStuckMove),
         Feature::LossyRecovery => injected(FaultKind::LossyRecovery),
+        Feature::RotReplicas => reached(Mark::ReplicasDamaged),
+        Feature::RepairCrash => reached(Mark::CrashDuringRepair),
     }
 }

@@ -4,6 +4,7 @@
 mod clients;
 mod cluster_check;
 mod compaction;
+mod damage;
 mod determinism;
 mod diskless;
 mod disks;

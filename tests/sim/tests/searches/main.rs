@@ -12,13 +12,19 @@ use sim::timeline::Condition::{AllBrokersDown, SyncsEveryBatch};
 use sim::timeline::Fact::{Appended, PowerLost};
 
 #[test]
-fn corrupt_batches_are_rejected_by_readers_and_truncated_by_recovery() {
+fn damaged_batches_reach_no_client_and_are_repaired() {
     // Consumers rarely read while data is corrupt. The later seeds include some that do.
     let runs = [
         "1 --seeds 12 --only bit-rot,crash --topology 3+3 --features none",
         "127 --seeds 8 --only bit-rot,crash --topology 3+3 --features none",
     ];
     assert_marks(&runs, corpus::BIT_ROT_MARKS);
+}
+
+#[test]
+fn repairs_survive_crashes_and_damage_on_other_replicas() {
+    let runs = "1 --seeds 30 --only rot-replicas,repair-crash --topology 1+3 --features base";
+    assert_marks(&[runs], corpus::REPAIR_MARKS);
 }
 
 #[test]

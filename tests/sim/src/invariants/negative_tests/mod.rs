@@ -4,6 +4,7 @@ mod acknowledgements;
 mod balancer;
 mod consumer_groups;
 mod coordinators;
+mod damage;
 mod diskless;
 mod losses;
 mod mirrors;
