@@ -188,10 +188,12 @@ async fn wait(
     args: &SkipArgs,
 ) -> Result<(), CliError> {
     while let Some(repair) = find_repair(client, args).await? {
-        let is_permitted = repair
-            .unreadable
-            .iter()
-            .all(|range| shown.unreadable.contains(range))
+        // A skip of offsets does not permit mixing compacted logs, which is listed without offsets.
+        let is_permitted = repair.unreadable.is_empty() == shown.unreadable.is_empty()
+            && repair
+                .unreadable
+                .iter()
+                .all(|range| shown.unreadable.contains(range))
             && check_skippable(&repair, name, args).is_ok();
         if !is_permitted && let Some(obstacle) = repair.obstacle {
             return Err(CliError::Failed(format!("{name} stays damaged: {obstacle}")));
