@@ -9,7 +9,7 @@ use std::ops::Range;
 use ids::Offset;
 
 use crate::offsets::HighWatermark;
-use crate::replica::{IsrEligibility, Replica, Role};
+use crate::replica::{Replica, Role};
 
 /// The leader's response to a fetch at the start of a gap.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,15 +60,11 @@ pub fn end_of_other_copies(replica: &Replica) -> Option<Offset> {
     let assignment = replica.assignment();
     let state = &assignment.state;
     let is_unclean = state.last_unclean_epoch == Some(state.leader_epoch);
-    let is_running = |follower| {
-        let registration = assignment.registrations.get(follower);
-        registration.is_some_and(|registration| registration.eligibility == IsrEligibility::Active)
-    };
     let mut furthest = Offset::ZERO;
     for (follower, progress) in leader.followers() {
         match progress.log_end {
             Some(end) => furthest = furthest.max(end.0),
-            None if is_unclean && !is_running(follower) => {}
+            None if is_unclean && !assignment.is_running(*follower) => {}
             None => return None,
         }
     }
@@ -80,6 +76,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
+    use crate::replica::IsrEligibility;
     use crate::testing::{assignment, at, log};
 
     #[test]

@@ -25,7 +25,7 @@ const REMEMBERED_MAX: usize = 10_000;
 pub enum RepairStep {
     /// What is known of the log's damage has changed.
     Notice,
-    /// Registers or ends the repair, as the log needs it.
+    /// Draws the conclusions from an attempt or a scan, and registers or ends the repair.
     Review(oneshot::Sender<()>),
     Start(RepairScope, oneshot::Sender<Result<RepairStart, String>>),
     /// The replacement is returned, so that the lane does not close large files.
@@ -103,6 +103,8 @@ impl Repair {
 pub struct RepairState {
     /// One for each damaged segment or gap, once attempts have failed for a while.
     pub obstacles: Vec<Obstacle>,
+    /// Those of the latest attempts, however briefly they have failed.
+    pub latest_obstacles: Vec<Obstacle>,
     pub permit: Option<SkipPermit>,
     pub is_left_to_fetcher: bool,
     pub listed_as_lost: Vec<Range<Offset>>,

@@ -120,11 +120,11 @@ impl<'a> Attempt<'a> {
     ) -> Result<(), Failure> {
         let started = Arc::clone(&job);
         let created = task::run_blocking(move || SegmentRewrite::new(started)).await;
-        let mut rewrite = Some(created.map_err(|error| self.failure_of(error))?);
+        let mut rewrite = Some(created.map_err(|error| self.failure_of(&job, error))?);
         self.search_all(&job, wanted, sources, &mut rewrite).await?;
         let rewrite = rewrite.expect("a search that succeeds must keep its output");
         let finished = task::run_blocking(move || rewrite.finish()).await;
-        let replacement = finished.map_err(|error| self.failure_of(error))?;
+        let replacement = finished.map_err(|error| self.failure_of(&job, error))?;
         for offsets in std::mem::take(&mut self.skipped) {
             lane::send(self.handle, RepairStep::ReportLoss(offsets));
         }
@@ -223,7 +223,7 @@ impl<'a> Attempt<'a> {
                 search.skip(&shortfalls);
             } else if let Some(mut rewrite) = output.take() {
                 let appended = task::run_blocking(move || rewrite.append(&taken).map(|()| rewrite)).await;
-                *output = Some(appended.map_err(|error| self.failure_of(error))?);
+                *output = Some(appended.map_err(|error| self.failure_of(job, error))?);
             }
         }
         Ok(search.verdict())
@@ -262,9 +262,9 @@ impl<'a> Attempt<'a> {
         Ok(batches)
     }
 
-    fn failure_of(&self, error: CleaningError) -> Failure {
+    fn failure_of(&self, job: &SegmentRepair, error: CleaningError) -> Failure {
         match error {
-            CleaningError::Cancelled => Failure::Interrupted,
+            _ if job.is_cancelled() => Failure::Interrupted,
             CleaningError::Fault(fault) if self.handle.log.suspect(&fault) => Failure::Interrupted,
             CleaningError::Fault(fault @ (LogFault::Corrupt { .. } | LogFault::Io { .. })) => {
                 Failure::NotStored(fault.to_string())

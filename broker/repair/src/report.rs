@@ -35,10 +35,10 @@ pub fn findings(node: &Node, scrubber: &Scrubber, is_visible: impl Fn(&str) -> b
         let is_visible = is_visible(&handle.name.topic);
         let obstacles = repair.state.lock().obstacles.clone();
         match obstacles.first() {
-            // A gap has its own finding.
-            _ if handle.log.damaged_segments().is_empty() => {}
             Some(_) if findings.len() == LISTED_MAX => {}
             Some(obstacle) => findings.push(blocked(node, &handle, obstacle, is_visible).since_ms(since_ms)),
+            // A gap has its own finding.
+            None if handle.log.damaged_segments().is_empty() => {}
             None => running.push(is_visible.then_some(handle)),
         }
     }

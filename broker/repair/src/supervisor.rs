@@ -85,9 +85,10 @@ impl Supervisor {
             let repairer = Arc::clone(&self.repairer);
             let permit = repairer.running.acquire().await;
             let started = self.now();
+            let targets = self.handle.log.repair_targets();
             let obstacles = self.repair_all().await;
             drop(permit);
-            if obstacles.is_empty() {
+            if obstacles.is_empty() && targets != self.handle.log.repair_targets() {
                 backoff = BACKOFF_MIN;
             } else {
                 backoff = (backoff * 2)
@@ -153,7 +154,7 @@ impl Supervisor {
                 Err(Failure::Blocked(obstacle)) => obstacles.push(obstacle),
             }
         }
-        // Retention or a truncation may have removed the damage meanwhile.
+        self.repair.state.lock().latest_obstacles.clone_from(&obstacles);
         lane::call(&self.handle, RepairStep::Review).await;
         obstacles
     }

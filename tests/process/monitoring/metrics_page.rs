@@ -63,7 +63,10 @@ const SUBJECTS: &[(&str, &[&str])] = &[
         &["replica", "_cluster_partition_", "_records_cut_"],
     ),
     ("Compaction", &["clean"]),
-    ("Logs and disks", &["_log_", "_stalls"]),
+    (
+        "Logs and disks",
+        &["_log_", "_stalls", "_damaged_", "_repairs_", "_scrub"],
+    ),
     (
         "Connections and security",
         &[

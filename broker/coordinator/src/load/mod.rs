@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_core::fetch::FetchIsolation;
+use broker_metrics::damaged_records::DamagedRecord;
 use broker_metrics::{BrokerMetrics, Observed};
 use broker_partitions::delayed_fetch::FetchWatcher;
 use broker_partitions::partition_handle::PartitionHandle;
@@ -46,6 +47,10 @@ pub async fn run(
         None => metrics.observe(Observed::ReplayStarted(id, leader_epoch)),
         Some(record) => metrics.observe(Observed::Replayed(id, leader_epoch, record)),
     });
+    let fail = |record: DamagedRecord| {
+        error!(%partition, offset = record.offset.0, why = record.reason, "cannot load the {kind_name}s of this partition; run `millrace status`");
+        coordinator_handle.report(CoordinatorReport::Loaded(None, vec![record]));
+    };
     let LoadedLog { shard, end, damaged } = loop {
         let scan_remote = |offsets| services.scan_remote(Arc::clone(&handle), offsets);
         match replay::read(&handle.log, &options, scan_remote, &watch).await {
@@ -54,21 +59,13 @@ pub async fn run(
             Err(_) if !coordinator_core::is_leader_in_epoch(&handle.snapshot.load().view, leader_epoch) => {
                 return;
             }
-            Err(LoadError::Damaged(record)) => {
-                let is_repairable = handle.log.is_damaged();
-                if is_repairable
-                    && task::timeout(REPAIR_TIMEOUT, wait_for_repair(&handle, leader_epoch))
-                        .await
-                        .is_ok()
-                {
-                    continue;
+            Err(LoadError::Damaged(record)) => return fail(record),
+            Err(LoadError::Corrupt(record)) => {
+                let repaired = || wait_for_repair(&handle, leader_epoch);
+                if task::timeout(REPAIR_TIMEOUT, repaired()).await.is_err() {
+                    fail(record);
+                    repaired().await;
                 }
-                error!(%partition, offset = record.offset.0, why = record.reason, "cannot load the {kind_name}s of this partition; run `millrace status`");
-                coordinator_handle.report(CoordinatorReport::Loaded(None, vec![record]));
-                if !is_repairable {
-                    return;
-                }
-                wait_for_repair(&handle, leader_epoch).await;
             }
             Err(LoadError::Remote(why)) => debug!(%partition, why, "cannot read the remote log; retrying"),
             // Nothing but a retry would load the partition in this leader epoch. If the disk has failed permanently, the

@@ -32,6 +32,8 @@ pub enum LoadError {
     Disk(LogFault),
     /// The remote part of a diskless log cannot be read now.
     Remote(String),
+    /// The disk has damaged a batch, so the log is being repaired.
+    Corrupt(DamagedRecord),
     /// A retry would not help.
     Damaged(DamagedRecord),
 }
@@ -122,9 +124,11 @@ impl Replay {
             match batch.check() {
                 _ if end.0 <= batch.header.base_offset => {}
                 Ok(()) => self.batch(&batch)?,
-                Err(error) => {
-                    self.fail_unless_skipped(Offset(batch.header.base_offset), error.to_string())?
-                }
+                Err(error) => self.fail_unless_skipped(
+                    Offset(batch.header.base_offset),
+                    error.to_string(),
+                    LoadError::Damaged,
+                )?,
             }
         }
         Ok(())
@@ -140,7 +144,7 @@ impl Replay {
                     next = Offset(batch.header.last_offset().saturating_add(1));
                 }
                 Err(fault @ LogFault::Corrupt { .. }) => {
-                    self.fail_unless_skipped(next, fault.to_string())?;
+                    self.fail_unless_skipped(next, fault.to_string(), LoadError::Corrupt)?;
                     scan.skip_damage().map_err(LoadError::Disk)?;
                 }
                 Err(fault) => return Err(LoadError::Disk(fault)),
@@ -156,14 +160,19 @@ impl Replay {
             Ok(Err(reason)) => reason,
             Err(_) => "replaying the batch panicked".to_owned(),
         };
-        self.fail_unless_skipped(Offset(batch.header.base_offset), reason)
+        self.fail_unless_skipped(Offset(batch.header.base_offset), reason, LoadError::Damaged)
     }
 
-    fn fail_unless_skipped(&self, offset: Offset, reason: String) -> Result<(), LoadError> {
+    fn fail_unless_skipped(
+        &self,
+        offset: Offset,
+        reason: String,
+        kind: fn(DamagedRecord) -> LoadError,
+    ) -> Result<(), LoadError> {
         if self.skips(offset, &reason) {
             return Ok(());
         }
-        Err(LoadError::Damaged(DamagedRecord {
+        Err(kind(DamagedRecord {
             offset,
             owner: None,
             reason,

@@ -292,7 +292,7 @@ fn a_corrupt_batch_fails_the_load_until_it_is_skipped() {
             .write_at(&[0x55], batch(0).len() as u64 + damaged_at)
             .unwrap();
 
-        let Err(LoadError::Damaged(record)) = load(&log, &options(&[9, 11])) else {
+        let Err(LoadError::Corrupt(record)) = load(&log, &options(&[9, 11])) else {
             panic!("the damage at byte {damaged_at} was not reported");
         };
 

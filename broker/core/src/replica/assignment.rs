@@ -130,6 +130,13 @@ impl ReplicaAssignment {
         self.storage_mode == StorageMode::Diskless
     }
 
+    /// Returns true if the broker of this replica is registered, and neither fenced nor shutting down.
+    #[must_use]
+    pub fn is_running(&self, broker: BrokerId) -> bool {
+        let registration = self.registrations.get(&broker);
+        registration.is_some_and(|registration| registration.eligibility == IsrEligibility::Active)
+    }
+
     /// Returns true if another broker leads, and no election relies on this replica's log.
     #[must_use]
     pub fn is_replaceable(&self) -> bool {

@@ -407,7 +407,7 @@ impl LogDir {
             .first_dirty_offset(partition)
             .is_some_and(|cleaned| to < cleaned)
         {
-            self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)?;
+            self.forget_cleaner_offset(partition)?;
         }
         let current = self.recovery_points.get(partition).copied();
         let Some(current) = current.filter(|current| to < *current) else {
@@ -420,6 +420,14 @@ impl LogDir {
             self.recovery_points.insert(partition.clone(), current);
         }
         written
+    }
+
+    /// Makes the next start treat the whole log as not compacted.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn forget_cleaner_offset(&mut self, partition: &TopicPartition) -> Result<(), LogFault> {
+        self.remove_from_checkpoint(CLEANER_OFFSETS, |dir| &mut dir.cleaner_offsets, partition)
     }
 
     /// Raises a recovery point in memory only. A lower value is ignored: lowering must be written to disk (see

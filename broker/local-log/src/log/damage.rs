@@ -88,6 +88,13 @@ impl ReadView {
     }
 
     pub(super) fn suspect_in(&self, snapshot: &LogSnapshot, fault: &LogFault) -> bool {
+        if fault
+            .path()
+            .extension()
+            .is_some_and(|extension| extension == "snapshot")
+        {
+            return false;
+        }
         let file = fault.path().with_extension("log");
         let segment = snapshot
             .segments

@@ -217,7 +217,11 @@ impl LogSnapshot {
                 .log
                 .path()
                 .with_file_name(file_name(segment.base, ".snapshot"));
-            if let Some(loaded) = read_snapshot(&**segment.log.disk(), &path)? {
+            let snapshot = match read_snapshot(&**segment.log.disk(), &path) {
+                Err(fault) if fault.is_damage() => None,
+                read => read?,
+            };
+            if let Some(loaded) = snapshot {
                 producers = loaded;
                 from = segment.base;
                 break;
@@ -237,7 +241,7 @@ pub(super) fn read_checked(
     max_bytes: u32,
     is_kept: impl Fn(&BatchHeader) -> bool,
 ) -> Result<(Bytes, Offset), ScanError> {
-    let Some(first) = segment.find(offsets.start, segment.size())? else {
+    let Some(first) = segment.find_for_reader(offsets.start, segment.size())? else {
         return Ok((Bytes::new(), offsets.end));
     };
     let rest = segment.size() - first.position;

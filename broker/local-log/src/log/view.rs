@@ -270,7 +270,7 @@ impl LogSnapshot {
     pub(super) fn find(&self, offset: Offset) -> Result<Option<(usize, BatchLocation)>, ScanError> {
         for index in self.segment_index(offset)..self.segments.len() {
             let segment = &self.segments[index];
-            let Some(found) = segment.find(offset, self.segment_size(index))? else {
+            let Some(found) = segment.find_for_reader(offset, self.segment_size(index))? else {
                 continue;
             };
             // No later batch shows that the base offset of a segment's last batch is too high.

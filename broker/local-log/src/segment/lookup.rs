@@ -15,6 +15,26 @@ const ENTRIES_TRIED_MAX: usize = 4;
 impl Segment {
     /// Finds the first batch in the first `size` bytes that ends at or after `offset`. Returns `None` if there is none.
     pub(crate) fn find(&self, offset: Offset, size: u32) -> Result<Option<BatchLocation>, ScanError> {
+        self.find_and_confirm(offset, size, |_| Ok(()))
+    }
+
+    /// Like [`Self::find`], for a reader. A damaged length or last offset in the batch before would look like offsets that
+    /// compaction has removed, so that batch is verified.
+    pub(crate) fn find_for_reader(
+        &self,
+        offset: Offset,
+        size: u32,
+    ) -> Result<Option<BatchLocation>, ScanError> {
+        self.find_and_confirm(offset, size, |scanner| scanner.next_intact_batch().map(drop))
+    }
+
+    /// If no batch has the offset, `confirm` gets a scanner at the batch before.
+    fn find_and_confirm(
+        &self,
+        offset: Offset,
+        size: u32,
+        confirm: fn(&mut BatchScanner) -> Result<(), ScanError>,
+    ) -> Result<Option<BatchLocation>, ScanError> {
         let in_tail = self.indexes_for_reader()?.find_in_tail(offset);
         if let Some(location) = in_tail {
             return Ok(location.filter(|location| location.position < size));
@@ -34,12 +54,11 @@ impl Segment {
                 skipped = Some(found.position);
                 continue;
             }
-            // A damaged length or last offset in the batch before would look like a gap that compaction has left.
             if let Some(position) = skipped
                 && next.is_none_or(|found| offset.0 < found.header.base_offset)
             {
                 scanner.seek(position);
-                scanner.next_intact_batch()?;
+                confirm(&mut scanner)?;
             }
             return Ok(next.as_ref().map(BatchLocation::from_header));
         }
@@ -50,7 +69,9 @@ impl Segment {
         if let Some(range) = self.damaged_range_of(offset) {
             return Ok(range.positions.start);
         }
-        Ok(self.find(offset, size)?.map_or(size, |batch| batch.position))
+        Ok(self
+            .find_for_reader(offset, size)?
+            .map_or(size, |batch| batch.position))
     }
 
     /// Returns an offset before which every record is older than `timestamp`.

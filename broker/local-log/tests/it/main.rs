@@ -18,6 +18,7 @@ mod producers;
 mod readers;
 mod recent_appends;
 mod recovery;
+mod repair;
 mod roll;
 mod sequences;
 mod support;

@@ -283,7 +283,8 @@ fn abort_move(node: &Node, handle: &Arc<PartitionHandle>, log_move: &LogMove, fa
     if !is_still_requested(node, handle, log_move) || !node.dirs.owns_name(&handle.name, handle.id.topic) {
         return;
     }
-    if fault.is_log_dir_failure() {
+    // A damaged segment is repaired, and its directory stays online.
+    if !handle.log.suspect(fault) && fault.is_log_dir_failure() {
         let is_destination_fault = fault.path().starts_with(node.dirs.path(log_move.to));
         let dir = if is_destination_fault {
             log_move.to

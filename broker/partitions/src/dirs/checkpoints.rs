@@ -115,6 +115,16 @@ impl LogDirs {
         log_dir.lower_recovery_point(partition, to)
     }
 
+    /// Removes a log's first dirty offset from the checkpoint.
+    ///
+    /// # Errors
+    /// Disk errors.
+    pub fn forget_cleaner_offset(&self, partition: &TopicPartition, dir: DirIndex) -> Result<(), LogFault> {
+        let mut log_dir = self.dirs[dir.0].log_dir.lock();
+        self.invalidate_offsets(partition);
+        log_dir.forget_cleaner_offset(partition)
+    }
+
     /// Requests a checkpoint after a compaction or move, whose work would otherwise be repeated after a kill.
     pub fn request_checkpoint(&self) {
         self.checkpoints_due.notify_one();

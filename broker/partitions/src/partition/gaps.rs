@@ -4,6 +4,7 @@
 
 use std::ops::Range;
 
+use broker_core::copy_search::Source;
 use broker_core::fetch::WakeReason;
 use broker_core::log_gap::{GapAction, GapResponse, end_of_other_copies};
 use broker_core::log_trust::Distrust;
@@ -17,6 +18,7 @@ use wire::batch::BatchHeader;
 
 use super::LocalPartition;
 use crate::fetched_data::FollowerOp;
+use crate::repairs::Obstacle;
 use crate::shared::LaneContext;
 
 impl LocalPartition {
@@ -40,12 +42,46 @@ impl LocalPartition {
         let Some(lost_from) = self.log.first_irreplaceable_offset(followers_end) else {
             return;
         };
+        let lost_from = lost_from.max(self.end_of_possible_copies(shared));
+        if self.log.gaps().iter().all(|gap| gap.offsets.end <= lost_from) {
+            return;
+        }
         self.report_gaps(shared, lost_from..self.log.log_end());
         if let Err(fault) = self.log.accept_gaps_from(lost_from) {
             self.handle_fault(shared, "cannot write the segment checkpoint", &fault);
         }
         self.publish_completeness(shared);
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
+    }
+
+    /// Returns the offset from which the repair has found no copy of any gap. A follower fetches at its own first gap, and
+    /// may have later records all the same.
+    fn end_of_possible_copies(&self, shared: &LaneContext) -> Offset {
+        let assignment = self.replica.assignment();
+        if assignment.state.replicas.len() == 1 {
+            return Offset::ZERO;
+        }
+        let is_down =
+            |source: &Source| matches!(source, Source::Replica(broker) if !assignment.is_running(*broker));
+        let repair = shared.partitions.repairs.get(self.handle.id);
+        let obstacles = repair.map_or_default(|repair| repair.state.lock().latest_obstacles.clone());
+        let mut not_found = Vec::new();
+        for obstacle in obstacles {
+            if let Obstacle::NoCopy { offsets, unavailable } = obstacle
+                && unavailable.iter().all(is_down)
+            {
+                not_found.extend(offsets);
+            }
+        }
+        for gap in self.log.gaps().iter().rev().filter(|gap| gap.is_certain) {
+            let last = Offset(gap.offsets.end.0 - 1);
+            match not_found.iter().find(|range| range.contains(&last)) {
+                Some(range) if range.start <= gap.offsets.start => {}
+                Some(range) => return range.start,
+                None => return gap.offsets.end,
+            }
+        }
+        Offset::ZERO
     }
 
     /// Handles the response to a fetch at the first gap. Returns `None` if it applies as to any other log.

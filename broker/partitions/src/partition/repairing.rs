@@ -38,6 +38,7 @@ impl LocalPartition {
         match step {
             RepairStep::Notice => self.notice_damage(shared),
             RepairStep::Review(reply) => {
+                self.give_up_gaps_without_copy(shared);
                 self.publish_damage(shared);
                 let _ = reply.send(());
             }
@@ -115,11 +116,7 @@ impl LocalPartition {
         shared: &LaneContext,
         replacement: &mut SegmentReplacement,
     ) -> Result<ReplacedFiles, CleaningError> {
-        let finish = || self.log.finish_repair(replacement);
-        let finished = shared
-            .dirs
-            .with_name_owned(&self.handle.name, self.handle.id.topic, finish);
-        let finished = finished.unwrap_or(Err(CleaningError::Cancelled));
+        let finished = self.swap_in(shared, replacement);
         if let Err(CleaningError::Fault(fault)) = &finished {
             self.handle_fault(shared, "cannot install repaired segments", fault);
         }
@@ -127,6 +124,21 @@ impl LocalPartition {
         self.publish_completeness(shared);
         self.handle.delayed_fetches.wake(WakeReason::RoleChanged);
         finished
+    }
+
+    fn swap_in(
+        &mut self,
+        shared: &LaneContext,
+        replacement: &mut SegmentReplacement,
+    ) -> Result<ReplacedFiles, CleaningError> {
+        let name = &self.handle.name;
+        if self.log.first_dirty_offset() > Offset::ZERO {
+            // The new segments may be compacted less. A tombstone would then go before the values that it deletes.
+            shared.dirs.forget_cleaner_offset(name, self.dir)?;
+        }
+        let finish = || self.log.finish_repair(replacement);
+        let finished = shared.dirs.with_name_owned(name, self.handle.id.topic, finish);
+        finished.unwrap_or(Err(CleaningError::Cancelled))
     }
 
     fn leave_to_fetcher(&mut self, shared: &LaneContext, offsets: Range<Offset>) {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use broker_partitions::repairs::{Obstacle, SkipPermit};
+use broker_partitions::repairs::SkipPermit;
 use broker_requests::context::RequestContext;
 use broker_requests::private_apis;
 use ids::{Offset, PartitionId, PartitionIndex};
@@ -70,7 +70,7 @@ fn permit(ctx: &RequestContext, skip: &DamageSkip) -> Result<(), Rejection> {
         .map(|range| Offset(range.start_offset)..Offset(range.end_offset));
     let permit = SkipPermit {
         offsets: offsets.collect(),
-        mixes_compacted_logs: state.obstacles.contains(&Obstacle::CompactedDifferently),
+        mixes_compacted_logs: skip.unreadable.is_empty(),
         ignores_unavailable: skip.ignore_unavailable,
     };
     if !state.obstacles.iter().any(|obstacle| permit.covers(obstacle)) {

@@ -23,8 +23,9 @@ use tracing::{debug, info, warn};
 use self::checkpoint::{Cycle, FILE_NAME};
 use self::walk::{Step, Walk};
 
-/// A broker that has just started needs its disk to catch up.
+/// A broker that has just started needs its disk to catch up, so it begins no new cycle for this long.
 const START_DELAY: Duration = Duration::from_secs(600);
+const READY_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);
 /// The wall clock may jump, so a wait for the next cycle is no longer than this.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -93,13 +94,17 @@ impl Scrubber {
             };
         }
         request.bytes_per_second = bytes_per_second.unwrap_or(self.bytes_per_second);
-        self.node.partitions.for_each(|handle| {
-            if (topics.is_empty() || topics.contains(&*handle.name.topic))
-                && request.pending.insert(handle.id)
-            {
-                request.total_bytes += handle.log.size_bytes();
+        let image = &self.node.published.load().image;
+        for id in image.lookup().assigned_to(self.node.id) {
+            let is_selected = topics.is_empty() || topics.contains(image.topics[&id.topic].name.as_str());
+            if is_selected && request.pending.insert(id) {
+                request.total_bytes += self
+                    .node
+                    .partitions
+                    .get(id)
+                    .map_or(0, |handle| handle.log.size_bytes());
             }
-        });
+        }
         self.requested.notify_one();
         request.id
     }
@@ -124,6 +129,19 @@ impl Scrubber {
     }
 
     async fn run(self: Arc<Self>) {
+        // Until then, logs that are not open yet would be left out.
+        let is_unfenced = || {
+            self.node
+                .published
+                .load()
+                .image
+                .brokers
+                .get(&self.node.id)
+                .is_some_and(|me| !me.fenced)
+        };
+        while !is_unfenced() {
+            task::sleep(READY_POLL_INTERVAL).await;
+        }
         let loading = Arc::clone(&self);
         *self.cycle.lock() = task::run_blocking(move || loading.read_checkpoint()).await;
         let not_before = self
@@ -147,6 +165,13 @@ impl Scrubber {
     async fn run_request(&self) {
         while let Some(id) = self.next_requested() {
             let Some(handle) = self.node.partitions.get(id) else {
+                let image = &self.node.published.load().image;
+                if image
+                    .partition(id)
+                    .is_some_and(|state| state.replicas.contains(&self.node.id))
+                {
+                    self.add_result(id, Err("its log is not open".to_owned()));
+                }
                 continue;
             };
             let mut walk = Walk::new(handle, Offset::ZERO);
@@ -191,8 +216,9 @@ impl Scrubber {
             return IDLE_MAX;
         };
         let until_next = match *self.cycle.lock() {
+            Some(cycle) if cycle.next.is_some() => return Duration::ZERO,
             // A start in the future is from a clock that was wrong.
-            Some(cycle) if cycle.next.is_none() && cycle.started <= self.node.clock.wall() => {
+            Some(cycle) if cycle.started <= self.node.clock.wall() => {
                 interval.saturating_sub(self.elapsed_since(cycle.started))
             }
             _ => Duration::ZERO,

@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use host::{File, OpenMode};
-use ids::Offset;
-use wire::batch::{Batch, HEADER_SIZE};
+use ids::{LeaderEpoch, Offset};
+use wire::batch::{Attributes, Batch, BatchHeader, HEADER_SIZE};
 
 use super::job::SegmentRepair;
 use crate::cleaner::{SegmentReplacement, SegmentWriter, SourceSegment, Throttler};
@@ -86,6 +86,13 @@ impl SegmentRewrite {
         let repair = Arc::clone(&self.repair);
         self.copy_below(repair.offsets().end)?;
         self.output.append_restored_below(&repair, repair.offsets().end)?;
+        let log_end = repair.snapshot.bounds.log_end;
+        if self.output.end < log_end && repair.offsets().end == log_end {
+            // Without a last batch, no consumer or follower could reach the end of the log.
+            let last = Offset(log_end.0 - 1);
+            let epoch = repair.snapshot.epochs.epoch_for_offset(last);
+            self.output.write(&repair, &empty_batch(last, epoch))?;
+        }
         let replacement = repair.with_throttler(|throttler| self.output.writer.finish(throttler))?;
         let replacement = replacement.expect("a writer that has changed something must have a result");
         verify_written(&repair, &replacement)?;
@@ -198,6 +205,27 @@ impl SegmentRepair {
             WRITE_BUFFER_BYTES,
         ))
     }
+}
+
+/// Returns a batch without records, as compaction leaves them.
+fn empty_batch(offset: Offset, epoch: Option<LeaderEpoch>) -> Batch {
+    let mut header = BatchHeader {
+        base_offset: offset.0,
+        length: 0,
+        partition_leader_epoch: epoch.map_or(-1, |epoch| epoch.0),
+        crc: 0,
+        attributes: Attributes::default(),
+        last_offset_delta: 0,
+        base_timestamp: -1,
+        max_timestamp: -1,
+        producer_id: -1,
+        producer_epoch: -1,
+        base_sequence: -1,
+        record_count: 0,
+    };
+    header.update_length_and_checksum(&[]);
+    let bytes = header.to_bytes().to_vec().into();
+    Batch { header, bytes }
 }
 
 fn read_batch(verifier: &mut Verifier<'_>, at: Cursor) -> Result<(Batch, Cursor), LogFault> {

@@ -132,9 +132,10 @@ impl SegmentScan {
         {
             return None;
         }
-        let is_closed = self.index + 1 < self.snapshot.segments.len();
+        // The indexes of the active segment are still growing, and those of a diskless log are soon evicted.
+        let has_final_indexes = self.index + 1 < self.snapshot.segments.len() && !self.snapshot.is_diskless;
         let problem = (self.indexes.as_ref()).and_then(|indexes| indexes.problem(self.size()));
-        if let Some(problem) = problem.filter(|_| is_closed && self.is_done()) {
+        if let Some(problem) = problem.filter(|_| has_final_indexes && self.is_done()) {
             self.note(
                 Harm::SlowLookups,
                 format!("{}: {problem}", self.segment().log.path().display()),

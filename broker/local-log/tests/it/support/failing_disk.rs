@@ -1,22 +1,27 @@
-//! A disk that simulates running out of file descriptors or memory: one call fails, and later calls succeed.
+//! A disk that simulates running out of file descriptors or memory: one call fails, and later calls succeed. It
+//! can also have a bad block.
 
 use std::io::{self, IoSlice};
+use std::ops::Range;
 use std::os::fd::BorrowedFd;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use host::{DirEntry, Disk, File, LockGuard, OpenMode, SimDisk, WallMs};
 
-/// The Linux values of ENFILE and ENOMEM.
+/// The Linux values of ENFILE, ENOMEM and EIO.
 const ENFILE: i32 = 23;
 const ENOMEM: i32 = 12;
+const EIO: i32 = 5;
 
 #[derive(Clone, Debug)]
 pub struct FailingDisk {
     disk: SimDisk,
     /// The number of calls until the failing one; 0 after it has failed.
     calls_left: Arc<AtomicUsize>,
+    /// The positions at which every read fails, in the files that are opened with this path.
+    bad_block: Option<(PathBuf, Range<u64>)>,
 }
 
 impl FailingDisk {
@@ -25,6 +30,15 @@ impl FailingDisk {
         FailingDisk {
             disk: disk.clone(),
             calls_left: Arc::new(AtomicUsize::new(nth)),
+            bad_block: None,
+        }
+    }
+
+    /// Creates a disk that cannot read these positions of one file.
+    pub fn with_bad_block(disk: &SimDisk, path: &Path, positions: Range<u64>) -> FailingDisk {
+        FailingDisk {
+            bad_block: Some((path.to_owned(), positions)),
+            ..FailingDisk::new(disk, 0)
         }
     }
 
@@ -58,6 +72,12 @@ struct FailingFile {
 impl File for FailingFile {
     fn read_at(&self, into: &mut [u8], at: u64) -> io::Result<usize> {
         self.disk.maybe_fail(ENOMEM)?;
+        if let Some((_, bad)) = &self.disk.bad_block
+            && at < bad.end
+            && bad.start < at + into.len() as u64
+        {
+            return Err(io::Error::from_raw_os_error(EIO));
+        }
         self.file.read_at(into, at)
     }
 
@@ -109,7 +129,9 @@ impl File for FailingFile {
 impl Disk for FailingDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
         self.maybe_fail(ENFILE)?;
-        let (file, disk) = (self.disk.open(path, mode)?, self.clone());
+        let file = self.disk.open(path, mode)?;
+        let mut disk = self.clone();
+        disk.bad_block.take_if(|(bad_path, _)| bad_path != path);
         Ok(Arc::new(FailingFile { file, disk }))
     }
 
