@@ -1,6 +1,6 @@
 //! A restarted broker that is in the ISR or ELR has every acknowledged record, because it may be elected. A diskless
 //! leader starts with an empty log, and `LeaderCompleteness` checks it after its takeover. It also checks a broker
-//! that has lost a file, which the controller learns only when the broker has opened its logs.
+//! that has lost a file or truncates bit rot, which the controller learns only when the broker has opened its logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,6 +18,8 @@ pub struct RestartedHasAcknowledged {
     acknowledged: BTreeMap<PartitionId, Offset>,
     /// The brokers that have lost a file, until they are unfenced.
     damaged: BTreeSet<BrokerId>,
+    /// The brokers with bit rot, which a start may truncate like a torn write.
+    rotten: BTreeSet<BrokerId>,
     newest: NewestImage,
     /// The last image that was committed. A rollback does not replace it, because brokers can still be applying the lost
     /// history until the controllers commit again.
@@ -53,6 +55,12 @@ impl Invariant for RestartedHasAcknowledged {
             Observation::FileLost { broker } => {
                 self.damaged.insert(*broker);
             }
+            Observation::BitRot { broker } => {
+                self.rotten.insert(*broker);
+            }
+            Observation::DamageGone { broker } | Observation::DiskReplaced { broker } => {
+                self.rotten.remove(broker);
+            }
             Observation::Opened {
                 by,
                 registered,
@@ -70,6 +78,7 @@ impl Invariant for RestartedHasAcknowledged {
                     && is_same_incarnation
                     && may_lead
                     && !self.damaged.contains(&by.broker)
+                    && !self.rotten.contains(&by.broker)
                     && !self.image.is_diskless(partition.topic)
                     && log_end < end
                 {

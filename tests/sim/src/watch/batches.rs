@@ -116,16 +116,33 @@ fn read_if_damaged(
     Some(Ok(batches.map(|(_, batch)| batch).filter(is_wanted).collect()))
 }
 
-/// Compaction rewrites batches, so those of a compacted log are compared without their checksums.
+/// Returns the committed batches after the first gap of a log. Reads stop at a gap, but a consumer may start after it.
+pub(super) fn committed_after_gap(log: &Log, files: &SegmentFiles) -> Vec<Batch> {
+    let Some(first_gap) = log.gaps().first() else {
+        return Vec::new();
+    };
+    let offsets = first_gap.offsets.end..log.bounds().high_watermark;
+    let is_wanted = |batch: &Batch| {
+        let last = Offset(batch.header.last_offset());
+        offsets.contains(&last) && log.gaps().iter().all(|gap| !gap.offsets.contains(&last))
+    };
+    let segments = files.read(log.dir(), offsets.start).unwrap_or_default();
+    let batches = segments.into_iter().flat_map(|segment| segment.batches);
+    batches.map(|(_, batch)| batch).filter(is_wanted).collect()
+}
+
+/// Compaction rewrites batches, so those of a compacted log are compared without their checksums. Returns `None` for the empty
+/// batch with which a broker leads a reader past removed offsets, because no leader has appended it.
 #[must_use]
-pub fn stored_batch(batch: &Batch, is_compacted: bool) -> StoredBatch {
+pub fn stored_batch(batch: &Batch, is_compacted: bool) -> Option<StoredBatch> {
     let header = batch.header;
-    StoredBatch {
+    let is_filler = header.record_count == 0 && header.producer_id < 0 && header.max_timestamp < 0;
+    (!is_filler).then_some(StoredBatch {
         base: Offset(header.base_offset),
         last: Offset(header.last_offset()),
         leader_epoch: LeaderEpoch(header.partition_leader_epoch),
         crc: if is_compacted { 0 } else { header.crc },
-    }
+    })
 }
 
 pub(super) fn txn_batch(batch: &Batch) -> Option<TxnBatch> {

@@ -134,10 +134,10 @@ impl Watcher {
             "cannot load the",
             "cannot decode some records",
         ];
-        // The broker cannot tell a bad block from a device that has failed.
-        let is_device_error =
-            line.message.starts_with("a segment is damaged") && line.fields.contains("os error 5");
-        if is_corrupt.iter().any(|start| line.message.starts_with(start)) && !is_device_error {
+        // The broker cannot tell a bad block from a device that has failed, and a full disk leaves an index short.
+        let has_other_cause = line.message.starts_with("a segment is damaged")
+            && (line.fields.contains("os error 5") || line.fields.contains("index ends early"));
+        if is_corrupt.iter().any(|start| line.message.starts_with(start)) && !has_other_cause {
             Some(Observation::CorruptBatch {
                 by,
                 partition,

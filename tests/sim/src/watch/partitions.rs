@@ -261,9 +261,9 @@ impl Watcher {
                 at: Offset(batch.header.base_offset),
             });
         }
-        let batches = all
-            .iter()
-            .map(|batch| batches::stored_batch(batch, is_compacted))
+        let after_gap = batches::committed_after_gap(log, &self.files);
+        let batches = (all.iter().chain(&after_gap))
+            .filter_map(|batch| batches::stored_batch(batch, is_compacted))
             .collect();
         self.ports.observe(Observation::CommittedBatches {
             by,

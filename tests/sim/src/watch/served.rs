@@ -21,11 +21,11 @@ impl Watcher {
         let mut damage = None;
         for batch in Batches::new(records.clone()) {
             match batch.and_then(|batch| batch.check().map(|()| batch)) {
-                Ok(batch) => batches.push(stored_batch(&batch, is_compacted)),
+                Ok(batch) => batches.extend(stored_batch(&batch, is_compacted)),
                 Err(error) => damage = Some(error.to_string()),
             }
         }
-        if batches.is_empty() {
+        if Batches::new(records.clone()).next().is_none() {
             damage.get_or_insert_with(|| "the first batch is cut short".to_owned());
         }
         self.ports.observe(Observation::Served {

@@ -20,13 +20,14 @@ const LOG_DIR: &str = "/data";
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const PAGE_BYTES: usize = 4096;
 /// The ends of the names of the files that a broker can do without.
-const DERIVED: [&str; 6] = [
+const DERIVED: [&str; 7] = [
     "index",
     "-offset-checkpoint",
     "committed-epoch-checkpoint",
     "txnindex-checkpoint",
     "checkpoint-checksums",
     "delete-horizon",
+    "scrub-checkpoint",
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -91,6 +91,8 @@ impl World {
         let changes = ((fault.entropy >> 32) % CHANGES_MAX) as u32;
         if !crash.is_counting {
             let log = self.log_of(BrokerId(broker), crash.partition);
+            // The cleaner writes files with the same names.
+            let log = log.filter(|log| log.view().is_damaged());
             if log.is_some_and(|log| self.segment_files[&broker].is_being_rewritten(log.dir())) {
                 self.start_counting(broker, fault, changes);
             }
@@ -181,7 +183,10 @@ impl World {
                 is_compacted,
                 corrupt: corrupt.map(|batch| offsets_of(batch).start),
                 unlisted_abort: find_unlisted_abort(log, &batches),
-                batches: (batches.iter().map(|batch| stored_batch(batch, is_compacted))).collect(),
+                batches: (batches
+                    .iter()
+                    .filter_map(|batch| stored_batch(batch, is_compacted)))
+                .collect(),
             });
         }
         for observation in observations {

@@ -7,7 +7,7 @@ use sim::coverage::Mark::*;
 fn a_consumer_gets_an_error_at_a_damaged_batch_until_it_is_repaired() {
     assert_marks(
         &[
-            "1 --topology 1+3 --features none --script bit-rot@3000+0/101,bit-rot@4000+0/101,bit-rot@5000+0/101",
+            "9 --topology 1+3 --features none --script bit-rot@3000+0/101,bit-rot@4000+0/101,bit-rot@5000+0/101",
         ],
         &[DamagedReadFailed, SegmentRepaired],
     );

@@ -213,8 +213,8 @@ fn a_replica_with_a_damaged_file_copies_what_it_lacks() {
 #[test]
 fn an_intact_log_that_ends_within_the_gap_of_a_longer_one_leads() {
     assert_reaches(
-        "20410100 --order 10 --faults=5,10,11 --safety-ms 7600 --features base,acks-one,long-outages,lazy-logs,\
-         fast-fencing,librdkafka,file-damage,cleaner-syncs,power-loss-all",
+        "26 --topology 1+3 --features none --script damage-file@3400+300/103,crash@1400+100/101,crash@1400+100/102,\
+         crash@3300+1000/101,crash@3300+1000/102,crash@3450+300/103",
         Pattern::of(logged("a segment is missing or damaged"))
             .then(ElectedByItsLog)
             .during(AnotherLogShorter),

@@ -23,7 +23,7 @@ fn a_removal_around_a_failover_releases_partitions() {
 fn a_coordinator_loads_again_after_a_failed_read() {
     assert_reaches(
         "2174 --topology 1+2 --features groups,witnesses \
-         --script clean-stop@4000+1000/101,broken-disk@4010+30/102",
+         --script clean-stop@4000+1000/101,slow-disk@3990+500/102,broken-disk@4198+3/102",
         Pattern::of(logged("cannot read the log while loading"))
             .then(logged("coordinator loaded"))
             .without(BecameLeader),
