@@ -69,6 +69,7 @@ pub struct CopySearch {
     /// `None` on the leader.
     leader: Option<BrokerId>,
     found_bytes: u64,
+    suppliers: BTreeSet<Source>,
     not_found: Vec<Range<Offset>>,
     unavailable: BTreeSet<Source>,
     differs_from_leader: bool,
@@ -89,6 +90,7 @@ impl CopySearch {
             size_bytes,
             leader,
             found_bytes: 0,
+            suppliers: BTreeSet::new(),
             not_found: Vec::new(),
             unavailable: BTreeSet::new(),
             differs_from_leader: false,
@@ -102,12 +104,13 @@ impl CopySearch {
     }
 
     /// Takes a batch, unless it leaves out offsets that another source may have.
-    pub fn take(&mut self, offsets: Range<Offset>, size_bytes: usize) -> bool {
+    pub fn take(&mut self, source: Source, offsets: Range<Offset>, size_bytes: usize) -> bool {
         if self.wanted == Wanted::EveryOffset && self.remaining.start < offsets.start {
             return false;
         }
         self.remaining.start = offsets.end;
         self.found_bytes += size_bytes as u64;
+        self.suppliers.insert(source);
         true
     }
 
@@ -145,7 +148,10 @@ impl CopySearch {
     #[must_use]
     pub fn verdict(self) -> Verdict {
         // The range also covers the offsets around it that never had a batch.
-        if self.size_bytes == Some(self.found_bytes) || mutants::is_selected(Mutant::IncompleteCopyAccepted) {
+        let has_same_size = self.size_bytes == Some(self.found_bytes);
+        // One replica may have compacted more than this one, and another less.
+        let may_be_chance = self.wanted == Wanted::SameBatches && self.suppliers.len() > 1;
+        if (has_same_size && !may_be_chance) || mutants::is_selected(Mutant::IncompleteCopyAccepted) {
             Verdict::Complete
         } else if self.differs_from_leader {
             Verdict::DiffersFromLeader
@@ -181,13 +187,13 @@ mod tests {
     #[test]
     fn only_the_offsets_that_no_source_has_are_not_found() {
         let mut search = search(Wanted::EveryOffset);
-        assert!(search.take(offsets(10, 15), 50));
+        assert!(search.take(LEADER, offsets(10, 15), 50));
         search.skip(&[
             (LEADER, Shortfall::Unreadable(Offset(25))),
             (FOLLOWER, Shortfall::Unreadable(Offset(20))),
         ]);
         assert_eq!(search.next_offset(), Some(Offset(20)));
-        assert!(search.take(offsets(20, 30), 100));
+        assert!(search.take(LEADER, offsets(20, 30), 100));
 
         let expected = Verdict::NotFound {
             offsets: [offsets(15, 20)].into(),
@@ -214,12 +220,12 @@ mod tests {
     #[test]
     fn a_follower_does_without_the_records_that_its_leader_has_given_up() {
         let mut search = search(Wanted::EveryOffset);
-        assert!(!search.take(offsets(20, 30), 100));
+        assert!(!search.take(LEADER, offsets(20, 30), 100));
         search.skip(&[
             (LEADER, Shortfall::Absent(Offset(20))),
             (FOLLOWER, Shortfall::Unavailable),
         ]);
-        assert!(search.take(offsets(20, 30), 100));
+        assert!(search.take(LEADER, offsets(20, 30), 100));
 
         assert_eq!(search.verdict(), Verdict::Complete);
     }
@@ -236,12 +242,21 @@ mod tests {
     fn a_part_of_a_compacted_log_needs_batches_of_the_same_size() {
         let verdict = |wanted, size_bytes| {
             let mut search = search(wanted);
-            assert!(search.take(offsets(15, 30), size_bytes));
+            assert!(search.take(LEADER, offsets(15, 30), size_bytes));
             search.verdict()
         };
 
         assert_eq!(verdict(Wanted::SameBatches, 200), Verdict::Complete);
         assert_eq!(verdict(Wanted::SameBatches, 150), Verdict::CompactedDifferently);
         assert_eq!(verdict(Wanted::WholeLog, 150), Verdict::Complete);
+    }
+
+    #[test]
+    fn the_size_of_compacted_batches_from_two_replicas_proves_nothing() {
+        let mut search = search(Wanted::SameBatches);
+        assert!(search.take(LEADER, offsets(10, 20), 150));
+        assert!(search.take(FOLLOWER, offsets(25, 30), 50));
+
+        assert_eq!(search.verdict(), Verdict::CompactedDifferently);
     }
 }

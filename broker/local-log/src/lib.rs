@@ -61,7 +61,8 @@ pub use log::{
     FutureLog, KeptTail, LeaderAppendParams, ListLimits, ListedBatch, Log, LogBounds, LogExcerpt, LogTail,
     MissingRange, ProduceVersionLimits, ReadView, RepairScope, RepairStart, ReplacedFiles, RestartPoint,
     RetentionLimits, RetryRules, ScratchEnvironment, ScratchLog, SegmentRepair, SegmentRewrite, SegmentScan,
-    Sidecar, SyncAction, SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload, mirrored_header,
+    Sidecar, SliceCheck, SyncAction, SyncJob, SyncReceipt, TimestampedOffset, Writeback, check_payload,
+    mirrored_header,
 };
 pub use producer_state::{EpochPolicy, TxnAppend, TxnProducer, VerificationGuard, VerificationStatus};
 pub use recovery::{OpenOptions, OpenReport, TruncatedTail};

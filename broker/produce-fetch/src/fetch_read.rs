@@ -371,6 +371,13 @@ async fn read_records(
             bounds: Some(handle.log.bounds()),
             ..PartitionFetchError::new(code)
         },
+        // Some clients leave a preferred read replica only after this error.
+        _ if matches!(reader, FetchClient::Consumer { .. })
+            && !handle.is_leader()
+            && handle.log.is_damaged() =>
+        {
+            PartitionFetchError::new(ErrorCode::NOT_LEADER_OR_FOLLOWER)
+        }
         _ => PartitionFetchError {
             failed_log: Some(Arc::clone(handle)),
             ..PartitionFetchError::new(code)

@@ -71,6 +71,7 @@ impl<'a> Attempt<'a> {
         };
         let sources = self.sources.all.clone();
         let searched = self.search_all(&job, wanted, &sources, &mut None).await;
+        let first_missing = job.missing().first().map(|range| range.offsets.clone());
         match searched {
             Ok(()) => return self.rewrite(job, wanted, &sources).await,
             Err(Failure::Blocked(Obstacle::CompactedDifferently)) => drop(job),
@@ -81,7 +82,9 @@ impl<'a> Attempt<'a> {
             let job = self.start(RepairScope::WholeLog(target.end)).await?;
             match self.rewrite(job, Wanted::WholeLog, &[source]).await {
                 Err(Failure::Blocked(Obstacle::NoCopy { .. })) => {}
-                Err(Failure::LeftToFetcher(_)) => failure = Failure::LeftToFetcher(target.clone()),
+                Err(Failure::LeftToFetcher(_)) => {
+                    failure = first_missing.clone().map_or(failure, Failure::LeftToFetcher)
+                }
                 done => return done,
             }
         }
@@ -253,7 +256,7 @@ impl<'a> Attempt<'a> {
         };
         let is_taken = |batch: &&Batch| {
             let offsets = Offset(batch.header.base_offset)..Offset(batch.header.last_offset()).next();
-            search.take(offsets, batch.bytes.len())
+            search.take(source, offsets, batch.bytes.len())
         };
         batches.truncate(batches.iter().take_while(is_taken).count());
         if batches.is_empty() {

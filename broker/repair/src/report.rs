@@ -121,6 +121,10 @@ fn blocked(node: &Node, handle: &PartitionHandle, obstacle: &Obstacle, is_visibl
     let skip = format!("millrace loss skip {}", shell_operand(&name.to_string()));
     let preview = format!("`{skip}` shows what consumers would miss");
     match obstacle {
+        // Only a leader can skip records, and its followers then do the same.
+        Obstacle::NoCopy { .. } | Obstacle::CompactedDifferently if !handle.is_leader() => finding.step(
+            "start the partition's other brokers, and resolve any finding about its leader; this repair then continues by itself",
+        ),
         Obstacle::NoCopy { unavailable, .. } if unavailable.is_empty() => finding
             .step(format!("consumers wait at those offsets, and can seek past them; {preview}"))
             .last_resort(format!("run `{skip} --execute`"), "the records at those offsets"),

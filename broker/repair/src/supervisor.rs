@@ -10,12 +10,12 @@ use broker_remote_log::Storage;
 use ids::{Moment, Offset, PartitionId};
 use local_log::Harm;
 use tokio::sync::Semaphore;
-use tracing::{error, warn};
+use tracing::{error, info, warn};
 
 use crate::attempt::{Attempt, Failure};
 use crate::{lane, report};
 
-/// The repairs that read and write at once on one broker.
+/// The repairs of followers that read and write at once on one broker.
 const RUNNING_MAX: usize = 2;
 /// The time for the controller to move clients away. It does not if no other replica can serve them.
 const STEP_ASIDE_TIMEOUT: Duration = Duration::from_millis(300);
@@ -26,6 +26,7 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 const PAUSE_PER_FAILED_TIME: u32 = 4;
 /// A replica that is damaged at the same offsets may need this long to restore them by itself.
 const BLOCKED_AFTER: Duration = Duration::from_secs(3);
+const RESCAN_INTERVAL: Duration = Duration::from_secs(60);
 /// After this many new files that the disk has not stored, no more are written until the broker restarts.
 const NOT_STORED_MAX: u32 = 3;
 
@@ -58,6 +59,8 @@ impl Repairer {
             counted: BTreeSet::new(),
             failing_since: None,
             not_stored: 0,
+            rescanned: self.storage.node.now(),
+            had_permit: false,
         };
         task::detach(supervisor.run());
     }
@@ -71,6 +74,8 @@ struct Supervisor {
     counted: BTreeSet<Offset>,
     failing_since: Option<Moment>,
     not_stored: u32,
+    rescanned: Moment,
+    had_permit: bool,
 }
 
 impl Supervisor {
@@ -83,11 +88,16 @@ impl Supervisor {
         let mut backoff = BACKOFF_MIN;
         while self.is_current() && self.not_stored < NOT_STORED_MAX {
             let repairer = Arc::clone(&self.repairer);
-            let permit = repairer.running.acquire().await;
+            // Consumers wait for a leader's repair.
+            let slot = if self.handle.is_leader() {
+                None
+            } else {
+                Some(repairer.running.acquire().await)
+            };
             let started = self.now();
             let targets = self.handle.log.repair_targets();
             let obstacles = self.repair_all().await;
-            drop(permit);
+            drop(slot);
             if obstacles.is_empty() && targets != self.handle.log.repair_targets() {
                 backoff = BACKOFF_MIN;
             } else {
@@ -124,16 +134,20 @@ impl Supervisor {
     /// Tries each target once.
     async fn repair_all(&mut self) -> Vec<Obstacle> {
         let log = self.handle.log.clone();
-        if let Err(fault) = task::run_blocking(move || log.locate_damage()).await {
+        let again = self.is_rescan_due();
+        if let Err(fault) = task::run_blocking(move || log.locate_damage(again)).await {
             return vec![Obstacle::Disk(fault.to_string())];
         }
         self.count_new_damage();
         let mut obstacles = Vec::new();
         for target in self.handle.log.repair_targets() {
-            // An earlier attempt may have replaced it.
-            if !self.handle.log.repair_targets().contains(&target) {
+            // An earlier attempt may have replaced it, and the active segment grows.
+            let targets = self.handle.log.repair_targets();
+            let same_start = targets.iter().find(|current| current.start == target.start);
+            let same = targets.iter().find(|current| **current == target);
+            let Some(target) = same.or(same_start) else {
                 continue;
-            }
+            };
             let permit = self.repair.state.lock().permit.clone();
             match Attempt::new(&self.repairer.storage, &self.handle, permit)
                 .run(target.clone())
@@ -159,19 +173,39 @@ impl Supervisor {
         obstacles
     }
 
+    /// A read error may pass. So the disk is read again before a loss is listed or permitted, and from time to time.
+    fn is_rescan_due(&mut self) -> bool {
+        let now = self.now();
+        let state = self.repair.state.lock();
+        let is_newly_permitted = state.permit.is_some() && !self.had_permit;
+        self.had_permit = state.permit.is_some();
+        let is_due = self.failing_since.is_some()
+            && (state.obstacles.is_empty()
+                || is_newly_permitted
+                || RESCAN_INTERVAL <= now.since(self.rescanned));
+        if is_due {
+            self.rescanned = now;
+        }
+        is_due
+    }
+
     fn count_new_damage(&mut self) {
         let node = &self.repairer.storage.node;
         for segment in self.handle.log.damaged_segments() {
             if !self.counted.insert(segment.offsets.start) {
                 continue;
             }
-            warn!(partition = %self.handle.name, why = segment.reason, "a segment is damaged; repairing it");
-            if segment.harm == Harm::FailedReads {
-                node.metrics.storage.damaged_files.inc();
-                node.partitions
-                    .repairs
-                    .count_damage(self.handle.dir(), node.now());
+            let partition = &self.handle.name;
+            if segment.harm == Harm::SlowLookups {
+                // A full disk leaves such an index too.
+                info!(%partition, why = segment.reason, "rebuilding the indexes of a segment");
+                continue;
             }
+            warn!(%partition, why = segment.reason, "a segment is damaged; repairing it");
+            node.metrics.storage.damaged_files.inc();
+            node.partitions
+                .repairs
+                .count_damage(self.handle.dir(), node.now());
         }
     }
 

@@ -287,7 +287,8 @@ impl FetchSession {
         };
         let moved = cached.high_watermark != Some(high_watermark) || cached.log_start != Some(log_start);
         cached.high_watermark = Some(high_watermark);
-        cached.log_start = Some(log_start);
+        // A follower that must truncate ignores the rest of the response.
+        cached.log_start = (hint != ResponseHint::Diverging).then_some(log_start);
         // The response that creates a session keeps the request's order.
         if records == RecordsPresent::Yes && self.epoch != SessionEpoch::FIRST {
             let old_position = cached.position;

@@ -19,7 +19,12 @@ fn follower(offsets: LogOffsets) -> Replica {
 }
 
 /// Returns a fetch at `offset` by a follower's registered incarnation.
-fn fetch(follower: i32, offset: i64, leader_end: i64, milliseconds: u64) -> (BrokerId, FollowerFetch) {
+pub(super) fn fetch(
+    follower: i32,
+    offset: i64,
+    leader_end: i64,
+    milliseconds: u64,
+) -> (BrokerId, FollowerFetch) {
     let fetch = FollowerFetch {
         leader_epoch: LeaderEpoch(5),
         broker_epoch: Some(BrokerEpoch(100 + i64::from(follower))),

@@ -9,7 +9,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use wire::batch::{Batch, BatchError, Record};
 
 use crate::errors::{CleaningError, LogFault};
-use crate::segment::{BatchScanner, ReadAhead, ScanError, Segment};
+use crate::leader_epoch_cache::LeaderEpochCache;
+use crate::segment::{BatchScanner, Expectation, ReadAhead, ScanError, Segment};
 use ids::Offset;
 
 /// The cancellation flag of a compaction pass. Clones share the flag.
@@ -103,6 +104,7 @@ pub(crate) struct SourceSegment {
     pub segment: Arc<Segment>,
     /// The base offset of the next segment.
     pub end: Offset,
+    pub epochs: Arc<LeaderEpochCache>,
 }
 
 /// A reader of the batches of a [`SourceSegment`].
@@ -148,15 +150,14 @@ impl<'a> SegmentReader<'a> {
             return Ok(None);
         };
         self.position = position;
-        // The checksum does not cover the base offset.
-        let first = batch.header.base_offset;
-        let last = batch.header.last_offset();
-        if self.source.end.0 <= last {
-            return Err(
-                self.corruption_error(format!("a batch has the invalid offset range {first} to {last}"))
-            );
-        }
-        self.next_offset = Offset(last).next();
+        let expectation = Expectation {
+            end: self.source.end,
+            epochs: &self.source.epochs,
+        };
+        expectation
+            .check(&batch.header, self.next_offset)
+            .map_err(|reason| self.corruption_error(reason))?;
+        self.next_offset = Offset(batch.header.last_offset()).next();
         throttler.read_bytes += batch.bytes.len() as u64;
         throttler.record_bytes(batch.bytes.len())?;
         Ok(Some(batch))

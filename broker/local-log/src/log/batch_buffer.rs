@@ -106,6 +106,7 @@ impl BatchBuffer {
             is_in_older_segment: true,
             holes: Vec::new(),
             cached: Cached::Unknown,
+            check: None,
         })
     }
 }

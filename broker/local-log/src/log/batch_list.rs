@@ -167,7 +167,8 @@ impl LogSnapshot {
         // The header that has ended the list may be the damaged one.
         let listed_end = list.batches.last().map(|last| last.positions().end as u32);
         let size_bytes = listed_end.map_or(start.size, |end| end - start.position);
-        let checked_end = start.position + self.check_bytes(index, &*file, start, size_bytes)?.size_bytes;
+        let checked = self.check_bytes(index, &*file, start, size_bytes)?;
+        let checked_end = start.position + checked.size_bytes;
         list.batches.retain(|batch| batch.position < checked_end.into());
         if let Some(last) = list.batches.last() {
             list.end = last.offsets().end;
@@ -180,6 +181,7 @@ impl LogSnapshot {
             is_in_older_segment: index + 1 < self.segments.len(),
             holes: Vec::new(),
             cached: Cached::Unknown,
+            check: checked.check,
         });
         Ok(list)
     }

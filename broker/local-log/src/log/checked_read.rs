@@ -2,18 +2,20 @@
 //!
 //! A reader gets the batches before a damaged one, and an error when it reaches that one.
 
-use std::ops::Range;
+use std::sync::Arc;
 
 use host::File;
 use ids::Offset;
 
+use super::slice_check::SliceCheck;
 use super::view::LogSnapshot;
-use crate::segment::{BatchLocation, Cached, Cursor, Expectation, ScanError, Verifier};
+use crate::segment::{BatchLocation, Cached, Expectation, ScanError};
 
 /// The part of a read that may be sent.
 pub(super) struct CheckedBytes {
     pub size_bytes: u32,
     pub cached: Cached,
+    pub check: Option<Arc<SliceCheck>>,
 }
 
 impl LogSnapshot {
@@ -40,54 +42,28 @@ impl LogSnapshot {
     ) -> Result<CheckedBytes, ScanError> {
         let segment = &self.segments[index];
         let cached = segment.cached(first.position, size_bytes);
-        let is_as_written = segment.is_as_written(file, first.position, size_bytes, &cached);
+        let mut check = SliceCheck {
+            segment: Arc::clone(segment),
+            segment_size: self.segment_size(index),
+            segment_end: self.segment_end(index),
+            epochs: Arc::clone(&self.epochs),
+            first: first.base,
+            positions: first.position..first.position + size_bytes,
+            intact_in: segment
+                .written_in(file, first.position, size_bytes, &cached)
+                .into(),
+        };
+        let is_intact = check.intact_in.get_mut().is_some();
         #[cfg(feature = "mutants")]
-        let is_as_written = is_as_written || crate::mutants::reads_not_verified();
-        let size_bytes = if is_as_written {
-            size_bytes
-        } else {
-            let positions = first.position..first.position + size_bytes;
-            self.verified_end(index, file, positions, first.base)? - first.position
-        };
-        Ok(CheckedBytes {
-            size_bytes,
-            cached: match cached {
-                Cached::Unknown => Cached::PageCache,
-                known => known,
-            },
-        })
-    }
-
-    fn verified_end(
-        &self,
-        index: usize,
-        file: &dyn File,
-        positions: Range<u32>,
-        first: Offset,
-    ) -> Result<u32, ScanError> {
-        let path = self.segments[index].log.path();
-        let mut verifier = Verifier::new(file, path, self.segment_size(index), self.expectation(index))
-            .reading_up_to(positions.end);
-        let mut cursor = Cursor {
-            position: positions.start,
-            offset: first,
-        };
-        while cursor.position < positions.end {
-            let next = verifier.header(cursor).and_then(|header| {
-                if positions.end - cursor.position < header.size() as u32 {
-                    return Ok(None);
-                }
-                verifier.verify(cursor.position, &header, |_| {}).map(Some)
-            });
-            match next {
-                Ok(Some(next)) => cursor = next,
-                Ok(None) => break,
-                Err(ScanError::Corrupt { .. }) if positions.start < cursor.position => {
-                    return Ok(cursor.position);
-                }
-                Err(error) => return Err(error),
-            }
+        let is_intact = is_intact || crate::mutants::reads_not_verified();
+        if !is_intact {
+            check.positions.end = check.verify(file)?;
         }
-        Ok(positions.end)
+        Ok(CheckedBytes {
+            size_bytes: check.positions.len() as u32,
+            cached,
+            // A file without a page cache has no pages that could be loaded again.
+            check: check.intact_in.get_mut().is_some().then(|| Arc::new(check)),
+        })
     }
 }

@@ -4,6 +4,7 @@
 //! log.
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use host::WallMs;
 
@@ -196,6 +197,7 @@ impl Log {
         let sources = self.segments.windows(2).map(|pair| SourceSegment {
             segment: pair[0].clone(),
             end: pair[1].base,
+            epochs: Arc::clone(&self.epochs),
         });
         Ok(Some(CleaningPass::new(CleaningPlan {
             host: self.host.clone(),

@@ -1,8 +1,7 @@
 //! The damage that readers have noticed in a log, and how its owner learns of it.
 
-use std::fmt;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, MutexGuard};
 
 use ids::Offset;
 
@@ -10,20 +9,6 @@ use super::Log;
 use super::view::{LogSnapshot, ReadView};
 use crate::errors::LogFault;
 use crate::segment::{Harm, Segment};
-
-/// What a log shares with its readers besides the snapshot.
-#[derive(Default)]
-pub(super) struct Shared {
-    /// Held while the names of files differ from those that readers know.
-    pub rename_lock: Mutex<()>,
-    on_damage: OnceLock<Box<dyn Fn() + Send + Sync>>,
-}
-
-impl fmt::Debug for Shared {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Shared")
-    }
-}
 
 /// A segment that needs a repair.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use host::File;
 use ids::Offset;
 
+use super::slice_check::SliceCheck;
 use crate::segment::Cached;
 
 /// A range of a segment file that is ready to send.
@@ -27,6 +28,8 @@ pub struct FileSlice {
     /// The positions that are left out, in order.
     pub(super) holes: Vec<Range<u64>>,
     pub cached: Cached,
+    /// `None` if the bytes are not in a page cache, and so cannot change before they are sent.
+    pub check: Option<Arc<SliceCheck>>,
 }
 
 impl FileSlice {
@@ -69,6 +72,9 @@ impl FileSlice {
             let size = (range.end - range.start) as usize;
             self.file
                 .read_exact_at(&mut bytes[filled..filled + size], range.start)?;
+            if let Some(check) = &self.check {
+                check.confirm(&*self.file, range)?;
+            }
             filled += size;
         }
         Ok(bytes)

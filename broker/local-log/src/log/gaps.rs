@@ -188,7 +188,10 @@ impl Log {
         checkpoint.gaps = certain.iter().map(|gap| gap.offsets.clone()).collect();
         let damaged = self.view().damaged_segments().into_iter();
         let damaged = damaged.filter(|segment| segment.harm == Harm::FailedReads);
-        checkpoint.damaged = damaged.map(|segment| segment.offsets.start).collect();
+        // An older release ignores a file with such a line, and must not miss a gap.
+        if checkpoint.gaps.is_empty() {
+            checkpoint.damaged = damaged.map(|segment| segment.offsets.start).collect();
+        }
         let is_worth_listing =
             !checkpoint.segments.is_empty() || self.epochs.entries().len() > UNLISTED_EPOCHS_MAX;
         if uncertain.is_empty() && is_worth_listing {

@@ -10,8 +10,8 @@ use arc_swap::ArcSwap;
 use host::File;
 use wire::batch::{Batch, BatchError};
 
-use super::damage::Shared;
 use super::file_slice::FileSlice;
+use super::shared::Shared;
 use super::validate::record_timestamp;
 use crate::errors::{LogFault, ReadError};
 use crate::leader_epoch_cache::{EpochEnd, LeaderEpochCache};
@@ -348,6 +348,7 @@ impl LogSnapshot {
             is_in_older_segment: !ends_here || checked.size_bytes < size_bytes,
             holes: Vec::new(),
             cached: checked.cached,
+            check: checked.check,
         }))
     }
 

@@ -1,4 +1,4 @@
-//! What is known to be wrong with the files of one segment.
+//! Records the damage of a segment, and keeps reads away from it.
 //!
 //! Any reader may suspect a segment. Only a scan of the whole segment locates the damage, or clears the suspicion.
 
@@ -7,55 +7,9 @@ use std::ops::Range;
 use ids::Offset;
 
 use super::Segment;
+use super::damage_state::{DamagedRange, Harm, SegmentDamage};
 use super::scan::ScanError;
 use crate::errors::LogFault;
-
-/// Bytes of a segment that are not the batches that were written.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct DamagedRange {
-    pub positions: Range<u32>,
-    /// From the end of the intact batch before them to the start of the next one.
-    pub offsets: Range<Offset>,
-}
-
-/// The effect of damage on readers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Harm {
-    /// An offset or time index is wrong. Lookups notice that, and take longer.
-    SlowLookups,
-    /// Some reads fail.
-    FailedReads,
-}
-
-/// The damage of a segment.
-#[derive(Clone, Debug)]
-pub(crate) struct SegmentDamage {
-    pub harm: Harm,
-    /// The first thing that was noticed.
-    pub reason: String,
-    /// Lowest first.
-    pub ranges: Vec<DamagedRange>,
-    /// False if something was noticed since the last scan.
-    pub is_located: bool,
-}
-
-impl SegmentDamage {
-    pub(crate) fn suspected(harm: Harm, reason: String) -> SegmentDamage {
-        SegmentDamage {
-            harm,
-            reason,
-            ranges: Vec::new(),
-            is_located: false,
-        }
-    }
-
-    /// Returns what may remain after a truncation to `size`. The next scan shows whether anything does.
-    pub(super) fn up_to(mut self, size: u32) -> Option<Box<SegmentDamage>> {
-        self.ranges.retain(|range| range.positions.end <= size);
-        self.is_located = false;
-        (size > 0).then(|| Box::new(self))
-    }
-}
 
 impl Segment {
     pub(crate) fn damage(&self) -> Option<SegmentDamage> {
@@ -91,6 +45,17 @@ impl Segment {
         known.harm = Harm::FailedReads;
         known.is_located = false;
         is_news
+    }
+
+    /// Replaces the files of an active segment that are lost, so that it can be closed and synced for its repair.
+    pub(crate) fn replace_lost_files(&self) -> Result<(), LogFault> {
+        self.log.get_or_create()?;
+        if self.txn_index.size_bytes() > 0 {
+            self.txn_index.file().get_or_create()?;
+        }
+        let mut indexes = self.indexes_mut();
+        indexes.offsets.clear_if_unreadable()?;
+        indexes.times.clear_if_unreadable()
     }
 
     /// Returns the positions between the damaged ranges around `offset`, and the offset at which they start.

@@ -285,6 +285,15 @@ impl<E: IndexEntry> SparseIndex<E> {
         }
     }
 
+    /// Starts again without entries if the file is damaged.
+    pub(super) fn clear_if_unreadable(&mut self) -> Result<(), LogFault> {
+        match self.load() {
+            Err(fault) if fault.is_damage() => self.replace(Vec::new()),
+            loaded => _ = loaded?,
+        }
+        Ok(())
+    }
+
     /// Makes the next flush rewrite all entries, because they may not be on disk.
     pub(crate) fn mark_for_rewrite(&mut self) -> Result<(), LogFault> {
         self.load()?;

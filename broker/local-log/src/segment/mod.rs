@@ -6,6 +6,7 @@
 
 mod age;
 mod damage;
+mod damage_state;
 mod expectation;
 mod index;
 mod index_check;
@@ -25,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use host::{Disk, File};
+use host::{CacheGeneration, Disk, File};
 use wire::batch::BatchHeader;
 
 use self::index::{IndexEntry, OffsetEntry, SparseIndex, TimeEntry};
@@ -36,8 +37,8 @@ use crate::errors::LogFault;
 use crate::files::{Existence, LazyFile, clear, file_name, remove_if_exists, with_suffix};
 use ids::Offset;
 
-pub use self::damage::Harm;
-pub(crate) use self::damage::{DamagedRange, SegmentDamage};
+pub use self::damage_state::Harm;
+pub(crate) use self::damage_state::{DamagedRange, SegmentDamage};
 pub(crate) use self::expectation::Expectation;
 pub(crate) use self::index_check::IndexCheck;
 pub use self::recent::Cached;
@@ -299,6 +300,31 @@ impl Segment {
             u64::from(end),
             read_ahead,
         ))
+    }
+
+    /// Call it before each append.
+    pub(crate) fn prepare_write(&self, file: &dyn File) {
+        self.written.lock().prepare(file, self.size());
+    }
+
+    /// Returns the generation of the page cache in which these bytes were written, unless they may have come from the disk.
+    pub(crate) fn written_in(
+        &self,
+        file: &dyn File,
+        position: u32,
+        size: u32,
+        cached: &Cached,
+    ) -> Option<CacheGeneration> {
+        let written = self.written.lock().generation_at(position)?;
+        if *cached != Cached::Unknown {
+            return Some(written);
+        }
+        let current = file.cache_generation(position.into(), size.into())?;
+        if current != written {
+            self.written.lock().restart(self.size(), Some(current));
+            return None;
+        }
+        Some(written)
     }
 
     /// Records that `parts` have just been appended as one batch.

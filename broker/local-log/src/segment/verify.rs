@@ -10,7 +10,7 @@ use host::File;
 use ids::Offset;
 use wire::batch::{BatchHeader, CRC_START, HEADER_SIZE};
 
-use super::damage::DamagedRange;
+use super::damage_state::DamagedRange;
 use super::expectation::Expectation;
 use super::scan::{ScanError, none_if_corrupt};
 use crate::errors::LogFault;
@@ -135,6 +135,9 @@ impl<'a> Verifier<'a> {
             let end = damaged.position + header.size() as u32;
             let next = self.intact_batch_at(end, damaged.offset)?;
             let offsets = i64::from(header.last_offset_delta) + 1;
+            if end == self.size && self.expectation.end.0 - damaged.offset.0 == offsets {
+                return Ok(None);
+            }
             if next.is_some_and(|next| next.offset.0 - damaged.offset.0 == offsets) {
                 return Ok(next);
             }

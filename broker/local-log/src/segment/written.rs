@@ -3,8 +3,6 @@
 
 use host::{CacheGeneration, File};
 
-use super::{Cached, Segment};
-
 #[derive(Debug, Default)]
 pub(super) struct Written {
     /// The first such position, and the generation in which the bytes from there on were written.
@@ -21,44 +19,32 @@ impl Written {
             is_appending: false,
         }
     }
-}
 
-impl Segment {
-    /// Call it before each append.
-    pub(crate) fn prepare_write(&self, file: &dyn File) {
-        let mut written = self.written.lock();
-        if written.is_appending {
+    /// Call it before each append at `end`.
+    pub(super) fn prepare(&mut self, file: &dyn File, end: u32) {
+        if self.is_appending {
             return;
         }
-        written.is_appending = true;
+        self.is_appending = true;
         // If the last page was evicted, the append loads it from the disk.
-        let end = self.size();
         let last_byte = end.saturating_sub(1);
         let current = file.cache_generation(last_byte.into(), (end - last_byte).into());
-        if written
+        if self
             .since
             .is_none_or(|(_, generation)| Some(generation) != current)
         {
-            written.since = file.cache_generation(0, 0).map(|generation| (end, generation));
+            self.restart(end, file.cache_generation(0, 0));
         }
     }
 
-    /// Returns true if these bytes cannot have come from the disk.
-    pub(crate) fn is_as_written(&self, file: &dyn File, position: u32, size: u32, cached: &Cached) -> bool {
-        let since = self.written.lock().since;
-        let Some((_, generation)) = since.filter(|(start, _)| *start <= position) else {
-            return false;
-        };
-        if *cached != Cached::Unknown {
-            return true;
-        }
-        match file.cache_generation(position.into(), size.into()) {
-            Some(current) if current == generation => true,
-            Some(current) => {
-                self.written.lock().since = Some((self.size(), current));
-                false
-            }
-            None => false,
-        }
+    /// Returns the generation in which the bytes from `position` on were written, if this process wrote them.
+    pub(super) fn generation_at(&self, position: u32) -> Option<CacheGeneration> {
+        let (start, generation) = self.since?;
+        (start <= position).then_some(generation)
+    }
+
+    /// Counts only the bytes from `end` on as written.
+    pub(super) fn restart(&mut self, end: u32, generation: Option<CacheGeneration>) {
+        self.since = generation.map(|generation| (end, generation));
     }
 }

@@ -457,7 +457,7 @@ proptest! {
         prop_assert!(found.len() >= synced.len() && found[..synced.len()] == synced[..], "synced bytes are lost");
         prop_assert!(written.starts_with(&found), "bytes that were never written are served");
         let end = log.log_end();
-        append(&mut log, &values(2));
+        log.append_as_leader(None, &values(2), leader_params(epoch)).unwrap();
         prop_assert_eq!(log.log_end().0, end.0 + 2);
         prop_assert_eq!(batches(&log.view(), end).len(), 1);
     }

@@ -138,7 +138,7 @@ fn try_repair(log: &mut Log, target: Range<Offset>, copy: Option<&ReadView>) -> 
 }
 
 fn repair(log: &mut Log, copy: Option<&ReadView>) -> Vec<Range<Offset>> {
-    log.view().locate_damage().unwrap();
+    log.view().locate_damage(false).unwrap();
     let targets = log.view().repair_targets().into_iter();
     targets
         .flat_map(|target| try_repair(log, target, copy).unwrap())
@@ -288,8 +288,8 @@ fn a_bad_block_costs_only_the_batches_in_it() {
     for _ in 0..40 {
         append(&mut intact, &sized_batch(1, 1000));
     }
-    sync(&mut intact);
-    intact.release_idle().unwrap();
+    let last_sync = intact.close().unwrap().unwrap();
+    intact.finish_sync(last_sync.run().unwrap());
     let failing = FailingDisk::with_bad_block(&disk, &segment_path(&disk, 0), 8192..12288);
     let (log, _) = Log::open(
         &host_on(failing),
@@ -438,6 +438,48 @@ fn a_page_that_was_evicted_is_checked_whoever_has_loaded_it_again() {
 
         assert!(read.is_err(), "loaded by {reader}");
     }
+}
+
+/// Regression: a consumer that was slow to take its response got the damaged bytes.
+#[test]
+fn a_slice_whose_pages_were_evicted_after_its_check_is_checked_again() {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let log_dir = folder.path().join("orders-0");
+    let mut log = Log::create(&host_on(OsDisk), &log_dir, LogConfig::default(), TOPIC, NOW).unwrap();
+    for _ in 0..8 {
+        append(&mut log, &sized_batch(1, 8000));
+    }
+    log.forget_recent_appends();
+    let slice = log.view().read(Offset(0), Offset(8), 1 << 20, FirstBatch::Always);
+    let slice = slice.unwrap().unwrap();
+    let evict = || {
+        slice.file.sync_data().unwrap();
+        slice.file.evict_page_cache(0, 0).unwrap();
+        // A file system may have no disk beneath its cache.
+        slice.file.cache_generation(0, 60_000).is_none()
+    };
+    evict();
+    assert!(slice.read().is_ok());
+
+    slice.file.write_at(b"damage", 30_000).unwrap();
+
+    assert_eq!(evict(), slice.read().is_err());
+}
+
+#[test]
+fn an_empty_active_segment_that_was_removed_is_created_again() {
+    let (disk, mut log) = new_log(config());
+    let path = segment_path(&disk, 0);
+    log.release_idle().unwrap();
+    disk.remove_file(&path).unwrap();
+    assert_eq!(scrub(&log.view()), 1);
+
+    let target = log.view().repair_targets().remove(0);
+    log.start_repair(&RepairScope::Segments(target), NOW).unwrap();
+
+    assert_eq!(log.view().repair_targets(), []);
+    append(&mut log, &values(2));
+    assert_eq!(scrub(&log.view()), 0);
 }
 
 #[test]

@@ -6,7 +6,6 @@ pub mod disk_read;
 pub mod evicting_pool;
 mod frame_buffers;
 pub mod memory_pool;
-mod page_cache;
 pub mod reader;
 pub mod response;
 pub mod socket;

@@ -2,12 +2,15 @@
 //!
 //! This module must not know what the bytes mean, or touch a socket.
 
+use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker_metrics::{AppendTimings, Requester};
 use bytes::Bytes;
 use host::File;
+use local_log::SliceCheck;
 use wire::{Encoded, ErrorCounts, Part as WirePart};
 
 /// A byte range of a segment file.
@@ -19,6 +22,25 @@ pub struct FileSlice {
     pub size: usize,
     /// True if the bytes were written so recently that they are in the page cache.
     pub is_recent: bool,
+    pub check: Option<Arc<SliceCheck>>,
+}
+
+impl FileSlice {
+    /// Makes sure that the page cache has these positions of the file as they were when the log checked them.
+    pub(super) fn confirm(&self, positions: Range<u64>) -> io::Result<()> {
+        (self.check.as_ref()).map_or(Ok(()), |check| check.confirm(&*self.file, positions))
+    }
+
+    /// Fills `into` with the bytes after the first `skipped`.
+    pub(super) fn copy_to(&self, into: &mut [u8], skipped: usize) -> io::Result<()> {
+        let start = self.position + skipped as u64;
+        self.file.read_exact_at(into, start)?;
+        // Only a slice in several parts can wait for a slow peer long enough to be recent no more.
+        if self.is_recent && into.len() == self.size {
+            return Ok(());
+        }
+        self.confirm(start..start + into.len() as u64)
+    }
 }
 
 /// One part of a response.
@@ -48,6 +70,7 @@ impl ResponsePart {
                 position: slice.position + size as u64,
                 size: slice.size - size,
                 is_recent: slice.is_recent,
+                check: slice.check.clone(),
             }),
         }
     }
@@ -104,6 +127,7 @@ impl Response {
                             position: range.start,
                             size: (range.end - range.start) as usize,
                             is_recent: slice.cached != local_log::Cached::Unknown,
+                            check: slice.check.clone(),
                         })
                     }));
                 }

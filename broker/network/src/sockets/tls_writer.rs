@@ -53,9 +53,7 @@ fn encrypt_chunk(
             ResponsePart::Bytes(bytes) => chunks.push(IoSlice::new(&bytes[next.offset..next.offset + len])),
             ResponsePart::File(slice) => {
                 let (chunk, rest) = free.split_at_mut(len);
-                slice
-                    .file
-                    .read_exact_at(chunk, slice.position + next.offset as u64)?;
+                slice.copy_to(chunk, next.offset)?;
                 chunks.push(IoSlice::new(chunk));
                 free = rest;
             }
@@ -105,6 +103,7 @@ mod tests {
                 position: at as u64,
                 size,
                 is_recent: false,
+                check: None,
             })
         };
         let parts = vec![

@@ -13,7 +13,6 @@ use tokio::io::Interest;
 use tokio::net::TcpStream;
 
 use super::memory_pool::MemoryPool;
-use super::page_cache::{increase_readahead, is_cached, read_if_cached};
 use super::response::{FileSlice, Response, ResponsePart};
 use super::socket::Socket;
 use super::tls_stream::{CHUNK_MAX, with_scratch_buffer};
@@ -91,13 +90,18 @@ fn send_if_small(stream: &TcpStream, parts: &[ResponsePart], size: usize) -> io:
             let (target, rest) = free.split_at_mut(part.size());
             match part {
                 ResponsePart::Bytes(bytes) => target.copy_from_slice(bytes),
-                ResponsePart::File(slice) if read_if_cached(slice, target) => {}
+                ResponsePart::File(slice) if copy_if_cached(slice, target) => {}
                 ResponsePart::File(_) => return Ok(0),
             }
             free = rest;
         }
         try_write(stream, &scratch[..size])
     })
+}
+
+/// Returns true on success.
+fn copy_if_cached(slice: &FileSlice, into: &mut [u8]) -> bool {
+    host::without_waiting(|| slice.copy_to(into, 0).is_ok()) == Some(true)
 }
 
 fn try_write(stream: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
@@ -164,8 +168,12 @@ impl TimedWriter<'_> {
             .await
     }
 
-    /// Like [`Self::write_with`], for a `send` that may wait for the disk. That time does not count against the peer.
-    async fn write_from_disk<T>(self, mut send: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    /// Like [`Self::write_with`], for a `send` that may need the disk. That time does not count against the peer.
+    async fn write_from_file<T>(self, mut send: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+        let from_page_cache = || host::without_waiting(&mut send).transpose();
+        if let Some(sent) = self.write_with(from_page_cache).await? {
+            return Ok(sent);
+        }
         loop {
             self.timeout.run(self.stream.writable()).await?;
             match disk_read::blocking(|| self.stream.try_io(Interest::WRITABLE, &mut send)).await {
@@ -208,11 +216,7 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice, so_far: Wait) ->
     let Some(file) = slice.file.as_fd() else {
         return send_copied(writer, slice).await;
     };
-    // A peer may stop reading for so long that recent records leave the page cache.
-    let is_cached = (slice.is_recent && so_far == Wait::None) || is_cached(slice);
-    if !is_cached {
-        increase_readahead(file);
-    }
+    let mut is_recent = slice.is_recent && so_far == Wait::None;
     let mut at = slice.position;
     let end = slice.position + slice.size as u64;
     while at < end {
@@ -221,10 +225,15 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice, so_far: Wait) ->
             let mut from = at;
             rustix::fs::sendfile(writer.stream, file, Some(&mut from), size).map_err(io::Error::from)
         };
-        let sent = if is_cached {
-            writer.write_with(send).await?
+        let sent = if std::mem::take(&mut is_recent) {
+            match writer.stream.try_io(Interest::WRITABLE, send) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,
+                sent => sent?,
+            }
         } else {
-            writer.write_from_disk(send).await?
+            // A peer may stop reading for so long that the bytes leave the page cache. `sendfile` would load them unchecked.
+            let confirm_and_send = || slice.confirm(at..end).and_then(|()| send());
+            writer.write_from_file(confirm_and_send).await?
         };
         if sent == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -240,7 +249,7 @@ async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice, so_far: Wait) ->
 /// Sends a slice by copying it, for files without a descriptor.
 async fn send_copied(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
     let mut bytes = vec![0; slice.size];
-    slice.file.read_exact_at(&mut bytes, slice.position)?;
+    slice.copy_to(&mut bytes, 0)?;
     let part = [ResponsePart::Bytes(bytes.into())];
     send_bytes(writer, &part, SendFlags::empty()).await
 }
@@ -275,6 +284,7 @@ mod tests {
                 position: at,
                 size,
                 is_recent: false,
+                check: None,
             }),
             bytes(47_000, 60_000),
         ];

@@ -114,6 +114,9 @@ const CASES: [Case; Code::ALL.len()] = [
     (Code::BrokerSecurityFailing, Snapshot, |cluster| {
         cluster.broker(1).security_problem = Some(text())
     }),
+    (Code::ReplicaDamaged, Process("cli/scrub.rs"), |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::ReplicaDamaged, text()).step(text())]
+    }),
     (
         Code::CoordinatorRecordDamaged,
         Process("consumer_groups/damaged_records.rs"),
@@ -156,18 +159,6 @@ const CASES: [Case; Code::ALL.len()] = [
             cluster.broker(1).findings = vec![Finding::new(Code::PartitionFilesMissing, text()).step(text())]
         },
     ),
-    (Code::ReplicaDamaged, Process("cli/scrub.rs"), |cluster| {
-        cluster.broker(1).findings = vec![Finding::new(Code::ReplicaDamaged, text()).step(text())]
-    }),
-    (Code::ReplicaRepairing, Snapshot, |cluster| {
-        cluster.broker(1).findings = vec![Finding::new(Code::ReplicaRepairing, text()).step(text())]
-    }),
-    (Code::DiskDamaging, Process("cli/scrub.rs"), |cluster| {
-        cluster.broker(1).findings = vec![Finding::new(Code::DiskDamaging, text()).step(text())]
-    }),
-    (Code::ScrubOverdue, Snapshot, |cluster| {
-        cluster.broker(1).findings = vec![Finding::new(Code::ScrubOverdue, text()).step(text())]
-    }),
     (Code::BrokerFenced, Process("cli/advice/nodes.rs"), |cluster| {
         cluster.fence(&[1])
     }),
@@ -211,6 +202,9 @@ const CASES: [Case; Code::ALL.len()] = [
     }),
     (Code::NodeRestarting, Snapshot, |cluster| {
         cluster.quorum().restarts = vec![lease()]
+    }),
+    (Code::ReplicaRepairing, Snapshot, |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::ReplicaRepairing, text()).step(text())]
     }),
     (Code::BrokerCatchingUp, Snapshot, |cluster| {
         cluster.broker(1).shortfall = Some(text())
@@ -305,6 +299,12 @@ const CASES: [Case; Code::ALL.len()] = [
         Process("cli/advice/nodes.rs"),
         |cluster| add_topic(&mut cluster.image, "t", with_isr(&[1, 2]), &[]),
     ),
+    (Code::DiskDamaging, Process("cli/scrub.rs"), |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::DiskDamaging, text()).step(text())]
+    }),
+    (Code::ScrubOverdue, Snapshot, |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::ScrubOverdue, text()).step(text())]
+    }),
     (
         Code::ClientTooOld,
         Process("cli/advice/applications.rs"),

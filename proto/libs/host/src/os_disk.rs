@@ -24,6 +24,8 @@ pub struct OsDisk;
 
 /// Direct reads are aligned to this, which is a multiple of every device's block size.
 const DIRECT_ALIGNMENT: usize = 4096;
+/// The reader of so many bytes at once will probably want the next ones too.
+const SEQUENTIAL_READ_BYTES: usize = 128 << 10;
 
 #[derive(Debug)]
 struct OsFile {
@@ -56,7 +58,15 @@ impl OsFile {
         let mut memory = vec![0; size + DIRECT_ALIGNMENT];
         let start = memory.as_ptr().align_offset(DIRECT_ALIGNMENT);
         let aligned = &mut memory[start..start + size];
-        let read = self.read_waiting(aligned, at - skipped as u64)?;
+        let read = match self.read_waiting(aligned, at - skipped as u64) {
+            // Some file systems accept the flag, and then reject the reads.
+            Err(e) if e.raw_os_error() == Some(libc::EINVAL) => {
+                fcntl_setfl(&self.file, fcntl_getfl(&self.file)? - OFlags::DIRECT)?;
+                page_cache::record_miss(&self.file)?;
+                return self.read_waiting(buf, at);
+            }
+            read => read?,
+        };
         let wanted = read.saturating_sub(skipped).min(buf.len());
         buf[..wanted].copy_from_slice(&aligned[skipped..skipped + wanted]);
         Ok(wanted)
@@ -72,6 +82,10 @@ impl File for OsFile {
         if cached != Some(buf.len()) {
             // Even a read that does not wait starts to load the pages.
             page_cache::record_miss(&self.file)?;
+            if buf.len() >= SEQUENTIAL_READ_BYTES {
+                // This doubles the readahead, and only affects speed.
+                let _ = rustix::fs::fadvise(&self.file, 0, None, rustix::fs::Advice::Sequential);
+            }
         }
         cached.map_or_else(|| self.read_waiting(buf, at), Ok)
     }

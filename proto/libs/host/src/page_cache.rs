@@ -40,7 +40,9 @@ pub(crate) fn generation(file: &fs::File, at: u64, size_bytes: u64) -> Option<Ca
         let start = at - at % page_bytes;
         let pages = (at + size_bytes - start).div_ceil(page_bytes);
         let range = [start, pages * page_bytes];
-        if count_by_cachestat(file, range).or_else(|| count_by_mincore(file, range))? < pages {
+        // On overlayfs, `cachestat` looks at a file that never has pages.
+        let counted = count_by_cachestat(file, range).filter(|count| *count > 0);
+        if counted.or_else(|| count_by_mincore(file, range))? < pages {
             return None;
         }
     }

@@ -226,7 +226,11 @@ impl LeaderState {
             .log_end
             .is_some_and(|end| self.log.high_watermark.0 <= end.0 && self.epoch_start <= end)
             || mutants::is_selected(Mutant::IsrExpandedBelowWatermark);
+        // Below the log start offset, no leader epoch shows whether its records differ from those that were committed.
+        let has_only_deleted_records = progress.log_end.is_some_and(|end| end.0 <= self.log.start.0)
+            && progress.log_start.is_some_and(|start| start < self.log.start);
         let can_join = self.isr.is_committed()
+            && !has_only_deleted_records
             && !self.isr.maximal_contains(follower)
             && self.is_isr_eligible(follower, &progress);
         if !(is_caught_up && can_join) {

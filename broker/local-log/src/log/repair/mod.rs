@@ -15,6 +15,7 @@ mod scan;
 mod sidecars;
 
 use std::ops::Range;
+use std::sync::Arc;
 
 use host::WallMs;
 use ids::Offset;
@@ -23,9 +24,9 @@ pub use self::job::{MissingRange, SegmentRepair};
 pub use self::rewrite::SegmentRewrite;
 pub use self::scan::SegmentScan;
 pub use self::sidecars::Sidecar;
-use super::Log;
 use super::replace::ReplacedFiles;
 use super::view::ReadView;
+use super::{DirState, Log};
 use crate::cleaner::{SegmentReplacement, Target};
 use crate::errors::{CleaningError, LogFault};
 
@@ -96,6 +97,9 @@ impl Log {
             RepairScope::Segments(offsets) => offsets.clone(),
             RepairScope::WholeLog(end) => self.segments[0].base..*end,
         };
+        if offsets.start == self.bounds.log_end && self.active_segment().size() == 0 {
+            self.recreate_empty_segment()?;
+        }
         if offsets.start < self.segments[0].base || self.bounds.log_end < offsets.end || offsets.is_empty() {
             return Ok(RepairStart::NotNow);
         }
@@ -104,6 +108,7 @@ impl Log {
             return Ok(RepairStart::NotNow);
         }
         if self.active_segment().base < offsets.end {
+            self.active_segment().replace_lost_files()?;
             self.roll(self.bounds.log_end, now)?;
         }
         let first = self
@@ -130,6 +135,16 @@ impl Log {
             }
             RepairScope::WholeLog(_) => SegmentRepair::of_whole_log(self.view(), snapshot, durable, target),
         })))
+    }
+
+    /// An empty active segment has nothing to copy.
+    fn recreate_empty_segment(&mut self) -> Result<(), LogFault> {
+        let segment = Arc::clone(self.active_segment());
+        segment.log.release();
+        segment.replace_lost_files()?;
+        segment.set_damage(None);
+        self.unsynced.dir_state = DirState::Changed;
+        self.checkpoint_segments()
     }
 
     /// Swaps in the segments of a repair, which closes the gaps among them.

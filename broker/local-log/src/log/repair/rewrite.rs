@@ -52,6 +52,7 @@ impl SegmentRewrite {
             .extend(repair.indexes.clone().map(|index| SourceSegment {
                 segment: Arc::clone(&snapshot.segments[index]),
                 end: snapshot.segment_end(index),
+                epochs: Arc::clone(&snapshot.epochs),
             }));
         Ok(SegmentRewrite {
             output: Output {
@@ -186,7 +187,8 @@ impl SegmentRepair {
     /// A gap may still have batches. Those of the other replica take their place.
     fn is_missing(&self, batch: &Batch) -> bool {
         let base = Offset(batch.header.base_offset);
-        self.missing().iter().any(|range| range.offsets.contains(&base))
+        let last = Offset(batch.header.last_offset());
+        (self.missing().iter()).any(|range| range.offsets.start <= last && base < range.offsets.end)
     }
 
     /// Records new damage that a read of the old segments has met.

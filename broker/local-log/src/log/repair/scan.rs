@@ -55,13 +55,13 @@ impl ReadView {
         Ok(Some(scan))
     }
 
-    /// Scans the segments in which damage is suspected.
+    /// Scans the segments in which damage is suspected. With `again`, also those whose damage is located.
     ///
     /// # Errors
     /// As for [`ReadView::scan_segment`].
-    pub fn locate_damage(&self) -> Result<(), LogFault> {
+    pub fn locate_damage(&self, again: bool) -> Result<(), LogFault> {
         for segment in self.current.load_full().segments.iter() {
-            if segment.damage().is_some_and(|damage| !damage.is_located)
+            if segment.damage().is_some_and(|damage| again || !damage.is_located)
                 && let Some(mut scan) = self.scan_segment(segment.base)?
             {
                 scan.advance(u32::MAX)?;
