@@ -13,6 +13,7 @@ use metadata::image::Partition;
 use wire::batch::HEADER_SIZE;
 
 use super::World;
+use super::pending_damage::PendingRot;
 use crate::coverage::Mark;
 use crate::message::MIRRORED;
 use crate::plan::Fault;
@@ -30,12 +31,6 @@ const UNCHECKED_BYTES: usize = 17;
 const PRODUCER_FIELDS: Range<usize> = 43..57;
 /// A start after a graceful shutdown reads the active segment from its last index entry, which is at most this far from its end.
 const TAIL_BYTES: usize = 1024;
-
-/// A fault that waits for a broker's next batch.
-pub(super) struct PendingRot {
-    rng: Rng,
-    log_ends: BTreeMap<PathBuf, Offset>,
-}
 
 /// A change to one segment.
 struct Rot {

@@ -49,10 +49,7 @@ impl World {
             FaultKind::CleanShutdown => self
                 .stop(broker)
                 .then(|| format!("broker {broker} starts a graceful shutdown")),
-            FaultKind::Pause => {
-                self.pause(node, self.now + fault.duration);
-                Some(format!("{node:?} is paused for {:?}", fault.duration))
-            }
+            FaultKind::Pause => Some(self.pause_for(node, fault.duration)),
             FaultKind::ClockJump => self.jump_clock_at_random(node, fault),
             FaultKind::PartitionOneWay
             | FaultKind::Isolate
@@ -108,6 +105,11 @@ impl World {
             FaultKind::LongOutage => unreachable!("the plan replaces this kind"),
             FaultKind::LoseCheckpoints => self.lose_checkpoints(broker, fault),
         }
+    }
+
+    fn pause_for(&mut self, node: NodeId, duration: Duration) -> String {
+        self.pause(node, self.now + duration);
+        format!("{node:?} is paused for {duration:?}")
     }
 
     fn jump_clock_at_random(&mut self, node: NodeId, fault: Fault) -> Option<String> {

@@ -30,11 +30,13 @@ mod node_slot;
 mod object_store;
 mod operator;
 mod outputs;
+mod pending_damage;
 mod probe;
 mod reassignment;
 mod repairs;
 mod restarts;
 mod restore;
+mod results;
 mod rollback;
 mod share_group;
 mod status;
@@ -66,6 +68,7 @@ use wire::batch::BatchHeader;
 
 use self::client_failures::ClientFailures;
 use self::node_slot::{Admission, NodeSlot, admit, step, take_stalled};
+pub use self::results::{RunStats, Violation};
 use self::tiering_state::{StoreArrival, TieringState};
 use self::timeline_state::TimelineState;
 use crate::broker::{self, Broker, LineageFile};
@@ -133,25 +136,6 @@ enum WorldEvent {
     CheckConvergence,
 }
 
-/// The failure of a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Violation {
-    pub at: Duration,
-    /// The property that was violated.
-    pub property: String,
-    pub details: String,
-}
-
-/// Statistics of a run.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RunStats {
-    pub events: u64,
-    pub faults: u64,
-    pub acknowledged: usize,
-    /// Digest of everything that happened.
-    pub hash: u64,
-}
-
 /// A whole cluster and its surroundings.
 pub struct World {
     plan: Plan,
@@ -202,8 +186,8 @@ pub struct World {
     /// Brokers whose disk has damaged a segment, until they are whole and back in every ISR.
     corrupted: BTreeSet<i32>,
     segment_files: BTreeMap<i32, SegmentFiles>,
-    pending_rot: BTreeMap<i32, bit_rot::PendingRot>,
-    pending_crashes: BTreeMap<i32, repairs::PendingCrash>,
+    pending_rot: BTreeMap<i32, pending_damage::PendingRot>,
+    pending_crashes: BTreeMap<i32, pending_damage::PendingCrash>,
     /// The brokers that start with a damaged file next time.
     pending_damage: BTreeMap<i32, Fault>,
     stopping: BTreeSet<i32>,

@@ -11,6 +11,7 @@ use ids::{BrokerId, Offset, PartitionId, ProducerId};
 use local_log::Log;
 use wire::batch::{Batch, EndTxnMarker};
 
+use super::pending_damage::PendingCrash;
 use super::{World, WorldEvent};
 use crate::coverage::Mark;
 use crate::observation::Observation;
@@ -22,14 +23,6 @@ use crate::watch::stored_batch;
 const CHECK_INTERVAL: Duration = Duration::from_millis(200);
 /// A few more changes than it takes to write a segment and swap it in.
 const CHANGES_MAX: u64 = 32;
-
-/// A crash that waits for a repair.
-pub(super) struct PendingCrash {
-    fault: Fault,
-    partition: PartitionId,
-    /// The disks count their changes, because the repair has started.
-    is_counting: bool,
-}
 
 impl World {
     /// Counts a disk as damaged until its logs are whole and back in the ISR.

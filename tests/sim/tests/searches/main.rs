@@ -13,7 +13,6 @@ use sim::timeline::Fact::{Appended, PowerLost};
 
 #[test]
 fn damaged_batches_reach_no_client_and_are_repaired() {
-    // Consumers rarely read while data is corrupt. The later seeds include some that do.
     let runs = [
         "1 --seeds 12 --only bit-rot,crash --topology 3+3 --features none",
         "127 --seeds 8 --only bit-rot,crash --topology 3+3 --features none",
