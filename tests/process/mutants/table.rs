@@ -579,6 +579,21 @@ pub const ALL: &[Mutant] = &[
         "--only damage-file --topology 1+3 --without groups",
         "the oracle: Lost",
     ),
+    by_sim_with(
+        "reads_not_verified",
+        "--only bit-rot --topology 1+3 --without groups",
+        "no client gets a damaged batch",
+    ),
+    by_sim_with(
+        "repair_forgets_aborts",
+        "--only rot-replicas --topology 1+3",
+        "no aborted read",
+    ),
+    by_sim_with(
+        "incomplete_copy_accepted",
+        "--only rot-replicas,isolate --topology 1+3 --without groups",
+        "every replica is whole after healing",
+    ),
     by_long_search(
         "restart_restores_trust",
         "--script lossy-recovery@2000+500,hand-over@22000+100 --topology 1+3 --without groups,directories",

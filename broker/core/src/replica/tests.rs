@@ -19,19 +19,14 @@ fn follower(offsets: LogOffsets) -> Replica {
 }
 
 /// Returns a fetch at `offset` by a follower's registered incarnation.
-pub(super) fn fetch(
-    follower: i32,
-    offset: i64,
-    leader_end: i64,
-    milliseconds: u64,
-) -> (BrokerId, FollowerFetch) {
+pub fn fetch(follower: i32, offset: i64, leader_end: i64, ms: u64) -> (BrokerId, FollowerFetch) {
     let fetch = FollowerFetch {
         leader_epoch: LeaderEpoch(5),
         broker_epoch: Some(BrokerEpoch(100 + i64::from(follower))),
         fetch_offset: end(offset),
         log_start: LogStart(Offset(0)),
         leader_end: end(leader_end),
-        at: at(milliseconds),
+        at: at(ms),
     };
     (BrokerId(follower), fetch)
 }

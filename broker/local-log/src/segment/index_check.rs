@@ -51,11 +51,11 @@ impl IndexCheck {
         }
         self.offsets
             .pop_front_if(|next| i64::from(*next) == *relative.end());
+        self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
         self.times.pop_front_if(|next| {
-            relative.contains(&next.relative.into()) && next.timestamp == header.max_timestamp
+            relative.contains(&next.relative.into()) && next.timestamp == self.max_timestamp
         });
         self.largest_batch_bytes = self.largest_batch_bytes.max(header.size() as u32);
-        self.max_timestamp = self.max_timestamp.max(header.max_timestamp);
     }
 
     /// Returns what is wrong with the indexes of a closed segment of `size` bytes, after its last batch.

@@ -5,6 +5,7 @@
 
 use ids::Offset;
 
+use super::index::{SparseIndex, TimeEntry};
 use super::scan::{BatchScanner, LocatedHeader, ReadAhead, ScanError, none_if_corrupt};
 use super::{BatchLocation, Segment};
 use crate::errors::LogFault;
@@ -76,10 +77,7 @@ impl Segment {
 
     /// Returns an offset before which every record is older than `timestamp`.
     pub(crate) fn indexed_before(&self, timestamp: i64, size: u32) -> Result<Offset, ScanError> {
-        let entry = self.search_index(
-            |all| &all.times,
-            |index| index.last_where(|entry| entry.timestamp < timestamp),
-        )?;
+        let entry = self.search_index(|all| &all.times, |index| second_last_before(index, timestamp))?;
         let Some(entry) = entry else {
             return Ok(self.base);
         };
@@ -147,4 +145,17 @@ impl Segment {
         scanner.seek(0);
         Ok((scanner, self.base))
     }
+}
+
+/// Returns the entry before the last one that is older than `timestamp`, if the two are in order. The damaged offset of a single
+/// entry may name a later batch with the same timestamp, which would seem to confirm it.
+fn second_last_before(index: &SparseIndex<TimeEntry>, timestamp: i64) -> Result<Option<TimeEntry>, LogFault> {
+    let count = index.partition_point(|entry| entry.timestamp < timestamp)?;
+    if count < 2 {
+        return Ok(None);
+    }
+    let entry = index.get(count - 2)?;
+    let next = index.get(count - 1)?;
+    let is_in_order = entry.timestamp < next.timestamp && entry.relative <= next.relative;
+    Ok(is_in_order.then_some(entry))
 }

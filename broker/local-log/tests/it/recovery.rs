@@ -503,7 +503,14 @@ proptest! {
             // If the whole first segment is corrupt, its offsets are lost too.
             Ok((log, _)) if !clean_end => {
                 let view = log.view();
-                batches(&view, view.bounds().log_start).iter().for_each(|b| b.check().unwrap());
+                for offset in view.bounds().log_start.0..log.log_end().0 {
+                    match view.read(Offset(offset), log.log_end(), 1, local_log::FirstBatch::Always) {
+                        Ok(None) => {}
+                        Ok(Some(slice)) => Batch::parse(&slice.read().unwrap().into()).unwrap().check().unwrap(),
+                        // No checksum covers it, so it is left to a repair.
+                        Err(error) => prop_assert!(view.is_damaged() && error.to_string().contains("leader epoch"), "{error}"),
+                    }
+                }
             }
             // A cleanly closed log is not verified. If it cannot even be scanned, nothing is deleted.
             Ok(_) => {}

@@ -226,6 +226,20 @@ fn every_bit_of_a_header_is_checked() {
     assert_eq!(contents(&log.view()), contents(&intact.view()));
 }
 
+/// Regression: an entry whose offset had risen named another batch with its timestamp, and a lookup skipped records.
+#[test]
+fn no_bit_of_a_time_index_changes_a_lookup() {
+    let (_, intact) = stored_log();
+    let (disk, log) = stored_log();
+    let path = segment_path(&disk, 1).with_extension("timeindex");
+    let size = disk.read_file(&path, u64::MAX).unwrap().len();
+    for (at, bit) in (0..size).flat_map(|at| (0..8).map(move |bit| (at, bit))) {
+        apply(&disk, &path, at, Damage::Flip(bit));
+        assert_eq!(contents(&log.view()).2, contents(&intact.view()).2, "byte {at}");
+        apply(&disk, &path, at, Damage::Flip(bit));
+    }
+}
+
 #[test]
 fn only_the_damaged_batch_is_unreadable_and_is_lost_without_a_copy() {
     let (_, intact) = stored_log();
