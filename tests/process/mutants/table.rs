@@ -577,7 +577,7 @@ pub const ALL: &[Mutant] = &[
     by_long_search(
         "missing_segments_unnoticed",
         "--only damage-file --topology 1+3 --without groups",
-        "the oracle: Lost",
+        "committed records are readable",
     ),
     by_sim_with(
         "reads_not_verified",
