@@ -454,7 +454,7 @@ fn a_page_that_was_evicted_is_checked_whoever_has_loaded_it_again() {
     }
 }
 
-/// Regression: a consumer that was slow to take its response got the damaged bytes.
+/// A consumer may be slow to take its response.
 #[test]
 fn a_slice_whose_pages_were_evicted_after_its_check_is_checked_again() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
