@@ -37,7 +37,11 @@ impl SliceCheck {
             Some(_) => {}
             None => host::check_may_wait()?,
         }
-        if self.verify(file).is_ok_and(|end| end == self.positions.end) {
+        let verified = self.verify(file);
+        if let Some(current) = file.cache_generation(0, 0) {
+            self.segment.expire_written(current);
+        }
+        if verified.is_ok_and(|end| end == self.positions.end) {
             return Ok(());
         }
         *self.intact_in.lock() = None;
@@ -52,6 +56,8 @@ impl SliceCheck {
     /// # Errors
     /// I/O errors; `Corrupt` if the first batch is damaged.
     pub(super) fn verify(&self, file: &dyn File) -> Result<u32, ScanError> {
+        // Taken first, because a page may be evicted and loaded again right after it is verified.
+        let generation = file.cache_generation(0, 0);
         let Range { start, mut end } = self.positions;
         let expectation = Expectation {
             end: self.segment_end,
@@ -77,8 +83,7 @@ impl SliceCheck {
                 Err(error) => return Err(error),
             }
         }
-        // The reads above may have started a new generation.
-        *self.intact_in.lock() = file.cache_generation(0, 0);
+        *self.intact_in.lock() = generation;
         Ok(end)
     }
 }

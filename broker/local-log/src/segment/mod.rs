@@ -316,15 +316,18 @@ impl Segment {
         cached: &Cached,
     ) -> Option<CacheGeneration> {
         let written = self.written.lock().generation_at(position)?;
+        // Recent bytes are confirmed only once, when they are sent.
         if *cached != Cached::Unknown {
             return Some(written);
         }
         let current = file.cache_generation(position.into(), size.into())?;
-        if current != written {
-            self.written.lock().restart(self.size(), Some(current));
-            return None;
-        }
-        Some(written)
+        self.expire_written(current);
+        (current == written).then_some(written)
+    }
+
+    /// Stops trusting the bytes that were written in an earlier generation of the page cache.
+    pub(crate) fn expire_written(&self, current: CacheGeneration) {
+        self.written.lock().expire(self.size(), current);
     }
 
     /// Records that `parts` have just been appended as one batch.

@@ -16,7 +16,7 @@ const RECENT_BYTES_MAX: u32 = 1 << 20;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Cached {
     Unknown,
-    /// They were written so recently that they are in the page cache.
+    /// They were written so recently that they are almost certainly in the page cache.
     PageCache,
     /// They are one small batch, and this is a copy.
     Copied(Bytes),

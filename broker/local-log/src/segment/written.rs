@@ -33,7 +33,7 @@ impl Written {
             .since
             .is_none_or(|(_, generation)| Some(generation) != current)
         {
-            self.restart(end, file.cache_generation(0, 0));
+            self.since = file.cache_generation(0, 0).map(|generation| (end, generation));
         }
     }
 
@@ -43,8 +43,10 @@ impl Written {
         (start <= position).then_some(generation)
     }
 
-    /// Counts only the bytes from `end` on as written.
-    pub(super) fn restart(&mut self, end: u32, generation: Option<CacheGeneration>) {
-        self.since = generation.map(|generation| (end, generation));
+    /// Counts only the bytes from `end` on as written, if the others are from another generation.
+    pub(super) fn expire(&mut self, end: u32, current: CacheGeneration) {
+        if self.since.is_some_and(|(_, generation)| generation != current) {
+            self.since = Some((end, current));
+        }
     }
 }

@@ -463,7 +463,6 @@ fn a_slice_whose_pages_were_evicted_after_its_check_is_checked_again() {
     for _ in 0..8 {
         append(&mut log, &sized_batch(1, 8000));
     }
-    log.forget_recent_appends();
     let slice = log.view().read(Offset(0), Offset(8), 1 << 20, FirstBatch::Always);
     let slice = slice.unwrap().unwrap();
     let evict = || {
@@ -478,6 +477,8 @@ fn a_slice_whose_pages_were_evicted_after_its_check_is_checked_again() {
     slice.file.write_at(b"damage", 30_000).unwrap();
 
     assert_eq!(evict(), slice.read().is_err());
+    let again = log.view().read(Offset(3), Offset(8), 1 << 20, FirstBatch::Always);
+    assert_eq!(evict(), again.is_err(), "recent bytes are trusted no more");
 }
 
 #[test]

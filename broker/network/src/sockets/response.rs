@@ -20,8 +20,6 @@ pub struct FileSlice {
     pub file: Arc<dyn File>,
     pub position: u64,
     pub size: usize,
-    /// True if the bytes were written so recently that they are in the page cache.
-    pub is_recent: bool,
     pub check: Option<Arc<SliceCheck>>,
 }
 
@@ -35,10 +33,6 @@ impl FileSlice {
     pub(super) fn copy_to(&self, into: &mut [u8], skipped: usize) -> io::Result<()> {
         let start = self.position + skipped as u64;
         self.file.read_exact_at(into, start)?;
-        // Only a slice in several parts can wait for a slow peer long enough to be recent no more.
-        if self.is_recent && into.len() == self.size {
-            return Ok(());
-        }
         self.confirm(start..start + into.len() as u64)
     }
 }
@@ -69,7 +63,6 @@ impl ResponsePart {
                 file: Arc::clone(&slice.file),
                 position: slice.position + size as u64,
                 size: slice.size - size,
-                is_recent: slice.is_recent,
                 check: slice.check.clone(),
             }),
         }
@@ -126,7 +119,6 @@ impl Response {
                             file: Arc::clone(&slice.file),
                             position: range.start,
                             size: (range.end - range.start) as usize,
-                            is_recent: slice.cached != local_log::Cached::Unknown,
                             check: slice.check.clone(),
                         })
                     }));

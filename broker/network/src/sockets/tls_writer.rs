@@ -102,7 +102,6 @@ mod tests {
                 file: Arc::clone(&file),
                 position: at as u64,
                 size,
-                is_recent: false,
                 check: None,
             })
         };

@@ -4,11 +4,9 @@
 //! This module must not reorder responses, or continue after a partial response.
 
 use std::io::{self, IoSlice};
-use std::pin::pin;
 use std::time::Duration;
 
 use rustix::net::{SendAncillaryBuffer, SendFlags};
-use task::{Wait, note_wait};
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 
@@ -122,21 +120,17 @@ fn skip_bytes(parts: &[ResponsePart], mut sent: usize) -> Vec<ResponsePart> {
 }
 
 async fn send_each(writer: TimedWriter<'_>, mut parts: &[ResponsePart]) -> io::Result<()> {
-    let mut so_far = Wait::None;
     while !parts.is_empty() {
-        let (sent, wait) = note_wait(pin!(send_first(writer, parts, so_far))).await;
-        parts = &parts[sent?..];
-        if wait == Wait::Suspended {
-            so_far = wait;
-        }
+        let sent = send_first(writer, parts).await?;
+        parts = &parts[sent..];
     }
     Ok(())
 }
 
 /// Sends the first file slice, or the bytes before it, and returns the number of parts sent.
-async fn send_first(writer: TimedWriter<'_>, parts: &[ResponsePart], so_far: Wait) -> io::Result<usize> {
+async fn send_first(writer: TimedWriter<'_>, parts: &[ResponsePart]) -> io::Result<usize> {
     if let ResponsePart::File(slice) = &parts[0] {
-        send_slice(writer, slice, so_far).await?;
+        send_slice(writer, slice).await?;
         return Ok(1);
     }
     let count = parts
@@ -208,33 +202,24 @@ async fn send_bytes(writer: TimedWriter<'_>, parts: &[ResponsePart], flags: Send
     Ok(())
 }
 
-/// `so_far` states whether the earlier parts of the response had to wait.
-async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice, so_far: Wait) -> io::Result<()> {
+async fn send_slice(writer: TimedWriter<'_>, slice: &FileSlice) -> io::Result<()> {
     if slice.size == 0 {
         return Ok(());
     }
     let Some(file) = slice.file.as_fd() else {
         return send_copied(writer, slice).await;
     };
-    let mut is_recent = slice.is_recent && so_far == Wait::None;
     let mut at = slice.position;
     let end = slice.position + slice.size as u64;
     while at < end {
         let size = usize::try_from(end - at).unwrap_or(usize::MAX);
         let send = || {
+            // The bytes may have left the page cache since their check, and `sendfile` would load them unchecked.
+            slice.confirm(at..end)?;
             let mut from = at;
             rustix::fs::sendfile(writer.stream, file, Some(&mut from), size).map_err(io::Error::from)
         };
-        let sent = if std::mem::take(&mut is_recent) {
-            match writer.stream.try_io(Interest::WRITABLE, send) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => continue,
-                sent => sent?,
-            }
-        } else {
-            // A peer may stop reading for so long that the bytes leave the page cache. `sendfile` would load them unchecked.
-            let confirm_and_send = || slice.confirm(at..end).and_then(|()| send());
-            writer.write_from_file(confirm_and_send).await?
-        };
+        let sent = writer.write_from_file(send).await?;
         if sent == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
@@ -283,7 +268,6 @@ mod tests {
                 file,
                 position: at,
                 size,
-                is_recent: false,
                 check: None,
             }),
             bytes(47_000, 60_000),

@@ -128,7 +128,7 @@ fn costs(repair: &ReplicaRepair) -> Vec<String> {
                 list_offsets(repair)
             ),
             "Skipping lets consumers continue after them, and their records are gone for good.".to_owned(),
-            "If a transaction marker was among them, consumers may get an aborted transaction as committed."
+            "If a transaction marker was among them, consumers may get aborted records or miss committed ones."
                 .to_owned(),
             "In a compacted topic, a key may have an older value again, even if it was deleted.".to_owned(),
         ]
