@@ -241,7 +241,11 @@ impl<'a> Attempt<'a> {
         offset: Offset,
         search: &mut CopySearch,
     ) -> Result<Vec<Batch>, Shortfall> {
-        let bytes = self.sources.read(source, offset).await?;
+        let bytes = match self.sources.read(source, offset).await {
+            // That release does not check what it serves, so this log may have the only intact copy of its later records.
+            Err(Shortfall::Outdated) if self.handle.log.is_damaged() => return Err(Shortfall::Unavailable),
+            read => read?,
+        };
         let mut batches = job.matching_batches(&bytes, range, offset);
         let first = match batches.first() {
             Some(first) => Offset(first.header.base_offset),

@@ -123,7 +123,8 @@ fn blocked(node: &Node, handle: &PartitionHandle, obstacle: &Obstacle, is_visibl
     match obstacle {
         // Only a leader can skip records, and its followers then do the same.
         Obstacle::NoCopy { .. } | Obstacle::CompactedDifferently if !handle.is_leader() => finding.step(
-            "start the partition's other brokers, and resolve any finding about its leader; this repair then continues by itself",
+            "run the partition's other brokers on this release or a later one, and resolve any finding about its leader; this \
+             repair then continues by itself",
         ),
         Obstacle::NoCopy { unavailable, .. } if unavailable.is_empty() => finding
             .step(format!("consumers wait at those offsets, and can seek past them; {preview}"))

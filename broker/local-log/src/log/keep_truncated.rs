@@ -42,6 +42,8 @@ impl Log {
         let mut sources = Vec::new();
         let first = self.segments.partition_point(|segment| segment.base <= from);
         for segment in &self.segments[first.saturating_sub(1)..] {
+            let damaged = segment.damaged_range_of(from);
+            let from = damaged.map_or(from, |range| range.offsets.end);
             let found = segment
                 .find(from, segment.size())
                 .map_err(|error| error.into_fault())?;

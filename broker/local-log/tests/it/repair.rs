@@ -481,6 +481,18 @@ fn a_slice_whose_pages_were_evicted_after_its_check_is_checked_again() {
     assert_eq!(evict(), again.is_err(), "recent bytes are trusted no more");
 }
 
+/// Regression: no copy was kept of a tail that started with a damaged batch.
+#[test]
+fn the_records_after_a_damaged_batch_are_kept_before_a_truncation() {
+    let (disk, mut log) = stored_log();
+    apply(&disk, &segment_path(&disk, 0), 70, Damage::Flip(1));
+    scrub(&log.view());
+
+    let kept = log.keep_tail(Offset::ZERO, u64::MAX, NOW).unwrap().unwrap();
+
+    assert_eq!((kept.file.first_offset, kept.omitted_bytes), (Offset(3), 0));
+}
+
 #[test]
 fn an_empty_active_segment_that_was_removed_is_created_again() {
     let (disk, mut log) = new_log(config());
