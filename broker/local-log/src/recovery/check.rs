@@ -39,6 +39,7 @@ impl LogLoader<'_> {
         sizes: FileSizes,
         trusted: Option<Offset>,
         role: SegmentRole,
+        next_base: Option<Offset>,
     ) -> Result<Option<(u64, String)>, LogFault> {
         let indexed = match trusted {
             Some(recovery_point) if !self.rebuild_epochs => {
@@ -56,7 +57,11 @@ impl LogLoader<'_> {
             corruption,
             has_aborts,
             last_gap,
-        } = self.scan(start, sizes.log)?;
+        } = self.scan(
+            start,
+            sizes.log,
+            next_base.filter(|_| role == SegmentRole::Unsynced),
+        )?;
         // No later batch confirms the base offset of the last one.
         let is_last = role == SegmentRole::Active || corruption.is_some();
         let has_grown = self.options.closed_end.is_some_and(|end| end < self.log_end);
@@ -111,7 +116,12 @@ impl LogLoader<'_> {
     }
 
     /// Indexes all batches up to the end or the first invalid batch.
-    fn scan(&mut self, start: ScanStart, end: u32) -> Result<ScanResult, LogFault> {
+    fn scan(
+        &mut self,
+        start: ScanStart,
+        end: u32,
+        next_base: Option<Offset>,
+    ) -> Result<ScanResult, LogFault> {
         let ScanStart {
             segment,
             position,
@@ -134,6 +144,10 @@ impl LogLoader<'_> {
                 break Some((pos, reason));
             }
             let header = &batch.header;
+            let is_last = pos + header.size() as u64 == u64::from(end);
+            if is_last && next_base.is_some_and(|next| has_risen(header, expected..next)) {
+                break Some((pos, "a batch has offsets of the next segment".to_owned()));
+            }
             // Leader epochs never decrease. This is a remnant of data that was truncated before a power loss.
             if 0 <= header.partition_leader_epoch && header.partition_leader_epoch < newest_epoch {
                 let actual = header.partition_leader_epoch;
@@ -266,6 +280,11 @@ fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault>
         Err(fault) if fault.is_retriable() => Ok(()),
         written => written,
     }
+}
+
+/// Returns true if a batch would fit into these offsets, but ends after them. No checksum covers its base offset.
+fn has_risen(header: &BatchHeader, free: Range<Offset>) -> bool {
+    free.start.0 + i64::from(header.last_offset_delta) < free.end.0 && free.end.0 <= header.last_offset()
 }
 
 /// Returns why a complete batch cannot be in the segment, if it cannot.

@@ -122,7 +122,10 @@ impl LogLoader<'_> {
             } else {
                 None
             };
-            if let Some((removed, reason)) = self.recover_segment(base, sizes, trusted, candidate.role())? {
+            let next_base = bases.get(index + 1).copied();
+            if let Some((removed, reason)) =
+                self.recover_segment(base, sizes, trusted, candidate.role(), next_base)?
+            {
                 self.truncate_segments(&bases[index + 1..], listing, removed, reason)?;
                 break;
             }

@@ -493,6 +493,21 @@ fn the_records_after_a_damaged_batch_are_kept_before_a_truncation() {
     assert_eq!((kept.file.first_offset, kept.omitted_bytes), (Offset(3), 0));
 }
 
+/// Regression: recovery blamed the next segment and kept the batch. A follower then had a hole in its log.
+#[test]
+fn recovery_truncates_a_last_batch_whose_offsets_have_risen_into_later_segments() {
+    let (disk, log) = stored_log();
+    drop(log);
+    let path = segment_path(&disk, 0);
+    let bytes = Bytes::from(disk.read_file(&path, u64::MAX).unwrap());
+    let last = Batches::new(bytes.clone()).last().unwrap().unwrap();
+    apply(&disk, &path, bytes.len() - last.bytes.len() + 5, Damage::Flip(4));
+
+    let (log, _) = reopen(&disk, config(), unclean_options(0));
+
+    assert_eq!(log.log_end(), Offset(last.header.base_offset));
+}
+
 #[test]
 fn an_empty_active_segment_that_was_removed_is_created_again() {
     let (disk, mut log) = new_log(config());
