@@ -58,7 +58,8 @@ fn writes_that_keep_failing_are_an_outage_until_they_succeed() -> Result<()> {
 
 #[test]
 fn a_segment_that_cannot_be_sent_is_an_outage() -> Result<()> {
-    let cluster = session::cluster_with_records(&[100]);
+    let mut cluster = session::cluster_with_records(&[100]);
+    cluster.expect_in_logs("cannot repair a log");
     let segment = cluster.data_dir(broker(1))?.join("t-0/00000000000000000000.log");
     let file = std::fs::OpenOptions::new().write(true).open(segment)?;
     file.set_len(file.metadata()?.len() - 1)?;

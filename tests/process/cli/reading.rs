@@ -129,9 +129,13 @@ fn corrupt_batch_blocks_only_the_records_after_it() {
         .data_dir(broker(1))
         .unwrap()
         .join("t-0/00000000000000000000.log");
-    let mut bytes = std::fs::read(&log).unwrap();
-    *bytes.iter_mut().nth_back(3).unwrap() ^= 1;
-    std::fs::write(&log, bytes).unwrap();
+    let batches = wire::batch::Batches::new(std::fs::read(&log).unwrap().into());
+    let mut batches: Vec<_> = batches.map(|batch| batch.unwrap().bytes.to_vec()).collect();
+    // The length of the record. A broker does not serve a batch with a wrong checksum.
+    let mut last = batches.pop().unwrap();
+    last[wire::batch::HEADER_SIZE] ^= 1;
+    batches.push(harness::raw::batch::with_length_and_crc(last));
+    std::fs::write(&log, batches.concat()).unwrap();
     cluster.start_all().unwrap();
     run_with_input(&cluster, "produce t --partition 0", "behind\n").success();
 

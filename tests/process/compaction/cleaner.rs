@@ -112,7 +112,7 @@ fn the_cleaner_respects_configured_limits() -> Result<()> {
     Ok(())
 }
 
-/// BC-096: a corrupt log is reported in the broker log, the metrics and `status`. It does not block other logs, and is
+/// BC-096: an undecodable log is reported in the broker log, the metrics and `status`. It does not block other logs, and is
 /// cleaned once repaired.
 pub fn reports_uncleanable_log() -> Result<String> {
     let mut cluster = with_offsets_topic(fast_cleaner()).start()?;
@@ -125,9 +125,13 @@ pub fn reports_uncleanable_log() -> Result<String> {
     let first = data.join("damaged-0/00000000000000000000.log");
     let flip = || -> Result<()> {
         use std::os::unix::fs::FileExt;
-        let (file, mut byte) = (fs::File::options().read(true).write(true).open(&first)?, [0]);
-        file.read_exact_at(&mut byte, 70)?;
-        Ok(file.write_all_at(&[byte[0] ^ 1], 70)?)
+        let mut batch = wire::batch::Batch::parse(&fs::read(&first)?.into())?
+            .bytes
+            .to_vec();
+        // The length of a record. A wrong checksum would be damage, which is left to a repair.
+        batch[wire::batch::HEADER_SIZE] ^= 1;
+        let file = fs::File::options().write(true).open(&first)?;
+        Ok(file.write_all_at(&harness::raw::batch::with_length_and_crc(batch), 0)?)
     };
     flip()?;
     let before = file_sizes(&data.join("damaged-0"), ".log")?.iter().sum::<u64>();

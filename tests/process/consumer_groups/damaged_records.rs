@@ -25,6 +25,7 @@ fn start_with_damage(damage: fn(Vec<u8>) -> Vec<u8>) -> Cluster {
     // A startup reads the batches after the last index entry, and would truncate the log at a damaged header.
     let mut cluster = brokers(1).set("log.index.interval.bytes", 1).start().unwrap();
     cluster.expect_in_logs("coordinator::load: cannot");
+    cluster.expect_in_logs("cannot repair a log");
     clients::millrace(&cluster.bootstrap(), "topic create t").unwrap();
     for group in GROUPS {
         let mut coordinator = queries::loaded_coordinator(&cluster.bootstrap(), group).unwrap();
@@ -74,6 +75,12 @@ fn repair(cluster: &mut Cluster) {
     wait_for_offset(cluster, "before", ErrorCode::NONE, COMMITTED);
     wait_for_offset(cluster, "damaged", ErrorCode::NONE, -1);
     wait_for_offset(cluster, "after", ErrorCode::NONE, COMMITTED);
+}
+
+/// Removes the damaged bytes, which a coordinator has only skipped.
+fn skip_loss(cluster: &Cluster) {
+    wait_for(cluster, "status --check", 1, &["loss skip __consumer_offsets-0"]);
+    clients::millrace(&cluster.bootstrap(), "loss skip __consumer_offsets-0 --execute").unwrap();
     wait_for(cluster, "status --check", 0, &[]);
 }
 
@@ -93,6 +100,7 @@ fn an_undecodable_record_stops_only_its_group() {
     wait_for(&cluster, "explain group damaged", 0, &["__consumer_offsets-0:1"]);
 
     repair(&mut cluster);
+    wait_for(&cluster, "status --check", 0, &[]);
 }
 
 #[test]
@@ -117,24 +125,31 @@ fn a_wrong_checksum_stops_the_partition_until_the_record_is_discarded() {
     assert!(refusal.contains("__consumer_offsets-0 at offset 1"), "{refusal}");
 
     repair(&mut cluster);
+    skip_loss(&cluster);
 }
 
-/// The checksum covers neither the base offset nor the length.
+/// The checksum does not cover the length.
 #[test]
-fn a_damaged_batch_header_costs_only_its_own_record() {
-    let damages: [fn(Vec<u8>) -> Vec<u8>; 2] = [
-        |mut batch| {
-            batch[5] ^= 0x10;
-            batch
-        },
-        |mut batch| {
-            batch[11] += 16;
-            batch
-        },
-    ];
-    for damage in damages {
-        let mut cluster = start_with_damage(damage);
-        wait_for(&cluster, "status --check", 1, &["__consumer_offsets-0:1"]);
-        repair(&mut cluster);
+fn a_damaged_batch_length_costs_only_its_own_record() {
+    let mut cluster = start_with_damage(|mut batch| {
+        batch[11] += 16;
+        batch
+    });
+    wait_for(&cluster, "status --check", 1, &["__consumer_offsets-0:1"]);
+
+    repair(&mut cluster);
+    skip_loss(&cluster);
+}
+
+#[test]
+fn a_damaged_base_offset_is_repaired_without_a_loss() {
+    let cluster = start_with_damage(|mut batch| {
+        batch[5] ^= 0x10;
+        batch
+    });
+
+    for group in GROUPS {
+        wait_for_offset(&cluster, group, ErrorCode::NONE, COMMITTED);
     }
+    wait_for(&cluster, "status --check", 0, &[]);
 }
