@@ -66,7 +66,7 @@ fn a_segment_that_cannot_be_sent_is_an_outage() -> Result<()> {
 
     wait_for_outage(&cluster, "t-0 for", || {
         queries::leader(&cluster.bootstrap(), "t", 0)?
-            .fetch("t", 0, 0, FetchLimits::default())
+            .fetch("t", 0, 99, FetchLimits::default())
             .map(drop)
     })
 }
