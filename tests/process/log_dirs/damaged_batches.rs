@@ -1,5 +1,5 @@
 //! A batch is damaged on a disk. No consumer gets it, and its replica repairs itself without giving up other records.
-#![cfg(feature = "ci")]
+#![cfg(all(feature = "ci", feature = "librdkafka"))]
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
