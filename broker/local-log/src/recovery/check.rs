@@ -53,15 +53,16 @@ impl LogLoader<'_> {
         };
         self.report.rebuilt_segments += 1;
         let segment = start.segment.clone();
+        let next_base = if role == SegmentRole::Unsynced {
+            next_base
+        } else {
+            None
+        };
         let ScanResult {
             corruption,
             has_aborts,
             last_gap,
-        } = self.scan(
-            start,
-            sizes.log,
-            next_base.filter(|_| role == SegmentRole::Unsynced),
-        )?;
+        } = self.scan(start, sizes.log, next_base)?;
         // No later batch confirms the base offset of the last one.
         let is_last = role == SegmentRole::Active || corruption.is_some();
         let has_grown = self.options.closed_end.is_some_and(|end| end < self.log_end);

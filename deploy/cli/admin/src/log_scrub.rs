@@ -191,11 +191,13 @@ async fn wait(
             let scrub = scrubs.get_mut(&broker).expect("only these brokers were called");
             let known = scrub.damage.len();
             scrub.update(response, topics);
-            for damage in scrub.damage.iter().skip(known).filter(|_| style == Style::Text) {
-                print(&format!(
-                    "broker {broker}: found damage in {}-{}: {}",
-                    damage.topic, damage.partition, damage.description
-                ));
+            if style == Style::Text {
+                for damage in scrub.damage.iter().skip(known) {
+                    print(&format!(
+                        "broker {broker}: found damage in {}-{}: {}",
+                        damage.topic, damage.partition, damage.description
+                    ));
+                }
             }
         }
         let busy = scrubs.values().filter(|scrub| scrub.is_busy());

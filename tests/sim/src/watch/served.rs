@@ -13,7 +13,10 @@ impl Watcher {
     /// Reports the records of a response. Its last batch may be cut short, unless it is the first.
     pub fn on_served(&self, partition: PartitionId, records: &Bytes) {
         let image = self.image();
-        let Some(topic) = image.topics.get(&partition.topic).filter(|_| !records.is_empty()) else {
+        if records.is_empty() {
+            return;
+        }
+        let Some(topic) = image.topics.get(&partition.topic) else {
             return;
         };
         let is_compacted = setup::is_compacted(&self.plan, &topic.name);

@@ -141,13 +141,20 @@ impl SegmentRepair {
         let overlaps =
             |other: &mut MissingRange| other.offsets.start < offsets.end && offsets.start < other.offsets.end;
         for other in Vec::from_iter(self.missing.extract_if(.., overlaps)) {
-            size_bytes = other.size_bytes.filter(|_| other.offsets == offsets);
+            size_bytes = if other.offsets == offsets {
+                other.size_bytes
+            } else {
+                None
+            };
             offsets = offsets.start.min(other.offsets.start)..offsets.end.max(other.offsets.end);
         }
         let needed_from = offsets.start.max(self.snapshot.bounds.log_start);
+        if needed_from != offsets.start {
+            size_bytes = None;
+        }
         if needed_from < offsets.end {
             self.missing.push(MissingRange {
-                size_bytes: size_bytes.filter(|_| needed_from == offsets.start),
+                size_bytes,
                 offsets,
                 needed_from,
             });

@@ -178,7 +178,11 @@ impl Output {
             .with_throttler(|throttler| self.writer.append(header, &batch.bytes[HEADER_SIZE..], throttler))?;
         let index = Some(self.writer.segment());
         #[cfg(feature = "mutants")]
-        let index = index.filter(|_| !crate::mutants::repair_forgets_aborts());
+        let index = if crate::mutants::repair_forgets_aborts() {
+            None
+        } else {
+            index
+        };
         Ok(replay(&mut self.producers, header, Some(batch), index)?)
     }
 }
@@ -196,7 +200,10 @@ impl SegmentRepair {
         if self.is_cancelled() {
             return Err(CleaningError::Cancelled);
         }
-        Ok(read.inspect_err(|fault| _ = self.view.suspect_in(&self.snapshot, fault))?)
+        if let Err(fault) = &read {
+            self.view.suspect_in(&self.snapshot, fault);
+        }
+        Ok(read?)
     }
 
     fn with_throttler<T>(&self, write: impl FnOnce(&mut Throttler<'_>) -> T) -> T {

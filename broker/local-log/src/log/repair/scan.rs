@@ -135,7 +135,10 @@ impl SegmentScan {
         // The indexes of the active segment are still growing, and those of a diskless log are soon evicted.
         let has_final_indexes = self.index + 1 < self.snapshot.segments.len() && !self.snapshot.is_diskless;
         let problem = (self.indexes.as_ref()).and_then(|indexes| indexes.problem(self.size()));
-        if let Some(problem) = problem.filter(|_| has_final_indexes && self.is_done()) {
+        if has_final_indexes
+            && self.is_done()
+            && let Some(problem) = problem
+        {
             self.note(
                 Harm::SlowLookups,
                 format!("{}: {problem}", self.segment().log.path().display()),
