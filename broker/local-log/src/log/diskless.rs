@@ -25,7 +25,7 @@ impl ReadView {
             loop {
                 let next = log.segments.get(index + 1);
                 let end = next.map_or(offsets.end, |next| next.base.min(offsets.end));
-                let read = read_checked(&log.segments[index], &(start..end), max_bytes, |_| true)?;
+                let read = read_checked(log, index, &(start..end), max_bytes, |_| true)?;
                 // The log of a mirror can have a gap up to the next segment.
                 if !read.0.is_empty() || end == offsets.end {
                     return Ok(read);

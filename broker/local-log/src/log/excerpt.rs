@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use ids::Offset;
-use wire::batch::{BatchHeader, Batches, checksum};
+use wire::batch::{BatchHeader, checksum};
 
 use super::sidecar_files::read_snapshot;
 use super::view::{LogSnapshot, ReadView};
@@ -12,7 +12,7 @@ use crate::errors::LogFault;
 use crate::files::file_name;
 use crate::leader_epoch_cache::LeaderEpochCache;
 use crate::producer_state::{ProducerStateTable, replay_from, snapshot};
-use crate::segment::{AbortedTxn, ScanError, Segment};
+use crate::segment::{AbortedTxn, Expectation, ScanError};
 
 /// The part of a log from some offset on.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -137,10 +137,8 @@ impl LogSnapshot {
 
     fn excerpt(&self, offsets: Range<Offset>, max_bytes: u32) -> Result<LogExcerpt, ScanError> {
         let index = self.segment_index(offsets.start);
-        let (batches, end) = read_checked(&self.segments[index], &offsets, max_bytes, |header| {
-            header.record_count > 0
-        })?;
-        self.check_epochs(index, &batches)?;
+        let (batches, end) =
+            read_checked(self, index, &offsets, max_bytes, |header| header.record_count > 0)?;
         if !self.is_diskless {
             self.verify_txn_indexes(index, end)?;
         }
@@ -169,25 +167,6 @@ impl LogSnapshot {
                 Bytes::new()
             },
         })
-    }
-
-    /// No checksum covers the leader epoch of a batch.
-    fn check_epochs(&self, index: usize, batches: &Bytes) -> Result<(), ScanError> {
-        for batch in Batches::new(batches.clone()).map_while(Result::ok) {
-            let epoch = batch.header.partition_leader_epoch;
-            let last = Offset(batch.header.last_offset());
-            let known = self.epochs.epoch_for_offset(last);
-            if epoch != -1 && known.is_some_and(|known| known.0 != epoch) {
-                let segment = &self.segments[index];
-                let location = segment.find(last, segment.size())?;
-                return Err(ScanError::Corrupt {
-                    path: segment.log.path().to_owned(),
-                    position: location.map_or(0, |location| location.position.into()),
-                    reason: format!("the batch has the wrong leader epoch {epoch}"),
-                });
-            }
-        }
-        Ok(())
     }
 
     /// Verifies the transaction indexes from which the aborts of the offsets below `end` are read.
@@ -236,11 +215,17 @@ impl LogSnapshot {
 
 /// Returns the first batches of `offsets`, which end within the segment, and the offset at which the next read continues.
 pub(super) fn read_checked(
-    segment: &Segment,
+    log: &LogSnapshot,
+    index: usize,
     offsets: &Range<Offset>,
     max_bytes: u32,
     is_kept: impl Fn(&BatchHeader) -> bool,
 ) -> Result<(Bytes, Offset), ScanError> {
+    let segment = &log.segments[index];
+    let expectation = Expectation {
+        end: offsets.end,
+        epochs: &log.epochs,
+    };
     let Some(first) = segment.find_for_reader(offsets.start, segment.size())? else {
         return Ok((Bytes::new(), offsets.end));
     };
@@ -257,9 +242,7 @@ pub(super) fn read_checked(
     while let Ok(header) = BatchHeader::parse(&bytes[position..])
         && let Some(batch) = bytes.get(position..position + header.size())
         && checksum(batch) == header.crc
-        // The checksum does not cover the offset.
-        && (next.0..offsets.end.0).contains(&header.base_offset)
-        && header.last_offset() < offsets.end.0
+        && expectation.check(&header, next).is_ok()
         && (header.base_offset == next.0
             || position + header.size() == rest as usize
             || is_followed_in_order(&header, &bytes[position + header.size()..]))
@@ -278,7 +261,7 @@ pub(super) fn read_checked(
         return Err(ScanError::Corrupt {
             path: segment.log.path().to_owned(),
             position: first.position.into(),
-            reason: "the batch has a wrong checksum or offset".to_owned(),
+            reason: "the batch has a wrong checksum, offset or leader epoch".to_owned(),
         });
     }
     bytes.truncate(kept);
