@@ -53,16 +53,11 @@ impl LogLoader<'_> {
         };
         self.report.rebuilt_segments += 1;
         let segment = start.segment.clone();
-        let next_base = if role == SegmentRole::Unsynced {
-            next_base
-        } else {
-            None
-        };
         let ScanResult {
             corruption,
             has_aborts,
             last_gap,
-        } = self.scan(start, sizes.log, next_base)?;
+        } = self.scan(start, sizes.log, role, next_base)?;
         // No later batch confirms the base offset of the last one.
         let is_last = role == SegmentRole::Active || corruption.is_some();
         let has_grown = self.options.closed_end.is_some_and(|end| end < self.log_end);
@@ -121,6 +116,7 @@ impl LogLoader<'_> {
         &mut self,
         start: ScanStart,
         end: u32,
+        role: SegmentRole,
         next_base: Option<Offset>,
     ) -> Result<ScanResult, LogFault> {
         let ScanStart {
@@ -145,9 +141,10 @@ impl LogLoader<'_> {
                 break Some((pos, reason));
             }
             let header = &batch.header;
-            let is_last = pos + header.size() as u64 == u64::from(end);
-            if is_last && next_base.is_some_and(|next| has_risen(header, expected..next)) {
-                break Some((pos, "a batch has offsets of the next segment".to_owned()));
+            if role != SegmentRole::Durable
+                && let Some(reason) = self.find_risen_field(header, expected, &mut scanner, next_base)?
+            {
+                break Some((pos, reason));
             }
             // Leader epochs never decrease. This is a remnant of data that was truncated before a power loss.
             if 0 <= header.partition_leader_epoch && header.partition_leader_epoch < newest_epoch {
@@ -281,11 +278,6 @@ fn keep_in_memory_if_full(written: Result<(), LogFault>) -> Result<(), LogFault>
         Err(fault) if fault.is_retriable() => Ok(()),
         written => written,
     }
-}
-
-/// Returns true if a batch would fit into these offsets, but ends after them. No checksum covers its base offset.
-fn has_risen(header: &BatchHeader, free: Range<Offset>) -> bool {
-    free.start.0 + i64::from(header.last_offset_delta) < free.end.0 && free.end.0 <= header.last_offset()
 }
 
 /// Returns why a complete batch cannot be in the segment, if it cannot.

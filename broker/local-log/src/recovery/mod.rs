@@ -10,6 +10,7 @@ mod gaps;
 mod listing;
 mod rebuild_state;
 mod report;
+mod risen_fields;
 mod segments;
 mod swap;
 

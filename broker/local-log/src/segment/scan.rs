@@ -243,7 +243,7 @@ impl BatchScanner {
     }
 
     /// Returns the next header without moving on.
-    pub(super) fn peek(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
+    pub(crate) fn peek(&mut self) -> Result<Option<LocatedHeader>, ScanError> {
         let position = self.position;
         let remaining = self.end.saturating_sub(self.position);
         if remaining == 0 {
@@ -263,6 +263,10 @@ impl BatchScanner {
             )));
         }
         Ok(Some(LocatedHeader { position, header }))
+    }
+
+    pub(crate) fn is_at_end(&self) -> bool {
+        self.end <= self.position
     }
 
     fn corrupt(&self, reason: String) -> ScanError {
