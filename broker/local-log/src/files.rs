@@ -4,6 +4,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use host::{Disk, Entropy, File, OpenMode};
@@ -73,6 +74,8 @@ pub(crate) struct LazyFile {
     handle: Mutex<Option<Arc<dyn File>>>,
     /// True if another file has taken this name. The lock is held while the file is opened, and that of `handle` is not.
     is_retired: Mutex<bool>,
+    /// True while the name may still be that of the file which this one replaces, because a rename can fail.
+    awaits_name: AtomicBool,
     existence: Existence,
 }
 
@@ -93,6 +96,7 @@ impl LazyFile {
             path,
             handle: Mutex::new(None),
             is_retired: Mutex::new(false),
+            awaits_name: AtomicBool::new(false),
             existence: Existence::Exists,
         }
     }
@@ -105,6 +109,7 @@ impl LazyFile {
     pub(crate) fn renamed(&self, path: PathBuf) -> Result<LazyFile, LogFault> {
         Ok(LazyFile {
             handle: Mutex::new(Some(self.get()?)),
+            awaits_name: AtomicBool::new(true),
             ..LazyFile::new(self.disk.clone(), path)
         })
     }
@@ -146,8 +151,11 @@ impl LazyFile {
         }
     }
 
-    /// Opens a handle that reads the disk instead of the page cache.
+    /// Opens a handle that reads the disk instead of the page cache, unless the file cannot be opened by its name yet.
     pub(crate) fn open_direct(&self) -> Result<Arc<dyn File>, LogFault> {
+        if self.awaits_name.load(Ordering::Acquire) {
+            return self.get_uncached();
+        }
         self.open_file(&*self.lock_for_open()?, OpenMode::ReadDirect)
     }
 
@@ -198,6 +206,7 @@ impl LazyFile {
 
     /// Drops the cached handle. The file closes when its last user drops it.
     pub(crate) fn release(&self) {
+        self.awaits_name.store(false, Ordering::Release);
         // Closing may wait for the disk, so it happens after the lock is released.
         let file = lock(&self.handle).take();
         drop(file);

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use host::{Disk, OpenMode, OsDisk, SimDisk};
+use host::{Disk, DiskOp, OpenMode, OsDisk, SimDisk};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
-    AbortedTransaction, AppendOrigin, EmptyTail, FirstBatch, LeaderAppendParams, Log, LogConfig, ReadView,
-    RepairScope, RepairStart, SegmentRewrite,
+    AbortedTransaction, AppendOrigin, EmptyTail, FirstBatch, LeaderAppendParams, Log, LogConfig, OpenOptions,
+    ReadView, RepairScope, RepairStart, SegmentRewrite,
 };
 use proptest::prelude::*;
 use wire::batch::{Batch, Batches};
@@ -539,4 +539,64 @@ fn a_damaged_last_batch_does_not_keep_a_log_from_opening_and_leaves_a_way_to_its
 
     let last = batches(&log.view(), Offset(end.0 - 1)).remove(0).header;
     assert_eq!((last.last_offset(), last.record_count), (end.0 - 1, 0));
+}
+
+/// Regression: the write-ahead log of a diskless partition stored such a batch, and no leader could load the partition again.
+#[test]
+fn a_read_for_an_upload_ends_before_a_batch_with_a_damaged_leader_epoch() {
+    let (disk, log) = stored_log();
+    let first = batches(&log.view(), Offset::ZERO).remove(0);
+    let second = Offset(first.header.last_offset()).next();
+    let epoch_at = first.bytes.len() + 15;
+    apply(&disk, &segment_path(&disk, 0), epoch_at, Damage::Flip(2));
+    let read = |from: Offset| log.view().read_verified(from..log.log_end(), 1 << 20);
+
+    assert_eq!(read(Offset::ZERO).unwrap(), (first.bytes, second));
+    assert!(read(second).is_err());
+    assert!(log.view().is_damaged());
+}
+
+/// Regression: recovery kept that batch and truncated the intact ones after it. The log then had an epoch that it never had.
+#[test]
+fn recovery_trusts_no_batch_whose_leader_epoch_has_risen() {
+    let (intact, _) = stored_log();
+    let segments = files(&intact, ".log").len();
+    for (index, has_epoch_file) in [(0, true), (0, false), (segments - 1, true), (segments - 1, false)] {
+        let bytes = Bytes::from(intact.read_file(&segment_path(&intact, index), u64::MAX).unwrap());
+        let mut position = 0;
+        for batch in Batches::new(bytes).map(Result::unwrap) {
+            let (disk, log) = stored_log();
+            drop(log);
+            apply(&disk, &segment_path(&disk, index), position + 15, Damage::Flip(3));
+            if !has_epoch_file {
+                disk.remove_file(&dir().join("leader-epoch-checkpoint")).unwrap();
+            }
+            let options = OpenOptions {
+                leader_epoch: Some(LeaderEpoch(3)),
+                ..unclean_options(0)
+            };
+
+            let (log, _) = reopen(&disk, config(), options);
+
+            let trusted_end = log.gaps().first().map_or(log.log_end(), |gap| gap.offsets.start);
+            assert_eq!(trusted_end, Offset(batch.header.base_offset));
+            position += batch.bytes.len();
+        }
+    }
+}
+
+/// Regression: a full disk had kept a compaction from renaming its files, and the scrub compared the old file with the new segment.
+#[test]
+fn a_scan_reads_the_new_file_of_a_segment_whose_rename_has_failed() {
+    let (disk, mut log) = stored_log();
+    apply(&disk, &segment_path(&disk, 0), 70, Damage::Flip(0));
+    scrub(&log.view());
+    let target = log.view().repair_targets().remove(0);
+    // The first rename is that of the segment checkpoint.
+    disk.fail_after_only(DiskOp::Rename, 2);
+    try_repair(&mut log, target, None);
+    assert_eq!(disk.resume(), Some(DiskOp::Rename));
+    assert_eq!(log.view().repair_targets(), []);
+
+    assert_eq!(scrub(&log.view()), 0);
 }
