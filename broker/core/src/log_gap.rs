@@ -1,8 +1,8 @@
 //! A replica whose log lacks records below its end.
 //!
 //! A follower fetches at the start of the gap, as if its log ended there, and so stays out of the ISR. Usually a repair fills the
-//! gap. If it cannot, the follower gives up its later records, once a response shows that the leader has the missing ones. A leader serves nothing past the gap until it
-//! knows that no follower has them.
+//! gap. If it cannot, the follower gives up its later records, once a response shows that the leader has the missing ones.
+//! A leader serves nothing past the gap until it knows that no follower has them.
 
 use std::ops::Range;
 

@@ -167,6 +167,22 @@ fn two_replicas_that_lack_different_segments_repair_each_other() {
     assert_consumers_get_every_record(&cluster);
 }
 
+/// Regression: the repair did without a deleted batch, and the log start offset then fell back below it.
+#[test]
+fn a_crash_after_a_repair_does_not_bring_deleted_offsets_back_without_their_records() {
+    let mut cluster = with_records(brokers(1), &[1], "1");
+    let cli = Cli::for_cluster(&cluster).unwrap();
+    cli.run("topic delete-records orders --before 20").unwrap();
+    damage(&log_dir(&cluster, 1), &value(15));
+    cli.run("log scrub").unwrap();
+
+    cluster.kill(broker(1)).unwrap();
+    cluster.start_all().unwrap();
+
+    let values: String = (20..RECORDS).map(|offset| value(offset) + "\n").collect();
+    wait_for_values(&cluster, &values);
+}
+
 #[test]
 fn the_scrub_repairs_a_follower_that_nobody_reads() {
     let cluster = with_records(brokers(2).set("log.scrub.interval.ms", 500), &[1, 2], "1");
@@ -294,4 +310,34 @@ fn a_diskless_partition_is_loaded_from_the_store_again() {
         .unwrap();
     diskless::write(&cluster.bootstrap, 20..30);
     assert_reads(&cluster, "orders", 0..30);
+}
+
+/// An earlier release does not check what it serves, so the follower may have the only intact copy of its later records.
+#[cfg(feature = "nightly")]
+pub fn follower_waits_for_the_upgrade_of_its_leader(release: &Path) -> anyhow::Result<String> {
+    let mut cluster = with_records(brokers(2).binaries(release.to_owned()), &[1, 2], "1");
+    let written = stored(&log_dir(&cluster, 1));
+    let upgrade = |cluster: &mut Cluster, id| {
+        ensure!(cluster.terminate(id)?.success(), "node {id} has failed to stop");
+        cluster.upgrade(id)?;
+        cluster.start_all()
+    };
+    for id in [cluster.controllers(), vec![broker(2)]].concat() {
+        upgrade(&mut cluster, id)?;
+    }
+    queries::wait_for_full_isr(&cluster.bootstrap(), "orders", TIMEOUT)?;
+    damage(&log_dir(&cluster, 2), &value(15));
+    damage(&log_dir(&cluster, 1), &value(75));
+    let cli = Cli::for_cluster(&cluster)?;
+
+    cli.expect_exit(
+        "log scrub --broker 2",
+        1,
+        &["only broker 1 may have an intact copy"],
+    )?;
+    upgrade(&mut cluster, broker(1))?;
+    wait::until("a scrub", TIMEOUT, || cli.run("log scrub"))?;
+
+    assert_whole(&cluster, &[1, 2], &written);
+    Ok("both replicas are whole after the upgrade, and neither was truncated".to_owned())
 }

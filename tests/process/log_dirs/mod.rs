@@ -1,7 +1,7 @@
 //! A broker's local storage: log directories, segment files, the journal, and disks that fill up or fail.
 
 mod cordons;
-mod damaged_batches;
+pub mod damaged_batches;
 mod damaged_files;
 mod empty_logs;
 mod failures;

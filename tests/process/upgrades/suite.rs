@@ -16,6 +16,7 @@ use super::{all_features, drill, feature_levels, private_apis};
 use crate::admin_tools::controller_tools;
 use crate::cli::{dry_runs, explained};
 use crate::configs::dynamic;
+use crate::log_dirs::damaged_batches;
 use crate::mutants::checks;
 use crate::quorum::{faults, history, scale, store};
 use crate::replication::{elections, lost_isr};
@@ -41,6 +42,9 @@ pub fn run_suite(report: &mut Report) {
     });
     report.check("private APIs during a roll", || {
         private_apis::upgrade_and_roll_back(&release("MILLRACE_ACCEPTANCE_TAGGED")?)
+    });
+    report.check("damage during a roll", || {
+        damaged_batches::follower_waits_for_the_upgrade_of_its_leader(&release("MILLRACE_ACCEPTANCE_TAGGED")?)
     });
     report.check("explain", explained::situations);
     report.check("history", history::changes_are_attributed);

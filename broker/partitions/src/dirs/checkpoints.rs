@@ -62,6 +62,12 @@ impl LogDirs {
         log_dir.recovery_point(partition).unwrap_or_default()
     }
 
+    /// Returns the offset to which a log's start may fall back after a crash.
+    pub fn checkpointed_log_start(&self, partition: &TopicPartition, dir: DirIndex) -> Offset {
+        let log_dir = self.dirs[dir.0].log_dir.lock();
+        log_dir.log_start(partition).unwrap_or_default()
+    }
+
     /// Returns the progress of recovery after an unclean shutdown.
     pub fn recovery(&self) -> &Arc<RecoveryProgress> {
         &self.recovery

@@ -105,10 +105,20 @@ impl LocalPartition {
         let started = self.log.start_repair(scope, shared.wall());
         match &started {
             Ok(RepairStart::NeedsSync) => self.sync_in_background(shared),
+            Ok(RepairStart::Started(job)) if self.may_regain_deleted_records(shared, job.offsets()) => {
+                shared.dirs.request_checkpoint();
+                return Ok(RepairStart::NeedsSync);
+            }
             Ok(_) => {}
             Err(fault) => self.handle_fault(shared, "cannot start a repair", fault),
         }
         started.map_err(|fault| fault.to_string())
+    }
+
+    /// A repair does without deleted records, so a crash must not move the log start offset back to them.
+    fn may_regain_deleted_records(&self, shared: &LaneContext, offsets: Range<Offset>) -> bool {
+        let checkpointed = shared.dirs.checkpointed_log_start(&self.handle.name, self.dir);
+        checkpointed.max(offsets.start) < self.log.log_start().min(offsets.end)
     }
 
     fn finish_repair(
