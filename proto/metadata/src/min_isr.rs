@@ -37,6 +37,19 @@ pub fn highest_in_force(image: &Image, topic: &Topic, state: &Partition) -> usiz
     effective(configured.unwrap_or(1) as usize, state)
 }
 
+/// Returns true if the metadata credits fewer replicas with a partition's committed records than its minimum. That may have
+/// been raised since they were committed.
+#[must_use]
+pub fn exceeds_any_complete_replicas(image: &Image) -> bool {
+    let mut partitions = image.partitions().filter(|(id, _)| !image.is_diskless(id.topic));
+    partitions.any(|(id, state)| {
+        let is_complete =
+            |broker: &&BrokerId| state.is_in_isr_or_elr(**broker) || state.last_known_elr.contains(broker);
+        let complete = state.replicas.iter().filter(is_complete).count();
+        (1..highest_in_force(image, &image.topics[&id.topic], state)).contains(&complete)
+    })
+}
+
 /// Returns the ISR size that a partition needs to commit records (F-35). Replicas that a reassignment is adding are not
 /// counted, or writes would stop until they have caught up.
 #[must_use]

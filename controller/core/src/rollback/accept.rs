@@ -38,6 +38,9 @@ pub fn accept(
     let mut draft = Draft::new(image);
     if fork.is_some() || !command.policy.set_aside.is_empty() {
         reset::reset_if_needed(context, liveness, &mut draft, seen, fork)?;
+        if let Some(lost) = adoption::newest_lost_image(image, &command.inventories) {
+            reset::note_raised_min_isr(&mut draft, lost);
+        }
         adoption::adopt(&mut draft, image, command);
     }
     let is_first_acceptance = draft.image.rollback.last.is_some_and(|last| !last.is_accepted);

@@ -5,6 +5,7 @@ use metadata::feature::RequiredLevel;
 use metadata::feature_update::blockers;
 use metadata::image::Image;
 use metadata::loss::LossScope;
+use metadata::min_isr;
 use metadata::record::Record;
 use metadata::rollback::{Counters, Rollback, is_recovery_term};
 
@@ -83,6 +84,20 @@ pub(super) fn mark_accepted(draft: &mut Draft) {
     }
 }
 
+/// Makes the deferred elections wait for all replicas, if the lost metadata shows that fewer than the minimum may have a record.
+pub(super) fn note_raised_min_isr(draft: &mut Draft, lost: &Image) {
+    if let Some(last) = draft.image.rollback.last
+        && !last.min_isr_changed
+        && min_isr::exceeds_any_complete_replicas(lost)
+    {
+        let min_isr_changed = true;
+        draft.extend(vec![Record::RollbackSet(Some(Rollback {
+            min_isr_changed,
+            ..last
+        }))]);
+    }
+}
+
 /// Returns the brokers that have taken no part in this history since `fork`. The others may have acknowledged records
 /// that no lost history has, so their ISRs stay.
 fn brokers_from_before(
@@ -122,6 +137,8 @@ fn reset(
     });
     let distrusted = distrusted.unwrap_or_default();
     let raised_to = raised_counters(context, seen)?;
+    let was_min_isr_changed =
+        !image.rollback.deferred.is_empty() && image.rollback.last.is_some_and(|last| last.min_isr_changed);
     let rollback = Rollback {
         offset: image.next_offset,
         raised_to,
@@ -129,8 +146,7 @@ fn reset(
         may_share_epochs: image
             .partitions()
             .any(|(_, partition)| !image.depends_only_on(partition, &distrusted)),
-        min_isr_changed: !image.rollback.deferred.is_empty()
-            && image.rollback.last.is_some_and(|last| last.min_isr_changed),
+        min_isr_changed: was_min_isr_changed || min_isr::exceeds_any_complete_replicas(image),
         is_retention_paused,
     };
     let level = level_record(image, &distrusted)?;

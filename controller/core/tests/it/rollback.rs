@@ -348,19 +348,7 @@ fn a_minimum_isr_that_is_raised_after_the_rollback_does_not_shorten_the_wait() {
         let disaster = Disaster::new(&[], |_| {});
         let mut cluster = disaster.recovered_quorum();
         disaster.rejoin_with_old(&mut cluster, 1, ending(0, 0, 4));
-        let operation = (
-            "min.insync.replicas".to_owned(),
-            ConfigOperation::Set("2".to_owned()),
-        );
-        let change = ConfigChange::Incremental(vec![operation]);
-        let (resources, validate_only) = (vec![ConfigAlteration { resource, change }], false);
-        cluster
-            .call(Command::AlterConfigs(AlterConfigs {
-                controllers: [].into(),
-                resources,
-                validate_only,
-            }))
-            .unwrap();
+        set_min_isr_of_two(&mut cluster, resource);
         disaster.rejoin_with_old(&mut cluster, 2, ending(0, 0, 6));
         cluster.advance(SESSION_AND_GRACE);
         assert_eq!(state(&cluster, "old").leader, None);
@@ -369,6 +357,56 @@ fn a_minimum_isr_that_is_raised_after_the_rollback_does_not_shorten_the_wait() {
 
         assert_eq!(state(&cluster, "old").isr, [BrokerId(3)]);
     }
+}
+
+/// Regression: the records were committed on broker 3 alone, and the other two elected a leader without it.
+#[test]
+fn a_minimum_isr_that_was_raised_above_the_isr_before_the_rollback_does_not_shorten_the_wait() {
+    for is_in_backup in [true, false] {
+        let mut disaster = Disaster::new(&[], |cluster| {
+            create(cluster, "new", &[]);
+            for broker in [1, 2] {
+                cluster.brokers.remove(&BrokerId(broker));
+            }
+            cluster.advance(SESSION_AND_GRACE);
+            assert_eq!(state(cluster, "new").isr, [BrokerId(3)]);
+            set_min_isr_of_two(cluster, ConfigResource::Topic("new".to_owned()));
+        });
+        if is_in_backup {
+            disaster.backup = disaster.lost.clone();
+        }
+        let logs = |broker| listing([disaster.log("new", broker, ending(0, 0, broker.into()))]);
+        let inventory = |broker| Inventory {
+            broker: BrokerId(broker),
+            lineage: disaster.lineage(false),
+            logs: logs(broker),
+            image: Some(disaster.lost.clone()),
+        };
+        let mut cluster = disaster.recovered_quorum();
+        accept(&mut cluster, [1, 2, 3].map(inventory).into(), &[]);
+
+        disaster.rejoin(&mut cluster, 1, logs(1));
+        disaster.rejoin(&mut cluster, 2, logs(2));
+        cluster.advance(SESSION_AND_GRACE);
+        assert_eq!(state(&cluster, "new").leader, None);
+
+        disaster.rejoin(&mut cluster, 3, logs(3));
+        assert_eq!(state(&cluster, "new").isr, [BrokerId(3)]);
+    }
+}
+
+fn set_min_isr_of_two(cluster: &mut Fixture, resource: ConfigResource) {
+    let operation = (
+        "min.insync.replicas".to_owned(),
+        ConfigOperation::Set("2".to_owned()),
+    );
+    let change = ConfigChange::Incremental(vec![operation]);
+    let command = Command::AlterConfigs(AlterConfigs {
+        controllers: [].into(),
+        resources: vec![ConfigAlteration { resource, change }],
+        validate_only: false,
+    });
+    cluster.call(command).unwrap();
 }
 
 #[test]

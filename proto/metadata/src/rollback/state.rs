@@ -30,8 +30,8 @@ pub struct Rollback {
     /// Some partition was served from the old metadata before the rollback was noticed. The two histories may then have
     /// written different records in the same leader epoch.
     pub may_share_epochs: bool,
-    /// `min.insync.replicas` changed while elections were deferred. Its current value then does not tell how many replicas
-    /// have a committed record.
+    /// `min.insync.replicas` changed while elections were deferred, or may have been raised before. Its current value then
+    /// does not tell how many replicas have a committed record.
     pub min_isr_changed: bool,
     /// The lost history may have kept records longer than this one does, so retention and compaction wait for an operator.
     pub is_retention_paused: bool,
