@@ -5,11 +5,13 @@ use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
+use anyhow::{Result, ensure};
 use harness::cli::Cli;
 use harness::cluster::{Cluster, broker};
 use harness::findings::Views;
 use harness::process::Process;
-use harness::raw::{Batch, NewTopic};
+use harness::raw::transactions::{TxnIdentity, TxnResult};
+use harness::raw::{Batch, Connection, NewTopic};
 use harness::session::{brokers, run, wait_for_output, wait_for_values};
 use harness::{TIMEOUT, queries, wait};
 use rustix::fs::{Advice, fadvise};
@@ -45,13 +47,19 @@ fn segment(cluster: &Cluster, id: u32, topic: &str) -> PathBuf {
     dir.join(format!("{topic}-0/00000000000000000000.log"))
 }
 
-/// Flips a bit of the second record, and drops the file from the page cache, as if the disk had done it.
 fn damage_second_record(segment: &Path) {
     let bytes = fs::read(segment).unwrap();
-    let position = bytes.windows(6).position(|part| part == b"second").unwrap();
+    flip_bit(
+        segment,
+        bytes.windows(6).position(|part| part == b"second").unwrap(),
+    );
+}
+
+/// Drops the file from the page cache afterwards, as if the disk had done it.
+fn flip_bit(segment: &Path, position: usize) {
+    let byte = fs::read(segment).unwrap()[position];
     let file = File::options().write(true).open(segment).unwrap();
-    file.write_all_at(&[bytes[position] ^ 1], position as u64)
-        .unwrap();
+    file.write_all_at(&[byte ^ 1], position as u64).unwrap();
     file.sync_all().unwrap();
     fadvise(&file, 0, None, Advice::DontNeed).unwrap();
 }
@@ -152,6 +160,42 @@ fn skipping_the_only_copy_of_a_batch_lets_consumers_read_the_rest() {
         ),
     );
     assert!(fs::read_to_string(audit_log).unwrap().contains("offsets=[1..2]"));
+}
+
+#[test]
+fn the_records_of_a_transaction_whose_marker_was_skipped_are_read_before_its_abort() -> Result<()> {
+    let builder = crate::console::fixture::unreplicated(brokers(1));
+    let mut cluster = builder.set("restart.lease.wait.ms", 0).start()?;
+    cluster.expect_in_logs("cannot repair a log");
+    create_with_values(&cluster, "orders", &[1]);
+    let mut client = Connection::open(&cluster.bootstrap())?;
+    let identity = wait::until("the producer ID", TIMEOUT, || {
+        client.find_transaction_coordinator("billing")?;
+        let (code, identity) = client.init_txn_producer(&TxnIdentity::named("billing"), 600_000)?;
+        ensure!(!code.is_error(), "{code}");
+        Ok(identity)
+    })?;
+    client.add_partition(&identity, ("orders", 0))?;
+    client.produce_txn(9, &identity, ("orders", 0), (0, &["paid"]))?;
+    client.end_txn(3, &identity, TxnResult::Commit)?;
+    wait_for_values(&cluster, "first\nsecond\nthird\npaid\n");
+    let file = segment(&cluster, 1, "orders");
+    flip_bit(&file, fs::read(&file)?.len() - 1);
+    run(&cluster, "log scrub").expect_exit(1, "no replica has an intact copy of the offsets 4 to 4");
+    run(&cluster, "loss skip orders-0 --execute").success();
+    wait_for_output(&cluster, "loss list", "orders-0");
+    // Without a snapshot, the start finds the open transactions in the batches.
+    cluster.terminate(broker(1))?;
+    fs::remove_file(file.with_file_name("00000000000000000005.snapshot"))?;
+    cluster.start_all()?;
+    let views = Views::open(&cluster)?;
+
+    let finding = views.agree_on("transaction-hanging")?;
+
+    assert_eq!(views.follow(&finding.step(0), "")?, "paid\n");
+    assert!(finding.step(1).gives_up_data);
+    views.follow(&finding.step(1), "")?;
+    views.cleared(&["transaction-hanging"])
 }
 
 #[test]

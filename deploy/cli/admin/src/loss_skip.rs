@@ -135,7 +135,7 @@ fn costs(repair: &ReplicaRepair) -> Vec<String> {
     };
     if !repair.unavailable.is_empty() {
         lines.push(format!(
-            "This also gives up any copy on {}.",
+            "This does without any copy on {}. A broker that returns with these records keeps them, and serves them while it leads.",
             repair.unavailable.join(" and ")
         ));
     }

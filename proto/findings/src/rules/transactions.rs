@@ -1,9 +1,11 @@
 //! The rules for transactions that block `read_committed` consumers.
 
+use text::shell::shell_operand;
+
 use crate::code::Code;
 use crate::filter::Filter;
 use crate::finding::Finding;
-use crate::snapshot::Snapshot;
+use crate::snapshot::{HangingTransaction, Snapshot};
 
 /// Most transactions last less than a second.
 const BLOCKING_AFTER_MS: i64 = 20_000;
@@ -21,17 +23,39 @@ pub fn hanging(snapshot: &Snapshot<'_>, _: &Filter<'_>) -> Vec<Finding> {
             .cause(format!(
                 "no coordinator knows this transaction of producer {}, so none will end it",
                 hanging.producer_id
-            ))
-            .step(format!(
+            ));
+        if may_have_lost_marker(snapshot, hanging) {
+            finding = finding
+                .cause("the partition has lost records, and the marker that committed it may be among them")
+                .step(format!(
+                    "read its records with `millrace consume {} --partition {} --offset {} --isolation read-uncommitted \
+                     --exit-at-end`, and write them again if its application has committed them",
+                    shell_operand(&hanging.topic),
+                    hanging.partition,
+                    hanging.start_offset
+                ))
+                .last_resort(
+                    format!("abort it with `{}`", hanging.abort_command),
+                    "the records of the transaction, which may have been committed",
+                );
+        } else {
+            finding = finding.step(format!(
                 "abort it with `{}`; its records were never committed",
                 hanging.abort_command
             ));
+        }
         if let Some(time_ms) = hanging.last_written_ms {
             finding = finding.since_ms(time_ms);
         }
         findings.push(finding);
     }
     findings
+}
+
+fn may_have_lost_marker(snapshot: &Snapshot<'_>, hanging: &HangingTransaction) -> bool {
+    let name = format!("{}-{}", hanging.topic, hanging.partition);
+    let mut losses = snapshot.reports.losses.iter();
+    losses.any(|loss| loss.name == name && loss.last_offset.is_none_or(|last| hanging.start_offset < last))
 }
 
 /// Finds the transactions that will end, but have been open for long.

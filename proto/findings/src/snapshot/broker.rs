@@ -240,7 +240,7 @@ impl StallView {
 }
 
 /// The events that lost or may have lost records of a partition, or metadata.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct LossView {
     /// TOPIC-NUMBER, or `metadata`.
     pub name: String,

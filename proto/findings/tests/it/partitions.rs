@@ -1,7 +1,9 @@
 //! The findings of partitions, with and without the metadata, and how a view selects them.
 
 use findings::explain::{self, Health};
-use findings::snapshot::{BalancerView, PartitionsView, UnhealthyPartition, UnmetGoalView};
+use findings::snapshot::{
+    BalancerView, HangingTransaction, LossView, PartitionsView, UnhealthyPartition, UnmetGoalView,
+};
 use findings::{Code, Cost, Filter, Finding, Focus, Snapshot, rules};
 
 use crate::fixture::{Cluster, add_topic, leaderless, on, with_isr};
@@ -189,4 +191,31 @@ pub fn blocked_balancer() -> BalancerView {
             needs_operator: true,
         }],
     }
+}
+
+/// Regression: the advice said that the records were never committed, although `loss skip` had given up the commit marker.
+#[test]
+fn aborting_a_hanging_transaction_is_a_last_resort_if_its_marker_may_be_lost() {
+    let costs_after_loss_up_to = |last_offset: i64| {
+        let mut cluster = Cluster::of_three();
+        cluster.reports.hanging_transactions = vec![HangingTransaction {
+            topic: "orders".to_owned(),
+            partition: 0,
+            producer_id: 7,
+            start_offset: 10,
+            last_written_ms: None,
+            abort_command: "millrace transaction abort".to_owned(),
+        }];
+        cluster.reports.losses = vec![LossView {
+            name: "orders-0".to_owned(),
+            last_offset: Some(last_offset),
+            ..LossView::default()
+        }];
+        let mut findings = cluster.current().into_iter();
+        let hanging = findings.find(|finding| finding.code == Code::TransactionHanging);
+        Vec::from_iter(hanging.unwrap().next.iter().map(|step| step.cost))
+    };
+
+    assert_eq!(costs_after_loss_up_to(9), [Cost::None]);
+    assert_eq!(costs_after_loss_up_to(11), [Cost::None, Cost::Data]);
 }
