@@ -13,8 +13,7 @@ use crate::segment::{LocatedHeader, ReadAhead, ScanError, none_if_corrupt};
 use crate::segment_checkpoint::Gap;
 
 impl LogLoader<'_> {
-    /// Compares the epochs with the batches on both sides of each change, and with the last batch. `stored` is the latest
-    /// epoch that the file had.
+    /// Compares the epochs with the first and the last batch of each. `stored` is the latest epoch that the file had.
     pub(super) fn confirm_epochs(&mut self, stored: Option<LeaderEpoch>) -> Result<EpochChange, LogFault> {
         // A log that was adopted from another cluster may really have later epochs.
         let current = self
@@ -44,14 +43,30 @@ impl LogLoader<'_> {
         Ok(EpochChange::Changed)
     }
 
+    /// Epochs never decrease, so the batches of an entry all agree with it if its first and its last do.
     fn first_disagreeing_batch(&self) -> Result<Option<BatchHeader>, LogFault> {
-        let starts = self.epochs.entries().iter().skip(1).map(|entry| entry.start);
-        let boundaries = starts.flat_map(|start| [start, start.next()]);
-        for offset in boundaries.chain([self.log_end]) {
-            if let Some(found) = self.last_batch_before(offset)?
-                && !self.agrees_with(&found.header)
-            {
-                return Ok(Some(found.header));
+        let entries = self.epochs.entries();
+        for (index, entry) in entries.iter().enumerate() {
+            let end = entries.get(index + 1).map_or(self.log_end, |next| next.start);
+            let ends = [self.first_batch_from(entry.start)?, self.last_batch_before(end)?];
+            let mut headers = ends.into_iter().flatten().map(|found| found.header);
+            if let Some(disagreeing) = headers.find(|header| !self.agrees_with(header)) {
+                return Ok(Some(disagreeing));
+            }
+        }
+        Ok(None)
+    }
+
+    /// In a compacted log, that batch may start at a later offset.
+    fn first_batch_from(&self, offset: Offset) -> Result<Option<LocatedHeader>, LogFault> {
+        let count = self.segments.partition_point(|segment| segment.base <= offset);
+        for segment in &self.segments[count.saturating_sub(1)..] {
+            let found = segment.first_batch_from(offset);
+            if segment.base < self.segments[self.segments.len() - 1].base {
+                segment.release();
+            }
+            if !matches!(found, Ok(None)) {
+                return none_if_corrupt(found);
             }
         }
         Ok(None)

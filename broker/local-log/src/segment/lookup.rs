@@ -90,6 +90,14 @@ impl Segment {
         Ok(if is_confirmed { offset } else { self.base })
     }
 
+    /// Returns the first batch that ends at or after `offset`.
+    pub(crate) fn first_batch_from(&self, offset: Offset) -> Result<Option<LocatedHeader>, ScanError> {
+        let Some(found) = self.find(offset, self.size())? else {
+            return Ok(None);
+        };
+        self.scan(found.position, self.size(), ReadAhead::Small)?.peek()
+    }
+
     /// Returns the last batch that starts below `offset`.
     pub(crate) fn last_batch_before(&self, offset: Offset) -> Result<Option<LocatedHeader>, ScanError> {
         let (mut scanner, mut expected) = self.scan_towards(Offset(offset.0 - 1), self.size())?;
