@@ -74,7 +74,7 @@ impl LogLoader<'_> {
                 });
             }
             let file = segment.log.get()?;
-            self.keep_unless_torn(&*file, *position, sizes.log.into())?;
+            self.keep_unless_torn(&segment, &*file, *position, sizes.log)?;
             file.set_len(*position)
                 .map_err(LogFault::io("truncate", segment.log.path()))?;
         }
@@ -90,13 +90,21 @@ impl LogLoader<'_> {
     }
 
     /// Copies the rest of a segment from the damage on, unless it is a single batch that a crash has left incomplete.
-    fn keep_unless_torn(&mut self, file: &dyn File, position: u64, end: u64) -> Result<(), LogFault> {
-        let size_bytes = end - position;
+    fn keep_unless_torn(
+        &mut self,
+        segment: &Segment,
+        file: &dyn File,
+        position: u64,
+        end: u32,
+    ) -> Result<(), LogFault> {
+        let size_bytes = u64::from(end) - position;
         let mut header = [0; HEADER_SIZE];
         let is_torn = file.read_exact_at(&mut header, position).is_err()
             || header == [0; HEADER_SIZE]
             || BatchHeader::parse(&header).is_ok_and(|header| size_bytes <= header.size() as u64);
-        if is_torn {
+        // A batch with a valid checksum was written whole, whatever is wrong with its offsets or its leader epoch.
+        let mut scanner = segment.scan(position as u32, end, ReadAhead::Small)?;
+        if is_torn && scanner.next_intact_batch().is_err() {
             return Ok(());
         }
         let path = TruncatedFile::path_for(self.dir, self.log_end, self.now);

@@ -8,11 +8,11 @@ use bytes::Bytes;
 use host::{Disk, DiskOp, OpenMode, OsDisk, SimDisk};
 use ids::{LeaderEpoch, Offset};
 use local_log::{
-    AbortedTransaction, AppendOrigin, EmptyTail, FirstBatch, LeaderAppendParams, Log, LogConfig, OpenOptions,
-    ReadView, RepairScope, RepairStart, SegmentRewrite,
+    AbortedTransaction, AppendOrigin, CleanupPolicy, EmptyTail, FirstBatch, LeaderAppendParams, Log,
+    LogConfig, OpenOptions, ReadView, RepairScope, RepairStart, SegmentRewrite,
 };
 use proptest::prelude::*;
-use wire::batch::{Batch, Batches};
+use wire::batch::{Batch, Batches, set_base_offset, set_leader_epoch};
 
 use crate::support::failing_disk::FailingDisk;
 use crate::support::*;
@@ -576,8 +576,12 @@ fn recovery_trusts_no_batch_whose_leader_epoch_has_risen() {
                 ..unclean_options(0)
             };
 
-            let (log, _) = reopen(&disk, config(), options);
+            let (log, report) = reopen(&disk, config(), options);
 
+            let kept = format!("{:020}-", log.log_end().0);
+            let mut copies = report.truncated_files.iter();
+            let is_kept = copies.any(|path| path.to_string_lossy().contains(&kept));
+            assert_eq!(is_kept, report.truncated_tail.is_some());
             let trusted_end = log.gaps().first().map_or(log.log_end(), |gap| gap.offsets.start);
             assert_eq!(trusted_end, Offset(batch.header.base_offset));
             position += batch.bytes.len();
@@ -599,4 +603,31 @@ fn a_scan_reads_the_new_file_of_a_segment_whose_rename_has_failed() {
     assert_eq!(log.view().repair_targets(), []);
 
     assert_eq!(scrub(&log.view()), 0);
+}
+
+/// Regression: no batch was at the offset at which a damaged entry started its epoch. A repair then gave intact batches that epoch.
+#[test]
+fn no_bit_of_the_epoch_checkpoint_of_a_compacted_log_makes_its_batches_seem_damaged() {
+    let compacted = || LogConfig {
+        cleanup: CleanupPolicy::Compact,
+        ..LogConfig::default()
+    };
+    let checkpoint = dir().join("leader-epoch-checkpoint");
+    for (at, bit) in (0..18).flat_map(|at| (0..4).map(move |bit| (at, bit))) {
+        let (disk, mut log) = new_log(compacted());
+        for (offset, epoch) in [(0, 2), (31, 3), (47, 3), (55, 3), (66, 7), (70, 7)] {
+            let mut batch = values(1).bytes.to_vec();
+            set_base_offset(&mut batch, offset);
+            set_leader_epoch(&mut batch, epoch);
+            log.append_as_follower(&batch.into(), LeaderEpoch(7), NOW)
+                .unwrap();
+        }
+        sync(&mut log);
+        drop(log);
+        apply(&disk, &checkpoint, at, Damage::Flip(bit));
+
+        let (log, _) = reopen(&disk, compacted(), unclean_options(71));
+
+        assert_eq!(scrub(&log.view()), 0, "bit {bit} of byte {at}");
+    }
 }
