@@ -114,6 +114,11 @@ impl LazyFile {
         })
     }
 
+    /// Records that the rename is done.
+    pub(crate) fn confirm_name(&self) {
+        self.awaits_name.store(false, Ordering::Release);
+    }
+
     /// Prevents further opens, because another file is about to take this name. Existing handles stay valid.
     pub(crate) fn retire(&self) {
         *lock(&self.is_retired) = true;
@@ -206,7 +211,6 @@ impl LazyFile {
 
     /// Drops the cached handle. The file closes when its last user drops it.
     pub(crate) fn release(&self) {
-        self.awaits_name.store(false, Ordering::Release);
         // Closing may wait for the disk, so it happens after the lock is released.
         let file = lock(&self.handle).take();
         drop(file);

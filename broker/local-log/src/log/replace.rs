@@ -161,6 +161,9 @@ impl Log {
     /// Performs the pending renames. Call it before any other operation on older segments and before releasing their
     /// handles, because they cannot be reopened until then.
     pub(super) fn apply_pending_renames(&mut self) -> Result<(), LogFault> {
+        if self.pending_renames.is_empty() {
+            return Ok(());
+        }
         while let Some(PendingRename { from, to }) = self.pending_renames.front() {
             self.unsynced.dir_state = DirState::Changed;
             match self.host.disk.rename(from, to) {
@@ -171,6 +174,9 @@ impl Log {
             self.pending_renames.pop_front();
         }
         self.pending_renames.shrink_to_fit();
+        self.segments
+            .iter()
+            .for_each(|segment| segment.log.confirm_name());
         Ok(())
     }
 }

@@ -107,6 +107,9 @@ impl LocalPartition {
             Ok(RepairStart::NeedsSync) => self.sync_in_background(shared),
             Ok(RepairStart::Started(job)) if self.may_regain_deleted_records(shared, job.offsets()) => {
                 shared.dirs.request_checkpoint();
+                if shared.dirs.full_dirs().contains(&shared.dirs.id(self.dir)) {
+                    return Err("its disk is full".to_owned());
+                }
                 return Ok(RepairStart::NeedsSync);
             }
             Ok(_) => {}
