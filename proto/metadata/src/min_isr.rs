@@ -41,6 +41,10 @@ pub fn highest_in_force(image: &Image, topic: &Topic, state: &Partition) -> usiz
 /// been raised since they were committed.
 #[must_use]
 pub fn exceeds_any_complete_replicas(image: &Image) -> bool {
+    // Without the ELR, every replica that is down looks like that.
+    if image.feature_level(ELIGIBLE_LEADER_REPLICAS) == 0 {
+        return false;
+    }
     let mut partitions = image.partitions().filter(|(id, _)| !image.is_diskless(id.topic));
     partitions.any(|(id, state)| {
         let is_complete =

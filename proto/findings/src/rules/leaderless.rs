@@ -232,6 +232,11 @@ fn add_causes(finding: &mut Finding, metadata: Metadata<'_>, id: PartitionId, st
                 .iter()
                 .map(|broker| Fact::new(describe_report(*broker, reported))),
         );
+        if (metadata.image.rollback.last).is_some_and(|last| last.min_isr_changed) {
+            finding.causes.push(Fact::new(
+                "all replicas are needed, because fewer than min.insync.replicas may have a committed record",
+            ));
+        }
         return;
     }
     finding.causes.push(sets);
