@@ -164,7 +164,8 @@ impl LogLoader<'_> {
                 ));
             }
             newest_epoch = newest_epoch.max(header.partition_leader_epoch);
-            self.assign_epoch(header.partition_leader_epoch, header.base_offset);
+            let epoch_start = self.config.epoch_start(expected, Offset(header.base_offset));
+            self.assign_epoch(header.partition_leader_epoch, epoch_start.0);
             segment.index_batch(
                 header,
                 pos as u32,
