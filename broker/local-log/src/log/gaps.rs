@@ -32,6 +32,17 @@ impl Log {
         self.gaps.as_deref().unwrap_or_default()
     }
 
+    /// Returns the recovery point, or the start of a gap that the next start would find only by checking the active segment.
+    pub fn recovery_point_to_checkpoint(&self) -> Offset {
+        let starts = self
+            .gaps()
+            .iter()
+            .filter(|gap| !gap.is_certain)
+            .map(|gap| gap.offsets.start);
+        let in_active_segment = starts.filter(|start| self.active_segment().base <= *start);
+        in_active_segment.fold(self.recovery_point, Offset::min)
+    }
+
     /// Returns the first offset of a gap that neither the object store nor a log that ends at `other_end` can replace.
     /// Returns `None` if there is none, or if the end of the remote log is not known.
     pub fn first_irreplaceable_offset(&self, other_end: Offset) -> Option<Offset> {

@@ -631,3 +631,23 @@ fn no_bit_of_the_epoch_checkpoint_of_a_compacted_log_makes_its_batches_seem_dama
         assert_eq!(scrub(&log.view()), 0, "bit {bit} of byte {at}");
     }
 }
+
+/// Regression: the next start trusted the batch, and a truncation then left a hole in the log.
+#[test]
+fn a_graceful_restart_does_not_confirm_a_last_batch_whose_base_offset_has_risen() {
+    let (disk, mut log) = new_log(config());
+    append(&mut log, &values(1));
+    drop(log);
+    apply(&disk, &segment_path(&disk, 0), 6, Damage::Flip(3));
+    let (mut log, _) = reopen(&disk, config(), unclean_options(0));
+    sync(&mut log);
+    let options = OpenOptions {
+        closed_end: Some(log.recovery_point_to_checkpoint()),
+        ..clean_options()
+    };
+    drop(log);
+
+    let (log, _) = reopen(&disk, config(), options);
+
+    assert_eq!(log.gaps()[0].offsets, Offset(0)..Offset(2048));
+}

@@ -128,7 +128,7 @@ impl LocalPartition {
         if let Err(fault) = self.make_durable(shared) {
             return self.on_sync_failed(shared, &fault);
         }
-        let point = self.log.recovery_point();
+        let point = self.log.recovery_point_to_checkpoint();
         self.checkpointed_point = self.checkpointed_point.max(point);
         if let Err(fault) = shared
             .dirs
@@ -291,7 +291,7 @@ impl LocalPartition {
         Some(CheckpointOffsets {
             partition: self.handle.name.clone(),
             dir: self.dir,
-            recovery_point: self.log.recovery_point(),
+            recovery_point: self.log.recovery_point_to_checkpoint(),
             log_start: self.log.log_start(),
             high_watermark,
             committed_epoch: (ids::Offset::ZERO < high_watermark).then_some(CommittedEpoch {
