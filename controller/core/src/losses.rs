@@ -75,7 +75,7 @@ fn report_event(broker: BrokerId, id: PartitionId, report: &LossReport) -> LossE
             format!("broker {broker} has restarted without committed records, and the leader lacks them too")
         }
         LossEvidence::Damage => {
-            format!("committed records are damaged on broker {broker}, and no other replica has them")
+            format!("records are damaged on broker {broker}, and no other replica has them")
         }
         LossEvidence::Truncation => {
             format!("broker {broker} has truncated committed records, because the leader lacks them")

@@ -494,6 +494,9 @@ impl World {
             Observation::UncleanElection(election) => self.track_election(election),
             Observation::Tiering(event) => self.track_tiering(event),
             Observation::Appended { .. } => self.appended_at = self.now,
+            Observation::CommittedBatches {
+                partition, batches, ..
+            } => self.track_committed(*partition, batches),
             Observation::CommittedKeyed { partition, .. } => {
                 self.compacted.insert(*partition);
             }
@@ -529,6 +532,7 @@ impl World {
         self.track_recopies(&before, image);
         self.track_pointers(&before, image);
         self.track_diskless(&before, image);
+        self.end_run_if_uncopied_batch_is_lost(image);
         if before
             .topics
             .keys()

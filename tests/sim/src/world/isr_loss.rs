@@ -78,12 +78,17 @@ impl World {
             return;
         }
         for (id, change) in Delta::between(before, after).partitions {
-            if let Some(was) = change
-                .before
-                .filter(|was| change.after.was_elected_uncleanly(was))
-            {
+            let Some(was) = change.before else {
+                continue;
+            };
+            let has_only_added_members =
+                !was.isr.is_empty() && was.isr.iter().all(|id| was.adding_replicas.contains(id));
+            if change.after.was_elected_uncleanly(&was) {
                 self.track_starting_replicas(id, &was.replicas, before);
                 self.accept_data_loss(id, Some(Partition::clone(&was)));
+            } else if has_only_added_members && was.isr.iter().all(|id| !change.after.replicas.contains(id)) {
+                // Only unclean elections allow this cancellation, and a rollback may precede the election.
+                self.accept_data_loss(id, None);
             }
         }
     }

@@ -87,12 +87,14 @@ impl World {
             None => self.may_lose_disk(broker),
             // Every election is deferred, so no replica is needed as the last complete one. The older metadata does not show
             // whether an earlier empty disk has been filled, and a broker with an empty disk cannot reveal a restored volume.
+            // Nor can it report the epochs of an earlier recovery, which the clock passes only after more time than a run has.
             Some(_) => {
                 let is_unreached = |mark| self.coverage.count(mark) == 0;
                 self.lost_data.is_empty()
                     && self.min_isr > 1
                     && is_unreached(Mark::DiskWiped)
                     && is_unreached(Mark::VolumeRestored)
+                    && self.coverage.count(Mark::QuorumRecovered) == 1
             }
         };
         if !is_allowed || !self.crash(NodeId::Broker(broker), fault.duration) {

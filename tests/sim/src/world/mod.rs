@@ -186,6 +186,8 @@ pub struct World {
     /// Brokers whose disk has damaged a segment, until they are whole and back in every ISR.
     corrupted: BTreeSet<i32>,
     segment_files: BTreeMap<i32, SegmentFiles>,
+    /// The offset after the last batch that any replica has had below its high watermark.
+    committed_ends: BTreeMap<PartitionId, ids::Offset>,
     pending_rot: BTreeMap<i32, pending_damage::PendingRot>,
     pending_crashes: BTreeMap<i32, pending_damage::PendingCrash>,
     /// The brokers that start with a damaged file next time.
@@ -261,6 +263,7 @@ impl World {
             restarted: BTreeMap::new(),
             corrupted: BTreeSet::new(),
             segment_files: BTreeMap::new(),
+            committed_ends: BTreeMap::new(),
             pending_rot: BTreeMap::new(),
             pending_crashes: BTreeMap::new(),
             pending_damage: BTreeMap::new(),

@@ -9,12 +9,14 @@ use std::time::Duration;
 use host::{Disk, SimDisk};
 use ids::{BrokerId, Offset, PartitionId, ProducerId};
 use local_log::Log;
+use metadata::image::Image;
+use metadata::loss::{Loss, LossScope};
 use wire::batch::{Batch, EndTxnMarker};
 
 use super::pending_damage::PendingCrash;
 use super::{World, WorldEvent};
 use crate::coverage::Mark;
-use crate::observation::Observation;
+use crate::observation::{Observation, StoredBatch};
 use crate::plan::Fault;
 use crate::rng::Rng;
 use crate::segment_files::offsets_of;
@@ -57,6 +59,32 @@ impl World {
         self.observe(&Observation::DamageGone {
             broker: BrokerId(broker),
         });
+    }
+
+    pub(super) fn track_committed(&mut self, partition: PartitionId, batches: &[StoredBatch]) {
+        if let Some(batch) = batches.last() {
+            let end = self.committed_ends.entry(partition).or_default();
+            *end = batch.last.next().max(*end);
+        }
+    }
+
+    /// A leader's disk may damage a batch that no follower has yet. Only an operator can give that up.
+    pub(super) fn end_run_if_uncopied_batch_is_lost(&mut self, image: &Image) {
+        let is_uncopied = |(scope, loss): (&LossScope, &Loss)| {
+            let (LossScope::Partition(partition), Some(offsets)) = (scope, &loss.offsets) else {
+                return false;
+            };
+            let committed_end = self.committed_ends.get(partition).copied().unwrap_or_default();
+            let leader = image.partition(*partition).and_then(|state| state.leader);
+            committed_end.0 <= offsets.start
+                && leader.is_some_and(|leader| self.corrupted.contains(&leader.0))
+        };
+        if image.losses.iter().any(is_uncopied) {
+            self.log_trace(
+                "the run ends, because the only copy of an uncommitted batch is damaged".to_owned(),
+            );
+            self.done = true;
+        }
     }
 
     /// Damages a replica. Its broker crashes at a write, sync or rename of the repair, or soon after it.
