@@ -316,6 +316,7 @@ fn a_diskless_partition_is_loaded_from_the_store_again() {
 #[cfg(feature = "nightly")]
 pub fn follower_waits_for_the_upgrade_of_its_leader(release: &Path) -> anyhow::Result<String> {
     let mut cluster = with_records(brokers(2).binaries(release.to_owned()), &[1, 2], "1");
+    cluster.expect_in_logs("cannot repair a log");
     let written = stored(&log_dir(&cluster, 1));
     let upgrade = |cluster: &mut Cluster, id| {
         ensure!(cluster.terminate(id)?.success(), "node {id} has failed to stop");
