@@ -204,16 +204,6 @@ pub struct LogConfig {
 }
 
 impl LogConfig {
-    /// Returns the offset at which a leader epoch starts whose first batch is at `base`. A mirror's leader may have left a gap before
-    /// it. A gap that compaction has left may be in the earlier epoch.
-    pub(crate) fn epoch_start(&self, previous_end: Offset, base: Offset) -> Offset {
-        if self.cleanup.compacts() {
-            base
-        } else {
-            previous_end
-        }
-    }
-
     /// Returns where the log's records are stored.
     pub fn storage_mode(&self) -> StorageMode {
         self.remote

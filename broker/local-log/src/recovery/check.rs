@@ -164,8 +164,7 @@ impl LogLoader<'_> {
                 ));
             }
             newest_epoch = newest_epoch.max(header.partition_leader_epoch);
-            let epoch_start = self.config.epoch_start(expected, Offset(header.base_offset));
-            self.assign_epoch(header.partition_leader_epoch, epoch_start.0);
+            self.assign_epoch(header.partition_leader_epoch, header.base_offset);
             segment.index_batch(
                 header,
                 pos as u32,

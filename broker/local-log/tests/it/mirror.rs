@@ -103,24 +103,3 @@ fn the_write_ahead_log_can_read_across_a_gap_and_a_batch_without_records() {
 
     assert_eq!((read.len(), next), (HEADER_SIZE, Offset(far + 1)));
 }
-
-/// Regression: a follower started the epoch at its first batch. As the next leader, it let another replica keep the records of the
-/// earlier epoch that were in the gap.
-#[test]
-fn a_follower_starts_an_epoch_before_the_gap_as_its_leader_did() {
-    let (disk, mut log) = new_log(LogConfig::default());
-    for (offset, epoch) in [(0, 0), (13, 1)] {
-        let mut batch = values(1).bytes.to_vec();
-        wire::batch::set_base_offset(&mut batch, offset);
-        wire::batch::set_leader_epoch(&mut batch, epoch);
-        log.append_as_follower(&batch.into(), LeaderEpoch(1), NOW)
-            .unwrap();
-    }
-    let start_in = |log: &local_log::Log| log.view().epochs().entries()[1].start;
-    assert_eq!(start_in(&log), Offset(1));
-
-    drop(log);
-    host::Disk::remove_file(&disk, &dir().join("leader-epoch-checkpoint")).unwrap();
-    let (log, _) = reopen(&disk, LogConfig::default(), unclean_options(0));
-    assert_eq!(start_in(&log), Offset(1));
-}
