@@ -26,6 +26,7 @@ use metadata::image::Image;
 use metadata::record::Record;
 use metadata::replay::ReplayOutcome;
 use metadata::snapshot::{SnapshotHeader, snapshot_records};
+use net::SuperUsers;
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::MissedTickBehavior;
@@ -64,6 +65,7 @@ pub struct DriverTask {
     /// The newest acknowledgement passed to the driver.
     last_acknowledged: Option<Moment>,
     overridden_keys: OverriddenKeys,
+    super_users: SuperUsers,
 }
 
 /// The shared state that the driver task updates.
@@ -81,6 +83,8 @@ pub struct DriverOutputs {
     /// The nodes that wait for a restart lease.
     pub lease_waiters: Arc<Mutex<Vec<LeaseDenial>>>,
     pub balancer: Arc<Mutex<Option<Arc<BalancerStatus>>>>,
+    /// The task only reads these.
+    pub super_users: SuperUsers,
 }
 
 impl DriverTask {
@@ -103,6 +107,7 @@ impl DriverTask {
             suspected_brokers: outputs.suspected_brokers,
             lease_waiters: outputs.lease_waiters,
             balancer: outputs.balancer,
+            super_users: outputs.super_users,
             balancer_rounds: FuturesUnordered::new(),
             reply_senders: HashMap::new(),
             next_command: 0,
@@ -132,6 +137,7 @@ impl DriverTask {
                     // queued.
                     self.drain(&mut committed, &mut inputs).await;
                     self.poll_quorum_status().await;
+                    self.driver.set_super_users(self.super_users.principals());
                     self.step(Event::Tick).await;
                     *self.suspected_brokers.lock() = self.driver.suspected_brokers(self.clock.now());
                     let waiters = self.driver.liveness().restarts.waiters(self.clock.now());

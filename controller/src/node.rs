@@ -7,6 +7,7 @@ use std::fmt;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,7 +18,8 @@ use controller_core::driver::event::LogPosition;
 use controller_core::settings::Settings;
 use host::{Clock, Disk, Entropy};
 use metadata::image::Image;
-use net::{Listener, NodeSecurity};
+use net::{Listener, NodeSecurity, SuperUsers};
+use observe::service;
 use parking_lot::Mutex;
 use tls::Tls;
 use tokio::sync::{mpsc, watch};
@@ -117,6 +119,7 @@ pub struct Platform {
 
 /// A running controller.
 pub struct ControllerServer {
+    pub(crate) super_users: SuperUsers,
     quorum: Arc<RaftNode>,
     inbox: CommandQueue,
     restore: Arc<RestoreTarget>,
@@ -158,8 +161,9 @@ impl ControllerServer {
         let initial =
             InitialCredentials::from_config(&settings.initial_credentials, platform.entropy.as_ref());
         let credentials = NodeCredentials::new(initial.clone(), settings, platform.entropy.as_ref());
-        let security =
-            Security::open(settings, &credentials, &net::fetcher()).map_err(StartError::Security)?;
+        let super_users = SuperUsers::new(&config);
+        let security = Security::open(settings, &super_users, &credentials, &net::fetcher())
+            .map_err(StartError::Security)?;
         observe::register_certificates(&watch.metrics.metrics, security.tls_configs.clone());
         let dial = quorum::network_dialer(security.outbound.clone());
         let listeners = bind(settings)?;
@@ -177,6 +181,7 @@ impl ControllerServer {
                      controllers have a leader"
                 );
                 watch.health.awaiting_recovery(&reason);
+                service::report_started("controller", slice::from_ref(&settings.metadata_dir));
                 // Close the listeners, so that callers fail fast meanwhile.
                 drop(listeners);
                 recovery.wait_for_peer_quorum(&reason).await.map_err(open_error)?;
@@ -208,6 +213,7 @@ impl ControllerServer {
             external_address: elsewhere,
             monitoring: watch,
             security,
+            super_users,
             initial_credentials: initial,
             credentials,
         }
@@ -382,6 +388,7 @@ struct Components<'a> {
     external_address: Option<String>,
     monitoring: Monitoring,
     security: Security,
+    super_users: SuperUsers,
     initial_credentials: InitialCredentials,
     /// The credentials that nodes authenticate with.
     credentials: Arc<NodeCredentials>,
@@ -411,6 +418,7 @@ impl Components<'_> {
             active,
             quarantine: context.quarantine.clone(),
             metrics: self.monitoring.metrics.clone(),
+            super_users: self.super_users.clone(),
         };
         let mut tasks = self.spawn_background_tasks();
         tasks.extend(self.monitoring.endpoint.take());
@@ -437,6 +445,7 @@ impl Components<'_> {
             inbox,
             restore,
             audit: context.audit.clone(),
+            super_users: context.super_users.clone(),
             restart_lease: RestartLeaseClient::start(context),
             addresses,
             stopping,
@@ -470,6 +479,7 @@ impl Components<'_> {
             static_min_isr: self.config.min_isr(),
             progress_interval: settings::progress_interval(self.settings),
             config: self.config.clone(),
+            super_users: self.super_users.clone(),
             last_backup: apis::LastBackup::open(self.platform.disk.clone(), &self.settings.metadata_dir),
             tls_configs: self.security.tls_configs.clone(),
             security: self.security.health(),
@@ -494,7 +504,7 @@ impl Components<'_> {
 
     /// Pairs each listener with its security settings.
     fn acceptors(&self, listeners: Vec<Listener>) -> Vec<ControllerAcceptor> {
-        let kafka = Arc::new(KafkaSettings::new(self.settings, self.config.clone()));
+        let kafka = Arc::new(KafkaSettings::new(self.super_users.clone()));
         let configured = self.settings.listeners.iter().zip(&self.security.listeners);
         let acceptor =
             |(listener, (configured, nodes)): (Listener, (&ControllerListener, &Option<NodeSecurity>))| {
@@ -599,5 +609,27 @@ async fn serve(
         .await;
     if let Err(fault) = served {
         tracing::error!(%fault, "a listener failed");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression: after an upgrade was finalised, a controller of the older release advised discarding its log.
+    #[test]
+    fn a_snapshot_of_a_newer_release_is_not_called_damaged() {
+        let mut snapshot = crate::driver::snapshot_from_image(&Image::default());
+        let name = "millrace.version".to_owned();
+        snapshot
+            .records
+            .push(metadata::record::Record::FeatureLevelSet { name, level: 999 }.encode());
+
+        let error = RecoveryError::from(initial_image(Some((1, snapshot))).unwrap_err()).to_string();
+
+        assert!(
+            error.starts_with("is intact") && error.contains("a newer release"),
+            "{error}"
+        );
     }
 }

@@ -1,11 +1,12 @@
 //! Runs a controller process from its configuration until it exits.
 
+use std::slice;
 use std::sync::Arc;
 use std::time::Duration;
 
-use config::{ConfigError, ControllerSettings, NodeConfig, keys};
+use config::{ConfigError, ControllerSettings, NodeConfig, ReadConfig, keys};
 use host::{Clock, ExitReason, OsClock, OsDisk, OsEntropy};
-use observe::Signals;
+use observe::{Signals, service};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::node::{ControllerServer, Platform};
@@ -15,7 +16,7 @@ use crate::node::{ControllerServer, Platform};
 const IDLE_THREAD_TIMEOUT: Duration = Duration::from_millis(150);
 
 /// Runs a controller until it receives a stop signal.
-pub fn run(config: NodeConfig) -> ExitReason {
+pub fn run(config: NodeConfig, read_config: ReadConfig) -> ExitReason {
     let lines = |errors: Vec<ConfigError>| errors.iter().map(ToString::to_string).collect();
     let settings = match ControllerSettings::from_config(&config) {
         Ok(settings) => settings,
@@ -34,8 +35,11 @@ pub fn run(config: NodeConfig) -> ExitReason {
     for warning in config::startup_warnings(&config) {
         tracing::warn!("{warning}");
     }
+    if let Err(problem) = service::check_data_dirs("controller", slice::from_ref(&settings.metadata_dir)) {
+        return ExitReason::StartupFailed(vec![problem]);
+    }
     match build_runtime() {
-        Ok(runtime) => runtime.block_on(run_until_stopped(&settings, Arc::new(config))),
+        Ok(runtime) => runtime.block_on(run_until_stopped(&settings, Arc::new(config), read_config)),
         Err(fault) => ExitReason::Failed(format!("cannot start the async runtime: {fault}")),
     }
 }
@@ -48,7 +52,11 @@ fn build_runtime() -> std::io::Result<Runtime> {
         .build()
 }
 
-async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig>) -> ExitReason {
+async fn run_until_stopped(
+    settings: &ControllerSettings,
+    config: Arc<NodeConfig>,
+    read_config: ReadConfig,
+) -> ExitReason {
     let clock = Arc::new(OsClock::new());
     let start = clock.now();
     let platform = Platform {
@@ -56,8 +64,8 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
         clock: clock.clone(),
         entropy: Arc::new(OsEntropy),
     };
-    let mut signals = match Signals::install() {
-        Ok(signals) => signals,
+    let (mut signals, reloads) = match Signals::install_with_reload() {
+        Ok(installed) => installed,
         Err(error) => return ExitReason::Failed(format!("cannot install signal handlers: {error}")),
     };
     let lease_wait = config.millis(keys::RESTART_LEASE_WAIT_MS);
@@ -70,6 +78,8 @@ async fn run_until_stopped(settings: &ControllerSettings, config: Arc<NodeConfig
         Ok(node) => node,
         Err(error) => return ExitReason::StartupFailed(vec![error.to_string()]),
     };
+    task::spawn(node.super_users.clone().reload_on(reloads, read_config));
+    service::report_started("controller", slice::from_ref(&settings.metadata_dir));
     let start_ms = clock.now().since(start).as_millis();
     tracing::info!(id = %settings.node_id, addresses = ?node.addresses(), start_ms, "ready");
     let seeded = node.wait_for_seed();

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use config::{ClientAuth, ControllerListener, ControllerSettings, TlsSettings};
-use net::{NodeSecurity, SecurityHealth};
+use net::{NodeSecurity, SecurityHealth, SuperUsers};
 use sasl::{FetchFn, SaslServer};
 use tls::{Tls, TlsError};
 
@@ -29,13 +29,14 @@ impl Security {
     /// A message that names the configuration key to fix.
     pub fn open(
         settings: &ControllerSettings,
+        super_users: &SuperUsers,
         users: &Arc<NodeCredentials>,
         fetch: &FetchFn,
     ) -> Result<Security, String> {
         let mut cache = TlsCache::default();
         let mut listeners = Vec::new();
         for listener in &settings.listeners {
-            listeners.push(cache.listener(listener, settings, users, fetch)?);
+            listeners.push(cache.listener(listener, settings, super_users, users, fetch)?);
         }
         listeners
             .iter()
@@ -51,7 +52,7 @@ impl Security {
                 };
                 let tls = cache.tls(tls.as_ref(), client_auth)?;
                 Some(with_sasl_client(
-                    NodeSecurity::new(tls, &settings.super_users),
+                    NodeSecurity::new(tls, super_users),
                     settings,
                     fetch,
                 ))
@@ -92,6 +93,7 @@ impl TlsCache {
         &mut self,
         listener: &ControllerListener,
         settings: &ControllerSettings,
+        super_users: &SuperUsers,
         users: &Arc<NodeCredentials>,
         fetch: &FetchFn,
     ) -> Result<Option<NodeSecurity>, String> {
@@ -102,11 +104,11 @@ impl TlsCache {
         let Some(sasl) = &listener.sasl else {
             // Without SASL, callers must present a certificate.
             let tls = self.tls(listener.tls.as_ref(), ClientAuth::Required)?;
-            return Ok(tls.map(|tls| NodeSecurity::new(Some(tls), &settings.super_users)));
+            return Ok(tls.map(|tls| NodeSecurity::new(Some(tls), super_users)));
         };
         let tls = self.tls(listener.tls.as_ref(), client_auth)?;
         let server = SaslServer::open(sasl, users.clone(), fetch).map_err(|error| error.to_string())?;
-        let node_security = with_sasl_client(NodeSecurity::new(tls, &settings.super_users), settings, fetch);
+        let node_security = with_sasl_client(NodeSecurity::new(tls, super_users), settings, fetch);
         Ok(Some(node_security.with_sasl_server(server)))
     }
 

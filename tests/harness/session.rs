@@ -120,6 +120,14 @@ impl RunningCommand {
         text
     }
 
+    /// Sends SIGINT, as Ctrl-C does.
+    pub fn interrupt(&self) {
+        let status = Command::new("kill")
+            .args(["-INT", &self.child.id().to_string()])
+            .status();
+        assert!(status.unwrap().success());
+    }
+
     /// Closes stdin and waits for the exit.
     pub fn finish(&mut self) -> CommandOutput {
         drop(self.child.stdin.take());

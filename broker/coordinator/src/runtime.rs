@@ -17,7 +17,7 @@ use coordinator_core::{
     CoordinatorContext, CoordinatorType, CoordinatorUnavailable, Effect, Reply, Request, WriteEntry,
 };
 use coordinator_shard::{BatchLimit, Now, ReplyId, WriteError, WriteId, WriteOutcome};
-use groups_core::{ExpiredOffsets, GroupNotice, GroupType};
+use groups_core::{EventKind, ExpiredOffsets, GroupId, GroupNotice};
 use ids::{Offset, TopicId};
 use local_log::AppendOrigin;
 use share_groups_core::PruneStep;
@@ -183,6 +183,9 @@ impl CoordinatorRuntime {
                     group_deleted: with_group,
                 }) => {
                     self.metrics.groups.offset_expirations.inc_by(offsets as u64);
+                    if with_group {
+                        self.metrics.groups.history.lock().forget(group.as_str());
+                    }
                     info!(
                         group = group.as_str(),
                         offsets, with_group, "committed offsets expired and were deleted"
@@ -202,7 +205,7 @@ impl CoordinatorRuntime {
                     before: self.prune_offset.0,
                     reply: oneshot::channel().0,
                 }),
-                Effect::GroupNotice(group, notice) => self.record_group_notice(group.as_str(), notice),
+                Effect::GroupNotice(group, notice) => self.record_group_notice(&group, notice),
                 Effect::Notice(notice) => self.record_notice(notice),
             }
         }
@@ -215,22 +218,18 @@ impl CoordinatorRuntime {
         }
     }
 
-    fn record_group_notice(&self, group: &str, notice: GroupNotice) {
+    fn record_group_notice(&self, id: &GroupId, notice: GroupNotice) {
         let metrics = &self.metrics.groups;
+        let group = id.as_str();
         match notice {
-            GroupNotice::Rebalanced(GroupType::Classic) => metrics.classic_rebalances.inc(),
-            GroupNotice::Rebalanced(GroupType::Consumer) => metrics.consumer_rebalances.inc(),
-            GroupNotice::Rebalanced(GroupType::Share) => metrics.share_rebalances.inc(),
-            GroupNotice::Rebalanced(GroupType::Streams) => metrics.streams_rebalances.inc(),
+            GroupNotice::Event(group_type, event) => {
+                if event.kind == EventKind::Rebalanced {
+                    metrics.rebalances(group_type).inc();
+                }
+                metrics.history.record(id, *event);
+            }
             GroupNotice::OffsetsCommitted(count) => metrics.offset_commits.inc_by(count as u64),
             GroupNotice::Migrated(to) => info!(group, "the group now has the type {}", to.name()),
-            GroupNotice::MemberFenced(member, reason) => {
-                info!(
-                    group,
-                    member = member.as_str(),
-                    "removed a member from its group, because {reason}"
-                );
-            }
             GroupNotice::StatePartitionsTooLarge => warn!(
                 group,
                 "the share group cannot store its list of partitions; raise max.message.bytes of __consumer_offsets"

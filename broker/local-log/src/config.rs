@@ -192,6 +192,8 @@ pub struct LogConfig {
     pub retention_ms: Option<u64>,
     /// `retention.bytes`; `None` is no limit.
     pub retention_bytes: Option<u64>,
+    /// True if a mirror writes to the log, or did until its promotion.
+    pub is_mirrored: bool,
     /// Set if the topic uses tiered storage.
     pub remote: Option<RemoteTier>,
     /// The delay before the files of a deleted segment are removed (`file.delete.delay.ms`).
@@ -204,6 +206,12 @@ pub struct LogConfig {
 }
 
 impl LogConfig {
+    /// Returns true if a gap before the first batch of a leader epoch is part of that epoch. A mirror's leader starts its epoch at the
+    /// log end offset, and then leaves the gaps of its source. A gap that compaction has left may be part of the earlier epoch.
+    pub(crate) fn epochs_start_before_gaps(&self) -> bool {
+        self.is_mirrored && !self.cleanup.compacts()
+    }
+
     /// Returns where the log's records are stored.
     pub fn storage_mode(&self) -> StorageMode {
         self.remote
@@ -254,6 +262,7 @@ impl Default for LogConfig {
             lazy_creation_threshold: None,
             retention_ms: Some(604_800_000),
             retention_bytes: None,
+            is_mirrored: false,
             remote: None,
             file_delete_delay: Duration::from_secs(60),
             producer_id_expiration_ms: 86_400_000,

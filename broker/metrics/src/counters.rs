@@ -9,6 +9,7 @@ use host::Clock;
 use observe::{Counter, DenialLog, Metrics, RejectedConnections};
 
 use super::cleaner::CleanerMetrics;
+use super::client_traffic::ClientTraffic;
 use super::groups::GroupMetrics;
 use super::observer::{Observed, Observer};
 use super::purgatory::PurgatoryMetrics;
@@ -42,6 +43,7 @@ pub struct BrokerMetrics {
     /// Commits of remote logs that this broker sent to the controller.
     pub remote_commits: Counter,
     pub groups: GroupMetrics,
+    pub traffic: ClientTraffic,
     pub share: ShareMetrics,
     /// Set only in the simulator.
     pub observer: OnceLock<Box<dyn Observer>>,
@@ -65,6 +67,8 @@ impl BrokerMetrics {
             cleaner: CleanerMetrics::new(&metrics, &clock),
             transactions: TransactionMetrics::new(&metrics),
             storage: StorageMetrics::new(&metrics, Arc::clone(&clock)),
+            groups: GroupMetrics::new(&metrics, Arc::clone(&clock)),
+            traffic: ClientTraffic::default(),
             clock,
             requests: RequestMetrics::new(&metrics),
             purgatory: PurgatoryMetrics::new(&metrics),
@@ -81,7 +85,6 @@ impl BrokerMetrics {
                 "Number of times a fetch request read a partition. A fetch session skips its idle partitions.",
             ),
             remote_commits: metrics.counter("millrace_broker_remote_commits_total", "Requests that commit changes in the object store to the metadata."),
-            groups: GroupMetrics::new(&metrics),
             share: ShareMetrics::new(&metrics),
             observer: OnceLock::new(),
             metrics,

@@ -1,12 +1,16 @@
 //! The metrics of the group coordinator, under the names of Kafka's `group-coordinator-metrics`.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use groups_core::{GroupListing, GroupType};
+use host::Clock;
 use ids::Moment;
 use observe::log_limiter::{LogInterval, LogLimiter};
 use observe::{Collected, Counter, Metrics};
 use parking_lot::Mutex;
+
+use crate::group_history::GroupHistory;
 
 const CONSUMER_GROUP_STATES: &[&str] = &["Empty", "Assigning", "Reconciling", "Stable"];
 const CLASSIC_GROUP_STATES: &[&str] = &["Empty", "PreparingRebalance", "CompletingRebalance", "Stable"];
@@ -15,18 +19,19 @@ const STREAMS_GROUP_STATES: &[&str] = &["Empty", "NotReady", "Assigning", "Recon
 
 /// Counters of this broker as group coordinator.
 pub struct GroupMetrics {
-    pub classic_rebalances: Counter,
-    pub consumer_rebalances: Counter,
-    pub share_rebalances: Counter,
-    pub streams_rebalances: Counter,
+    classic_rebalances: Counter,
+    consumer_rebalances: Counter,
+    share_rebalances: Counter,
+    streams_rebalances: Counter,
     pub offset_commits: Counter,
     pub offset_expirations: Counter,
     /// Limits the log line about clients of a disabled rebalance protocol.
     pub rejection_log: Mutex<LogLimiter>,
+    pub history: GroupHistory,
 }
 
 impl GroupMetrics {
-    pub(crate) fn new(metrics: &Metrics) -> GroupMetrics {
+    pub(crate) fn new(metrics: &Metrics, clock: Arc<dyn Clock>) -> GroupMetrics {
         GroupMetrics {
             classic_rebalances: metrics.counter(
                 "kafka_server_group_coordinator_metrics_group_completed_rebalance_count_total",
@@ -53,6 +58,17 @@ impl GroupMetrics {
                 "Committed offsets that expired.",
             ),
             rejection_log: Mutex::new(LogLimiter::new(Moment::START, LogInterval::MINUTE)),
+            history: GroupHistory::new(clock),
+        }
+    }
+
+    /// Returns the counter of the rebalances of this type of group.
+    pub fn rebalances(&self, group_type: GroupType) -> &Counter {
+        match group_type {
+            GroupType::Classic => &self.classic_rebalances,
+            GroupType::Consumer => &self.consumer_rebalances,
+            GroupType::Share => &self.share_rebalances,
+            GroupType::Streams => &self.streams_rebalances,
         }
     }
 }

@@ -7,8 +7,10 @@
 mod authentication;
 mod cleaner;
 pub mod client_failures;
+pub mod client_traffic;
 mod counters;
 pub mod damaged_records;
+mod group_history;
 pub mod groups;
 mod health;
 mod observer;

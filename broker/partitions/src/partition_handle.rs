@@ -53,6 +53,7 @@ pub struct PartitionHandle {
     /// The bytes from producers and to consumers, for the load reports.
     pub produced_bytes: AtomicU64,
     pub consumed_bytes: AtomicU64,
+    pub produced_records: AtomicU64,
     /// On a follower, the number of committed records that it lacked after the last fetch.
     pub lag: AtomicU64,
     /// On a follower, the latest failure to copy, with the leader epoch and the log end offset at that time.
@@ -87,6 +88,7 @@ impl PartitionHandle {
     /// Counts an appended producer batch.
     pub fn record_produced(&self, records: u64, bytes: u64) {
         self.traffic.produced(records, bytes);
+        self.produced_records.fetch_add(records, Ordering::Relaxed);
         self.produced_bytes.fetch_add(bytes, Ordering::Relaxed);
     }
 

@@ -59,6 +59,7 @@ impl TopicConfigs {
             broker_value(keys::PRODUCER_ID_EXPIRATION_MS, &self.node, &broker, &cluster).unsigned_abs();
         let mut config = log_config(&self.settings(image, topic), Duration::from_millis(expiration_ms));
         config.uses_journal = RequiredLevel::FOR_JOURNALS.is_met(image);
+        config.is_mirrored = image.mirrors.is_read_only(topic) || image.mirrors.promotion_of(topic).is_some();
         if RequiredLevel::FOR_LAZY_LOGS.is_met(image) {
             config.lazy_creation_threshold = self.node.get(keys::LOG_LAZY_CREATION_THRESHOLD).try_into().ok();
         }
@@ -101,6 +102,7 @@ fn log_config(topic: &TopicSettings, producer_expiration: Duration) -> LogConfig
         lazy_creation_threshold: None,
         retention_ms: topic.retention.map(millis),
         retention_bytes: topic.retention_bytes,
+        is_mirrored: false,
         remote: topic.tiering.map(|tiering| {
             if tiering.is_copy_disabled {
                 RemoteTier::default()

@@ -10,10 +10,11 @@ use broker_core::fetch_session::{
 };
 use broker_core::leader_hint;
 use broker_metrics::Requester;
+use broker_metrics::client_traffic::Role;
 use broker_requests::context::RequestContext;
 use broker_requests::response::{HandlerResult, respond_with_records};
 use bytes::Bytes;
-use ids::BrokerId;
+use ids::{BrokerId, TopicId};
 use local_log::{AbortedTransaction as Aborted, Cached, FileSlice};
 use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchResponse, FetchableTopicResponse, LeaderIdAndEpoch,
@@ -65,6 +66,12 @@ pub fn encode_response<'a>(
             .filter(|partition| partition.error_code.is_error())
         {
             ctx.note_topic_error(partition.error_code, &topic.topic, topic.topic_id);
+            let by_id = ctx.image.topics.get(&TopicId(topic.topic_id));
+            if let Some(found) = by_id.or_else(|| ctx.image.topic_by_name(&topic.topic))
+                && matches!(requester, Requester::Client)
+            {
+                ctx.count_traffic_error(found.id, Role::Consumer, partition.error_code);
+            }
         }
     }
     respond_with_records(header, ctx.version, &ctx.meter, (response, &slices), requester)

@@ -5,6 +5,7 @@ use std::time::Duration;
 use broker_core::fetch::{FetchBudget, FetchClient, ReadOutcome};
 use broker_core::fetch_session::{FetchContext, ResponseInclusion};
 use broker_metrics::Requester;
+use broker_metrics::client_traffic::Role;
 use broker_requests::context::RequestContext;
 use broker_requests::response::HandlerResult;
 use wire::RequestHeader;
@@ -24,7 +25,9 @@ pub(super) async fn complete_fetch(
     max_wait: Duration,
 ) -> HandlerResult {
     let reads = read_or_wait(&ctx, &mut fetch_ctx, &params, max_wait).await;
-    reads.iter().for_each(|read| record_traffic(params.reader, read));
+    reads
+        .iter()
+        .for_each(|read| record_traffic(&ctx, params.reader, read));
     for read in reads.iter().flatten().filter(|read| read.is_remote) {
         ctx.storage
             .tiered_log(&read.handle)
@@ -72,10 +75,17 @@ pub(super) async fn complete_fetch(
 }
 
 /// Records the traffic metrics of one partition read.
-fn record_traffic(reader: FetchClient, read: &Result<PartitionRead, PartitionFetchError>) {
+fn record_traffic(
+    ctx: &RequestContext,
+    reader: FetchClient,
+    read: &Result<PartitionRead, PartitionFetchError>,
+) {
     match (read, reader) {
         (Ok(read), FetchClient::Follower { .. }) => read.handle.traffic.replicated_out(read.size() as u64),
-        (Ok(read), FetchClient::Consumer { .. }) => read.handle.record_consumed(read.size() as u64),
+        (Ok(read), FetchClient::Consumer { .. }) => {
+            read.handle.record_consumed(read.size() as u64);
+            ctx.count_traffic(read.handle.id.topic, Role::Consumer, 0, read.size() as u64);
+        }
         (
             Err(PartitionFetchError {
                 failed_log: Some(handle),

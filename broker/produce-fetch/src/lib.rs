@@ -17,8 +17,10 @@ mod list_remote_offsets;
 mod local;
 mod offset_for_leader_epoch;
 mod produce;
+mod produce_outcomes;
 mod produce_verification;
 mod schema_validation;
+pub mod traffic;
 
 use std::sync::Arc;
 
@@ -43,4 +45,5 @@ pub static HANDLERS: HandlerTable<DataPath> = &[
     (ApiKey::ListOffsets, |raw, _| raw.run_async(list_offsets::handle)),
     (ApiKey::DeleteRecords, |raw, _| raw.run_async(delete_records::handle)),
     (ApiKey::OffsetForLeaderEpoch, |raw, _| raw.run_sync(offset_for_leader_epoch::handle)),
+    (ApiKey::DescribeTraffic, |raw, _| raw.run_sync(traffic::handle)),
 ];

@@ -3,7 +3,6 @@
 //!
 //! This module must not copy records, or parse more than the batch header.
 
-use broker_metrics::client_failures::Application;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,8 +40,8 @@ use wire::messages::produce::{
 use wire::{ErrorCode, Records, RequestHeader};
 
 use super::local::Local;
-use super::produce_verification;
 use super::schema_validation::{self, Rejections};
+use super::{produce_outcomes, produce_verification};
 
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 13;
@@ -523,44 +522,45 @@ fn build_response(
     let states = validated.delayed_produce.take();
     let mut states: Vec<Option<AppendState>> = states.into_iter().map(Some).collect();
     let mut hints = LeaderHints::new(ctx);
-    let responses: Vec<TopicProduceResponse> = validated
+    let mut responses = Vec::with_capacity(validated.topics.len());
+    // A topic without partitions is omitted (F-42).
+    for (topic, parts) in validated
         .topics
         .into_iter()
-        // A topic without partitions is omitted (F-42).
         .filter(|(_, parts)| !parts.is_empty())
-        .map(|(topic, parts)| TopicProduceResponse {
+    {
+        let id = resolve_topic(ctx, &topic).map(|topic| topic.id);
+        let mut partition_responses = Vec::with_capacity(parts.len());
+        for (index, part, batch) in parts {
+            let mut result = match part {
+                PartitionStatus::Rejected(error, hint) => error_result(index, error, None, &mut hints, hint),
+                PartitionStatus::InFlight(slot) => match validated.rejections.get(&slot) {
+                    Some(error) => error_result(index, error.clone(), None, &mut hints, None),
+                    None => to_result(index, states[slot].take(), &mut hints),
+                },
+            };
+            if let Some(batch) = &batch {
+                result.error_code =
+                    ctx.pipelined_errors
+                        .resolve_error(&ctx.session, index, batch, result.error_code);
+            }
+            produce_outcomes::count(ctx, id, batch.as_ref(), result.error_code);
+            partition_responses.push(result);
+        }
+        responses.push(TopicProduceResponse {
             name: topic.name,
             topic_id: topic.topic_id,
-            partition_responses: parts
-                .into_iter()
-                .map(|(index, part, batch)| {
-                    let mut result = match part {
-                        PartitionStatus::Rejected(error, hint) => {
-                            error_result(index, error, None, &mut hints, hint)
-                        }
-                        PartitionStatus::InFlight(slot) => match validated.rejections.get(&slot) {
-                            Some(error) => error_result(index, error.clone(), None, &mut hints, None),
-                            None => to_result(index, states[slot].take(), &mut hints),
-                        },
-                    };
-                    if let Some(batch) = &batch {
-                        result.error_code =
-                            ctx.pipelined_errors
-                                .resolve_error(&ctx.session, index, batch, result.error_code);
-                    }
-                    result
-                })
-                .collect(),
-        })
-        .collect();
-    note_errors(ctx, &responses);
+            partition_responses,
+        });
+    }
+    produce_outcomes::note_errors(ctx, &responses);
     if validated.acks == Some(Acks::None) {
         let all = responses.iter().flat_map(|topic| &topic.partition_responses);
         let codes = all.map(|partition| partition.error_code);
         if !codes.clone().any(|code| code.is_error()) {
             return HandlerResult::NoResponse;
         }
-        record_unanswered_errors(ctx, codes);
+        produce_outcomes::record_unanswered_errors(ctx, codes);
         return HandlerResult::Close;
     }
     let response = ProduceResponse {
@@ -571,36 +571,6 @@ fn build_response(
     match respond_throttled(header, ctx.version, &ctx.meter, response) {
         HandlerResult::Send(response) => HandlerResult::Send(response.with_append_timings(timings)),
         other => other,
-    }
-}
-
-/// With `acks=0`, the connection sees no response from which it could record the errors.
-fn record_unanswered_errors(ctx: &RequestContext, codes: impl Iterator<Item = ErrorCode> + Clone) {
-    let failures = ctx.node.metrics.client_failures.listener(&ctx.listener);
-    failures.record_response(wire::ApiKey::Produce, codes.clone(), ctx.client_host);
-    let application = || {
-        Application::new(
-            ctx.client_id.as_deref().unwrap_or_default(),
-            &ctx.peer.principal.to_string(),
-        )
-    };
-    ctx.session.failed_requests.record_response(
-        &failures,
-        (wire::ApiKey::Produce, ctx.client_host),
-        codes,
-        application,
-    );
-}
-
-fn note_errors(ctx: &RequestContext, responses: &[TopicProduceResponse]) {
-    for topic in responses {
-        for partition in topic
-            .partition_responses
-            .iter()
-            .filter(|partition| partition.error_code.is_error())
-        {
-            ctx.note_topic_error(partition.error_code, &topic.name, topic.topic_id);
-        }
     }
 }
 

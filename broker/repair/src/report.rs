@@ -122,6 +122,9 @@ fn blocked(node: &Node, handle: &PartitionHandle, obstacle: &Obstacle, is_visibl
     let preview = format!("`{skip}` shows what consumers would miss");
     match obstacle {
         // Only a leader can skip records, and its followers then do the same.
+        Obstacle::NoCopy { unavailable, .. } if unavailable.is_empty() && !handle.is_leader() => {
+            finding.step("follow the advice in the finding about its leader; this repair then continues by itself")
+        }
         Obstacle::NoCopy { .. } | Obstacle::CompactedDifferently if !handle.is_leader() => finding.step(
             "run the partition's other brokers on this release or a later one, and resolve any finding about its leader; this \
              repair then continues by itself",

@@ -21,7 +21,7 @@ impl Authorize for RequestContext {
     }
 
     fn authorizer(&self) -> Option<&Authorizer> {
-        self.node.settings.authorizer.as_ref()
+        self.node.super_users.authorizer()
     }
 
     fn client(&self) -> AuthContext<'_> {

@@ -235,7 +235,7 @@ impl AdminContext for RequestContext {
             role: NodeRole::Broker {
                 log_dirs: &node.settings.log_dirs,
             },
-            config: &node.config,
+            config: node.super_users.config(),
             controller_listener: &node.settings.controller_listener,
             clock: node.clock.as_ref(),
             entropy: node.entropy.as_ref(),

@@ -20,3 +20,4 @@ pub mod quotas;
 pub mod response;
 pub mod sender;
 pub mod session;
+mod traffic;

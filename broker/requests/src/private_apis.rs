@@ -56,5 +56,7 @@ error_responses!(
     ListRecordTimesRequest,
     ReadReplicaRequest,
     DescribeRepairsRequest,
-    AlterRepairsRequest
+    AlterRepairsRequest,
+    DescribeGroupActivityRequest,
+    DescribeTrafficRequest
 );

@@ -26,7 +26,7 @@ impl Origin<'_> {
         image: &'a Image,
         operation: Operation,
     ) -> Option<AuthorizationResult<'a>> {
-        let authorizer = node.settings.authorizer.as_ref()?;
+        let authorizer = node.super_users.authorizer()?;
         let peer = self.session.peer();
         let client = AuthContext {
             principal: &peer.principal,

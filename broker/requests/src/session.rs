@@ -6,8 +6,9 @@ use crate::failed_requests::FailedRequests;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use broker_metrics::client_traffic::{Role, TrafficCounters};
 use broker_network::peers::identity;
-use ids::{BrokerId, IncarnationId};
+use ids::{BrokerId, IncarnationId, Moment, TopicId};
 use parking_lot::Mutex;
 use server::sasl::{Authenticated, SaslSession};
 use tls::Peer;
@@ -41,6 +42,27 @@ pub struct ClientSession {
     /// True from that producer's AddOffsetsToTxn until its EndTxn.
     is_sending_offsets: AtomicBool,
     pub failed_requests: FailedRequests,
+    pub membership: Mutex<Membership>,
+    pub(crate) traffic: Mutex<UsedCounters>,
+}
+
+/// What the connection has last done as a member of a group.
+#[derive(Debug, Default)]
+pub struct Membership {
+    /// The member ID that it got from JoinGroup.
+    pub member_id: String,
+    /// When its next ConsumerGroupHeartbeat is clearly overdue.
+    pub silent_from: Option<Moment>,
+}
+
+/// Traffic counters, sorted by topic and role.
+pub(crate) type Counters = Vec<((TopicId, Role), Arc<TrafficCounters>)>;
+
+/// The traffic counters of the client ID that the connection has sent last.
+#[derive(Debug, Default)]
+pub(crate) struct UsedCounters {
+    pub client_id: Option<Arc<str>>,
+    pub counters: Counters,
 }
 
 impl ClientSession {
@@ -57,6 +79,8 @@ impl ClientSession {
             transactional_id: OnceLock::new(),
             is_sending_offsets: AtomicBool::new(false),
             failed_requests: FailedRequests::default(),
+            membership: Mutex::default(),
+            traffic: Mutex::default(),
         }
     }
 
@@ -76,6 +100,8 @@ impl ClientSession {
             transactional_id: OnceLock::new(),
             is_sending_offsets: AtomicBool::new(false),
             failed_requests: FailedRequests::default(),
+            membership: Mutex::default(),
+            traffic: Mutex::default(),
         }
     }
 

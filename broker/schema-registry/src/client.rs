@@ -45,7 +45,7 @@ impl Authorize for ClientAcls<'_> {
     }
 
     fn authorizer(&self) -> Option<&Authorizer> {
-        self.node.settings.authorizer.as_ref()
+        self.node.super_users.authorizer()
     }
 
     fn client(&self) -> AuthContext<'_> {

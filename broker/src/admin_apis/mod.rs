@@ -91,6 +91,7 @@ pub fn dispatcher(components: &Arc<Components>) -> Arc<Dispatcher> {
     let groups = GroupDependencies {
         creator: Arc::clone(&components.creator),
         verifier: Arc::clone(&components.verifier),
+        watcher: Arc::clone(&components.groups),
     };
     let mut dispatcher = Dispatcher::new(&components.storage);
     dispatcher.add(broker_produce_fetch::HANDLERS, &data_path);

@@ -5,6 +5,8 @@
 mod coordinator_services;
 
 use std::sync::Arc;
+
+use broker_groups::activity::GroupWatcher;
 use std::time::Duration;
 
 use broker_connections::Clients;
@@ -51,6 +53,7 @@ pub struct Components {
     pub telemetry: Arc<Telemetry>,
     /// Its task is started separately, because most runs of the simulator have none.
     pub scrubber: Arc<Scrubber>,
+    pub groups: Arc<GroupWatcher>,
 }
 
 impl Components {
@@ -64,6 +67,10 @@ impl Components {
         let creator = Arc::new(TopicCreator::new(&node, find_reserved(&node, &mirrors)));
         let has_registry = node.settings.schema_registry.is_some();
         let sessions_max = usize::try_from(node.settings.limits.fetch_sessions_max).unwrap_or(usize::MAX);
+        let storage = Arc::new(Storage {
+            node: Arc::clone(&node),
+            remote: remote.clone(),
+        });
         Arc::new(Components {
             clients: Arc::new(Clients::new(&node)),
             fetch_sessions: Arc::new(FetchSessions::new(sessions_max)),
@@ -72,10 +79,8 @@ impl Components {
             share: Arc::new(ShareRegistry::new(&node, remote.clone(), &creator, share_config)),
             telemetry: Arc::new(Telemetry::new(&node.config)),
             scrubber: Scrubber::new(&node),
-            storage: Arc::new(Storage {
-                node: Arc::clone(&node),
-                remote,
-            }),
+            groups: GroupWatcher::new(&storage),
+            storage,
             creator,
             mirrors,
             node,

@@ -24,11 +24,11 @@ use broker_partitions::dirs::{self, LogDirs, LogDirsError};
 use broker_partitions::settings::TopicConfigs;
 use broker_remote_log::{OpenStore, RemoteStorage};
 use broker_state::{Node, NodeParts};
-use config::{BrokerSettings, NodeConfig, ReplicaSelector};
+use config::{BrokerSettings, NodeConfig, ReadConfig, ReplicaSelector};
 use host::{Clock, Entropy, ExitReason, OsClock, OsDisk, OsEntropy};
 use local_log::{DirOwner, LogHost};
-use net::SecurityHealth;
-use observe::{HealthSource, Signals};
+use net::{SecurityHealth, SuperUsers};
+use observe::{HealthSource, Signals, service};
 use tracing::{info, warn};
 
 use self::addresses::{ClientPorts, advertised_endpoints, bind, bind_metrics, local_hostname};
@@ -37,7 +37,7 @@ use self::security::Security;
 use crate::components::Components;
 
 /// Runs a broker until a stop is requested.
-pub fn run(config: NodeConfig) -> ExitReason {
+pub fn run(config: NodeConfig, read_config: ReadConfig) -> ExitReason {
     let settings = match BrokerSettings::from_config(&config) {
         Ok(settings) => settings,
         Err(errors) => return ExitReason::StartupFailed(errors.iter().map(ToString::to_string).collect()),
@@ -64,7 +64,11 @@ pub fn run(config: NodeConfig) -> ExitReason {
     if let Err(reason) = select_mutant() {
         return ExitReason::StartupFailed(vec![reason]);
     }
-    let security = match Security::open(&settings, &net::fetcher()) {
+    if let Err(problem) = service::check_data_dirs("broker", &settings.log_dirs) {
+        return ExitReason::StartupFailed(vec![problem]);
+    }
+    let super_users = SuperUsers::new(&config);
+    let security = match Security::open(&settings, &super_users, &net::fetcher()) {
         Ok(security) => security,
         Err(lines) => return ExitReason::StartupFailed(lines),
     };
@@ -79,7 +83,23 @@ pub fn run(config: NodeConfig) -> ExitReason {
         .build();
     match runtime {
         Ok(runtime) => {
-            let exit_reason = runtime.block_on(run_broker(Arc::new(config), settings, security, bound));
+            let exit_reason = runtime.block_on(async {
+                let (signals, reloads) = match Signals::install_with_reload() {
+                    Ok(installed) => installed,
+                    Err(error) => {
+                        return ExitReason::Failed(format!("cannot install signal handlers: {error}"));
+                    }
+                };
+                task::spawn(super_users.clone().reload_on(reloads, read_config));
+                run_broker(
+                    Arc::new(config),
+                    settings,
+                    (security, super_users),
+                    bound,
+                    signals,
+                )
+                .await
+            });
             // Do not wait for DNS lookups of connections that are no longer needed.
             runtime.shutdown_background();
             exit_reason
@@ -125,13 +145,10 @@ fn select(name: &str) -> Result<(), String> {
 async fn run_broker(
     config: Arc<NodeConfig>,
     settings: BrokerSettings,
-    security: Security,
+    (security, super_users): (Security, SuperUsers),
     (bound, endpoint): (ClientPorts, Option<observe::MetricsEndpoint>),
+    mut signals: Signals,
 ) -> ExitReason {
-    let mut signals = match Signals::install() {
-        Ok(signals) => signals,
-        Err(error) => return ExitReason::Failed(format!("cannot install signal handlers: {error}")),
-    };
     let clock: Arc<dyn Clock> = Arc::new(OsClock::new());
     let entropy: Arc<dyn Entropy> = Arc::new(OsEntropy);
     let monitor = Arc::new(BrokerMonitor::new(Arc::clone(&clock)));
@@ -150,10 +167,13 @@ async fn run_broker(
     let cluster_id = match stored_id {
         Some(id) => id,
         // Empty log directories take the cluster ID from the controllers.
-        None => tokio::select! {
-            id = cluster_id::fetch_cluster_id(&controllers, &*clock) => id,
-            () = signals.wait_for_stop() => return ExitReason::Stopped,
-        },
+        None => {
+            service::report_started("broker", &settings.log_dirs);
+            tokio::select! {
+                id = cluster_id::fetch_cluster_id(&controllers, &*clock) => id,
+                () = signals.wait_for_stop() => return ExitReason::Stopped,
+            }
+        }
     };
     let dirs = match LogDirs::open(locked, Arc::clone(&clock), &dir_owner(&settings, &cluster_id)) {
         Ok(dirs) => Arc::new(dirs),
@@ -171,10 +191,7 @@ async fn run_broker(
         secret: identity::new_secret(&*entropy, &settings.inter_broker_listener),
         network: None,
         coordinators,
-        topics: Arc::new(TopicConfigs {
-            node: Arc::clone(&config),
-            adjust: None,
-        }),
+        topics: topic_configs(&config),
         config,
         settings,
         endpoints,
@@ -184,6 +201,7 @@ async fn run_broker(
         dirs,
         cluster_id,
         node_security: security.brokers.clone(),
+        super_users,
         metrics: Arc::clone(&monitor.metrics),
         health: Arc::clone(&monitor.health),
     });
@@ -191,6 +209,13 @@ async fn run_broker(
         Ok(running) => running.run_until_stopped(bound, signals).await,
         Err(exit_reason) => exit_reason,
     }
+}
+
+fn topic_configs(config: &Arc<NodeConfig>) -> Arc<TopicConfigs> {
+    Arc::new(TopicConfigs {
+        node: Arc::clone(config),
+        adjust: None,
+    })
 }
 
 fn controller_client(settings: &BrokerSettings, security: &Security) -> Arc<ControllerClient> {
@@ -251,6 +276,7 @@ fn start_node(
         &node.metrics.metrics,
     );
     started.map_err(|problem| ExitReason::StartupFailed(vec![problem]))?;
+    service::report_started("broker", &node.settings.log_dirs);
     let running = RunningBroker::start(components, security, authenticators);
     running.map_err(|error| ExitReason::Failed(format!("cannot start threads: {error}")))
 }

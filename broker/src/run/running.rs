@@ -90,6 +90,10 @@ impl RunningBroker {
             lanes.clone(),
         )));
         housekeeping.push(components.scrubber.start());
+        housekeeping.push(task::spawn_guarded(broker_produce_fetch::traffic::run(
+            Arc::clone(&node),
+        )));
+        housekeeping.push(task::spawn_guarded(Arc::clone(&components.groups).run()));
         housekeeping.push(task::spawn_guarded(balancer::run(Arc::clone(&node))));
         Ok(RunningBroker {
             node,

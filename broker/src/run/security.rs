@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use broker_metrics::BrokerMonitor;
 use config::{BrokerSettings, SaslClientSettings, TlsSettings};
-use net::NodeSecurity;
+use net::{NodeSecurity, SuperUsers};
 use sasl::FetchFn;
 use tls::Tls;
 
@@ -29,15 +29,17 @@ impl Security {
     ///
     /// # Errors
     /// One line for each problem.
-    pub fn open(settings: &BrokerSettings, fetch: &FetchFn) -> Result<Security, Vec<String>> {
+    pub fn open(
+        settings: &BrokerSettings,
+        super_users: &SuperUsers,
+        fetch: &FetchFn,
+    ) -> Result<Security, Vec<String>> {
         let mut security = Security::default();
         let mut errors = Vec::new();
         let node_security = |tls, sasl: &Option<SaslClientSettings>| match (tls, sasl) {
             (None, None) => None,
-            (tls, None) => Some(NodeSecurity::new(tls, &settings.super_users)),
-            (tls, Some(sasl)) => {
-                Some(NodeSecurity::new(tls, &settings.super_users).with_sasl_client(sasl, fetch))
-            }
+            (tls, None) => Some(NodeSecurity::new(tls, super_users)),
+            (tls, Some(sasl)) => Some(NodeSecurity::new(tls, super_users).with_sasl_client(sasl, fetch)),
         };
         for listener in &settings.listeners {
             let tls = security.tls(listener.tls.as_ref(), &mut errors);

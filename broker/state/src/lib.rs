@@ -44,7 +44,7 @@ use metadata::image::{Image, LogReport};
 use metadata::reassignment_keys;
 use metadata::record::{ConfigResource, Endpoint};
 use metadata::schema_registry::SchemaRulesIndex;
-use net::NodeSecurity;
+use net::{NodeSecurity, SuperUsers};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tracing::{error, warn};
@@ -81,6 +81,8 @@ pub struct Node {
     pub endpoints: Vec<Endpoint>,
     /// The inter-broker security settings; `None` for plaintext.
     pub node_security: Option<NodeSecurity>,
+    /// Newer than those of `config` and `settings` after a reload.
+    pub super_users: SuperUsers,
     pub clock: Arc<dyn Clock>,
     pub entropy: Arc<dyn Entropy>,
     pub controllers: Arc<ControllerClient>,
@@ -137,6 +139,7 @@ pub struct NodeParts {
     pub cluster_id: String,
     /// The inter-broker security settings; `None` for plaintext.
     pub node_security: Option<NodeSecurity>,
+    pub super_users: SuperUsers,
     /// Replaces TCP between brokers in the simulator.
     pub network: Option<Arc<dyn Network>>,
     pub metrics: Arc<BrokerMetrics>,
@@ -153,6 +156,9 @@ impl Node {
 
     /// Creates a node with an empty metadata image.
     pub fn new(parts: NodeParts) -> Arc<Node> {
+        parts
+            .dirs
+            .set_reserve(parts.config.get(keys::LOG_DIR_RESERVED_BYTES));
         let cluster_id: Arc<str> = parts.cluster_id.into();
         let published = PublishedMetadata {
             image: Arc::default(),
@@ -183,6 +189,7 @@ impl Node {
             topics: parts.topics,
             endpoints: parts.endpoints,
             node_security: parts.node_security,
+            super_users: parts.super_users,
             clock: parts.clock,
             entropy: parts.entropy,
             controllers: parts.controllers,

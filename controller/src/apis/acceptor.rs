@@ -59,7 +59,7 @@ pub fn accept_connections(
     let authenticator = NodeAuthenticator::new(node_security);
     let handshaker = Arc::new(Handshaker {
         // Without an authorizer, any client with a password or a certificate could change the cluster.
-        authenticator: match kafka.authorizer {
+        authenticator: match kafka.authorizer() {
             Some(_) => authenticator.admitting_clients(),
             None => authenticator,
         },

@@ -29,6 +29,8 @@ pub const AUDIT_SERVICE: &str = "controller";
 
 /// The resources available to a service.
 pub struct ServiceContext {
+    /// Newer than those of `config` after a reload.
+    pub super_users: net::SuperUsers,
     /// The driver's input queue.
     pub inbox: CommandQueue,
     /// The committed state.

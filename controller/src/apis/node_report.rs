@@ -16,7 +16,7 @@ pub fn build(context: &ServiceContext, image: &Image) -> v1::NodeReport {
     let founding_id = context.quorum.peers().founding_id();
     v1::NodeReport {
         backup_age_ms: founding_id.and_then(|id| context.last_backup.age_ms(&id, now)),
-        ..server::node_report::node_report(&context.config, image, &context.tls_configs, now)
+        ..server::node_report::node_report(context.super_users.config(), image, &context.tls_configs, now)
     }
 }
 

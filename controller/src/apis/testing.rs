@@ -50,6 +50,7 @@ pub async fn test_context(
     }
     let clock = Arc::new(OsClock::new());
     ServiceContext {
+        super_users: net::SuperUsers::of(&[]),
         suspected_brokers: Arc::default(),
         lease_waiters: Arc::default(),
         balancer: Arc::default(),

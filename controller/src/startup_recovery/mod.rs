@@ -16,6 +16,7 @@ use std::time::Duration;
 use config::{ControllerSettings, format_host_port};
 use host::{Disk, Entropy, OpenMode};
 use ids::DirectoryId;
+use metadata::codec::NEWER_RELEASE_HINT;
 use parking_lot::Mutex;
 
 use crate::metadata_dir::MetadataDir;
@@ -51,6 +52,9 @@ pub enum RecoveryError {
          brokers' meta.properties, and restart the controller"
     )]
     MissingClusterId(String),
+    /// The log has metadata that only a later release can read.
+    #[error("is intact, and must be kept, but {0}")]
+    NewerRelease(String),
     /// The seed at this path cannot be installed.
     #[error(
         "cannot be restored from {0}: {1}. Start the controller with an empty directory, and \
@@ -65,6 +69,9 @@ pub enum RecoveryError {
 impl From<StoreOpenError> for RecoveryError {
     fn from(reason: StoreOpenError) -> Self {
         match reason {
+            StoreOpenError::Corrupt(reason) if reason.contains(NEWER_RELEASE_HINT) => {
+                Self::NewerRelease(reason)
+            }
             StoreOpenError::Corrupt(reason) => Self::Corrupt(reason),
             StoreOpenError::Io(_) => Self::Store(reason),
         }

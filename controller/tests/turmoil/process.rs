@@ -284,6 +284,7 @@ impl Components {
         let (inbox, inputs) = CommandQueue::new(clock.clone(), is_active, space);
         let published = Arc::new(PublishedMetadata::new(image.clone()));
         let outputs = DriverOutputs {
+            super_users: net::SuperUsers::of(&[]),
             suspected_brokers: Arc::default(),
             lease_waiters: Arc::default(),
             balancer: Default::default(),

@@ -35,8 +35,8 @@ logFormat: text
 # Validates the keys in a Helm hook before anything is changed. The hook runs only if you add keys to the four above.
 checkConfig: true
 
-# Policies, subjects, topics, ACLs and quotas have the format of a cluster file for `millrace apply`. A Job applies them whenever
-# they change.
+# Policies, subjects, topics, ACLs and quotas have the format of a cluster file for `millrace apply`. A Job applies them at every
+# install and upgrade.
 provisioning:
   # - {name: durable, replication-factor: 3.., configs: {min.insync.replicas: 2..}}
   policies: []

@@ -69,7 +69,7 @@ spec:
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
             summary: "The number of active controllers is not 1, so leadership cannot move away from a failed broker."
-            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace status --check"
+            description: "To diagnose, run: kubectl -n millrace exec millrace-controller-0 -- millrace status --check"
             manual: "operate/findings.md#quorum-leaderless"
         - alert: MillraceOfflinePartitions
           expr: 'max(kafka_controller_kafkacontroller_offlinepartitionscount{namespace="millrace",millrace_cluster="millrace"}) > 0'
@@ -94,6 +94,7 @@ spec:
           annotations:
             summary: "Partitions are at min.insync.replicas, so the next failure of a replica stops their writes with acks=all."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-controller -- millrace explain"
+            manual: "concepts/guarantees.md#durability"
         - alert: MillraceUnderReplicated
           expr: 'sum(kafka_server_replicamanager_underreplicatedpartitions{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 15m
@@ -109,6 +110,7 @@ spec:
           annotations:
             summary: "An unclean leader election chose an out-of-sync replica; records may have been lost."
             description: "To diagnose, run: kubectl -n millrace logs {{ $labels.pod }} --since=1h"
+            manual: "concepts/failover.md#election-order"
         - alert: MillraceNodeDown
           expr: 'up{namespace="millrace",millrace_cluster="millrace",endpoint!="scale"} == 0'
           for: 5m
@@ -116,12 +118,13 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} does not respond to metrics scrapes."
             description: "To diagnose, run: kubectl -n millrace describe pod {{ $labels.pod }}"
+            manual: "operate/monitoring.md#scrape-the-nodes"
         - alert: MillraceNodeNotReady
           expr: 'millrace_ready{namespace="millrace",millrace_cluster="millrace"} == 0'
           for: 15m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
-            summary: "{{ $labels.pod }} is not ready, which blocks rollouts and node drains."
+            summary: "{{ $labels.pod }} is not ready, which blocks rolling restarts."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace ready"
             manual: "operate/findings.md#broker-catching-up"
         - alert: MillraceControllerMissing
@@ -137,7 +140,7 @@ spec:
           for: 5m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
-            summary: "Broker {{ $labels.broker }} is fenced. Its pod may be Pending or failing."
+            summary: "Broker {{ $labels.broker }} is fenced. It is not running, or cannot reach the controllers."
             description: "To diagnose, run: kubectl -n millrace describe pod millrace-broker-{{ $labels.broker }}"
             manual: "operate/findings.md#broker-fenced"
         - alert: MillraceRestartLeaseHeld
@@ -171,6 +174,7 @@ spec:
           annotations:
             summary: "The group {{ $labels.group }} is {{ $value }} records behind in the topic {{ $labels.topic }}."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+            manual: "operate/monitoring.md#consumer-lag"
         - alert: MillraceConsumerLagSeconds
           expr: 'max by (group, topic) (millrace_consumer_group_lag_seconds{namespace="millrace",millrace_cluster="millrace"}) > 900'
           for: 5m
@@ -178,6 +182,7 @@ spec:
           annotations:
             summary: "The group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in the topic {{ $labels.topic }}."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+            manual: "operate/monitoring.md#consumer-lag"
         - alert: MillraceShareGroupLag
           expr: 'max by (group, topic) (millrace_share_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 10000'
           for: 15m
@@ -185,6 +190,7 @@ spec:
           annotations:
             summary: "The share group {{ $labels.group }} has {{ $value }} unfinished records in the topic {{ $labels.topic }}."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+            manual: "develop/share-groups.md#find-out-why-a-queue-is-stuck"
         - alert: MillraceShareGroupWithoutMembers
           expr: 'max by (group, topic) (millrace_share_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 0 and on (group) max by (group) (millrace_share_group_members{namespace="millrace",millrace_cluster="millrace"}) == 0'
           for: 15m
@@ -192,6 +198,7 @@ spec:
           annotations:
             summary: "The share group {{ $labels.group }} has no members, and {{ $value }} unfinished records in the topic {{ $labels.topic }}."
             description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace group describe GROUP"
+            manual: "develop/share-groups.md#find-out-why-a-queue-is-stuck"
         - alert: MillraceLagUnknown
           expr: 'millrace_consumer_group_lag_series_unknown{namespace="millrace",millrace_cluster="millrace"} + millrace_consumer_group_lag_seconds_series_unknown{namespace="millrace",millrace_cluster="millrace"} + millrace_share_group_lag_series_unknown{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 30m
@@ -199,6 +206,7 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} cannot measure the lag of some groups, so their lag alerts cannot fire."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/monitoring.md#cost-and-limits"
         - alert: MillraceLagOmitted
           expr: '(millrace_consumer_group_lag_series_omitted{namespace="millrace",millrace_cluster="millrace"} > 0 and on (pod) min by (pod) (millrace_consumer_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 0) or (millrace_share_group_lag_series_omitted{namespace="millrace",millrace_cluster="millrace"} > 0 and on (pod) min by (pod) (millrace_share_group_lag{namespace="millrace",millrace_cluster="millrace"}) > 0)'
           for: 30m
@@ -206,6 +214,7 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} has more lagging groups than it exports, so a stopped group may raise no lag alert."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace group list"
+            manual: "operate/monitoring.md#cost-and-limits"
         - alert: MillraceLogDirectoryOffline
           expr: 'kafka_log_logmanager_offlinelogdirectorycount{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 0m
@@ -227,7 +236,7 @@ spec:
           for: 0m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
-            summary: "The volume of {{ $labels.pod }} has damaged several files within a day, and may be failing."
+            summary: "The disk of {{ $labels.pod }} has damaged several files within a day, and may be failing."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status"
             manual: "operate/findings.md#disk-damaging"
         - alert: MillraceBrokerDiskFilling
@@ -235,8 +244,9 @@ spec:
           for: 5m
           labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
-            summary: "The volume of {{ $labels.pod }} has less than 15 % free space."
+            summary: "The disk of {{ $labels.pod }} has less than 15 % free space."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status"
+            manual: "operate/disks.md#a-full-disk"
         - alert: MillraceLogUncleanable
           expr: 'sum by (pod) (kafka_log_logcleanermanager_uncleanable_partitions_count{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 15m
@@ -252,6 +262,7 @@ spec:
           annotations:
             summary: "A cleanup or a move between log directories on {{ $labels.pod }} makes no progress."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status --check"
+            manual: "operate/disks.md#stalled-cleanups"
         - alert: MillraceObjectStoreFailing
           expr: 'max by (pod) (millrace_broker_object_store_failing{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 5m
@@ -292,6 +303,14 @@ spec:
             summary: "A mirror on {{ $labels.pod }} does not follow its source."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace mirror status"
             manual: "operate/findings.md#mirror-failing"
+        - alert: MillraceMirrorLag
+          expr: 'max by (mirror) (millrace_broker_mirror_lag_seconds{namespace="millrace",millrace_cluster="millrace"}) > 300'
+          for: 5m
+          labels: {severity: warning, namespace: "millrace", millrace_cluster: "millrace"}
+          annotations:
+            summary: "The mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind, and a promotion would lose those records."
+            description: "To diagnose, run: kubectl -n millrace exec statefulset/millrace-broker -- millrace mirror status"
+            manual: "operate/mirrors.md#watch-the-standby"
         - alert: MillraceTransactionLate
           expr: 'sum by (pod) (kafka_server_replicamanager_partitionswithlatetransactionscount{namespace="millrace",millrace_cluster="millrace"}) > 0'
           for: 1m
@@ -299,12 +318,13 @@ spec:
           annotations:
             summary: "A transaction on {{ $labels.pod }} has been open longer than the maximum timeout and blocks read_committed consumers."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace status"
+            manual: "develop/transactions.md#blocked-consumers"
         - alert: MillraceControllerDiskFull
           expr: 'millrace_controller_metadata_disk_state{namespace="millrace",millrace_cluster="millrace"} > 0'
           for: 1m
           labels: {severity: critical, namespace: "millrace", millrace_cluster: "millrace"}
           annotations:
-            summary: "The metadata volume of {{ $labels.pod }} is full or nearly full."
+            summary: "The metadata disk of {{ $labels.pod }} is full or nearly full."
             description: "To diagnose, run: kubectl -n millrace exec {{ $labels.pod }} -- millrace ready"
             manual: "operate/findings.md#controller-disk-full"
         - alert: MillraceCertificateEnds
@@ -322,6 +342,7 @@ spec:
           annotations:
             summary: "{{ $labels.pod }} rejected its new certificate."
             description: "To diagnose, run: kubectl -n millrace logs {{ $labels.pod }} --since=1h"
+            manual: "production/tls.md#renew-certificates"
         - alert: MillraceBackupStale
           expr: 'min(millrace_controller_backup_age_seconds{namespace="millrace",millrace_cluster="millrace"}) > 26 * 3600'
           for: 15m

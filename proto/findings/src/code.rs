@@ -147,6 +147,12 @@ codes! {
     ScrubOverdue "scrub-overdue" Warning Broker,
     ClientTooOld "client-too-old" Application Broker,
     ApplicationFailing "application-failing" Application Broker,
+    GroupCrashLoop "group-crash-loop" Application Broker,
+    GroupPollTimeout "group-poll-timeout" Application Broker,
+    GroupInstanceDuplicated "group-instance-duplicated" Application Broker,
+    GroupAssignorsDiffer "group-assignors-differ" Application Broker,
+    GroupSessionTimeout "group-session-timeout" Application Broker,
+    GroupFallingBehind "group-falling-behind" Application Broker,
     TransactionBlocking "transaction-blocking" Application Console,
     RecordsLost "records-lost" Notice Controller,
     RetentionPaused "retention-paused" Notice Console,
@@ -190,6 +196,19 @@ impl Code {
         (Self::BrokerFailure..=Self::ControllerFailure).contains(&self)
     }
 
+    /// Returns true if a group's coordinator reports it about that group.
+    pub const fn is_about_group(self) -> bool {
+        matches!(
+            self,
+            Self::GroupCrashLoop
+                | Self::GroupPollTimeout
+                | Self::GroupInstanceDuplicated
+                | Self::GroupAssignorsDiffer
+                | Self::GroupSessionTimeout
+                | Self::GroupFallingBehind
+        )
+    }
+
     /// Returns true if a finding names no topic or group beyond its subject. Others quote a node, which can name any.
     pub const fn names_only_its_subject(self) -> bool {
         matches!(
@@ -209,7 +228,7 @@ impl Code {
                 | Self::TransactionBlocking
                 | Self::ClientTooOld
                 | Self::ApplicationFailing
-        )
+        ) || self.is_about_group()
     }
 }
 

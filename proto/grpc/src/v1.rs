@@ -1931,6 +1931,9 @@ pub struct TrafficTotals {
     /// The number of Produce requests in each bucket of `observe::LatencyHistogram`.
     #[prost(uint64, repeated, tag = "4")]
     pub produce_latency_buckets: ::prost::alloc::vec::Vec<u64>,
+    /// The partitions for which a producer or a consumer got an error.
+    #[prost(uint64, tag = "5")]
+    pub errors: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TieringProblem {

@@ -5,6 +5,7 @@ pub mod costs;
 mod create_topics;
 pub mod kafka_tools;
 mod propagation;
+mod reload;
 mod share_group_cases;
 mod smoke;
 mod storage;

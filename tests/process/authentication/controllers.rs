@@ -100,7 +100,7 @@ impl SaslSetup {
         };
         assert_eq!(sasl_settings.credentials, with);
         let fetch: sasl::FetchFn = Arc::new(|_| Box::pin(async { Err("nothing is fetched".to_owned()) }));
-        NodeSecurity::new(Some(tls), &[Principal::user("controller")])
+        NodeSecurity::new(Some(tls), &net::SuperUsers::of(&[Principal::user("controller")]))
             .with_sasl_client(&sasl_settings, &fetch)
     }
 

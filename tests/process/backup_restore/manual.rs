@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 
-use crate::cluster_setup::machines::Machines;
+use crate::cluster_setup::machines::{MACHINES, Machines};
 use crate::tls::network::lan::fqdn;
 
 const PAGE: &str = include_str!("../../../deploy/docs/operate/recovery.md");
@@ -15,7 +15,11 @@ pub fn lost_quorum(machines: &Machines) -> Result<String> {
     write_records(machines, "before-the-loss")?;
     for name in ["kafka-1", "kafka-3"] {
         machines.lose(name)?;
-        machines.install(name)?;
+        machines.boot(name)?;
+        machines.run(&format!(
+            "ssh {} 'cat >new.deb && sudo dpkg -i new.deb' <millrace_0.3.0_amd64.deb",
+            fqdn(name)
+        ))?;
     }
 
     run_procedure(machines, &commands("Recover the controller quorum")?)?;
@@ -28,11 +32,15 @@ pub fn restored_backup(machines: &Machines) -> Result<String> {
     let backed_up = fqdn("kafka-2");
     machines.run(&format!("ssh {backed_up} sudo systemctl start millrace-backup"))?;
     write_records(machines, "after-the-backup")?;
-    machines.run(
-        "kill -9 $(cat machines/*/millrace-controller.pid)
-         for lock in machines/*/millrace-controller.lock; do flock $lock true; done
-         rm -r machines/*/lib/millrace/controller",
-    )?;
+    for name in &MACHINES[..3] {
+        machines.run_on(name, "systemctl kill --signal=STOP millrace-controller")?;
+    }
+    for name in &MACHINES[..3] {
+        machines.run_on(
+            name,
+            "rm -r /var/lib/millrace/controller; systemctl kill --signal=KILL millrace-controller",
+        )?;
+    }
 
     let steps = commands("Restore a backup")?
         .replace(

@@ -163,6 +163,31 @@ fn skipping_the_only_copy_of_a_batch_lets_consumers_read_the_rest() {
 }
 
 #[test]
+fn a_follower_without_an_intact_copy_refers_to_its_leader() {
+    let mut cluster = with_orders(&[1, 2]);
+    cluster.expect_in_logs("cannot repair a log");
+    for id in [1, 2] {
+        damage_second_record(&segment(&cluster, id, "orders"));
+    }
+
+    run(&cluster, "log scrub").expect_exit(1, "no replica has an intact copy of the offsets 1 to 1");
+    wait_for_output(
+        &cluster,
+        "status",
+        "next: follow the advice in the finding about its leader",
+    );
+    wait_for_output(&cluster, "status", "run `millrace loss skip orders-0 --execute`");
+
+    run(&cluster, "loss skip orders-0 --execute").success();
+    wait::until("both repairs", TIMEOUT, || {
+        let status = run(&cluster, "status").success();
+        ensure!(!status.contains("[replica-damaged"), "{status}");
+        Ok(())
+    })
+    .unwrap();
+}
+
+#[test]
 fn the_records_of_a_transaction_whose_marker_was_skipped_are_read_before_its_abort() -> Result<()> {
     let builder = crate::console::fixture::unreplicated(brokers(1));
     let mut cluster = builder.set("restart.lease.wait.ms", 0).start()?;

@@ -1,7 +1,7 @@
 //! `millrace cluster init`. `cargo acceptance production` runs the cluster that it describes.
 #![cfg(feature = "ci")]
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -73,17 +73,9 @@ fn files_are_valid_private_and_have_only_their_machines_keys() {
         "a.example/controller",
         "2001:db8::7/controller",
     ] {
-        let text = station.read(&format!("prod/hosts/{file}.properties"));
-        let folder = station.path("prod/hosts").join(file).with_file_name("");
-        fs::write(
-            station.path("node.properties"),
-            text.replace("/etc/millrace/", folder.to_str().unwrap()),
-        )
-        .unwrap();
-        let report = station.run("config check node.properties", 0);
+        let report = station.run(&format!("config check prod/hosts/{file}.properties"), 0);
         assert!(!report.contains("warning"), "{report}");
     }
-    fs::remove_file(station.path("node.properties")).unwrap();
     let files = station.files();
     assert!(
         files
@@ -113,9 +105,10 @@ fn second_run_keeps_edits_and_copies_renewed_keys() {
     station.run(INIT, 0);
     assert_eq!(station.files(), before);
 
-    station.run("certificates renew prod/certificates broker-2", 0);
+    let renewed = station.run("certificates renew prod/certificates broker-2", 0);
+    assert!(renewed.contains("millrace cluster apply prod"), "{renewed}");
     let output = station.run("cluster init prod", 0);
-    assert!(output.contains("for the user millrace: b.example."), "{output}");
+    assert!(output.contains("new files: b.example."), "{output}");
     assert_eq!(
         station.read("prod/hosts/b.example/tls/broker/keystore.pem"),
         station.read("prod/certificates/broker-2/keystore.pem")
@@ -123,13 +116,15 @@ fn second_run_keeps_edits_and_copies_renewed_keys() {
 }
 
 #[test]
-fn added_machine_joins_the_same_cluster_and_the_others_must_learn_its_principal() {
+fn added_machine_joins_the_same_cluster_and_the_others_get_its_principal() {
     let station = Workstation::new();
     station.run(INIT, 0);
 
-    let output = station.run(&format!("{INIT} d.example=x"), 0);
+    station.run(&format!("{INIT} d.example=x"), 0);
 
-    assert!(output.contains("add User:CN=broker-4 to super.users"), "{output}");
+    let principals = super_users(&station, "a.example/controller");
+    assert!(principals.contains("User:CN=broker-4") && principals.contains("User:CN=operator"));
+    assert_eq!(super_users(&station, "d.example/broker"), principals);
     let id = |host: &str| {
         let text = station.read(&format!("prod/hosts/{host}/broker.properties"));
         text.lines()
@@ -138,6 +133,106 @@ fn added_machine_joins_the_same_cluster_and_the_others_must_learn_its_principal(
             .to_owned()
     };
     assert_eq!(id("d.example"), id("a.example"));
+}
+
+fn super_users(station: &Workstation, file: &str) -> BTreeSet<String> {
+    let text = station.read(&format!("prod/hosts/{file}.properties"));
+    let list = text
+        .lines()
+        .find_map(|line| line.strip_prefix("super.users="))
+        .unwrap();
+    list.split(';').map(str::to_owned).collect()
+}
+
+/// Regression: the new machine's file had the principal of a lost key again.
+#[test]
+fn a_locked_out_operator_and_a_removed_machine_stay_out() {
+    let station = Workstation::new();
+    station.run(&format!("{INIT} d.example=x"), 0);
+    for (path, text) in station.files() {
+        fs::write(path, text.replace("User:CN=operator", "User:CN=admin-2")).unwrap();
+    }
+
+    station.run("cluster init prod --remove d.example", 0);
+    station.run(&format!("{INIT} e.example=x"), 0);
+
+    let principals = super_users(&station, "e.example/broker");
+    assert!(principals.contains("User:CN=admin-2") && principals.contains("User:CN=broker-5"));
+    assert!(!principals.contains("User:CN=operator") && !principals.contains("User:CN=broker-4"));
+    assert_eq!(super_users(&station, "a.example/controller"), principals);
+}
+
+#[test]
+fn shared_settings_reach_every_broker_and_can_be_taken_back() {
+    let station = Workstation::new();
+    station.run(INIT, 0);
+    let file = "prod/hosts/b.example/broker.properties";
+    let before = station.read(file);
+
+    fs::write(
+        station.path("prod/brokers.properties"),
+        "\u{feff}min.insync.replicas = 3\r\n",
+    )
+    .unwrap();
+    station.run("cluster init prod", 0);
+    assert!(station.read(file).contains("\nmin.insync.replicas=3\n"));
+    assert!(
+        !station
+            .run(&format!("config check {file}"), 0)
+            .contains("warning")
+    );
+
+    fs::write(station.path("prod/brokers.properties"), "").unwrap();
+    station.run("cluster init prod", 0);
+    assert_eq!(station.read(file), before);
+}
+
+/// Regression: a path that was missing counted as existing, so each later run drained a removed machine again.
+#[test]
+fn apply_plans_the_removal_of_a_machine_only_until_it_is_done() {
+    let station = Workstation::new();
+    assert!(
+        station
+            .run("cluster apply prod", 2)
+            .contains("not a directory of")
+    );
+    station.run(&format!("{INIT} d.example=x"), 0);
+    station.run("cluster init prod --remove d.example", 0);
+    let apply = "cluster apply prod --dry-run --without a.example,b.example,c.example";
+
+    assert!(
+        station
+            .run(&format!("{apply},d.example"), 0)
+            .contains("drain and stop broker 4")
+    );
+    fs::remove_dir_all(station.path("prod/removed/d.example")).unwrap();
+    assert!(!station.run(&format!("{apply},d.example"), 0).contains("drain"));
+}
+
+#[test]
+fn every_alert_links_to_a_section_of_the_manual() {
+    let station = Workstation::new();
+    station.run(INIT, 0);
+
+    let rules = station.read("prod/monitoring/millrace-rules.yml");
+
+    let links = rules
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("manual: "));
+    for link in links.flat_map(|list| list.trim_matches('"').split(", ")) {
+        let (page, anchor) = link
+            .strip_prefix("/usr/share/doc/millrace/")
+            .unwrap()
+            .split_once('#')
+            .unwrap();
+        let text =
+            fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(page)).unwrap();
+        let mut titles = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("##")?.split_once(' '));
+        let is_listed = titles.any(|(_, title)| title.to_lowercase().replace(' ', "-") == anchor);
+        assert!(is_listed || anchor == "{{ $labels.code }}", "{link}");
+    }
 }
 
 #[test]
@@ -161,6 +256,16 @@ fn dry_run_and_rejected_runs_write_nothing() {
             "written for c.example=z",
         ),
         ("cluster init other/prod a b c", 2, "profile prod exists"),
+        (
+            "cluster init kafka-1 kafka-2 kafka-3 kafka-4",
+            2,
+            "looks like a machine",
+        ),
+        (
+            "cluster init a.example=x b.example=y c.example=z",
+            2,
+            "looks like a machine",
+        ),
         ("cluster init safe a b c", 2, "is not empty"),
         ("cluster init new a b localhost", 2, "millrace up"),
         ("cluster init new a:9092 b c", 2, "omit the port"),
@@ -177,10 +282,13 @@ fn new_cluster_in_an_old_directory_does_not_keep_the_old_profile() {
     station.run(INIT, 0);
     fs::remove_dir_all(station.path("prod")).unwrap();
 
+    for line in ["cluster init prod d e f", INIT] {
+        assert!(station.run(line, 2).contains("millrace profile delete prod"));
+    }
+    let renamed = station.run(&format!("{INIT} --name other"), 0);
     assert!(
-        station
-            .run("cluster init prod d e f", 2)
-            .contains("millrace profile delete prod")
+        renamed.contains("profile prod names these machines too"),
+        "{renamed}"
     );
 }
 

@@ -11,5 +11,6 @@ mod smoke;
 pub mod suite;
 mod three_machines;
 mod tutorial;
+mod units;
 mod up;
 mod up_with_stubs;

@@ -11,6 +11,7 @@ use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{Offset, TopicPartitionList};
 
 use super::machines::{MACHINES, Machines};
+use super::units;
 use crate::backup_restore::manual;
 use crate::monitoring::cluster_metrics::values;
 use crate::report::Report;
@@ -20,6 +21,9 @@ use crate::tls::network::loads::{Loads, TOPICS};
 const PAGE: &str = include_str!("../../../deploy/docs/production/three-machines.md");
 const REPLACE: &str = "Replace a machine";
 const ADD: &str = "Add a machine";
+const REMOVE: &str = "Remove a machine";
+const CHANGE: &str = "Change a setting";
+const UPGRADE: &str = "Upgrade";
 const RENEW: &str = "Renew the certificates";
 /// Enough for every broker to coordinate some.
 const GROUPS: usize = 12;
@@ -38,8 +42,17 @@ pub fn checks(report: &mut Report) {
             lose(&machines, name, round)
         });
     }
-    report.check("three machines: add one and renew", || add_and_renew(&machines));
-    // These come last, because the nodes log errors during a recovery.
+    report.check("three machines: change a setting", || change_setting(&machines));
+    report.check("three machines: add one, renew and remove it", || {
+        add_renew_and_remove(&machines)
+    });
+    // These come last, because the nodes log errors.
+    report.check("three machines: a node that cannot start", || {
+        units::failed_starts(&machines)
+    });
+    report.check("three machines: an unmounted disk", || {
+        units::unmounted_disk(&machines)
+    });
     report.check("three machines: recover the quorum", || {
         manual::lost_quorum(&machines)
     });
@@ -60,7 +73,7 @@ fn commands(is_selected: impl Fn(&str) -> bool) -> String {
 
 fn set_up() -> Result<(Machines, String)> {
     let machines = Machines::create()?;
-    let script = commands(|title| ![REPLACE, ADD, RENEW].contains(&title));
+    let script = commands(|title| title.starts_with(char::is_numeric));
     let output = machines.run(&script)?;
     ensure!(output.ends_with("hello\n"), "{output}");
     let denied = machines.run("echo x | millrace produce other --command-config shop.properties");
@@ -103,7 +116,9 @@ fn lose(machines: &Machines, name: &str, round: i64) -> Result<String> {
         .filter(|broker| !broker.starts_with(name))
         .collect();
     expect_offsets(&config.with_bootstrap(&survivors.join(",")), round)?;
-    machines.install(name)?;
+    machines.boot(name)?;
+    let refused = machines.run(&commands(|title| title == UPGRADE));
+    ensure!(format!("{refused:?}").contains("add --replace"), "{refused:?}");
     machines.run(&commands(|title| title == REPLACE).replace("kafka-2", name))?;
     expect_offsets(&config, round)?;
     expect_leadership_to_work(machines)?;
@@ -121,10 +136,42 @@ fn expect_leadership_to_work(machines: &Machines) -> Result<()> {
     Ok(())
 }
 
-fn add_and_renew(machines: &Machines) -> Result<String> {
+fn change_setting(machines: &Machines) -> Result<String> {
     let loads = Loads::start(&operator(machines))?;
+    let processes = machines.processes()?;
+    let mistyped =
+        machines.run(&commands(|title| title == CHANGE).replace("num.partitions", "num.partitons"));
+    ensure!(format!("{mistyped:?}").contains("num.partitons"), "{mistyped:?}");
+    machines.run("sed -i /num.partitons/d prod/brokers.properties")?;
+    // The package is the installed one.
+    machines.run(&commands(|title| title == UPGRADE))?;
+    ensure!(
+        machines.processes()? == processes,
+        "a node has restarted without need"
+    );
+
+    machines.run(&commands(|title| title == CHANGE))?;
+
+    for id in 1..=3 {
+        let value = machines.run(&format!("millrace config get broker:{id} num.partitions"))?;
+        ensure!(value.split_whitespace().any(|word| word == "6"), "{value}");
+    }
+    machines.run("millrace roll run --dir prod --only controllers")?;
+    finish(machines, loads)
+}
+
+fn add_renew_and_remove(machines: &Machines) -> Result<String> {
+    let loads = Loads::start(&operator(machines))?;
+    let processes = machines.processes()?;
     machines.run(&commands(|title| title == ADD))?;
-    machines.run("millrace partition balance --execute")?;
+    // This finds a node with another super.users.
+    wait::until("cluster check finds nothing", TIMEOUT, || {
+        machines.run("millrace cluster check")
+    })?;
+    machines.run_on(
+        "kafka-4",
+        "millrace status --check; millrace topic describe orders",
+    )?;
     let before = expiries()?;
     machines.run(&commands(|title| title == RENEW))?;
     wait::until("the nodes have loaded their new certificates", TIMEOUT, || {
@@ -135,6 +182,18 @@ fn add_and_renew(machines: &Machines) -> Result<String> {
         );
         Ok(())
     })?;
+    ensure!(
+        machines.processes()? == processes,
+        "a node has restarted without need"
+    );
+    machines.run(&commands(|title| title == REMOVE))?;
+    machines.run_on(
+        "kafka-4",
+        "test ! -e /etc/millrace/tls/broker && ! systemctl is-active millrace-broker",
+    )?;
+    machines.run("millrace cluster apply prod")?;
+    let brokers = machines.run("millrace broker list")?;
+    ensure!(!brokers.contains("kafka-4"), "{brokers}");
     loads.wait_for_min_records()?;
     finish(machines, loads)
 }

@@ -59,6 +59,10 @@ fn parse_steps(page: &'static str) -> Vec<Step> {
 
 /// Replaces the values that differ between runs with `*`, and removes column padding.
 fn mask_line(line: &str) -> String {
+    // A group's trend depends on how long ago it has committed.
+    if line.starts_with("  orders: ") {
+        return "orders: *".to_owned();
+    }
     // The reason for fencing depends on which evidence reaches the controller first.
     let reason = line
         .split_once(" is fenced: ")

@@ -157,6 +157,8 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
         ("/records?topic=orders", "public"),
         ("/groups", "billing classic Empty 0 1 "),
         ("/group?name=billing", "Lag 1 "),
+        ("/group/history?name=billing", "remembers no join"),
+        ("/topic/traffic?name=orders", "Producers"),
         ("/transactions", "No transaction"),
         ("/clients", "needs the Describe permission"),
         ("/risks", "Risks need the Describe"),
@@ -174,6 +176,9 @@ fn a_user_sees_nothing_of_a_hidden_topic_on_any_page() {
         "/records?topic=salaries",
         "/config?target=topic:salaries",
         "/group?name=payroll",
+        "/group/history?name=payroll",
+        "/topic/traffic?name=salaries",
+        "/records?topic=salaries&mode=summary",
     ] {
         assert_nothing_hidden(&browser, path, "does not exist, or you may not describe it");
     }

@@ -44,16 +44,19 @@ fn groups_of_every_type_show_their_members_and_what_holds_them_up() {
         .wait_for("/group?name=modern", "has not revoked orders:")
         .unwrap();
     assert!(
-        modern.contains("which member slow still owns") && modern.contains("does not poll"),
+        modern.contains("which client tests at 127.0.0.1 still owns") && modern.contains("does not poll"),
         "{modern}"
     );
     let queue = session
         .wait_for("/group?name=queue", "2 acquired, 0 available")
         .unwrap();
-    assert!(queue.contains("is acquired by member worker"), "{queue}");
-    let list = session.wait_for("/groups", "<td>classic</td>").unwrap();
     assert!(
-        list.contains("<td>consumer</td>") && list.contains("<td>share</td>"),
+        queue.contains("is acquired by client tests at 127.0.0.1"),
+        "{queue}"
+    );
+    let list = session.wait_for("/groups", ">classic</td>").unwrap();
+    assert!(
+        list.contains(">consumer</td>") && list.contains(">share</td>"),
         "{list}"
     );
 }

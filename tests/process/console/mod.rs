@@ -3,6 +3,7 @@
 mod access;
 mod browser_watch;
 mod changes;
+mod everyday;
 pub mod fixture;
 mod groups;
 mod guard;

@@ -40,7 +40,11 @@ fn up_starts_a_console_even_if_its_port_is_taken() {
     assert!(up.interrupt(TIMEOUT).unwrap().success());
 }
 
-const PAGES: [&str; 20] = [
+const PAGES: [&str; 24] = [
+    "/topic/traffic?name=orders",
+    "/records?topic=orders&mode=summary",
+    "/group/history?name=billing",
+    "/change/schema",
     "/",
     "/topics",
     "/topic?name=orders",
@@ -141,12 +145,8 @@ fn check_overview(browser: &Browser) {
     assert!(brokers.contains("Broker 1 serving"), "{brokers}");
     browser.wait_for("#quorum", "Controller 101 active").unwrap();
     browser.wait_for("#features", "metadata.version 4.4").unwrap();
-    browser
-        .wait_for(
-            "#restarts, #reassignments",
-            "No node is restarting. Reassignments No partition is being moved.",
-        )
-        .unwrap();
+    let empty_cards = browser.evaluate("document.querySelectorAll('#restarts, #reassignments').length");
+    assert_eq!(empty_cards.unwrap(), 0);
 }
 
 fn check_topics(browser: &Browser) {

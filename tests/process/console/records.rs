@@ -325,7 +325,7 @@ fn check_group_problems(cluster: &Cluster, browser: &Browser) {
     browser
         .wait_for(
             "#problems",
-            "group hung is stuck orders-0: member m1 has committed nothing",
+            "group hung is stuck client tests at 127.0.0.1 has committed nothing",
         )
         .unwrap();
     browser

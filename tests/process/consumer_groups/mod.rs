@@ -1,5 +1,6 @@
 //! Consumer groups of the classic and the consumer protocol, and their committed offsets.
 
+mod causes;
 pub mod classic_faults;
 pub mod clusters;
 mod commands;

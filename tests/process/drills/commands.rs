@@ -180,13 +180,15 @@ fn partial_network_partition_fences_no_broker() -> Result<()> {
         .start()?;
     let active = quorum::active(&cluster)?;
     let suspected = || Ok(quorum::status(&cluster.address(active)?)?.doubted.contains(&1));
-    // A peer that never responded is not reported, so the first partition may be too early.
+    // A peer that never responded is not reported, so the first partition may be too early. The controller's link stays up until broker 2
+    // has reported, because a broken link would be a doubt of its own.
     wait::until("broker 1 is doubted", TIMEOUT, || {
-        cluster.heal(broker(1), &[broker(2), active]);
+        cluster.heal(broker(1), &[broker(2)]);
         wait::sleep(Duration::from_secs(3));
-        cluster.isolate(broker(1), &[broker(2), active]);
+        cluster.partition(broker(1), broker(2));
         wait::until_equal("it is", Duration::from_secs(5), true, suspected)
     })?;
+    cluster.partition(broker(1), active);
     wait::sleep(Duration::from_secs(6));
     let log = cluster.log(active)?;
     ensure!(!log.contains("has fenced a broker"), "{log}");

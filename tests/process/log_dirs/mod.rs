@@ -9,5 +9,6 @@ mod file_size_limit;
 pub mod host_faults;
 mod journal;
 pub mod journal_speed;
+mod reserve;
 pub mod segment_format;
 mod volumes;

@@ -166,6 +166,8 @@ fn a_paused_or_throttled_mirror_shows_its_lag_and_is_not_promoted() {
     let metrics = http_probe::scrape(&standby.metrics_address(broker(1)).unwrap()).unwrap();
     let lag = http_probe::value(&metrics.body, "millrace_broker_mirror_lag_records{mirror=\"m\"}");
     assert_eq!(lag.unwrap(), 2.0);
+    let seconds = http_probe::value(&metrics.body, "millrace_broker_mirror_lag_seconds{mirror=\"m\"}");
+    assert!(seconds.unwrap() > 0.0);
     let session = console.session().unwrap();
     assert!(session.wait_for("/mirrors", "84%").unwrap().contains(">copying<"));
     session

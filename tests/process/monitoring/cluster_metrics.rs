@@ -138,6 +138,13 @@ const ABOVE_ZERO: &[&str] = &[
     "brokermetadatametrics_last_applied_record_offset",
 ];
 
+/// The metrics of Prometheus, of the pods' `scale` container, and of a cluster with a mirror, which `mirrors::cutover` checks.
+const EXPORTED_ELSEWHERE: &[&str] = &[
+    "up",
+    "millrace_scale_down_blocked",
+    "millrace_broker_mirror_lag_seconds",
+];
+
 /// Takes a metadata backup with the nodes' certificate, so that the controllers export its age.
 pub fn back_up_over_tls(cluster: &Cluster) -> anyhow::Result<()> {
     let config = cluster
@@ -201,10 +208,7 @@ fn metrics_used_by_dashboards_and_alerts_have_values() {
         let names = text
             .match_indices("{OURS")
             .filter_map(|(at, _)| text[..at].rsplit([' ', '(']).next());
-        // Prometheus and the pods' `scale` container export the other two.
-        let names: Vec<&str> = names
-            .filter(|name| !["up", "millrace_scale_down_blocked"].contains(name))
-            .collect();
+        let names: Vec<&str> = names.filter(|name| !EXPORTED_ELSEWHERE.contains(name)).collect();
         assert!(names.len() > 10);
         names
             .iter()
@@ -219,6 +223,18 @@ fn every_alert_names_a_command_that_exists() {
         .as_array()
         .unwrap()
     {
+        if let Some(line) = alert["onServers"].as_str()
+            && let Some(words) = line.strip_prefix("millrace ")
+        {
+            let words = words.replace("POD", "kafka-1.example:9404");
+            let mut command = Command::new(binary("millrace").unwrap());
+            command.args(words.split(' ')).arg("--help");
+            clients::run(command, &[]).unwrap();
+        }
+        if alert["only"] == "servers" {
+            assert!(alert["onServers"].is_string(), "{alert}");
+            continue;
+        }
         let line = alert["command"].as_str().unwrap();
         let (mut command, words) = match line.split_once(" -- millrace ") {
             Some((_, ours)) => (Command::new(binary("millrace").unwrap()), ours),

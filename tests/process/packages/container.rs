@@ -323,3 +323,27 @@ fn an_unsupported_option_names_the_command_to_use() {
         );
     }
 }
+
+/// Regression: each health check left a zombie. A child from before the `exec` is like one that PID 1 inherits.
+#[test]
+fn a_process_that_the_container_has_inherited_is_reaped() {
+    let container = Container::new();
+    let run = container.command("run");
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"sleep 600 & echo $! >inherited; exec "$0" "$@""#]);
+    shell
+        .arg(run.get_program())
+        .args(run.get_args())
+        .current_dir(container.dir.path());
+    shell.envs(run.get_envs().filter_map(|(name, value)| Some((name, value?))));
+    let _running = Process::start(shell, &container.dir.path().join("log")).unwrap();
+    let has_started = || Ok(container.log().contains("[KafkaServer id=7] started"));
+    wait::until_equal("the node is ready", TIMEOUT, true, has_started).unwrap();
+    let inherited = std::fs::read_to_string(container.dir.path().join("inherited")).unwrap();
+    let inherited: i32 = inherited.trim().parse().unwrap();
+
+    kill_process(Pid::from_raw(inherited).unwrap(), Signal::KILL).unwrap();
+
+    let exists = || Ok(Path::new(&format!("/proc/{inherited}")).exists());
+    wait::until_equal("the process is gone", TIMEOUT, false, exists).unwrap();
+}

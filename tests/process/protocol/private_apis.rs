@@ -151,6 +151,7 @@ fn private_apis_are_hidden_from_stock_clients_and_are_counted_audited_and_author
     workload.run(&registry).unwrap();
     record_times_need_cluster_action(cluster);
     repairs_need_their_permissions(cluster);
+    activity_and_traffic_need_describe_on_their_resource(cluster);
 
     assert_eq!(counted(cluster), Vec::from_iter(private_apis()));
     for api in [
@@ -258,6 +259,25 @@ fn repairs_need_their_permissions(cluster: &Cluster) {
         cluster,
         "--kind admin --principal ANONYMOUS --operation AlterRepairs --resource orders",
     );
+}
+
+fn activity_and_traffic_need_describe_on_their_resource(cluster: &Cluster) {
+    let mut bob = authentication::fixture::connect(cluster, "bob");
+    let activity = messages::DescribeGroupActivityRequest {
+        group_id: Some("billing".to_owned()),
+    };
+    let traffic = messages::DescribeTrafficRequest {
+        topic: "orders".to_owned(),
+    };
+    assert_eq!(
+        bob.call(0, &activity).unwrap().error_code,
+        ErrorCode::GROUP_AUTHORIZATION_FAILED
+    );
+    assert_eq!(
+        bob.call(0, &traffic).unwrap().error_code,
+        ErrorCode::TOPIC_AUTHORIZATION_FAILED
+    );
+    expect_event(cluster, "--kind denial --principal bob --resource billing");
 }
 
 fn changes_need_alter(cluster: &Cluster) {

@@ -180,11 +180,23 @@ fn check_import(registry: &RegistryCluster, line: &str) {
     with_input(registry, "produce copy --from-json", line).unwrap();
     let encode = "produce copy --from-json --encode --subject orders-value";
     with_input(registry, encode, &line.replace("31415", "7")).unwrap();
+    let from_windows = "\u{feff}{\r\n  \"id\": 8, \"note\": \"\"\r\n}\r\n";
+    with_input(
+        registry,
+        "produce copy --encode --subject orders-value --value-file -",
+        from_windows,
+    )
+    .unwrap();
     assert_eq!(
         registry
             .millrace("consume copy --until end --decode -f %k%v;")
             .unwrap(),
-        r#""k"{"id":31415,"note":"<b>"};"k"{"id":7,"note":"<b>"};"#
+        r#""k"{"id":31415,"note":"<b>"};"k"{"id":7,"note":"<b>"};{"id":8,"note":""};"#
+    );
+    let found = registry.millrace("search copy --key k --field id=7").unwrap();
+    assert!(
+        found.starts_with("copy:0:1 ") && found.lines().count() == 1,
+        "{found}"
     );
 }
 

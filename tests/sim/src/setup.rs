@@ -343,6 +343,9 @@ pub fn node_config(plan: &Plan, broker: BrokerId) -> NodeConfig {
     if plan.has_damage() {
         keys.push(("log.scrub.interval.ms", millis(plan.scrub_interval())));
     }
+    // Without a reserve, appends meet the disk's own errors, as they do when another program fills it.
+    let reserved_bytes = if plan.seed.is_multiple_of(4) { "512" } else { "0" };
+    keys.push(("log.dir.reserved.bytes", reserved_bytes.to_owned()));
     if plan.has_lazy_logs {
         keys.push(("log.lazy.creation.threshold", "0".to_owned()));
     }

@@ -26,6 +26,6 @@ pub use partitioning::{CoordinatorType, coordinator_partition, local_coordinator
 pub use requests::{
     AddToTransaction, AlterShareOffsets, CompleteTxn, CoordinatorRequest, DeleteGroup, DeleteOffsets,
     DeleteShareOffsets, DescribeClassicGroup, DescribeConsumerGroup, DescribeShareGroup,
-    DescribeStreamsGroup, DescribeTransaction, EndTransaction, InitTransactions, ItemResults, ListGroups,
-    ListMirroredGroups, ListRequest, ListTransactions, TxnOffsetCommit,
+    DescribeStreamsGroup, DescribeTransaction, EndTransaction, InitTransactions, ItemResults,
+    ListActiveGroups, ListGroups, ListMirroredGroups, ListRequest, ListTransactions, TxnOffsetCommit,
 };

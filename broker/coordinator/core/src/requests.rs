@@ -72,6 +72,10 @@ pub struct DeleteShareOffsets(pub GroupId, pub BTreeSet<TopicId>);
 #[derive(Clone, Copy, Debug)]
 pub struct ListGroups;
 
+/// A request to list the groups that are in use.
+#[derive(Clone, Copy, Debug)]
+pub struct ListActiveGroups;
+
 /// A request to list the groups for which a mirror has committed offsets in these topics.
 #[derive(Debug)]
 pub struct ListMirroredGroups(pub Arc<BTreeSet<TopicId>>);
@@ -117,6 +121,10 @@ impl CoordinatorRequest for Request {
 }
 
 impl ListRequest for ListGroups {
+    const COORDINATOR_TYPE: CoordinatorType = CoordinatorType::Groups;
+}
+
+impl ListRequest for ListActiveGroups {
     const COORDINATOR_TYPE: CoordinatorType = CoordinatorType::Groups;
 }
 
@@ -214,6 +222,9 @@ requests! { Group:
     }
     ListGroups => Vec<groups_core::GroupListing> {
         Self => groups_core::Request::List; groups_core::Reply::List(reply) => reply
+    }
+    ListActiveGroups => Vec<groups_core::ActiveGroup> {
+        Self => groups_core::Request::ListActive; groups_core::Reply::ListActive(reply) => reply
     }
     ListMirroredGroups => Vec<GroupId> {
         Self(topics) => groups_core::Request::ListMirrored(topics); groups_core::Reply::ListMirrored(reply) => reply

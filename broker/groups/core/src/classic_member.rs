@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::consumer_protocol;
+use crate::group_event::{EventKind, GroupEvent};
 use crate::request::{ClientInfo, Protocol};
-use crate::types::{InstanceId, MemberId, ReplyId, millis};
+use crate::types::{InstanceId, MemberId, ReplyId, TopicName, millis};
 
 /// A member of a classic group.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +39,33 @@ impl ClassicGroupMember {
     pub fn metadata(&self, protocol: &str) -> Bytes {
         let known = self.protocols.iter().find(|known| known.name == protocol);
         known.map(|known| known.metadata.clone()).unwrap_or_default()
+    }
+
+    /// Returns the topics to which a consumer subscribes.
+    pub fn topics(&self) -> Vec<TopicName> {
+        let preferred = self.protocols.first();
+        let names = preferred.and_then(|protocol| consumer_protocol::parse_topics(&protocol.metadata));
+        names
+            .into_iter()
+            .flatten()
+            .flat_map(str::from_utf8)
+            .map(TopicName::from)
+            .collect()
+    }
+
+    /// Returns an event about this member.
+    pub fn event(&self, kind: EventKind, reason: &str) -> GroupEvent {
+        let mut event = GroupEvent::new(kind, self.client.clone(), reason);
+        event.member = self.id.clone();
+        event.instance.clone_from(&self.instance);
+        event.timeout = Some(match kind {
+            EventKind::SessionTimeout => self.session_timeout(),
+            _ => millis(self.rebalance_timeout_ms),
+        });
+        if kind == EventKind::Joined {
+            event.topics = self.topics();
+        }
+        event
     }
 
     /// Returns the names of the member's protocols.

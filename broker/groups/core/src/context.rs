@@ -21,6 +21,7 @@ use super::txn_offsets::PendingTxnOffsets;
 use super::types::{Generation, GroupId, InstanceId, MemberId, Now, OffsetKey, ReplyId, WriteId};
 use super::write_queue::WriteQueue;
 use crate::classic_member::ClassicGroupMember;
+use crate::group_event::GroupEvent;
 
 /// An input to a group shard.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,14 +64,12 @@ pub enum Effect {
 /// Something that happened to a group, for the log and the metrics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GroupNotice {
-    /// A classic group has a new generation, or another group a new group epoch.
-    Rebalanced(GroupType),
+    /// The members of a group of this type have changed, or it has rebalanced.
+    Event(GroupType, Box<GroupEvent>),
     /// This many offsets are being committed.
     OffsetsCommitted(usize),
     /// A group with members has changed to this type.
     Migrated(GroupType),
-    /// The coordinator removed a member of a group that is not classic for this reason.
-    MemberFenced(MemberId, &'static str),
     /// The list of a share group's partitions does not fit into a batch, so the group assigns nothing new.
     StatePartitionsTooLarge,
 }
@@ -294,6 +293,11 @@ impl GroupContext<'_> {
     /// Reports an event of a group.
     pub fn notify(&mut self, group: &GroupId, notice: GroupNotice) {
         self.effects.push(Effect::Notice(group.clone(), notice));
+    }
+
+    /// Adds an event to a group's history.
+    pub fn record_event(&mut self, group: &GroupId, group_type: GroupType, event: GroupEvent) {
+        self.notify(group, GroupNotice::Event(group_type, Box::new(event)));
     }
 
     /// Returns the time until a timer is due, if it is set.

@@ -15,6 +15,8 @@
 //! This crate must not use randomness or read a clock. Only `encoding` and `error_codes` know Kafka's formats and error codes.
 #![deny(clippy::unwrap_used)]
 
+mod active_group;
+mod activity;
 mod any_group;
 mod assignor;
 mod classic;
@@ -30,6 +32,8 @@ mod delete;
 pub mod encoding;
 pub mod error_codes;
 mod expiry;
+mod group_event;
+mod history;
 mod membership;
 pub mod mutants;
 mod offsets;
@@ -61,6 +65,7 @@ mod txn_offsets;
 mod types;
 mod write_queue;
 
+pub use active_group::{ACTIVE_FOR, ActiveGroup, ActiveOffset};
 pub use assignor::{AssignmentJob, Assignor, ComputedAssignment};
 pub use classic_state::GroupState;
 pub use consumer_record::{
@@ -71,6 +76,8 @@ pub use consumer_reply::{
     ConsumerGroupDescription, ConsumerGroupState, ConsumerMemberDescription, HeartbeatResult,
 };
 pub use context::{Effect, Event, ExpiredOffsets, GroupNotice, TxnWrite};
+pub use group_event::{EventKind, GroupEvent};
+pub use history::{EVENTS_MAX, GroupHistories, HistoryEntry};
 pub use record::{GroupValue, MemberValue, OffsetValue, Record};
 pub use refusal::Refusal;
 pub use reply::{

@@ -14,6 +14,7 @@ use super::request::{
 use super::settings::Settings;
 use super::shard::Shard;
 use super::types::{Epoch, GroupId, MemberId, Now, ReplyId};
+use crate::group_event::Departure;
 
 impl Shard {
     /// Returns the request if it can be handled now. A classic group writes without a queue, so its requests wait until
@@ -115,11 +116,13 @@ impl Shard {
         at: Now,
         id: &GroupId,
         member: &MemberId,
-        reason: &'static str,
+        departure: Departure<'_>,
     ) {
-        self.update_consumer_group(out, at, id, |consumer, ctx| consumer.fence(ctx, member, reason));
-        self.update_share_group(out, at, id, |share, ctx| share.fence(ctx, member, reason));
-        self.update_streams_group(out, at, id, |streams, ctx| streams.fence(ctx, member, reason));
+        self.update_consumer_group(out, at, id, |consumer, ctx| {
+            consumer.fence(ctx, member, departure)
+        });
+        self.update_share_group(out, at, id, |share, ctx| share.fence(ctx, member, departure));
+        self.update_streams_group(out, at, id, |streams, ctx| streams.fence(ctx, member, departure));
     }
 
     /// Handles ConsumerGroupHeartbeat.

@@ -13,6 +13,7 @@ use super::shard::Shard;
 use super::streams::StreamsGroup;
 use super::types::{GroupId, Now, ReplyId};
 use super::write_queue::WriteQueue;
+use crate::group_event::Departure;
 use crate::mutants::{self, Mutant};
 
 /// The backoff before a failed write is retried.
@@ -162,7 +163,7 @@ impl Shard {
         self.fail_queue_waiters(out, group, WriteError::NotEnoughReplicas);
         if let Some(member) = member {
             let reason = "its record exceeds max.message.bytes of __consumer_offsets";
-            self.fence(out, at, group, &member, reason);
+            self.fence(out, at, group, &member, Departure::removed(reason));
         }
         self.continue_queue(out, at, group);
     }

@@ -13,6 +13,7 @@ use super::request::ClientInfo;
 use super::share_messages::ShareGroupDescription;
 use super::streams_reply::{StreamsGroupDescription, StreamsHeartbeatResult};
 use super::types::{Generation, GroupId, InstanceId, MemberId, TopicName};
+use crate::active_group::ActiveGroup;
 use crate::classic_state::GroupState;
 
 /// A topic's committed offsets.
@@ -155,6 +156,7 @@ pub enum Reply {
     /// `None` if there is no classic group with this ID.
     Describe(Option<GroupDescription>),
     List(Vec<GroupListing>),
+    ListActive(Vec<ActiveGroup>),
     ListMirrored(Vec<GroupId>),
     Delete(Result<(), Refusal>),
     /// One result per offset, in request order.
@@ -191,6 +193,7 @@ impl Reply {
             | Self::Fetch(_)
             | Self::Describe(_)
             | Self::List(_)
+            | Self::ListActive(_)
             | Self::ListMirrored(_)) => kept,
         }
     }

@@ -41,6 +41,8 @@ pub enum Request {
     StreamsDescribe(GroupId),
     UpdateTopologyDescription(TopologyDescriptionUpdate),
     List,
+    /// Lists the groups that are in use.
+    ListActive,
     /// Lists the groups for which a mirror has committed offsets in these topics.
     ListMirrored(Arc<BTreeSet<TopicId>>),
     /// Deletes an empty group.
@@ -74,7 +76,7 @@ impl Request {
             Self::ConsumerHeartbeat(heartbeat) => Some(&heartbeat.group),
             Self::ShareHeartbeat(heartbeat) => Some(&heartbeat.group),
             Self::StreamsHeartbeat(heartbeat) => Some(&heartbeat.group),
-            Self::CompleteTxn(_) | Self::List | Self::ListMirrored(_) => None,
+            Self::CompleteTxn(_) | Self::List | Self::ListActive | Self::ListMirrored(_) => None,
         }
     }
 }
@@ -123,6 +125,8 @@ pub struct JoinGroup {
     pub member_id_suffix: String,
     /// A unique ID for a new member of a consumer group (G-9).
     pub random_member_id: MemberId,
+    /// Why the client joins. Empty if it does not say.
+    pub reason: String,
 }
 
 /// A ConsumerGroupHeartbeat request. A field that is `None` has not changed since the last heartbeat.
@@ -230,6 +234,8 @@ pub struct LeaveGroup {
     pub group: GroupId,
     /// A static member may be identified by its instance ID alone.
     pub members: Vec<(MemberId, Option<InstanceId>)>,
+    /// Why they leave. Empty if the client does not say.
+    pub reason: String,
 }
 
 /// An OffsetCommit request.

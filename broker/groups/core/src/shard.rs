@@ -20,6 +20,8 @@ use super::streams::LoadedStreamsGroup;
 use super::txn_offsets::PendingTxnOffsets;
 use super::types::{GroupId, Now, ReplyId};
 use super::{expiry, offsets};
+use crate::activity::reply_active;
+use crate::group_event::Departure;
 
 /// The groups of one partition of `__consumer_offsets`, on the broker that leads it.
 #[derive(Clone, Debug)]
@@ -192,6 +194,7 @@ impl Shard {
                 let written = self.groups.values().filter(|group| group.is_persisted);
                 ctx.reply(to, Reply::List(written.map(Group::listing).collect()));
             }
+            Request::ListActive => reply_active(&mut ctx, to, self.groups.values()),
             Request::ListMirrored(topics) => {
                 let groups = offsets::mirrored_groups(self.groups.values(), &topics);
                 ctx.reply(to, Reply::ListMirrored(groups));
@@ -258,18 +261,12 @@ impl Shard {
                 Timer::Session(id, member) => {
                     match self.groups.get_mut(&id).map(|group| &mut group.membership) {
                         Some(Membership::Classic(classic)) => classic.on_session_timeout(&mut ctx, &member),
-                        Some(_) => self.fence(out, at, &id, &member, "its session timed out"),
+                        Some(_) => self.fence(out, at, &id, &member, Departure::SESSION_TIMEOUT),
                         None => {}
                     }
                 }
                 Timer::Rebalance(id, member) => {
-                    self.fence(
-                        out,
-                        at,
-                        &id,
-                        &member,
-                        "it did not revoke its assignment or rejoin within its rebalance timeout",
-                    );
+                    self.fence(out, at, &id, &member, Departure::REBALANCE_TIMEOUT);
                 }
                 Timer::Assignment(id) => {
                     self.update_consumer_group(out, at, &id, |_, _| ());

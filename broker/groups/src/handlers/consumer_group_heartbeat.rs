@@ -16,6 +16,7 @@ use super::api_error::ApiError;
 use super::local::Local;
 use super::rebalance_protocol::CONSUMER;
 use super::{group, topic_regex};
+use crate::handlers::member_events;
 
 /// First version in which the client generates its member ID (KIP-1082).
 const CLIENT_MEMBER_ID_MIN_VERSION: i16 = 1;
@@ -50,7 +51,17 @@ async fn heartbeat(
     }
     let group = request.group_id.clone();
     let heartbeat = to_heartbeat(&ctx, request);
-    let mut result = group::call_coordinator(&ctx, &group, heartbeat).await??;
+    let instance = heartbeat.instance.clone();
+    let assignor = heartbeat.assignor.clone().unwrap_or_default();
+    let reply = group::call_coordinator(&ctx, &group, heartbeat).await?;
+    let mut result = reply.inspect_err(|reason| {
+        member_events::record_rejection(&ctx, &group, instance, *reason, &format!("{assignor:.100}"));
+    })?;
+    if result.epoch < Generation::JOIN {
+        member_events::watch_leave(&ctx, &group, result.member.clone());
+    } else {
+        member_events::record_heartbeat(&ctx, result.interval);
+    }
     let regexes = std::mem::take(&mut result.regexes_to_resolve);
     if !regexes.is_empty() {
         task::spawn_isolated(topic_regex::resolve(ctx, group, regexes));

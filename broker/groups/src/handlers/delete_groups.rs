@@ -34,7 +34,11 @@ async fn delete(ctx: &RequestContext, group: &str) -> ErrorCode {
         return code_for_group(Refusal::InvalidGroupId);
     }
     match group::call_coordinator(ctx, group, DeleteGroup(group.into())).await {
-        Ok(result) => group::result_code(result),
+        Ok(Ok(())) => {
+            ctx.node.metrics.groups.history.lock().forget(group);
+            ErrorCode::NONE
+        }
+        Ok(Err(reason)) => code_for_group(reason),
         Err(code) => code,
     }
 }

@@ -11,6 +11,7 @@ use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
 
 use super::group;
 use super::local::Local;
+use crate::handlers::member_events;
 
 /// Handles the request.
 pub async fn handle(ctx: RequestContext, request: HeartbeatRequest) -> HeartbeatResponse {
@@ -24,7 +25,11 @@ pub async fn handle(ctx: RequestContext, request: HeartbeatRequest) -> Heartbeat
         instance: request.group_instance_id.map(Into::into),
         generation: Generation(request.generation_id),
     };
+    let instance = heartbeat.instance.clone();
     let reply = group::call_coordinator(&ctx, &group, heartbeat).await;
+    if let Ok(Err(reason)) = reply {
+        member_events::record_rejection(&ctx, &group, instance, reason, "");
+    }
     error_response(reply.map_or_else(|code| code, group::result_code))
 }
 

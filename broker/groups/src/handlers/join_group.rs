@@ -13,6 +13,7 @@ use wire::messages::join_group::{JoinGroupRequest, JoinGroupResponse, JoinGroupR
 
 use super::group;
 use super::local::Local;
+use crate::handlers::member_events;
 
 /// First version in which a new member receives its ID before it joins.
 const MEMBER_ID_REQUIRED_MIN_VERSION: i16 = 4;
@@ -29,10 +30,23 @@ pub async fn handle(ctx: RequestContext, request: JoinGroupRequest) -> JoinGroup
         return error_response(&ctx, ErrorCode::GROUP_AUTHORIZATION_FAILED, &MemberId::default());
     }
     let group = request.group_id.clone();
+    let instance = request.group_instance_id.as_deref().map(Into::into);
+    let names = request
+        .protocols
+        .iter()
+        .take(10)
+        .map(|protocol| format!("{:.100}", protocol.name));
+    let assignors = text::list::join(names, ", ");
     // No member ID is returned if the coordinator is unavailable.
     match group::call_coordinator(&ctx, &group, to_join(&ctx, request)).await {
-        Ok(Ok(joined)) => success_response(joined),
-        Ok(Err(JoinGroupError { reason, member })) => error_response(&ctx, code_for_group(reason), &member),
+        Ok(Ok(joined)) => {
+            member_events::record_join(&ctx, &group, &joined.member);
+            success_response(joined)
+        }
+        Ok(Err(JoinGroupError { reason, member })) => {
+            member_events::record_rejection(&ctx, &group, instance, reason, &assignors);
+            error_response(&ctx, code_for_group(reason), &member)
+        }
         Err(code) => error_response(&ctx, code, &MemberId::default()),
     }
 }
@@ -66,6 +80,7 @@ fn to_join(ctx: &RequestContext, request: JoinGroupRequest) -> JoinGroup {
         },
         member_id_suffix: format_uuid(random_id),
         random_member_id: random_id.to_string().into(),
+        reason: request.reason.unwrap_or_default(),
     }
 }
 

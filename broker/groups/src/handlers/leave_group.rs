@@ -12,6 +12,7 @@ use wire::messages::leave_group::{LeaveGroupRequest, LeaveGroupResponse, MemberR
 
 use super::group;
 use super::local::Local;
+use crate::handlers::member_events;
 
 /// First version with a list of members.
 const BATCHED_MIN_VERSION: i16 = 3;
@@ -30,7 +31,11 @@ pub async fn handle(ctx: RequestContext, request: LeaveGroupRequest) -> LeaveGro
         };
         request.members.iter().map(entry).collect()
     };
+    // A consumer leaves alone, and an administrator gives the same reason for all members.
+    let reason = request.members.first().and_then(|member| member.reason.clone());
+    let first = members.first().map(|(member, _)| member.clone());
     let leave = LeaveGroup {
+        reason: reason.clone().unwrap_or_default(),
         group: request.group_id.as_str().into(),
         members,
     };
@@ -39,6 +44,9 @@ pub async fn handle(ctx: RequestContext, request: LeaveGroupRequest) -> LeaveGro
         Ok(Err(reason)) => return error_response(code_for_group(reason)),
         Err(code) => return error_response(code),
     };
+    if let (None, Some(member), [Ok(())]) = (reason, first, results.as_slice()) {
+        member_events::watch_leave(&ctx, &request.group_id, member);
+    }
     if ctx.version.0 < BATCHED_MIN_VERSION {
         return error_response(
             results

@@ -4,6 +4,7 @@ pub mod api_error;
 mod consumer_group_describe;
 mod consumer_group_heartbeat;
 mod delete_groups;
+mod describe_group_activity;
 mod describe_groups;
 mod find_coordinator;
 pub mod group;
@@ -13,6 +14,7 @@ mod leave_group;
 mod list_groups;
 mod list_record_times;
 mod local;
+pub mod member_events;
 mod offset_commit;
 mod offset_delete;
 mod offset_fetch;
@@ -31,12 +33,14 @@ use broker_transactions::verify::Verifier;
 use wire::ApiKey;
 
 use self::streams::{streams_group_describe, streams_group_heartbeat, topology_description};
+use crate::activity::GroupWatcher;
 
 /// What the handlers of groups need from other features.
 #[derive(Clone)]
 pub struct GroupDependencies {
     pub creator: Arc<TopicCreator>,
     pub verifier: Arc<Verifier>,
+    pub watcher: Arc<GroupWatcher>,
 }
 
 /// The APIs of this crate.
@@ -60,4 +64,5 @@ pub static HANDLERS: HandlerTable<GroupDependencies> = &[
     (ApiKey::StreamsGroupDescribe, |raw, dependencies| raw.run_async_with(&dependencies.creator, streams_group_describe::handle)),
     (ApiKey::StreamsGroupTopologyDescriptionUpdate, |raw, _| raw.run_async(topology_description::handle)),
     (ApiKey::ListRecordTimes, |raw, _| raw.run_async(list_record_times::handle)),
+    (ApiKey::DescribeGroupActivity, |raw, dependencies| raw.run_async_with(&dependencies.watcher, describe_group_activity::handle)),
 ];

@@ -21,6 +21,7 @@ use wire::messages::offset_commit::{
 
 use super::group;
 use super::local::Local;
+use crate::handlers::member_events;
 
 /// First version that names topics by id.
 const TOPIC_IDS_MIN_VERSION: i16 = 10;
@@ -34,6 +35,7 @@ pub async fn handle(ctx: RequestContext, request: OffsetCommitRequest) -> Offset
         commit_offsets(
             &ctx,
             &request.group_id,
+            request.group_instance_id.as_deref(),
             offsets.len(),
             to_commit(&request, supports_member_epoch, offsets),
         )
@@ -170,13 +172,17 @@ pub(super) fn to_commit(
 pub(super) async fn commit_offsets(
     ctx: &RequestContext,
     group: &str,
+    instance: Option<&str>,
     count: usize,
     request: impl CoordinatorRequest<Reply = ItemResults>,
 ) -> Vec<ErrorCode> {
     let all = |code: ErrorCode| vec![code; count];
     match group::call_coordinator(ctx, group, request).await {
         Ok(Ok(results)) => results.into_iter().map(group::result_code).collect(),
-        Ok(Err(reason)) => all(code_for_group(reason)),
+        Ok(Err(reason)) => {
+            member_events::record_rejection(ctx, group, instance.map(Into::into), reason, "");
+            all(code_for_group(reason))
+        }
         Err(code) => all(code),
     }
 }

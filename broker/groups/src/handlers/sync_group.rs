@@ -12,6 +12,7 @@ use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 
 use super::group;
 use super::local::Local;
+use crate::handlers::member_events;
 
 /// First version that must name the protocol.
 const PROTOCOL_NAME_MIN_VERSION: i16 = 5;
@@ -26,6 +27,7 @@ pub async fn handle(ctx: RequestContext, request: SyncGroupRequest) -> SyncGroup
         return error_response(ErrorCode::GROUP_AUTHORIZATION_FAILED);
     }
     let group = request.group_id.clone();
+    let instance = request.group_instance_id.as_deref().map(Into::into);
     match group::call_coordinator(&ctx, &group, to_sync(request)).await {
         Ok(Ok(synced)) => SyncGroupResponse {
             protocol_type: Some(synced.protocol_type),
@@ -33,7 +35,10 @@ pub async fn handle(ctx: RequestContext, request: SyncGroupRequest) -> SyncGroup
             assignment: synced.assignment,
             ..Default::default()
         },
-        Ok(Err(reason)) => error_response(code_for_group(reason)),
+        Ok(Err(reason)) => {
+            member_events::record_rejection(&ctx, &group, instance, reason, "");
+            error_response(code_for_group(reason))
+        }
         Err(code) => error_response(code),
     }
 }

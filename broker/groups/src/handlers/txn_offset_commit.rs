@@ -73,8 +73,14 @@ async fn commit_pending(
     let count = commit.offsets.len();
     match verify_transaction(ctx, verifier, request).await {
         Ok(txn_commit) => {
-            offset_commit::commit_offsets(ctx, &request.group_id, count, TxnOffsetCommit(txn_commit, commit))
-                .await
+            offset_commit::commit_offsets(
+                ctx,
+                &request.group_id,
+                request.group_instance_id.as_deref(),
+                count,
+                TxnOffsetCommit(txn_commit, commit),
+            )
+            .await
         }
         Err(code) => vec![code; count],
     }

@@ -1,12 +1,13 @@
 //! The lag of the consumer groups that this broker coordinates, in records and in seconds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use broker_remote_log::Storage;
 use broker_replication::leader_offsets::{self, Offsets};
 use broker_state::Node;
 use coordinator_core::{CoordinatorType, local_coordinator_partition};
-use groups_core::{FetchedTopic, GroupId, GroupListing, OffsetFetch, OffsetStability};
+use groups_core::{FetchedTopic, GroupId, OffsetFetch, OffsetStability};
 use host::WallMs;
 use ids::{Offset, PartitionId, PartitionIndex};
 use metadata::image::Image;
@@ -41,19 +42,9 @@ impl Sample for ConsumerLag {
     type Source = Storage;
 
     async fn next(&self, storage: &Storage, image: &Image) -> Self {
-        let node = &storage.node;
-        let offsets = committed_offsets(node, image).await;
-        let committed = offsets.iter().flat_map(|topic| &topic.committed);
-        let partitions = committed.map(|(id, ..)| *id).collect();
-        let high_watermarks = leader_offsets::high_watermarks(node, image, partitions).await;
-        let now = node.clock.wall();
-        let lags = offsets
-            .into_iter()
-            .map(|topic| topic.into_lag(&high_watermarks, now));
-        let mut next = Self(LagSeries::new(lags.collect()));
-        next.inherit_lookups(self);
-        next.add_time_lags(storage, image).await;
-        next
+        let listings = list_groups(&storage.node, image).await;
+        let groups = listings.into_iter().map(|listing| listing.group);
+        self.next_of(storage, image, groups.collect()).await
     }
 
     fn collect(&self, node: &Node, collected: &mut Collected) {
@@ -85,7 +76,51 @@ impl Sample for ConsumerLag {
     }
 }
 
+/// The lag of a group in a topic.
+pub struct TopicLag<'a> {
+    pub group: &'a str,
+    pub topic: &'a str,
+    pub records: u64,
+    /// The age of the oldest unread record.
+    pub time_behind: Option<Duration>,
+    /// The oldest commit in a partition with lag, in ms since 1970.
+    pub idle_since_ms: Option<i64>,
+}
+
 impl ConsumerLag {
+    /// Measures the lag of these groups now.
+    pub async fn of_groups(storage: &Storage, image: &Image, groups: BTreeSet<GroupId>) -> Self {
+        Self::default().next_of(storage, image, groups).await
+    }
+
+    /// Returns the lags that are known.
+    pub fn topics(&self, node: &Node) -> impl Iterator<Item = TopicLag<'_>> {
+        let now = node.clock.wall();
+        self.0.largest.iter().map(move |lag| TopicLag {
+            group: &lag.group,
+            topic: &lag.topic,
+            records: lag.records,
+            idle_since_ms: lag.idle_since_ms,
+            time_behind: lag.details.time_lag.map(|time_lag| time_lag.at(now)),
+        })
+    }
+
+    async fn next_of(&self, storage: &Storage, image: &Image, groups: BTreeSet<GroupId>) -> Self {
+        let node = &storage.node;
+        let offsets = committed_offsets(node, image, groups).await;
+        let committed = offsets.iter().flat_map(|topic| &topic.committed);
+        let partitions = committed.map(|(id, ..)| *id).collect();
+        let high_watermarks = leader_offsets::high_watermarks(node, image, partitions).await;
+        let now = node.clock.wall();
+        let lags = offsets
+            .into_iter()
+            .map(|topic| topic.into_lag(&high_watermarks, now));
+        let mut next = Self(LagSeries::new(lags.collect()));
+        next.inherit_lookups(self);
+        next.add_time_lags(storage, image).await;
+        next
+    }
+
     fn inherit_lookups(&mut self, previous: &Self) {
         let mut earlier: BTreeMap<(&str, PartitionId), &Backlog> = BTreeMap::new();
         for lag in &previous.0.largest {
@@ -121,9 +156,9 @@ impl ConsumerLag {
 }
 
 /// Fetches one group at a time, so that heartbeats and commits never queue behind a large request.
-async fn committed_offsets(node: &Node, image: &Image) -> Vec<TopicOffsets> {
+async fn committed_offsets(node: &Node, image: &Image, groups: BTreeSet<GroupId>) -> Vec<TopicOffsets> {
     let mut offsets = Vec::new();
-    for GroupListing { group, .. } in list_groups(node, image).await {
+    for group in groups {
         let partition = local_coordinator_partition(image, node.id, CoordinatorType::Groups, group.as_str());
         let request = OffsetFetch {
             group: group.clone(),

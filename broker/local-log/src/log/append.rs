@@ -343,16 +343,20 @@ impl Log {
             self.bounds.log_end.0 <= first.base_offset,
             "an append must not reuse an offset"
         );
+        let mut previous_end = self.bounds.log_end;
         self.create_directory()?;
         self.sync_earlier_truncation()?;
         let rolled = self.maybe_roll(Offset(first.base_offset), last, size, max_timestamp, now)?;
         for (header, _) in stored {
             if header.partition_leader_epoch >= 0 {
-                self.write_epoch(
-                    LeaderEpoch(header.partition_leader_epoch),
-                    Offset(header.base_offset),
-                )?;
+                let start = if self.config.epochs_start_before_gaps() {
+                    previous_end
+                } else {
+                    Offset(header.base_offset)
+                };
+                self.write_epoch(LeaderEpoch(header.partition_leader_epoch), start)?;
             }
+            previous_end = Offset(header.last_offset()).next();
         }
         let position = self.write_to_segment(parts)?;
         self.active.has_partial_write = true;

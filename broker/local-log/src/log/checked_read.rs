@@ -32,7 +32,7 @@ impl LogSnapshot {
         }
     }
 
-    /// Checks `size_bytes` from the batch `first` on. A batch that they cut short is not checked, because clients drop it.
+    /// Checks `size_bytes` from the batch `first` on. A later batch that they cut short is not checked, because clients drop it.
     pub(super) fn check_bytes(
         &self,
         index: usize,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::{IdentityState, Log, SidecarState};
 use crate::errors::LogFault;
 use crate::files::PAGE_BYTES_MAX;
-use crate::segment::{ReadAhead, ScanError, Segment};
+use crate::segment::{DamagedRange, ReadAhead, ScanError, Segment};
 use ids::Offset;
 
 /// The size of each write, which covers whole pages.
@@ -80,7 +80,10 @@ impl Log {
         for segment in &self.segments[self.first_unsynced()..] {
             // An old handle may or may not have seen the sync error already, so use a new one.
             segment.log.release();
-            rewrite_segment(segment, self.recovery_point)?;
+            // No acknowledgement waits for committed records, and their repair needs this sync first.
+            let mut damaged = segment.damage().map_or(Vec::new(), |damage| damage.ranges);
+            damaged.retain(|range| range.offsets.end <= self.bounds.high_watermark);
+            rewrite_segment(segment, self.recovery_point, &damaged)?;
         }
         self.host
             .disk
@@ -99,16 +102,23 @@ impl Log {
 
 /// Rewrites a segment, reading each chunk into memory and evicting its pages first. ext4 has no disk block for a page
 /// whose write failed, and silently discards later writes to it. Only an evicted page is written as a new one.
-fn rewrite_segment(segment: &Segment, from: Offset) -> Result<(), LogFault> {
-    let first = segment
-        .find(from, segment.size())
-        .map_err(ScanError::into_fault)?;
+fn rewrite_segment(segment: &Segment, from: Offset, damaged: &[DamagedRange]) -> Result<(), LogFault> {
+    let first = match damaged
+        .iter()
+        .find(|range| range.offsets.contains(&from.max(segment.base)))
+    {
+        Some(range) => Some(range.positions.start),
+        None => {
+            let found = segment
+                .find(from, segment.size())
+                .map_err(ScanError::into_fault)?;
+            found.map(|batch| batch.position)
+        }
+    };
     let file = segment.log.get()?;
     let path = segment.log.path();
     let size = u64::from(segment.size());
-    let mut position = first.map_or(size, |batch| {
-        u64::from(batch.position) / CHUNK_BYTES * CHUNK_BYTES
-    });
+    let mut position = first.map_or(size, |first| u64::from(first) / CHUNK_BYTES * CHUNK_BYTES);
     let mut chunk = Vec::new();
     while position < size {
         chunk.resize(CHUNK_BYTES.min(size - position) as usize, 0);
@@ -121,20 +131,23 @@ fn rewrite_segment(segment: &Segment, from: Offset) -> Result<(), LogFault> {
     }
     file.sync_data().map_err(LogFault::io("sync", path))?;
     match first {
-        Some(first) => verify_checksums(segment, first.position),
+        Some(first) => verify_checksums(segment, first, damaged),
         None => Ok(()),
     }
 }
 
-/// Verifies the rewritten batches, which may have been reread from disk since they were last checked.
-fn verify_checksums(segment: &Segment, from: u32) -> Result<(), LogFault> {
+/// Verifies the rewritten batches outside the damaged ranges. They may have been reread from disk since they were last checked.
+fn verify_checksums(segment: &Segment, from: u32, damaged: &[DamagedRange]) -> Result<(), LogFault> {
     let mut scanner = segment.scan(from, segment.size(), ReadAhead::Large)?;
-    while let Some((position, batch)) = scanner.next_batch().map_err(ScanError::into_fault)? {
-        batch.check().map_err(|e| LogFault::Corrupt {
-            path: segment.log.path().to_owned(),
-            position,
-            reason: e.to_string(),
-        })?;
+    while !scanner.is_at_end() {
+        let position = scanner.position();
+        match damaged
+            .iter()
+            .find(|range| range.positions.contains(&(position as u32)))
+        {
+            Some(range) => scanner.seek(range.positions.end.into()),
+            None => drop(scanner.next_intact_batch().map_err(ScanError::into_fault)?),
+        }
     }
     Ok(())
 }

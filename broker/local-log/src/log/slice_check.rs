@@ -71,7 +71,8 @@ impl SliceCheck {
         };
         while cursor.position < end {
             let next = verifier.header(cursor).and_then(|header| {
-                if end - cursor.position < header.size() as u32 {
+                // A damaged length can make the first batch seem cut short, and the reader would never get past it.
+                if start < cursor.position && end - cursor.position < header.size() as u32 {
                     return Ok(None);
                 }
                 verifier.verify(cursor.position, &header, |_| {}).map(Some)

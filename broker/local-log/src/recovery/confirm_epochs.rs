@@ -43,6 +43,42 @@ impl LogLoader<'_> {
         Ok(EpochChange::Changed)
     }
 
+    /// Starts each epoch that was rebuilt from a mirror's batches at the end of the preceding batch, as its leader did. `stored` is the
+    /// latest epoch that the checkpoint had.
+    pub(super) fn start_epochs_before_gaps(
+        &mut self,
+        stored: Option<LeaderEpoch>,
+    ) -> Result<EpochChange, LogFault> {
+        // The batches of a missing file may be of either epoch.
+        let active_base = self.segments[self.segments.len() - 1].base;
+        let may_lack_batches = |gap: &Gap| gap.is_certain || gap.offsets.start < active_base;
+        if !self.config.epochs_start_before_gaps() || self.gaps.iter().any(may_lack_batches) {
+            return Ok(EpochChange::None);
+        }
+        let mut entries = self.epochs.entries().to_vec();
+        for entry in &mut entries {
+            if self.report.rebuilt_epochs || stored < Some(entry.epoch) {
+                entry.start = self.start_of_gap_before(entry.start)?.unwrap_or(entry.start);
+            }
+        }
+        if entries == self.epochs.entries() {
+            return Ok(EpochChange::None);
+        }
+        self.epochs = LeaderEpochCache::from_entries(entries);
+        Ok(EpochChange::Changed)
+    }
+
+    /// Returns the end of the batch before the one at `base`, unless a damaged batch is between them.
+    fn start_of_gap_before(&self, base: Offset) -> Result<Option<Offset>, LogFault> {
+        let Some(previous) = self.last_batch_before(base)? else {
+            return Ok(None);
+        };
+        let end = Offset(previous.header.last_offset()).next();
+        let next = self.first_batch_from(end)?;
+        let is_adjacent = next.is_some_and(|next| next.header.base_offset == base.0);
+        Ok(is_adjacent.then_some(end))
+    }
+
     /// Epochs never decrease, so the batches of an entry all agree with it if its first and its last do.
     fn first_disagreeing_batch(&self) -> Result<Option<BatchHeader>, LogFault> {
         let entries = self.epochs.entries();

@@ -53,10 +53,11 @@ impl LogLoader<'_> {
         let restored = self.restore_earlier_epochs(log_start)?;
         let end_change = self.epochs.remove_unwritten(self.log_end);
         let corrected = !is_confirmed && self.confirm_epochs(stored)? == EpochChange::Changed;
+        let moved = self.start_epochs_before_gaps(stored)? == EpochChange::Changed;
         let start_change = self.epochs.truncate_from_start(log_start);
         let rebuilt = self.rebuild_epochs && !self.epochs.entries().is_empty();
         let is_trimmed = end_change == EpochChange::Changed || start_change == EpochChange::Changed;
-        if rebuilt || restored || corrected || is_trimmed {
+        if rebuilt || restored || corrected || moved || is_trimmed {
             match write_epochs(&*self.host.disk, self.dir, &self.epochs) {
                 Err(fault) if fault.is_retriable() => return Ok(EpochCheckpointState::Stale),
                 written => {

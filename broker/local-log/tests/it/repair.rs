@@ -651,3 +651,32 @@ fn a_graceful_restart_does_not_confirm_a_last_batch_whose_base_offset_has_risen(
 
     assert_eq!(log.gaps()[0].offsets, Offset(0)..Offset(2048));
 }
+
+/// Regression: the rewrite stopped at the damage, the repair waited for the rewrite, and the replica went offline.
+#[test]
+fn a_log_whose_sync_fails_before_its_repair_is_still_repaired() {
+    for at in [16, 300] {
+        let unsynced = || {
+            let (disk, mut log) = new_log(config());
+            for _ in 0..5 {
+                append(&mut log, &sized_batch(3, 20));
+            }
+            publish_all(&mut log);
+            (disk, log)
+        };
+        let (_, intact) = unsynced();
+        let (disk, mut log) = unsynced();
+        disk.flip_bit(&segment_path(&disk, 0), at, 3).unwrap();
+        assert_eq!(scrub(&log.view()), 1);
+        disk.fail_next_sync(host::SyncFault::NoSpace);
+        assert!(log.sync_job().unwrap().unwrap().run().is_err());
+
+        log.rewrite_unsynced().unwrap();
+
+        repair(&mut log, Some(&intact.view()));
+        assert_eq!(
+            read_all(&log.view(), Offset::ZERO),
+            read_all(&intact.view(), Offset::ZERO)
+        );
+    }
+}

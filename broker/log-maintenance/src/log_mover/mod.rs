@@ -176,8 +176,10 @@ async fn run_move(
     while is_still_requested(node, handle, &log_move) {
         let chunk = (throttle_rate(node, handle.id) / 10).clamp(CHUNK_BYTES.0, CHUNK_BYTES.1) as u32;
         let log = handle.log.clone();
-        let (returned, progress) = run_blocking(node, move |_| {
-            let progress = copy.advance(&log, chunk);
+        let destination = log_move.to;
+        let (returned, progress) = run_blocking(node, move |node| {
+            let admitted = node.dirs.admit_records(destination, chunk as usize);
+            let progress = admitted.and_then(|()| copy.advance(&log, chunk));
             (copy, progress)
         })
         .await;

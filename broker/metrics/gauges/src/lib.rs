@@ -271,8 +271,8 @@ fn collect_log_dirs(node: &Node, collected: &mut Collected) {
         let Some(space) = status.space else { continue };
         gauge(
             "millrace_log_directory_usable_bytes",
-            "Free bytes on the disk of the log directory.",
-            space.free_bytes as f64,
+            "Bytes that records may still take on the disk of the log directory.",
+            space.usable_bytes() as f64,
         );
         gauge(
             "millrace_log_directory_total_bytes",

@@ -79,7 +79,7 @@ fn as_operator(node: &Node, image: &Image, origin: &Origin<'_>) -> Option<Entitl
     let peer = origin.session.peer();
     let permission = origin.authorize_cluster(node, image, Operation::AlterConfigs);
     let is_named = node.is_node_principal(&peer)
-        || node.settings.super_users.contains(&peer.principal)
+        || node.super_users.principals().contains(&peer.principal)
         || matches!(permission, Some(AuthorizationResult::AllowedBy(_)));
     if is_named && peer.principal != Principal::anonymous() {
         return Some(Entitlement::Operator);

@@ -153,7 +153,7 @@ mod tests {
                 password: Secret::new(password),
             },
         };
-        NodeSecurity::new(None, &[]).with_sasl_client(&sasl_client, &fetch())
+        NodeSecurity::new(None, &net::SuperUsers::of(&[])).with_sasl_client(&sasl_client, &fetch())
     }
 
     async fn next<R: Request>(frame_reader: &mut FrameReader, socket: &mut Socket) -> (RequestHeader, R) {

@@ -25,4 +25,13 @@ pub struct LogDirStatus {
 pub struct DiskSpace {
     pub total_bytes: u64,
     pub free_bytes: u64,
+    /// The free space that records must not take.
+    pub reserved_bytes: u64,
+}
+
+impl DiskSpace {
+    /// Returns the space that is left for records.
+    pub const fn usable_bytes(&self) -> u64 {
+        self.free_bytes.saturating_sub(self.reserved_bytes)
+    }
 }

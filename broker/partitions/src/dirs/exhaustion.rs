@@ -92,7 +92,7 @@ fn is_pending_sync(fault: &LogFault) -> bool {
 }
 
 const fn has_free_space(space: DiskSpace) -> bool {
-    space.free_bytes >= MIN_FREE_BYTES || space.free_bytes >= space.total_bytes / MIN_FREE_DIVISOR
+    space.usable_bytes() >= MIN_FREE_BYTES || space.usable_bytes() >= space.total_bytes / MIN_FREE_DIVISOR
 }
 
 /// Detects a thin-provisioned or similar volume whose backing storage is full. That may last, and other brokers can

@@ -16,6 +16,7 @@ mod future_logs;
 mod identity;
 mod logs;
 mod removals;
+mod reserve;
 mod reused_names;
 mod stored_logs;
 mod strays;
@@ -28,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 
 use arc_swap::ArcSwap;
 use broker_core::log_ownership::LogOwners;
@@ -58,6 +59,8 @@ struct OpenDir {
     id: DirectoryId,
     path: PathBuf,
     was_clean: bool,
+    /// The bytes of records that may be written before the free space is read again.
+    unchecked_bytes: AtomicU64,
 }
 
 impl OpenDir {
@@ -129,6 +132,8 @@ pub struct LogDirs {
     recovery_written_ms: AtomicI64,
     /// A disk is above the balancer's limit.
     is_over_limit: AtomicBool,
+    /// `log.dir.reserved.bytes`.
+    reserved_bytes: AtomicI64,
 }
 
 impl std::fmt::Debug for LogDirs {
@@ -168,6 +173,7 @@ impl LogDirs {
                 path: path.clone(),
                 was_clean: log_dir.clean_shutdown().is_some(),
                 log_dir: Mutex::new(log_dir),
+                unchecked_bytes: AtomicU64::new(0),
             });
         }
         let locations = duplicates::unique_locations(&host, &paths, found, clock.wall())
@@ -185,6 +191,7 @@ impl LogDirs {
             recovery: Arc::new(RecoveryProgress::new(to_recover)),
             recovery_written_ms: AtomicI64::new(0),
             is_over_limit: AtomicBool::new(false),
+            reserved_bytes: AtomicI64::new(0),
             exhaustion: Mutex::new(vec![ExhaustionState::default(); dirs.len()]),
             incomplete: Mutex::default(),
             misplaced: Mutex::default(),
@@ -269,14 +276,6 @@ impl LogDirs {
         self.dirs.iter().enumerate().map(status).collect()
     }
 
-    fn space(&self, path: &Path) -> Option<DiskSpace> {
-        let disk = &self.host.disk;
-        Some(DiskSpace {
-            total_bytes: disk.total_bytes(path).ok()?,
-            free_bytes: disk.free_bytes(path).ok()?,
-        })
-    }
-
     /// Returns the number of directories.
     pub fn count(&self) -> usize {
         self.dirs.len()
@@ -297,8 +296,11 @@ impl LogDirs {
             let to_log = self.exhaustion.lock()[dir.0].record_disk_full(self.now());
             self.disk_full_notify.notify_one();
             match to_log {
-                Some(refused) => error!(%directory, refused, last = operation, whom = %subject, %fault,
-                    "the disk is full: writes are rejected until space is freed"),
+                Some(refused) => {
+                    let reserved_bytes = self.space(self.path(dir)).map(|space| space.reserved_bytes);
+                    error!(%directory, refused, last = operation, whom = %subject, %fault, reserved_bytes,
+                        "the disk is full: writes are rejected until space is freed")
+                }
                 None => {
                     debug!(%directory, what = operation, whom = %subject, %fault, "operation failed: the disk is full")
                 }

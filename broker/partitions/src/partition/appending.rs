@@ -59,7 +59,7 @@ impl LocalPartition {
             origin: options.origin,
         };
         let appended = self
-            .prepare_append(shared)
+            .prepare_append(shared, &batch.bytes)
             .map_err(AppendError::Fault)
             .and_then(|()| {
                 self.log

@@ -118,6 +118,7 @@ impl LocalPartition {
                 restarted?;
             }
             LogCommand::Append(batches) => {
+                shared.dirs.admit_records(self.dir, batches.len())?;
                 let appended = self.log.append_as_follower(&batches, epoch, shared.wall());
                 self.replica
                     .on_log_replaced(convert::log_offsets(self.log.bounds()));

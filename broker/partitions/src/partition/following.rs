@@ -231,7 +231,7 @@ impl LocalPartition {
         batches: &Bytes,
         leader_epoch: LeaderEpoch,
     ) -> Result<FollowerAppendInfo, AppendError> {
-        self.prepare_append(shared).map_err(AppendError::Fault)?;
+        self.prepare_append(shared, batches).map_err(AppendError::Fault)?;
         self.log.append_fetched(batches, leader_epoch, shared.wall())
     }
 

@@ -25,8 +25,14 @@ impl LocalPartition {
     /// Reports the gaps of a log that has just been opened.
     pub(super) fn notice_gaps(&self, shared: &LaneContext) {
         for gap in self.log.gaps() {
-            warn!(partition = %self.handle.name, from = gap.offsets.start.0, to = gap.offsets.end.0,
-                "a segment is missing or damaged; the records at these offsets are lost unless another replica has them");
+            let partition = &self.handle.name;
+            if gap.is_certain {
+                warn!(%partition, from = gap.offsets.start.0, to = gap.offsets.end.0,
+                    "a segment is missing or damaged; the records at these offsets are lost unless another replica has them");
+            } else {
+                warn!(%partition, from = gap.offsets.start.0, to = gap.offsets.end.0,
+                    "the log has a gap that may be damage; these offsets are compared with the other replicas");
+            }
             shared.dirs.distrust(&self.handle.name, Distrust::Incomplete);
         }
     }

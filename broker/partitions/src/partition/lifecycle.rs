@@ -268,6 +268,7 @@ fn new_handle(
         lso_blocked_since_ms: i64::MAX.into(),
         produced_bytes: 0.into(),
         consumed_bytes: 0.into(),
+        produced_records: 0.into(),
         remote: Default::default(),
         stalled: Default::default(),
     })

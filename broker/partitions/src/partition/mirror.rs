@@ -68,7 +68,7 @@ impl LocalPartition {
         leader_epoch: LeaderEpoch,
         batches: &Bytes,
     ) -> Result<FollowerAppendInfo, AppendError> {
-        self.prepare_append(shared)?;
+        self.prepare_append(shared, batches)?;
         let start = self.log.log_end();
         let appended = self.log.append_mirrored(batches, leader_epoch, shared.wall())?;
         self.observe(shared, Change::Mirrored);

@@ -105,7 +105,7 @@ impl LocalPartition {
         let started = self.log.start_repair(scope, shared.wall());
         match &started {
             Ok(RepairStart::NeedsSync) => self.sync_in_background(shared),
-            Ok(RepairStart::Started(job)) if self.may_regain_deleted_records(shared, job.offsets()) => {
+            Ok(RepairStart::Started(job)) if self.needs_checkpoint(shared, job.offsets()) => {
                 shared.dirs.request_checkpoint();
                 if shared.dirs.full_dirs().contains(&shared.dirs.id(self.dir)) {
                     return Err("its disk is full".to_owned());
@@ -118,10 +118,16 @@ impl LocalPartition {
         started.map_err(|fault| fault.to_string())
     }
 
-    /// A repair does without deleted records, so a crash must not move the log start offset back to them.
-    fn may_regain_deleted_records(&self, shared: &LaneContext, offsets: Range<Offset>) -> bool {
-        let checkpointed = shared.dirs.checkpointed_log_start(&self.handle.name, self.dir);
-        checkpointed.max(offsets.start) < self.log.log_start().min(offsets.end)
+    /// Returns true if a crash during the repair of these offsets would lose records, with the checkpoints as they are.
+    fn needs_checkpoint(&self, shared: &LaneContext, offsets: Range<Offset>) -> bool {
+        let name = &self.handle.name;
+        // A start takes damage above the recovery point for a torn write, and truncates the intact batches after it.
+        if shared.dirs.checkpointed_recovery_point(name, self.dir) < offsets.end {
+            return true;
+        }
+        // A repair does without deleted records, so the log start offset must not move back to them.
+        let checkpointed_start = shared.dirs.checkpointed_log_start(name, self.dir);
+        checkpointed_start.max(offsets.start) < self.log.log_start().min(offsets.end)
     }
 
     fn finish_repair(

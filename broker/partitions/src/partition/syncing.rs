@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use ids::Moment;
 use local_log::{CommittedEpoch, LogFault, OpenReport, SyncJob, SyncReceipt};
+use metadata::internal_topics::INTERNAL_TOPICS;
+use wire::batch::BatchHeader;
 
 use super::LocalPartition;
 use crate::dirs::CheckpointOffsets;
@@ -16,6 +18,8 @@ use crate::sync::{self, SyncRequest};
 
 /// A log is synced at startup if recovery scanned at least this many bytes.
 const RECOVERY_SYNC_MIN_BYTES: u64 = 1 << 20;
+/// A follower may fetch the markers of many transactions at once.
+const MARKER_BYTES_MAX: usize = 64 << 10;
 /// The backoff before retrying a sync that ran out of a resource.
 const SYNC_RETRY_BACKOFF: Duration = Duration::from_millis(400);
 /// The interval at which the recovery point follows the syncs for `flush.messages`, which do not move it.
@@ -256,7 +260,16 @@ impl LocalPartition {
 
     /// Does what must precede an append. That includes lowering a stale checkpointed recovery point: the log was found
     /// shorter at startup, and the disk was too full to record that.
-    pub(super) fn prepare_append(&mut self, shared: &LaneContext) -> Result<(), LogFault> {
+    pub(super) fn prepare_append(&mut self, shared: &LaneContext, batches: &[u8]) -> Result<(), LogFault> {
+        let is_marker =
+            |header: BatchHeader| header.attributes.is_control() && batches.len() <= MARKER_BYTES_MAX;
+        if INTERNAL_TOPICS.contains(&self.handle.name.topic.as_str())
+            || BatchHeader::parse(batches).is_ok_and(is_marker)
+        {
+            shared.dirs.admit_coordinator_records(self.dir, batches.len())?;
+        } else {
+            shared.dirs.admit_records(self.dir, batches.len())?;
+        }
         self.ensure_directory(shared)?;
         self.ensure_synced(shared)?;
         let point = self.log.recovery_point();

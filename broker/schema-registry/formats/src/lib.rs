@@ -15,7 +15,7 @@ mod parsed;
 mod protobuf;
 mod source;
 
-pub use incompatibility::{CompatibilityPolicy, Incompatibility};
+pub use incompatibility::{CompatibilityPolicy, Incompatibility, LISTED_MAX};
 pub use limits::{Budget, SCHEMA_BYTES_MAX, SchemaError};
 pub use parsed::{JsonValue, ParsedSchema};
 pub use source::{Import, Normalization, SchemaType};

@@ -26,6 +26,8 @@ pub enum SchemaError {
 #[derive(Debug, Default)]
 pub struct Budget {
     steps: usize,
+    /// A comparison goes on after its first difference.
+    pub(crate) lists_differences: bool,
 }
 
 impl Budget {

@@ -139,6 +139,26 @@ impl ParsedSchema {
         Ok(comparison.err())
     }
 
+    /// Like [`Self::check_reads`], but returns up to [`crate::LISTED_MAX`] reasons.
+    ///
+    /// # Errors
+    /// The verdict exceeds the budget.
+    pub fn list_incompatibilities(
+        &self,
+        writer: &Self,
+        policy: CompatibilityPolicy,
+        budget: &mut Budget,
+    ) -> Result<Vec<Incompatibility>, SchemaError> {
+        let Some(first) = self.check_reads(writer, policy, budget)? else {
+            return Ok(Vec::new());
+        };
+        // Listing takes more steps, so it has a budget of its own and cannot change the verdict.
+        let mut listing = Budget::default();
+        listing.lists_differences = true;
+        let all = self.check_reads(writer, policy, &mut listing);
+        Ok(all.ok().flatten().unwrap_or(first).into_list())
+    }
+
     /// Converts a key or a value to JSON.
     ///
     /// # Errors

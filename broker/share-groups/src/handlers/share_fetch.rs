@@ -7,6 +7,7 @@ use std::time::Duration;
 use broker_groups::handlers::api_error::ApiError;
 use broker_groups::handlers::group;
 use broker_metrics::Requester;
+use broker_metrics::client_traffic::Role;
 use broker_requests::context::RequestContext;
 use broker_requests::response::{self, HandlerState, HandlerStep};
 use bytes::Bytes;
@@ -205,6 +206,11 @@ fn build_response(
     let mut slices = Vec::new();
     let mut hints = LeaderHints::default();
     for (id, result) in fetched {
+        count_traffic(
+            ctx,
+            id.topic,
+            result.as_ref().map(|delivery| delivery.slice.size_bytes),
+        );
         let data = partitions.entry(id).or_insert_with(empty);
         match result {
             Ok(delivery) => add_delivery(data, delivery, &mut slices),
@@ -223,17 +229,7 @@ fn build_response(
             }
         }
     }
-    let mut responses: Vec<ShareFetchableTopicResponse> = Vec::new();
-    for (id, mut data) in partitions {
-        data.partition_index = id.index.0;
-        match responses.last_mut().filter(|topic| topic.topic_id == id.topic.0) {
-            Some(topic) => topic.partitions.push(data),
-            None => responses.push(ShareFetchableTopicResponse {
-                topic_id: id.topic.0,
-                partitions: vec![data],
-            }),
-        }
-    }
+    let responses = group_by_topic(partitions);
     let endpoints = hints.endpoints(ctx).into_iter();
     let node_endpoints = endpoints
         .map(|(node_id, host, port, rack)| NodeEndpoint {
@@ -253,6 +249,21 @@ fn build_response(
     )
 }
 
+fn group_by_topic(partitions: BTreeMap<PartitionId, PartitionData>) -> Vec<ShareFetchableTopicResponse> {
+    let mut responses: Vec<ShareFetchableTopicResponse> = Vec::new();
+    for (id, mut data) in partitions {
+        data.partition_index = id.index.0;
+        match responses.last_mut().filter(|topic| topic.topic_id == id.topic.0) {
+            Some(topic) => topic.partitions.push(data),
+            None => responses.push(ShareFetchableTopicResponse {
+                topic_id: id.topic.0,
+                partitions: vec![data],
+            }),
+        }
+    }
+    responses
+}
+
 fn add_delivery(data: &mut PartitionData, delivery: Delivery, slices: &mut Vec<FileSlice>) {
     let id = u32::try_from(slices.len()).expect("a request must have fewer than 2^32 partitions");
     data.records = Records::Slot {
@@ -266,6 +277,16 @@ fn add_delivery(data: &mut PartitionData, delivery: Delivery, slices: &mut Vec<F
         delivery_count: records.delivery_count,
     });
     data.acquired_records = acquired.collect();
+}
+
+fn count_traffic(ctx: &RequestContext, topic: ids::TopicId, bytes: Result<u32, &ErrorCode>) {
+    match bytes {
+        Ok(bytes) => ctx.count_traffic(topic, Role::Consumer, 0, bytes.into()),
+        Err(code) if code.is_error() && ctx.image.topics.contains_key(&topic) => {
+            ctx.count_traffic_error(topic, Role::Consumer, *code);
+        }
+        Err(_) => {}
+    }
 }
 
 fn error_response(error: ApiError) -> ShareFetchResponse {

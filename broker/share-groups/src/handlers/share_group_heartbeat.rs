@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker_groups::handlers::api_error::ApiError;
 use broker_groups::handlers::group;
+use broker_groups::handlers::member_events;
 use broker_requests::context::RequestContext;
 use coordinator_shard::encoding::group_by_topic_id;
 use groups_core::{Generation, HeartbeatResult, ShareHeartbeat};
@@ -49,7 +50,8 @@ async fn heartbeat(
         topic_names: (request.subscribed_topic_names)
             .map(|names| names.into_iter().map(Into::into).collect()),
     };
-    Ok(group::call_coordinator(ctx, &group, heartbeat).await??)
+    let reply = group::call_coordinator(ctx, &group, heartbeat).await?;
+    Ok(reply.inspect_err(|reason| member_events::record_rejection(ctx, &group, None, *reason, ""))?)
 }
 
 fn success_response(result: HeartbeatResult) -> ShareGroupHeartbeatResponse {

@@ -197,7 +197,7 @@ fn to_result(
         log_dir,
         topics: topics.collect(),
         total_bytes: bytes(space.total_bytes),
-        usable_bytes: bytes(space.free_bytes),
+        usable_bytes: bytes(space.usable_bytes()),
         ..Default::default()
     }
 }

@@ -98,6 +98,7 @@ fn traffic_totals(ctx: &RequestContext) -> v1::TrafficTotals {
         bytes_in,
         bytes_out,
         produce_latency_buckets: metrics.requests.produce_latency_buckets(),
+        errors: metrics.traffic.errors(),
     }
 }
 

@@ -21,6 +21,6 @@ pub fn build(node: &Node, image: &Image) -> v1::NodeReport {
     v1::NodeReport {
         log_dirs: (0..node.dirs.count()).map(DirIndex).map(log_dir).collect(),
         is_ephemeral: node.config.get(keys::LOG_DIRS_EPHEMERAL),
-        ..server::node_report::node_report(&node.config, image, tls, node.clock.wall())
+        ..server::node_report::node_report(node.super_users.config(), image, tls, node.clock.wall())
     }
 }

@@ -52,6 +52,13 @@ pub fn build(
         &components.scrubber,
         |topic| is_visible(ResourceType::Topic, topic),
     ));
+    findings.extend(
+        components
+            .groups
+            .findings(|group| is_visible(ResourceType::Group, group), &|topic| {
+                is_visible(ResourceType::Topic, topic)
+            }),
+    );
     v1::BrokerReport {
         outages,
         outage_count,
@@ -100,7 +107,7 @@ pub fn collect_findings(components: &Components, collected: &mut Collected) {
     let log_dirs = node.dirs.statuses().into_iter().map(|(dir, status)| LogDirView {
         broker: node.id.0,
         offline: node.dirs.is_offline(dir).then(String::new),
-        usable_bytes: status.space.map(|space| space.free_bytes),
+        usable_bytes: status.space.map(|space| space.usable_bytes()),
         total_bytes: status.space.map(|space| space.total_bytes),
         ..LogDirView::default()
     });

@@ -93,7 +93,7 @@ fn underlying_cause(
     }
     if node.dirs.is_any_full() && matches!(failure.activity, Activity::Start | Activity::Write) {
         return Some(
-            "a disk of this broker has no free space or no free inodes; check `df` and `df -i`".to_owned(),
+            "a disk of this broker has no free space beside its reserve, or no free inodes; check `df` and `df -i`".to_owned(),
         );
     }
     let needs_store = image.is_diskless(id.topic)

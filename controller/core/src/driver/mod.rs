@@ -42,6 +42,7 @@ use event::{CommandId, Effect, Event, LogPosition, TICK_INTERVAL_MS};
 use ids::{BrokerId, MetadataOffset, Moment, Term};
 use metadata::batch::Provenance;
 use metadata::image::Image;
+use metadata::principal::Principal;
 use metadata::rollback::BrokerLineage;
 use pending_elections::PendingElections;
 use retries::RetryCache;
@@ -248,6 +249,15 @@ impl Driver {
     #[must_use]
     pub fn node_config(&self) -> &NodeConfig {
         &self.settings.node
+    }
+
+    /// Sets the principals that need no ACLs.
+    pub fn set_super_users(&mut self, principals: &[Principal]) {
+        if let Some(authorizer) = &mut self.settings.authorizer
+            && authorizer.super_users != principals
+        {
+            authorizer.super_users = principals.to_vec();
+        }
     }
 
     /// Returns the term in which this node is the active controller, if it is active.

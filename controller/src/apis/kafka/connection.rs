@@ -133,7 +133,7 @@ impl Connection<'_> {
     /// Returns false while a starting controller could allow a request because it lacks the ACL that denies it.
     fn can_authorize(&self) -> bool {
         let is_exempt = |authorizer: &Authorizer| authorizer.is_super_user(&self.principal);
-        self.settings.authorizer.as_ref().is_none_or(is_exempt) || self.services.has_current_metadata()
+        self.settings.authorizer().is_none_or(is_exempt) || self.services.has_current_metadata()
     }
 
     /// Runs a SASL exchange, if the listener uses SASL.

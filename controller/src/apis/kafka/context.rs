@@ -5,12 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use audit::{AuditLog, Client};
-use config::{ControllerSettings, NodeConfig, keys};
+use config::keys;
 use grpc::v1::{RefusalKind, StatusReply, TopicDefaults};
 use ids::{BrokerId, MetadataOffset};
 use metadata::image::Image;
 use metadata::principal::Principal;
 use metadata::security::{AuthContext, Authorizer};
+use net::SuperUsers;
 use observe::DenialLog;
 use server::forwarding::{ControllerRequest, ControllerTimeout, ForwardError};
 use server::{AdminContext, Authorize, LocalNode, NodeRole};
@@ -23,9 +24,7 @@ use crate::apis::follow;
 
 /// The settings that the Kafka APIs need.
 pub struct KafkaSettings {
-    config: Arc<NodeConfig>,
-    /// `None` allows every request.
-    pub authorizer: Option<Authorizer>,
+    super_users: SuperUsers,
     /// The name of the listener whose addresses are in the voter set.
     quorum_listener: String,
     /// `connections.max.idle.ms`.
@@ -34,18 +33,23 @@ pub struct KafkaSettings {
 
 impl KafkaSettings {
     /// Takes the settings from the controller's configuration.
-    pub fn new(settings: &ControllerSettings, config: Arc<NodeConfig>) -> KafkaSettings {
+    pub fn new(super_users: SuperUsers) -> KafkaSettings {
+        let config = super_users.config();
         let idle_ms = u64::try_from(config.get(keys::CONNECTIONS_MAX_IDLE_MS));
         KafkaSettings {
-            authorizer: settings.authorizer.clone(),
             quorum_listener: config
                 .get(keys::CONTROLLER_LISTENER_NAMES)
                 .first()
                 .map(|name| name.to_uppercase())
                 .unwrap_or_default(),
             idle_timeout: idle_ms.map_or(Duration::MAX, Duration::from_millis),
-            config,
+            super_users,
         }
+    }
+
+    /// Returns the authorizer. `None` allows every request.
+    pub fn authorizer(&self) -> Option<&Authorizer> {
+        self.super_users.authorizer()
     }
 }
 
@@ -68,7 +72,7 @@ impl Authorize for RequestContext {
     }
 
     fn authorizer(&self) -> Option<&Authorizer> {
-        self.settings.authorizer.as_ref()
+        self.settings.authorizer()
     }
 
     fn client(&self) -> AuthContext<'_> {
@@ -98,7 +102,7 @@ impl AdminContext for RequestContext {
         LocalNode {
             id: BrokerId(self.services.quorum.peers().controller_id().0),
             role: NodeRole::Controller,
-            config: &self.settings.config,
+            config: self.settings.super_users.config(),
             controller_listener: &self.settings.quorum_listener,
             clock: self.services.clock.as_ref(),
             entropy: self.services.entropy.as_ref(),

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, Args, ValueEnum};
 use cli_io::address::Address;
-use cli_io::config_files::local_sources;
+use cli_io::config_files::{CONFIG_DIR, MACHINE_CLIENT_FILE, exists, local_sources};
 use cli_io::error::{CliError, ClientError};
 use cli_io::parse::{CommaList, flatten_lists};
 use cli_io::quantity::{Unit, parse_argument};
@@ -50,7 +50,15 @@ impl BootstrapArgs {
     /// # Errors
     /// Lists every problem with the configuration file and the files that it references.
     pub fn conn_config(&self) -> Result<ConnectionConfig, CliError> {
-        let mut conn_config = load_client_config(self.command_config.as_deref(), &host::env_vars())?;
+        let environment = host::env_vars();
+        let has_variables = environment
+            .iter()
+            .any(|(name, _)| name.starts_with(CLIENT_ENV_PREFIX));
+        let mut file = self.command_config.clone();
+        if file.is_none() && self.bootstrap.is_empty() && !has_variables {
+            file = machine_client_file()?;
+        }
+        let mut conn_config = load_client_config(file.as_deref(), &environment)?;
         if !self.bootstrap.is_empty() {
             conn_config.brokers = flatten_lists(&self.bootstrap);
         }
@@ -81,6 +89,20 @@ impl BootstrapArgs {
     fn is_default(&self, conn_config: &ConnectionConfig) -> bool {
         self.bootstrap.is_empty() && conn_config.brokers == [default_bootstrap()]
     }
+}
+
+/// Returns the client configuration that a machine of `cluster init` has for its own cluster.
+fn machine_client_file() -> Result<Option<PathBuf>, CliError> {
+    let path = Path::new(CONFIG_DIR).join(MACHINE_CLIENT_FILE);
+    if !exists(&path) {
+        return Ok(None);
+    }
+    host::read_config_file(&path).map_err(|error| {
+        let problem =
+            format!("{error}; to reach this machine's cluster, use sudo, a profile or --command-config");
+        CliError::invalid_file(&path, problem)
+    })?;
+    Ok(Some(path))
 }
 
 /// Returns the address that is used if the user names no broker.

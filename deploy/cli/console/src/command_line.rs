@@ -5,6 +5,7 @@ use clap::{CommandFactory as _, FromArgMatches as _, Parser};
 use cli_admin::acl::AclCommand;
 use cli_admin::config::ConfigCommand;
 use cli_admin::group::GroupCommand;
+use cli_admin::schema::SchemaCommand;
 use cli_admin::topic::TopicCommand;
 use cli_client::options::with_lenient_options;
 use cli_io::terminal::shell_quote;
@@ -25,6 +26,8 @@ pub enum FormCommand {
     Group(GroupCommand),
     #[command(subcommand)]
     Acl(AclCommand),
+    #[command(subcommand)]
+    Schema(SchemaCommand),
     Produce(ProduceArgs),
     Replay(ReplayArgs),
 }

@@ -24,13 +24,20 @@ use super::sessions::{PAGE_CONNECT_TIMEOUT, Session, Sessions};
 use super::settings::ConsoleSettings;
 use super::ui::form::{ENCODED_SUFFIX, Field};
 use super::ui::href::Href;
-use super::ui::markup::Markup;
+use super::ui::markup::{Link, Markup};
 use super::ui::page::PageError;
 use super::ui::panels;
 use super::ui::table::PagePosition;
 
 /// A command names several brokers, so that it works while some are down.
 const COMMAND_BROKERS_MAX: usize = 5;
+/// The values of the parameter `range`, with their labels and their seconds.
+const CHART_RANGES: [(&str, &str, Option<u32>); 4] = [
+    ("1m", "1 min", Some(60)),
+    ("5m", "5 min", Some(300)),
+    ("15m", "15 min", Some(900)),
+    ("", "Up to 1 h", None),
+];
 
 /// Everything that the requests share.
 #[derive(Debug)]
@@ -203,6 +210,25 @@ impl PageRequest {
     /// Returns the link to this page.
     pub fn here(&self) -> Href {
         self.params.href(&self.path)
+    }
+
+    /// Returns the seconds that the page's charts show, or `None` for all that the console has.
+    pub fn chart_range(&self) -> Option<u32> {
+        let chosen = CHART_RANGES
+            .into_iter()
+            .find(|(name, ..)| *name == self.params.get("range"));
+        chosen.and_then(|(.., seconds)| seconds)
+    }
+
+    /// Renders the links that choose that range.
+    pub fn chart_ranges(&self) -> Markup {
+        let links = CHART_RANGES.map(|(name, label, seconds)| {
+            (
+                Link::new(label, self.here().with("range", name)),
+                seconds == self.chart_range(),
+            )
+        });
+        panels::ranges(links.into())
     }
 
     /// Returns the page of a table that this parameter selects.

@@ -19,8 +19,9 @@ use config::{BrokerSettings, InitialTopic, Role};
 use futures::future::select_all;
 use host::Process;
 use rustix::fs::{MemfdFlags, memfd_create};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use tokio::process::{Child, Command};
+use tokio::signal::unix::{SignalKind, signal};
 
 use super::advertised_listeners;
 use super::configure::{self, ContainerPlan, RunArgs};
@@ -89,6 +90,7 @@ async fn run_nodes(
         });
     }
     let broker_pid = nodes.last().and_then(|node| node.process.id());
+    let node_pids = Vec::from_iter(nodes.iter().filter_map(|node| node.process.id()));
     let startup = async {
         if let Some((broker, pid)) = plan.broker.as_ref().zip(broker_pid) {
             announce_when_ready(broker, Process::from_pid(pid), &topics).await?;
@@ -100,6 +102,7 @@ async fn run_nodes(
     let mut outcome = tokio::select! {
         ended = startup => ended,
         error = first_exit(&mut nodes) => Err(error),
+        error = reap_orphans(&node_pids) => Err(CliError::io("cannot handle SIGCHLD", &error)),
         () = signals.recv() => Ok(End::Signal),
     };
     // The broker needs its controller for a controlled shutdown.
@@ -145,6 +148,25 @@ async fn first_exit(nodes: &mut [Node]) -> CliError {
     let exits = nodes.iter_mut().map(|node| Box::pin(node.process.wait()));
     let (status, index, _) = select_all(exits).await;
     exit_error(nodes[index].role, status)
+}
+
+/// PID 1 inherits every process whose parent has exited, such as the helpers of a health check. As zombies, they would use up the
+/// container's limit of processes.
+async fn reap_orphans(node_pids: &[u32]) -> io::Error {
+    let mut exits = match signal(SignalKind::child()) {
+        Ok(exits) => exits,
+        Err(error) => return error,
+    };
+    loop {
+        exits.recv().await;
+        let others = Process::all()
+            .into_iter()
+            .filter(|process| !node_pids.contains(&process.pid()));
+        for pid in others.filter_map(|process| Pid::from_raw(process.pid().cast_signed())) {
+            // This fails for a process that is not a child.
+            let _ = waitpid(Some(pid), WaitOptions::NOHANG);
+        }
+    }
 }
 
 fn exit_error(role: Role, status: io::Result<ExitStatus>) -> CliError {

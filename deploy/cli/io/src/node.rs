@@ -4,14 +4,14 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Args;
-use config::{NodeConfig, keys};
+use config::{NodeConfig, ReadConfig, keys};
 use host::ExitReason;
 use observe::log_format::{self, exit_line};
 
 use crate::config_files::local_sources;
 
 /// Arguments of a node.
-#[derive(Debug, Args)]
+#[derive(Debug, Clone, Args)]
 pub struct NodeArgs {
     /// Configuration file, in server.properties format.
     #[arg(long, value_name = "FILE")]
@@ -34,11 +34,13 @@ fn apply_log_format(config: &NodeConfig) {
 
 impl NodeArgs {
     /// Runs a node with its configuration, and prints the reason if it exits abnormally.
-    pub fn run(&self, program: &str, run: impl FnOnce(NodeConfig) -> ExitReason) -> ExitCode {
+    pub fn run(&self, program: &str, run: impl FnOnce(NodeConfig, ReadConfig) -> ExitReason) -> ExitCode {
+        let args = self.clone();
+        let read_again = Box::new(move || args.load_completed_config(str::to_owned));
         let exit = self
             .load_completed_config(str::to_owned)
             .inspect(apply_log_format)
-            .map_or_else(ExitReason::StartupFailed, run);
+            .map_or_else(ExitReason::StartupFailed, |config| run(config, read_again));
         let log = observe::stderr();
         if exit == ExitReason::Restart {
             log.drain();

@@ -1,9 +1,10 @@
 //! The command line.
 
+use std::ffi::OsString;
 use std::sync::LazyLock;
 
 use clap::error::ErrorKind;
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{ArgMatches, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use cli_admin::acl::AclCommand;
 use cli_admin::audit::AuditArgs;
 use cli_admin::clients::ClientsArgs;
@@ -45,16 +46,14 @@ use cli_nodes::up::args::UpArgs;
 use cli_records::consume::args::ConsumeArgs;
 use cli_records::produce::args::ProduceArgs;
 use cli_records::replay::ReplayArgs;
+use cli_records::search::args::SearchArgs;
 
 use crate::connection_options::ConnectionOptions;
-use crate::{leading_options, profile_selection};
+use crate::{habits, help, leading_options, profile_selection};
 
 /// Manage Millrace, a Kafka-compatible event-streaming platform.
 #[derive(Debug, Parser)]
 #[command(name = "millrace", version, about, propagate_version = true)]
-#[command(
-    after_help = "--bootstrap, --command-config, --controllers and --profile may also precede the command."
-)]
 pub struct Cli {
     /// The command to run.
     #[command(subcommand)]
@@ -67,7 +66,8 @@ pub struct Cli {
 impl Cli {
     /// Returns the parser of the command line.
     pub fn parser() -> clap::Command {
-        with_lenient_options(profile_selection::with_profile_option(Self::command()))
+        let parser = with_lenient_options(profile_selection::with_profile_option(Self::command()));
+        help::arrange(habits::with_aliases(parser))
     }
 
     /// Parses this process's arguments, and exits on a usage error.
@@ -77,8 +77,7 @@ impl Cli {
 
     fn try_parse_from_env() -> Result<Self, clap::Error> {
         let parser = Self::parser();
-        let words = leading_options::move_behind_subcommand(&parser, std::env::args_os());
-        let matches = parser.clone().try_get_matches_from(&words)?;
+        let (words, matches) = match_line(&parser, &Vec::from_iter(std::env::args_os()))?;
         let selected = profile_selection::apply(parser, &matches).map_err(|error| {
             clap::Error::raw(
                 ErrorKind::InvalidValue,
@@ -99,6 +98,35 @@ impl Cli {
     }
 }
 
+/// Parses a command line as it is, or else as another tool's. Returns the words that the parser has accepted.
+pub fn match_line(
+    parser: &clap::Command,
+    line: &[OsString],
+) -> Result<(Vec<OsString>, ArgMatches), clap::Error> {
+    let words = leading_options::move_behind_subcommand(parser, line.iter().cloned());
+    let error = match parser.clone().try_get_matches_from(&words) {
+        Ok(matches) => return Ok((words, matches)),
+        Err(error) if error.use_stderr() => error,
+        Err(help) => return Err(help),
+    };
+    if let Some(rewritten) = habits::rewrite(parser, line) {
+        return match_line(parser, &rewritten);
+    }
+    let Some(hint) = habits::hint(line, &error) else {
+        return Err(error);
+    };
+    let text = error.to_string();
+    let problem = text
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .trim_start_matches("error: ");
+    Err(clap::Error::raw(
+        error.kind(),
+        format!("{problem}\n\n  tip: use {hint}\n"),
+    ))
+}
+
 /// Prints the help, or a usage error. With `--json`, the error is JSON like any other.
 fn exit_with(error: &clap::Error) -> ! {
     let mut options = std::env::args_os().take_while(|argument| argument != "--");
@@ -115,8 +143,13 @@ pub enum ClusterCommands {
     /// Write the configuration and the certificates of each machine of a production cluster, and a profile for its operator.
     ///
     /// The cluster has three replicas, min.insync.replicas=2, TLS, the authorizer, metrics and hourly metadata backups. Run
-    /// the command again to add machines, or after renewing certificates. It never changes a configuration file that exists.
+    /// the command again to add or remove machines. It keeps your changes to the files.
     Init(InitArgs),
+    /// Make the servers match a directory of `cluster init`, through ssh. The difference is shown first.
+    ///
+    /// It checks each file on its server, installs the package, copies what differs, starts what is down, and restarts what
+    /// needs it in a roll. After any interruption, run it again.
+    Apply(cli_nodes::apply::args::ApplyArgs),
     /// The subcommands for a cluster that exists.
     #[command(flatten)]
     Admin(ClusterCommand),
@@ -135,7 +168,7 @@ pub enum Command {
     /// Store the addresses and credentials of clusters under names, and choose the current one.
     #[command(subcommand)]
     Profile(ProfileCommand),
-    /// Create, list, describe, alter and delete topics, and delete records.
+    /// Create, list, alter and delete topics, and show their sizes, their clients and their hot keys.
     Topic {
         /// The subcommand to run.
         #[command(subcommand)]
@@ -145,6 +178,8 @@ pub enum Command {
     Produce(ProduceArgs),
     /// Consume records to standard output, with or without a consumer group.
     Consume(ConsumeArgs),
+    /// Find records by key, header, text or field. Exit with code 3 if none matches.
+    Search(SearchArgs),
     /// Write the records of a dead-letter topic back to the topics that they came from.
     Replay(ReplayArgs),
     /// List, describe, check, register and delete the schemas of the schema registry.
@@ -186,7 +221,7 @@ pub enum Command {
     Apply(ApplyArgs),
     /// Print the policies, topics, subjects, users, ACLs and quotas as a file for `millrace apply`.
     Export(BootstrapArgs),
-    /// List, describe and delete consumer groups, and reset their offsets.
+    /// Show the lag and the rebalances of consumer groups, reset their offsets, and delete them.
     Group {
         /// The subcommand to run.
         #[command(subcommand)]
@@ -242,7 +277,7 @@ pub enum Command {
         #[command(subcommand)]
         command: MetadataCommand,
     },
-    /// Write the files for a cluster on servers, show what its next failure would cost, or restore it from its object store.
+    /// Set up or change a cluster on servers, show what its next failure would cost, or restore it from its object store.
     #[command(subcommand)]
     Cluster(ClusterCommands),
     /// List and acknowledge the events that lost or may have lost records, and skip records that no replica has.
@@ -251,6 +286,7 @@ pub enum Command {
     /// Explain the state of a topic, partition, broker, controller, group or feature, and suggest the least costly next step.
     Explain(ExplainArgs),
     /// Commands that the Helm chart runs inside pods.
+    #[command(hide = true)]
     Kubernetes {
         /// The subcommand to run.
         #[command(subcommand)]

@@ -15,6 +15,22 @@ const LONG_OPTIONS: [&str; 6] = [
 ];
 const SHORT_OPTIONS: [&str; 2] = ["-b", "-F"];
 
+/// Returns the index of the first word of a command line that is neither the program nor a leading option.
+pub fn command_position(words: &[&str]) -> usize {
+    let mut index = 1;
+    while let Some(word) = words.get(index) {
+        let name = word.split('=').next().unwrap_or_default();
+        if LONG_OPTIONS.contains(word) || SHORT_OPTIONS.contains(word) {
+            index += 2;
+        } else if *word == "--json" || LONG_OPTIONS.contains(&name) {
+            index += 1;
+        } else {
+            break;
+        }
+    }
+    index.min(words.len())
+}
+
 /// Moves the connection options of a command line, which starts with the program, behind its last subcommand.
 pub fn move_behind_subcommand(
     mut command: &Command,

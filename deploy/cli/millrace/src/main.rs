@@ -10,6 +10,8 @@ mod args;
 mod connection_options;
 #[cfg(test)]
 mod conventions;
+mod habits;
+mod help;
 mod leading_options;
 mod profile_selection;
 mod run;

@@ -14,7 +14,7 @@ const BOOTSTRAP: &str = "bootstrap";
 const COMMAND_CONFIG: &str = "command_config";
 const CONTROLLERS: &str = "controllers";
 
-/// The options that name a cluster of their own. The last two belong to `roll run` and `drill`.
+/// The options that name a cluster of their own. The last two belong to `roll run`, `drill` and `cluster apply`.
 const CLUSTER_OPTIONS: [&str; 3] = [BOOTSTRAP, "dir", "pods"];
 
 /// Adds `--profile` to the commands that connect to a cluster, except for those that run in its pods.

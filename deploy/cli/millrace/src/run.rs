@@ -13,7 +13,7 @@ use cli_bench::{bench, drill};
 use cli_io::error::CliError;
 use cli_io::terminal::{self, Style, TrackedStdout, eprint};
 use cli_nodes::{broker, certificates, init, kubernetes, roll, up};
-use cli_records::{consume, produce, replay};
+use cli_records::{consume, produce, replay, search};
 
 use crate::args::{Cli, ClusterCommands, Command};
 
@@ -55,9 +55,13 @@ pub fn run(cli: &Cli) -> ExitCode {
 async fn run_to_completion(command: &Command, style: Style) -> Result<(), CliError> {
     dispatch(command, style).await?;
     match command {
-        // A closed stdout is not an error here: `up`, `container` and `console` do not depend on their readers, and the reader of `consume` may
+        // A closed stdout is not an error here: `up`, `container` and `console` do not depend on their readers, and the reader of `consume` or `search` may
         // have had enough.
-        Command::Up(_) | Command::Container(_) | Command::Console(_) | Command::Consume(_) => Ok(()),
+        Command::Up(_)
+        | Command::Container(_)
+        | Command::Console(_)
+        | Command::Consume(_)
+        | Command::Search(_) => Ok(()),
         _ => terminal::check_stdout(),
     }
 }
@@ -71,6 +75,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Topic { command } => topic::run(command, style).await,
         Command::Produce(args) => produce::run(args, style).await,
         Command::Consume(args) => consume::run(args, style).await,
+        Command::Search(args) => search::command::search(args, style).await,
         Command::Replay(args) => replay::run(args, style).await,
         Command::Schema(command) => schema::run(command, style).await,
         Command::Config { command } => config::run(command, style).await,
@@ -92,6 +97,7 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Features { command } => features::run(command, style).await,
         Command::Metadata { command } => metadata::run(command, style).await,
         Command::Cluster(ClusterCommands::Init(args)) => init::run(args, style),
+        Command::Cluster(ClusterCommands::Apply(args)) => cli_nodes::apply::run(args, style).await,
         Command::Cluster(ClusterCommands::Admin(command)) => cluster::run(command, style).await,
         Command::Loss(command) => loss::run(command, style).await,
         Command::Explain(args) => explain::run(args, style).await,
@@ -112,22 +118,26 @@ async fn dispatch(command: &Command, style: Style) -> Result<(), CliError> {
         Command::Roll(command) => roll::run(command, style).await,
         Command::Drill(args) => drill::run(args, style).await,
         Command::Completion { shell } => {
-            let mut script = Vec::new();
-            clap_complete::generate(*shell, &mut Cli::parser(), "millrace", &mut script);
-            match style {
-                Style::Json => {
-                    terminal::print_json(&serde_json::json!({ "script": String::from_utf8_lossy(&script) }))
-                }
-                // A write error is recorded for `check_stdout`.
-                Style::Text => {
-                    let _ = TrackedStdout.write_all(&script);
-                }
-            }
+            print_completion(*shell, style);
             Ok(())
         }
         Command::Keys => {
             keys::run(style);
             Ok(())
+        }
+    }
+}
+
+fn print_completion(shell: clap_complete::Shell, style: Style) {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Cli::parser(), "millrace", &mut script);
+    match style {
+        Style::Json => {
+            terminal::print_json(&serde_json::json!({ "script": String::from_utf8_lossy(&script) }))
+        }
+        // A write error is recorded for `check_stdout`.
+        Style::Text => {
+            let _ = TrackedStdout.write_all(&script);
         }
     }
 }

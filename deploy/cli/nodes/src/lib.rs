@@ -1,6 +1,7 @@
-//! The commands that set up, start, stop and restart nodes, on one machine or on Kubernetes.
+//! The commands that set up, start, stop and restart nodes, on one machine, on servers or on Kubernetes.
 #![deny(clippy::unwrap_used)]
 
+pub mod apply;
 pub mod broker;
 pub mod certificates;
 mod cluster_id;
@@ -8,4 +9,5 @@ pub mod init;
 pub mod kubernetes;
 pub mod node_control;
 pub mod roll;
+mod server;
 pub mod up;

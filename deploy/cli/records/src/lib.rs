@@ -1,4 +1,4 @@
-//! `millrace produce`, `consume` and `replay`: a producer, and a consumer for every kind of group.
+//! `millrace produce`, `consume`, `search` and `replay`: a producer, a consumer for every kind of group, and a scan of a topic.
 #![deny(clippy::unwrap_used)]
 
 pub mod consume;
@@ -10,5 +10,6 @@ mod raw_json;
 pub mod replay;
 pub mod schema_cache;
 mod schema_lookup;
+pub mod search;
 pub mod subjects;
 pub mod text;

@@ -39,9 +39,9 @@ spec:
         {{- range $alerts }}{{ $covered = concat $covered (.findings | default list) }}{{ end }}
         {{- $covered = without $covered "CODE" | uniq | join "|" }}
         {{- range $alerts }}
-        {{- if not (has (print "Millrace" .name) $.Values.monitoring.disabledAlerts) }}
+        {{- if not (or (eq (.only | default "") "servers") (has (print "Millrace" .name) $.Values.monitoring.disabledAlerts)) }}
         - alert: Millrace{{ .name }}
-          expr: {{ replace "COVERED" $covered .when | replace "OURS" $ours | replace "RENEWAL_OVERDUE" (toString $overdue) | replace "LAG_MAX" (int64 $.Values.monitoring.consumerLag | toString) | replace "LAG_SECONDS_MAX" (int64 $.Values.monitoring.consumerLagSeconds | toString) | replace "BACKLOG_MAX" (int64 $.Values.monitoring.shareGroupLag | toString) | squote }}
+          expr: {{ replace "COVERED" $covered .when | replace "OURS" $ours | replace "BACKUP_AGE_MAX" "26 * 3600" | replace "RENEWAL_OVERDUE" (toString $overdue) | replace "LAG_MAX" (int64 $.Values.monitoring.consumerLag | toString) | replace "LAG_SECONDS_MAX" (int64 $.Values.monitoring.consumerLagSeconds | toString) | replace "BACKLOG_MAX" (int64 $.Values.monitoring.shareGroupLag | toString) | squote }}
           for: {{ replace "HALF_LEASE_WAIT" (print (div $.Values.restartLeaseWaitSeconds 2) "s") .for }}
           labels: {severity: {{ .severity }}, namespace: {{ quote $.Release.Namespace }}, millrace_cluster: {{ quote (include "millrace.name" $) }}}
           {{- $command := print "kubectl -n " $.Release.Namespace " " .command | replace "RELEASE" (include "millrace.name" $) | replace "POD" "{{ $labels.pod }}" }}
@@ -50,6 +50,8 @@ spec:
             description: {{ print "To diagnose, run: " $command | quote }}
             {{- with .findings }}
             manual: {{ print "operate/findings.md#" (join ", operate/findings.md#" .) | replace "CODE" "{{ $labels.code }}" | quote }}
+            {{- else }}
+            manual: {{ quote .manual }}
             {{- end }}
         {{- end }}
         {{- end }}

@@ -61,8 +61,11 @@ metadata:
   {{- include "millrace.metadata" (list $ "apply") | nindent 2 }}
 data:
   {{- toYaml $files | nindent 2 }}
+{{- /* Every revision gets a new Job: with the same values, the last Job may have failed, or a restore may have reverted its changes.
+       Under `helm template` the revision is always 1, so the files count too. */}}
+{{- $inputs := dict "millrace/files" (toJson $files | sha256sum) "millrace/revision" $.Release.Revision }}
 ---
-{{ include "millrace.job" (list $ "apply" (dict "backoffLimit" 4) (dict "millrace/files" (toJson $files | sha256sum))) }}
+{{ include "millrace.job" (list $ "apply" (dict "backoffLimit" 4) $inputs) }}
 {{- end }}
 {{- end }}
 

@@ -315,6 +315,45 @@ const CASES: [Case; Code::ALL.len()] = [
         Process("cli/advice/applications.rs"),
         |cluster| cluster.broker(1).client_errors = vec![client_failure()],
     ),
+    (Code::GroupCrashLoop, Process("cli/advice/groups.rs"), |cluster| {
+        cluster.broker(1).findings = vec![Finding::new(Code::GroupCrashLoop, text()).step(text())]
+    }),
+    (
+        Code::GroupPollTimeout,
+        Process("cli/advice/groups.rs"),
+        |cluster| {
+            cluster.broker(1).findings = vec![Finding::new(Code::GroupPollTimeout, text()).step(text())]
+        },
+    ),
+    (
+        Code::GroupInstanceDuplicated,
+        Process("cli/advice/groups.rs"),
+        |cluster| {
+            cluster.broker(1).findings =
+                vec![Finding::new(Code::GroupInstanceDuplicated, text()).step(text())]
+        },
+    ),
+    (
+        Code::GroupAssignorsDiffer,
+        Process("cli/advice/groups.rs"),
+        |cluster| {
+            cluster.broker(1).findings = vec![Finding::new(Code::GroupAssignorsDiffer, text()).step(text())]
+        },
+    ),
+    (
+        Code::GroupSessionTimeout,
+        Process("cli/advice/groups.rs"),
+        |cluster| {
+            cluster.broker(1).findings = vec![Finding::new(Code::GroupSessionTimeout, text()).step(text())]
+        },
+    ),
+    (
+        Code::GroupFallingBehind,
+        Process("cli/advice/groups.rs"),
+        |cluster| {
+            cluster.broker(1).findings = vec![Finding::new(Code::GroupFallingBehind, text()).step(text())]
+        },
+    ),
     (
         Code::TransactionBlocking,
         Process("cli/advice/applications.rs"),

@@ -17,6 +17,7 @@ use crate::metrics_listener::{MetricsListener, metrics_listener};
 use crate::node::{NodeConfig, Role};
 use crate::object_store::{ObjectStoreSettings, enabled_store};
 use crate::per_ip_limits::validate_per_ip_limits;
+use crate::properties::ValueOrigin;
 use crate::registry_listener::registry_listener;
 use crate::sasl::SaslClientSettings;
 use crate::skip_offsets::SkipOffsets;
@@ -51,7 +52,7 @@ pub struct BrokerSettings {
     pub audit: Option<AuditSettings>,
     /// SASL for connections to other brokers, if they require it.
     pub inter_broker_sasl: Option<SaslClientSettings>,
-    /// `super.users`: principals that may act as nodes and that bypass ACLs.
+    /// `super.users` at startup: principals that may act as nodes and that bypass ACLs.
     pub super_users: Vec<Principal>,
     /// The authorizer settings. `None` allows every request.
     pub authorizer: Option<Authorizer>,
@@ -388,6 +389,34 @@ pub(crate) fn authorizer(config: &NodeConfig, errors: &mut Vec<ConfigError>) -> 
         super_users: super_users(config, &mut Vec::new()),
         allow_if_no_acl_found: config.get(keys::ALLOW_EVERYONE_IF_NO_ACL_FOUND),
     })
+}
+
+impl NodeConfig {
+    /// Returns the principals of `super.users`.
+    ///
+    /// # Errors
+    /// One error for each entry that is not a principal.
+    pub fn super_users(&self) -> Result<Vec<Principal>, Vec<ConfigError>> {
+        let mut errors = Vec::new();
+        let principals = super_users(self, &mut errors);
+        if errors.is_empty() {
+            Ok(principals)
+        } else {
+            Err(errors)
+        }
+    }
+
+    /// Returns a copy of this configuration with other super users, and its authorizer.
+    pub fn with_super_users(&self, principals: &[Principal]) -> (NodeConfig, Option<Authorizer>) {
+        let mut config = self.clone();
+        if !principals.is_empty() {
+            let names = Vec::from_iter(principals.iter().map(ToString::to_string));
+            let stored = config.set("super.users", names.join(";"), ValueOrigin::File);
+            stored.expect("super.users takes any text");
+        }
+        let authorizer = authorizer(&config, &mut Vec::new());
+        (config, authorizer)
+    }
 }
 
 pub(crate) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";

@@ -12,6 +12,7 @@ use crate::error::{ConfigError, ConfigErrorKind};
 use crate::foreign_client_keys;
 use crate::host_port::{is_valid_host, split_host_port};
 use crate::key_errors::{is_safe_value, unsupported_error};
+use crate::librdkafka_keys;
 use crate::properties::Properties;
 use crate::providers::{ConfigSources, PROVIDERS, Providers};
 use crate::sasl::{KerberosKeys, SaslClientSettings, SaslCredentials};
@@ -133,17 +134,26 @@ fn connection_properties(
 ) -> BTreeMap<String, String> {
     let (mut properties, _) = Properties::parse_lenient(text, errors);
     errors.extend(foreign_client_keys::check(text));
-    let prefixes = [BOOTSTRAP, PROVIDERS, "security.", "ssl", "sasl."];
+    let prefixes = [
+        BOOTSTRAP,
+        librdkafka_keys::BROKER_LIST,
+        PROVIDERS,
+        "security.",
+        "ssl",
+        "sasl.",
+    ];
     properties
         .0
         .retain(|key, _| prefixes.iter().any(|prefix| key.starts_with(prefix)));
     Providers::take(&mut properties, sources, errors).substitute_all(&mut properties, errors);
     properties.reject_misplaced_secrets(errors);
-    properties
+    let mut texts = properties
         .0
         .into_iter()
         .map(|(key, value)| (key, value.text))
-        .collect()
+        .collect();
+    librdkafka_keys::translate(&mut texts, sources, errors);
+    texts
 }
 
 /// Returns an error if `key` looks like a security key but does not exist.

@@ -48,7 +48,7 @@ pub struct ControllerSettings {
     pub authorizer: Option<Authorizer>,
     /// `initial.scram.credentials`: the users that a new cluster starts with.
     pub initial_credentials: Vec<InitialCredential>,
-    /// `super.users`: principals that may act as nodes.
+    /// `super.users` at startup: principals that may act as nodes.
     pub super_users: Vec<Principal>,
     /// `controller.quorum.voters`, sorted by ID. Includes this node, unless bootstrap servers are set.
     pub voters: Vec<Voter>,

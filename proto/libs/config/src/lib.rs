@@ -36,6 +36,7 @@ mod kerberos;
 pub mod kerberos_rules;
 mod key_errors;
 mod key_subjects;
+mod librdkafka_keys;
 mod listener_keys;
 mod listeners;
 mod load;
@@ -104,7 +105,7 @@ pub use listeners::{
 pub use metadata::secret::Secret;
 pub use metrics_listener::MetricsListener;
 pub use mirror::{mirror_client_settings, validate_mirror};
-pub use node::{NodeConfig, NodeId, Role};
+pub use node::{NodeConfig, NodeId, ReadConfig, Role};
 pub use object_store::{
     AzureCredentials, AzureLocation, GcsCredentials, GcsLocation, ObjectStoreSettings, S3Addressing,
     S3Checksum, S3Credentials, S3Encryption, S3Location, S3Options, StoreLocation,

@@ -70,6 +70,9 @@ pub struct NodeConfig {
     warnings: Vec<ConfigWarning>,
 }
 
+/// Reads a node's configuration again, or returns one message for each problem.
+pub type ReadConfig = Box<dyn Fn() -> Result<NodeConfig, Vec<String>> + Send>;
+
 /// Shows only key names, because some values are secrets.
 impl fmt::Debug for NodeConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -53,6 +53,9 @@ pub(crate) fn repeated_key_warnings(text: &str) -> Vec<ConfigWarning> {
 
 /// Text that occurs only in secrets.
 const SECRET_MARKERS: [&str; 2] = ["PRIVATE KEY-----", "LoginModule required"];
+const LIBRDKAFKA_SECRET_KEYS: [&str; 3] = ["sasl.password", "sasl.oauthbearer.client.secret", "ssl.key.pem"];
+/// The keys of librdkafka whose values an error may show.
+const LIBRDKAFKA_SHOWN_KEYS: [&str; 2] = ["metadata.broker.list", "sasl.mechanisms"];
 
 impl Properties {
     /// Parses a properties file.
@@ -146,7 +149,8 @@ impl Properties {
     /// DescribeConfigs would show.
     pub fn reject_misplaced_secrets(&mut self, errors: &mut Vec<ConfigError>) {
         self.0.retain(|name, property| {
-            let is_client_key = matches!(&**name, "bootstrap.servers" | "security.protocol" | "sasl.mechanism");
+            let is_client_key = matches!(&**name, "bootstrap.servers" | "security.protocol" | "sasl.mechanism")
+                || LIBRDKAFKA_SHOWN_KEYS.contains(&&**name);
             let is_shown = intended_key(name).map_or(is_client_key, |key| !key.sensitive);
             let is_misplaced = is_shown && contains_secret(&property.text);
             if is_misplaced {
@@ -184,5 +188,7 @@ pub fn contains_secret(text: &str) -> bool {
         rests.any(|rest| rest.starts_with(['=', ':', ' ', '\t']))
     };
     let mut sensitive = catalogue().keys(Scope::Node).filter(|key| key.sensitive);
-    SECRET_MARKERS.iter().any(|marker| text.contains(marker)) || sensitive.any(|key| sets(key.name))
+    SECRET_MARKERS.iter().any(|marker| text.contains(marker))
+        || sensitive.any(|key| sets(key.name))
+        || LIBRDKAFKA_SECRET_KEYS.into_iter().any(sets)
 }

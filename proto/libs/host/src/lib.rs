@@ -30,6 +30,7 @@ mod processes;
 mod settings;
 mod sim_disk;
 mod symlinked_dir;
+pub mod systemd;
 mod terminal;
 mod text;
 

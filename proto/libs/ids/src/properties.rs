@@ -41,7 +41,8 @@ pub fn parse_numbered_properties(text: &str) -> Result<Vec<(usize, String, Strin
     Ok(pairs)
 }
 
-/// Formats a key and a value as a properties line that parses back to the same pair.
+/// Formats a key and a value as a properties line that parses back to the same pair. The line is ASCII, because Java reads a
+/// file as Latin-1.
 pub fn render_property(key: &str, value: &str) -> String {
     let mut line = String::new();
     for letter in key.chars() {
@@ -68,6 +69,11 @@ fn escape(letter: char, before: Option<char>, line: &mut String) {
         '\n' => line.push_str("\\n"),
         '\r' => line.push_str("\\r"),
         '\u{c}' => line.push_str("\\f"),
+        other if !other.is_ascii() => {
+            for unit in other.encode_utf16(&mut [0; 2]) {
+                line.push_str(&format!("\\u{unit:04x}"));
+            }
+        }
         other => {
             line.extend(before);
             line.push(other);
@@ -158,4 +164,15 @@ fn unescape(part: &[char]) -> Option<String> {
         units.extend(meant.encode_utf16(&mut [0; 2]).iter());
     }
     Some(String::from_utf16_lossy(&units))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Regression: a Java client read another password from a rendered file.
+    #[test]
+    fn a_rendered_line_is_the_same_in_latin_1_and_utf_8() {
+        assert_eq!(render_property("password", "ä🔑"), r"password=\u00e4\ud83d\udd11");
+    }
 }

@@ -19,6 +19,7 @@ mod resolve;
 mod sasl_frames;
 mod security_health;
 mod stream;
+mod super_users;
 
 pub use channel::{ChannelTimeouts, channel, endpoint};
 pub use dial::dial;
@@ -34,3 +35,4 @@ pub use resolve::resolve;
 pub use sasl_frames::{SaslAuthError, try_authenticate_client};
 pub use security_health::SecurityHealth;
 pub use stream::Stream;
+pub use super_users::SuperUsers;

@@ -14,6 +14,7 @@ use tokio::net::TcpStream;
 
 use crate::sasl_frames::authenticate_client;
 use crate::stream::Stream;
+use crate::super_users::SuperUsers;
 
 /// The text by which a peer recognises that it was rejected for not being a node.
 pub const NOT_A_NODE: &str = "is not authorized as a node of this cluster";
@@ -27,7 +28,7 @@ pub struct NodeSecurity {
     sasl_server: Option<Arc<SaslServer>>,
     /// This node's SASL user, if its configuration names one.
     own_user: Option<Principal>,
-    super_users: Arc<[Principal]>,
+    super_users: SuperUsers,
 }
 
 impl NodeSecurity {
@@ -36,17 +37,20 @@ impl NodeSecurity {
     /// # Errors
     /// The stores are invalid.
     pub fn open(settings: &TlsSettings, super_users: &[Principal]) -> Result<NodeSecurity, TlsError> {
-        Ok(NodeSecurity::new(Some(Tls::open(settings)?), super_users))
+        Ok(NodeSecurity::new(
+            Some(Tls::open(settings)?),
+            &SuperUsers::of(super_users),
+        ))
     }
 
     /// Creates the settings from already loaded TLS stores. `None` is for SASL over plaintext.
-    pub fn new(tls: Option<Arc<Tls>>, super_users: &[Principal]) -> NodeSecurity {
+    pub fn new(tls: Option<Arc<Tls>>, super_users: &SuperUsers) -> NodeSecurity {
         NodeSecurity {
             tls,
             sasl_client: None,
             sasl_server: None,
             own_user: None,
-            super_users: super_users.into(),
+            super_users: super_users.clone(),
         }
     }
 
@@ -109,8 +113,8 @@ impl NodeSecurity {
 
     /// Like [`Self::authorize_peer`], for a principal.
     pub(crate) fn authorize_principal(&self, principal: &Principal) -> Result<(), String> {
-        let is_node =
-            self.super_users.contains(principal) || self.own_principal().as_ref() == Some(principal);
+        let is_node = self.super_users.principals().contains(principal)
+            || self.own_principal().as_ref() == Some(principal);
         if is_node {
             Ok(())
         } else {

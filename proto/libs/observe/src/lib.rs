@@ -23,6 +23,7 @@ mod metrics;
 mod panics;
 mod rejected_connections;
 mod scrape_time;
+pub mod service;
 mod signals;
 mod subscriber;
 

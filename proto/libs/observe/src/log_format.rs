@@ -1,6 +1,7 @@
 //! Formats the log events of a node. Each is one line of text or JSON, whatever its values contain.
 
 use std::fmt;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Map, Value};
@@ -17,6 +18,8 @@ use text::escape::{escape_control, escape_json};
 /// A node logs before it has read its configuration, so the format can change afterwards.
 static USES_JSON: AtomicBool = AtomicBool::new(false);
 
+static IS_JOURNAL: LazyLock<bool> = LazyLock::new(host::systemd::stderr_is_journal);
+
 const MESSAGE: &str = "message";
 
 /// Makes all further lines JSON objects.
@@ -26,19 +29,34 @@ pub fn use_json() {
 
 /// Returns the line with the reason for an exit. As text, it is a plain message for the terminal.
 pub fn exit_line(message: &str) -> String {
-    if USES_JSON.load(Ordering::Relaxed) {
+    let line = if USES_JSON.load(Ordering::Relaxed) {
         json_message(Level::ERROR, message)
     } else {
         escape_control(message) + "\n"
-    }
+    };
+    format!("{}{line}", journal_priority(Level::ERROR))
 }
 
 /// Returns the line for a message that cannot go through `tracing`, such as a panic.
 pub(crate) fn line(level: Level, message: &str) -> String {
-    if USES_JSON.load(Ordering::Relaxed) {
+    let line = if USES_JSON.load(Ordering::Relaxed) {
         json_message(level, message)
     } else {
         format!("{} {level:>5} {}\n", timestamp(), escape_control(message))
+    };
+    format!("{}{line}", journal_priority(level))
+}
+
+/// Returns the prefix from which the journal takes a line's priority, as in sd-daemon(3). The journal removes it.
+fn journal_priority(level: Level) -> &'static str {
+    if !*IS_JOURNAL {
+        return "";
+    }
+    match level {
+        Level::ERROR => "<3>",
+        Level::WARN => "<4>",
+        Level::INFO => "<6>",
+        _ => "<7>",
     }
 }
 
@@ -67,6 +85,7 @@ where
         mut writer: Writer<'_>,
         event: &Event<'_>,
     ) -> fmt::Result {
+        writer.write_str(journal_priority(*event.metadata().level()))?;
         if !USES_JSON.load(Ordering::Relaxed) {
             return self.0.format_event(ctx, writer, event);
         }

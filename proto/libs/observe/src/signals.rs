@@ -2,6 +2,7 @@
 //!
 //! SIGTERM, SIGINT and SIGHUP request a graceful shutdown, except that SIGHUP stays ignored if it was ignored at
 //! startup, as under `nohup`. Signals that operators send out of habit, for a thread dump or log rotation, are ignored.
+//! To a node, SIGUSR1 is a request to reload.
 //!
 //! This module must not stop anything itself.
 
@@ -11,17 +12,20 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use rustix::process::Signal;
 use tokio::signal::unix::{SignalKind, signal};
+use tokio::sync::Notify;
 use tokio::sync::mpsc::{Receiver, Sender, channel};
 use tracing::info;
 
 /// The signals that request a shutdown.
 const STOP_SIGNALS: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::HUP];
 
+/// The usual signal for this, SIGHUP, must stop a node whose terminal has closed.
+const RELOAD_SIGNAL: Signal = Signal::USR1;
+
 /// Signals whose default action would kill the process. With SIGXFSZ handled, a write past the file size limit fails
 /// with an error instead.
-const IGNORED_SIGNALS: [Signal; 9] = [
+const IGNORED_SIGNALS: [Signal; 8] = [
     Signal::QUIT,
-    Signal::USR1,
     Signal::USR2,
     Signal::ALARM,
     Signal::VTALARM,
@@ -48,17 +52,21 @@ impl Signals {
     /// # Errors
     /// An OS error.
     pub fn install() -> io::Result<Signals> {
-        let signals = Signals::install_stop_only()?;
-        for ignored in IGNORED_SIGNALS {
-            listen(ignored, move || {
-                info!(
-                    signal = ignored.as_raw(),
-                    "ignoring this signal. Use SIGTERM for a graceful shutdown. Logs go to standard \
-                     error, so log rotation needs no signal"
-                );
-            })?;
-        }
-        Ok(signals)
+        ignore(RELOAD_SIGNAL)?;
+        IGNORED_SIGNALS.into_iter().try_for_each(ignore)?;
+        Signals::install_stop_only()
+    }
+
+    /// Like [`Self::install`], and also returns the requests to reload.
+    ///
+    /// # Errors
+    /// An OS error.
+    pub fn install_with_reload() -> io::Result<(Signals, Arc<Notify>)> {
+        let reloads = Arc::new(Notify::new());
+        let sender = Arc::clone(&reloads);
+        listen(RELOAD_SIGNAL, move || sender.notify_one())?;
+        IGNORED_SIGNALS.into_iter().try_for_each(ignore)?;
+        Ok((Signals::install_stop_only()?, reloads))
     }
 
     /// Installs handlers only for the shutdown signals.
@@ -96,6 +104,16 @@ impl Signals {
     }
 }
 
+fn ignore(ignored: Signal) -> io::Result<()> {
+    listen(ignored, move || {
+        info!(
+            signal = ignored.as_raw(),
+            "ignoring this signal. Use SIGTERM for a graceful shutdown. Logs go to standard \
+             error, so log rotation needs no signal"
+        );
+    })
+}
+
 fn listen(kind: Signal, mut on_signal: impl FnMut() + Send + 'static) -> io::Result<()> {
     let mut signals = signal(SignalKind::from_raw(kind.as_raw()))?;
     task::spawn(async move {
@@ -116,7 +134,7 @@ mod tests {
     #[tokio::test]
     async fn stop_signals_are_delivered_and_other_signals_are_ignored() {
         let mut signals = Signals::install().unwrap();
-        for ignored in IGNORED_SIGNALS {
+        for ignored in IGNORED_SIGNALS.into_iter().chain([RELOAD_SIGNAL]) {
             kill_process(getpid(), ignored).unwrap();
         }
         // The tests may be running with SIGHUP ignored.

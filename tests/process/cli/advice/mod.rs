@@ -3,6 +3,7 @@
 
 mod applications;
 mod fixture;
+mod groups;
 mod nodes;
 mod quorum;
 mod risks;

@@ -19,7 +19,9 @@ const NOT_LISTED: [&str; 3] = ["up", "kubernetes leave", "kubernetes stay"];
 #[test]
 fn every_command_prints_json_on_success_and_on_failure() -> Result<()> {
     let sandbox = Sandbox::start()?;
-    let commands = commands_under(&sandbox, "")?;
+    let mut commands = commands_under(&sandbox, "")?;
+    // The top-level help does not list these.
+    commands.extend(commands_under(&sandbox, "kubernetes")?);
     ensure!(commands.len() > 90, "{commands:?}");
     for command in &commands {
         let output = sandbox
@@ -59,7 +61,8 @@ fn commands_under(sandbox: &Sandbox, path: &str) -> Result<Vec<String>> {
         commands.push(path.to_owned());
     }
     let section = help.lines().skip_while(|line| *line != "Commands:").skip(1);
-    for line in section.take_while(|line| !line.is_empty()) {
+    let entries = section.take_while(|line| line.is_empty() || line.starts_with(' '));
+    for line in entries.filter(|line| line.starts_with("  ")) {
         let name = line.split_whitespace().next().context("a command has no name")?;
         if name != "help" {
             commands.extend(commands_under(sandbox, format!("{path} {name}").trim())?);

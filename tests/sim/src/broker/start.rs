@@ -201,6 +201,7 @@ fn new_node(
     };
     let node = Node::new(NodeParts {
         secret: wire::BrokerSecret(config.rng("ID").next_u128().to_be_bytes()),
+        super_users: net::SuperUsers::new(&node_config),
         config: node_config,
         settings,
         topics: Arc::new(topics),

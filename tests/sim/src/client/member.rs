@@ -152,6 +152,7 @@ impl Member {
                 supports_skip_assignment: true,
             },
             member_id_suffix: String::new(),
+            reason: String::new(),
             random_member_id: MemberId::default(),
         }
     }
@@ -224,6 +225,7 @@ impl Member {
                 let member = std::mem::take(&mut self.member);
                 self.state = MemberState::Joining;
                 Some(GroupRequest::Member(Request::Leave(LeaveGroup {
+                    reason: String::new(),
                     group: self.link.group.as_str().into(),
                     members: vec![(member, None)],
                 })))

@@ -180,7 +180,14 @@ impl TxnProducer {
             if self.steps.is_empty() {
                 self.plan_transaction();
             }
-            let (pause, tasks) = self.steps.pop_front().expect("something is planned");
+            let (pause, mut tasks) = self.steps.pop_front().expect("something is planned");
+            // A metadata rollback can take back a partition that the transaction was planned with.
+            let count = self.requests.partitions(LEDGER).len();
+            let is_gone = |task: &Task| matches!(task, Task::Write(TransactionPart::Record(index)) if count <= *index as usize);
+            if tasks.iter().any(is_gone) {
+                self.steps.clear();
+                tasks = vec![Task::End(TxnResult::Abort)];
+            }
             due += pause;
             for task in tasks {
                 if task == Task::End(TxnResult::Commit) {
@@ -402,6 +409,18 @@ impl TxnProducer {
         }
     }
 
+    /// A metadata rollback may lose an empty last partition. A real producer's write to it times out.
+    fn abort_if_partition_is_gone(&mut self) {
+        let count = self.requests.partitions(LEDGER).len() as i32;
+        let is_gone =
+            |task: &Task| matches!(task, Task::Write(TransactionPart::Record(index)) if count <= *index);
+        if count > 0 && self.requests.purposes().any(is_gone) {
+            self.requests.clear();
+            self.steps = [(Duration::ZERO, vec![Task::Init])].into();
+            self.producer = None;
+        }
+    }
+
     /// Gets the next epoch without fencing anybody.
     fn recover_from_timeout(&mut self) {
         self.requests.clear();
@@ -453,6 +472,9 @@ impl Process for TxnProducer {
         self.settling |= matches!(input, Input::Client(ClientCommand::Settle));
         if let Some((request, response)) = self.requests.handle_input(at.elapsed, input) {
             self.on_response(at.elapsed, request, response, &mut out);
+        }
+        if self.settling {
+            self.abort_if_partition_is_gone();
         }
         self.advance(at, &mut out);
         self.requests.poll(at.elapsed, &mut out);

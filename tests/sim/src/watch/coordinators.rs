@@ -212,7 +212,11 @@ fn mark_for(effect: &Effect) -> Option<Mark> {
         Effect::Assign(_) => Some(Mark::AssignmentOffloaded),
         Effect::GroupNotice(_, GroupNotice::Migrated(GroupType::Consumer)) => Some(Mark::GroupUpgraded),
         Effect::GroupNotice(_, GroupNotice::Migrated(GroupType::Classic)) => Some(Mark::GroupDowngraded),
-        Effect::GroupNotice(_, GroupNotice::MemberFenced(..)) => Some(Mark::MemberFenced),
+        Effect::GroupNotice(_, GroupNotice::Event(group_type, event))
+            if *group_type != GroupType::Classic && event.kind.is_failure() =>
+        {
+            Some(Mark::MemberFenced)
+        }
         Effect::Notice(TxnNotice::TimedOut(..)) => Some(Mark::TransactionTimedOut),
         Effect::Reply(
             _,

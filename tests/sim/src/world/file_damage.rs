@@ -176,7 +176,9 @@ fn apply(disk: &SimDisk, path: &Path, damage: Damage, rng: &mut Rng) -> std::io:
     let file = disk.open(path, OpenMode::Write)?;
     file.write_at(&bytes, 0)?;
     file.set_len(bytes.len() as u64)?;
-    file.sync_data()
+    // Another fault may fail this sync, and the file is damaged all the same.
+    let _ = file.sync_data();
+    Ok(())
 }
 
 /// Picks a low bit of a digit in a text file, because most other changes would only make it unreadable.

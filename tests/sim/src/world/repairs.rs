@@ -75,9 +75,10 @@ impl World {
                 return false;
             };
             let committed_end = self.committed_ends.get(partition).copied().unwrap_or_default();
-            let leader = image.partition(*partition).and_then(|state| state.leader);
-            committed_end.0 <= offsets.start
-                && leader.is_some_and(|leader| self.corrupted.contains(&leader.0))
+            let has_only_damaged_copies = image.partition(*partition).is_some_and(|state| {
+                state.leader.is_some() && state.isr.iter().all(|broker| self.corrupted.contains(&broker.0))
+            });
+            committed_end.0 <= offsets.start && loss.cause.contains("are damaged") && has_only_damaged_copies
         };
         if image.losses.iter().any(is_uncopied) {
             self.log_trace(

@@ -28,3 +28,28 @@ fn a_broker_that_crashes_during_a_repair_is_whole_after_its_restart() {
         &[CrashDuringRepair],
     );
 }
+
+/// Regression: the repair began before the recovery point was checkpointed. The restart then took the damage for a torn write, and
+/// truncated the only copy of the records after it.
+#[test]
+fn the_only_member_of_the_isr_keeps_its_records_if_it_is_killed_during_a_repair() {
+    assert_marks(
+        &[
+            "3140100179 --faults=23 --safety-ms 5113 --features groups,bit-rot,configs,cramped-disks,directories,reassign,transactions,\
+             witnesses,retention,tiering,mirror,file-damage,no-space-at-sync,write-to-mirror,repair-crash",
+        ],
+        &[CrashDuringRepair],
+    );
+}
+
+/// Regression: a flipped length made a batch seem to continue past the end of the read, so it was sent unchecked.
+#[test]
+fn a_batch_whose_length_has_risen_is_not_sent_cut_short() {
+    assert_marks(
+        &[
+            "3150901500 --faults=3 --safety-ms 5728 --features groups,bit-rot,witnesses,consumer-protocol,tiering,streams-groups,late-syncs,\
+           librdkafka",
+        ],
+        &[SegmentRepaired],
+    );
+}

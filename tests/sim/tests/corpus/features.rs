@@ -30,6 +30,7 @@ const SEEDS: &[&str] = &[
     "20300045 --features base,txn-members,balancer,fast-fencing,cancel-stuck-move",
     "20400007 --features base,crash-all,acks-one,lazy-logs,fast-fencing,file-damage",
     "4 --topology 1+1 --only cleaner-crash --features cleaner-syncs",
+    "1 --only rot-replicas --topology 1+3 --features none",
     "3 --only rot-replicas,repair-crash --topology 1+3 --features none",
     "317 --only lossy-recovery --topology 1+3 --features directories,compaction,witnesses",
 ];

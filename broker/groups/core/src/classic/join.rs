@@ -6,7 +6,9 @@ use super::members::ClassicGroup;
 use crate::classic_member::ClassicGroupMember;
 use crate::classic_state::GroupState;
 use crate::context::{AfterWrite, GroupContext, Timer};
+use crate::group_event::{Departure, EventKind};
 use crate::refusal::Refusal;
+use crate::reply::GroupType;
 use crate::reply::{JoinGroupResult, Reply};
 use crate::request::{JoinGroup, Protocol};
 use crate::types::{InstanceId, MemberId, ReplyId, millis};
@@ -33,6 +35,12 @@ impl ClassicGroup {
         };
         let member = predecessor.unwrap_or(&join.member).clone();
         if !self.accepts_member(&member, ctx.settings.members_max) {
+            self.record_event(
+                ctx,
+                &member,
+                EventKind::Removed,
+                "the group has reached group.max.size",
+            );
             self.remove_member(ctx, &member, Refusal::GroupMaxSizeReached);
             ctx.reject_join(to, Refusal::GroupMaxSizeReached, MemberId::default());
             if self.state == GroupState::PreparingRebalance {
@@ -131,6 +139,7 @@ impl ClassicGroup {
             is_new: true,
         };
         self.members.insert(id.clone(), member);
+        self.record_event(ctx, &id, EventKind::Joined, &join.reason);
         let until = ctx.at.now.after(NEW_MEMBER_JOIN_TIMEOUT);
         ctx.timers.set(Timer::Session(self.id.clone(), id), until);
         self.maybe_rebalance(ctx);
@@ -152,6 +161,14 @@ impl ClassicGroup {
         };
         if must_rebalance {
             let id = join.member.clone();
+            if self.state != GroupState::PreparingRebalance {
+                let reason = match join.reason.as_str() {
+                    "" if is_unchanged => "the group leader asks for a new assignment",
+                    "" => "its subscription or its owned partitions have changed",
+                    given => given,
+                };
+                self.record_event(ctx, &id, EventKind::Rejoined, reason);
+            }
             self.update_member(ctx, to, join, &id);
             self.maybe_rebalance(ctx);
         } else {
@@ -191,7 +208,11 @@ impl ClassicGroup {
             return;
         };
         let skip_assignment = join.capabilities.supports_skip_assignment;
+        let reason = join.reason.clone();
         self.update_member(ctx, to, join, &new);
+        let replaced = before.event(Departure::REPLACED.kind, Departure::REPLACED.reason);
+        ctx.record_event(&self.id, GroupType::Classic, replaced);
+        self.record_event(ctx, &new, EventKind::Joined, &reason);
         self.reschedule_heartbeat(ctx, &new);
         if self.state != GroupState::Stable || self.select_protocol() != self.protocol {
             // In `CompletingRebalance` the leader assigns to the old ID, so the new ID would get nothing.

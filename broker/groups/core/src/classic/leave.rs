@@ -3,6 +3,7 @@
 use super::members::ClassicGroup;
 use crate::classic_state::GroupState;
 use crate::context::GroupContext;
+use crate::group_event::Departure;
 use crate::refusal::Refusal;
 use crate::reply::Reply;
 use crate::request::LeaveGroup;
@@ -14,7 +15,7 @@ impl ClassicGroup {
         let results: Vec<Result<(), Refusal>> = leave
             .members
             .iter()
-            .map(|(member, instance)| self.leave_member(ctx, member, instance.as_ref()))
+            .map(|(member, instance)| self.leave_member(ctx, member, instance.as_ref(), &leave.reason))
             .collect();
         if self.state != GroupState::Empty && results.iter().any(Result::is_ok) {
             self.maybe_rebalance(ctx);
@@ -27,6 +28,7 @@ impl ClassicGroup {
         ctx: &mut GroupContext<'_>,
         member: &MemberId,
         instance: Option<&InstanceId>,
+        reason: &str,
     ) -> Result<(), Refusal> {
         let member = match instance {
             // An administrator knows only a static member's instance ID.
@@ -38,7 +40,7 @@ impl ClassicGroup {
             None if self.pending_join_members.contains(member) => member.clone(),
             _ => self.validate_member(member, instance)?.id.clone(),
         };
-        self.remove_member(ctx, &member, Refusal::UnknownMember);
+        self.expel(ctx, &member, Departure::left(reason));
         Ok(())
     }
 }

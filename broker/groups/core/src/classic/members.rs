@@ -139,6 +139,12 @@ impl ClassicGroup {
                         .is_empty()))
     }
 
+    /// Returns the protocols that every member supports.
+    pub fn shared_protocols(&self) -> BTreeSet<&str> {
+        let first = self.members.values().take(1);
+        self.common_protocols(first.flat_map(ClassicGroupMember::protocol_names).collect())
+    }
+
     /// Returns the names that every member supports. A list may have hundreds of thousands of names, and a linear
     /// search per name would block all groups of the lane for minutes.
     fn common_protocols<'a>(&'a self, mut names: BTreeSet<&'a str>) -> BTreeSet<&'a str> {
@@ -158,8 +164,7 @@ impl ClassicGroup {
     /// (G-19). A tie goes to the first in the leader's list.
     pub fn select_protocol(&self) -> Option<String> {
         let mut votes: BTreeMap<&str, usize> = BTreeMap::new();
-        let first = self.members.values().next()?;
-        let common = self.common_protocols(first.protocol_names().collect());
+        let common = self.shared_protocols();
         for member in self.members.values() {
             if let Some(name) = member.protocol_names().find(|name| common.contains(name)) {
                 *votes.entry(name).or_default() += 1;

@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::members::{ClassicGroup, InitialRebalanceDelay};
 use crate::classic_member::ClassicGroupMember;
 use crate::classic_state::GroupState;
-use crate::context::{AfterWrite, GroupContext, GroupNotice, Timer};
+use crate::context::{AfterWrite, GroupContext, Timer};
+use crate::group_event::{Departure, EventKind, GroupEvent};
 use crate::refusal::Refusal;
 use crate::reply::{GroupType, JoinGroupResult, Reply};
 use crate::types::{MemberId, ReplyId};
@@ -13,6 +14,8 @@ use crate::types::{MemberId, ReplyId};
 /// A rebalance timeout may be zero: a client can choose that, and the departed member in the record of a downgrade has it. A
 /// join timer that is due again at once would keep the tick from ever returning.
 const JOIN_RETRY_MIN: Duration = Duration::from_millis(100);
+/// The assignor of Kafka Streams.
+const STREAMS_PROTOCOL: &str = "stream";
 
 impl ClassicGroup {
     /// Starts a rebalance, or completes the current join phase if all members have joined.
@@ -83,7 +86,7 @@ impl ClassicGroup {
             .map(|m| m.id.clone())
             .collect();
         for member in unjoined {
-            self.remove_member(ctx, &member, Refusal::UnknownMember);
+            self.expel_unjoined(ctx, &member);
         }
         if !self.maybe_elect_joined_leader() && !self.members.is_empty() {
             // Only static members that did not rejoin are left. Their session timeouts decide.
@@ -92,7 +95,8 @@ impl ClassicGroup {
             return;
         }
         self.generation = self.generation.next();
-        ctx.notify(&self.id, GroupNotice::Rebalanced(GroupType::Classic));
+        let event = GroupEvent::rebalanced(self.generation, self.members.len());
+        ctx.record_event(&self.id, GroupType::Classic, event);
         self.pending_sync_members.clear();
         if self.members.is_empty() {
             self.protocol = None;
@@ -175,6 +179,45 @@ impl ClassicGroup {
         }
     }
 
+    /// Adds an event about a member to the group's history.
+    pub(super) fn record_event(
+        &self,
+        ctx: &mut GroupContext<'_>,
+        id: &MemberId,
+        kind: EventKind,
+        reason: &str,
+    ) {
+        if let Some(member) = self.members.get(id) {
+            ctx.record_event(&self.id, GroupType::Classic, member.event(kind, reason));
+        }
+    }
+
+    /// Removes a member that has left or timed out, and records why.
+    pub(super) fn expel(&mut self, ctx: &mut GroupContext<'_>, member: &MemberId, departure: Departure<'_>) {
+        self.record_event(ctx, member, departure.kind, departure.reason);
+        self.remove_member(ctx, member, Refusal::UnknownMember);
+    }
+
+    /// Removes a member that has not rejoined in time. Only one that still sends heartbeats has failed to poll.
+    fn expel_unjoined(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId) {
+        let member = &self.members[id];
+        let session_left = ctx.time_left(&Timer::Session(self.id.clone(), id.clone()));
+        let silence = member
+            .session_timeout()
+            .saturating_sub(session_left.unwrap_or_default());
+        let waited = ctx.at.wall_ms.saturating_sub(self.state_timestamp_ms);
+        if silence.as_millis() < u128::try_from(waited).unwrap_or(0) {
+            return self.expel(ctx, id, Departure::REBALANCE_TIMEOUT);
+        }
+        let mut event = member.event(
+            EventKind::SessionTimeout,
+            "it sent no heartbeat during the whole rebalance",
+        );
+        event.timeout = Some(silence);
+        ctx.record_event(&self.id, GroupType::Classic, event);
+        self.remove_member(ctx, id, Refusal::UnknownMember);
+    }
+
     /// Removes a member or a pending member ID, and fails its pending requests with `reason`.
     pub fn remove_member(&mut self, ctx: &mut GroupContext<'_>, member: &MemberId, reason: Refusal) {
         ctx.timers
@@ -245,7 +288,12 @@ impl ClassicGroup {
         if !existing.is_new && (existing.awaiting_join.is_some() || existing.awaiting_sync.is_some()) {
             return;
         }
-        self.remove_member(ctx, member, Refusal::UnknownMember);
+        let departure = if self.protocol.as_deref() == Some(STREAMS_PROTOCOL) {
+            Departure::removed("its session timed out; Kafka Streams does not leave its group when it closes")
+        } else {
+            Departure::SESSION_TIMEOUT
+        };
+        self.expel(ctx, member, departure);
         if self.state != GroupState::Empty {
             self.maybe_rebalance(ctx);
         }
@@ -259,7 +307,8 @@ impl ClassicGroup {
             return;
         }
         for member in std::mem::take(&mut self.pending_sync_members) {
-            self.remove_member(ctx, &member, Refusal::UnknownMember);
+            let departure = Departure::removed("it did not send SyncGroup within the rebalance timeout");
+            self.expel(ctx, &member, departure);
         }
         self.maybe_rebalance(ctx);
     }

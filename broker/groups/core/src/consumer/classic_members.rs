@@ -9,6 +9,7 @@ use super::group::{ConsumerGroup, Member};
 use crate::consumer_protocol::{self, CONSUMER_PROTOCOL_TYPE};
 use crate::consumer_record::{ClassicMetadata, MemberMetadata, MemberState};
 use crate::context::GroupContext;
+use crate::group_event::Departure;
 use crate::refusal::Refusal;
 use crate::reply::{JoinGroupError, JoinGroupResult, SyncGroupResult};
 use crate::request::{GroupHeartbeat, JoinGroup, LeaveGroup, Protocol, SyncGroup};
@@ -53,7 +54,7 @@ impl ConsumerGroup {
             }),
             ..MemberMetadata::default()
         };
-        self.upsert_member(ctx, &id, predecessor, metadata);
+        self.upsert_member(ctx, &id, predecessor, metadata, &join.reason);
         self.advance(ctx);
         self.reconcile(ctx, &id, Some(&subscription.owned));
         self.renew_session(ctx, &id);
@@ -178,6 +179,8 @@ impl ConsumerGroup {
             };
             let id = holder.as_ref().unwrap_or(id);
             self.validate_member(id, instance.as_ref())?;
+            let departure = Departure::left(&leave.reason);
+            self.record_event(ctx, id, departure.kind, departure.reason);
             self.remove_member(ctx, id);
             Ok(())
         };

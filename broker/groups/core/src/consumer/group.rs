@@ -9,9 +9,11 @@ use ids::{MetadataOffset, Moment};
 use crate::consumer_record::{
     ConsumerRecord, CurrentAssignment, GroupEpoch, MemberMetadata, MemberState, ResolvedRegex, TargetEpoch,
 };
-use crate::context::{GroupContext, GroupNotice, Timer};
+use crate::context::{GroupContext, Timer};
+use crate::group_event::{Departure, EventKind, GroupEvent};
 use crate::record::Record;
 use crate::refusal::Refusal;
+use crate::reply::GroupType;
 use crate::settings::GroupConfig;
 use crate::types::{Epoch, Generation, GroupId, InstanceId, MemberId, Partitions, TopicName, millis};
 
@@ -120,6 +122,24 @@ impl ConsumerGroup {
         self.members.is_empty()
     }
 
+    /// Returns the number of members.
+    pub fn member_count(&self) -> usize {
+        self.members.len()
+    }
+
+    /// Returns the assignors that members ask for, each with its number of members.
+    pub fn remote_assignors(&self) -> Vec<(String, usize)> {
+        self.index.assignors.clone().into_iter().collect()
+    }
+
+    /// Returns the protocols that every classic member supports.
+    pub fn shared_protocols(&self) -> impl Iterator<Item = &String> {
+        let protocols = self.index.classic_protocols.iter();
+        protocols
+            .filter(|(_, count)| **count == self.index.classic_members)
+            .map(|(name, _)| name)
+    }
+
     /// Removes and returns the records of the current event.
     pub fn take_changes(&mut self) -> Vec<Record> {
         self.assert_invariants();
@@ -211,12 +231,41 @@ impl ConsumerGroup {
     }
 
     /// Removes a member that sent no leave request (G-37).
-    pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, reason: &'static str) {
-        if self.members.contains_key(id) {
-            ctx.notify(&self.id, GroupNotice::MemberFenced(id.clone(), reason));
+    pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, departure: Departure<'_>) {
+        if let Some(member) = self.members.get(id) {
+            let departure = if member.current.epoch == Epoch::STATIC_LEAVE {
+                Departure::NOT_RETURNED
+            } else {
+                departure
+            };
+            self.record_event(ctx, id, departure.kind, departure.reason);
             self.remove_member(ctx, id);
         }
         self.assert_invariants();
+    }
+
+    /// Adds an event about a member to the group's history.
+    pub(super) fn record_event(
+        &self,
+        ctx: &mut GroupContext<'_>,
+        id: &MemberId,
+        kind: EventKind,
+        reason: &str,
+    ) {
+        let Some(member) = self.members.get(id) else {
+            return;
+        };
+        let mut event = GroupEvent::new(kind, member.metadata.client.clone(), reason);
+        event.member = id.clone();
+        event.instance.clone_from(&member.metadata.instance);
+        event.timeout = Some(match kind {
+            EventKind::SessionTimeout => self.session_timeout(member),
+            _ => millis(member.metadata.rebalance_timeout_ms),
+        });
+        if kind == EventKind::Joined {
+            event.topics = member.metadata.topic_names.iter().cloned().collect();
+        }
+        ctx.record_event(&self.id, GroupType::Consumer, event);
     }
 
     /// Returns the session timeout of a member.

@@ -7,6 +7,7 @@ use super::group::{ConsumerGroup, Member};
 use crate::consumer_record::{CurrentAssignment, MemberMetadata, MemberState};
 use crate::consumer_reply::HeartbeatResult;
 use crate::context::GroupContext;
+use crate::group_event::{Departure, EventKind};
 use crate::refusal::{Refusal, check_same_instance};
 use crate::request::ConsumerHeartbeat;
 use crate::settings::ConsumerSettings;
@@ -96,7 +97,7 @@ impl ConsumerGroup {
                 Err(reason)
             };
         }
-        self.upsert_member(ctx, &id, predecessor, metadata);
+        self.upsert_member(ctx, &id, predecessor, metadata, "");
         self.advance(ctx);
         let has_changed = self.reconcile(ctx, &id, owned.as_ref());
         self.renew_session(ctx, &id);
@@ -163,7 +164,15 @@ impl ConsumerGroup {
         id: &MemberId,
         predecessor: Option<MemberId>,
         metadata: MemberMetadata,
+        reason: &str,
     ) {
+        let known = self.members.get(id);
+        let is_new = known.is_none_or(|member| member.current.epoch == Epoch::STATIC_LEAVE);
+        if let Some(old) = &predecessor
+            && self.members[old].current.epoch != Epoch::STATIC_LEAVE
+        {
+            self.record_event(ctx, old, Departure::REPLACED.kind, Departure::REPLACED.reason);
+        }
         let assignor = self.assignor(&ctx.settings.consumer);
         if let Some(mut member) = predecessor.and_then(|old| self.take_member(ctx, &old)) {
             self.remove_member(ctx, id);
@@ -187,8 +196,13 @@ impl ConsumerGroup {
             );
             Some(MemberMetadata::default())
         };
-        self.needs_rebalance |= before.is_some_and(|before| subscription(&before) != after)
-            || assignor != self.assignor(&ctx.settings.consumer);
+        let has_resubscribed = before.is_some_and(|before| subscription(&before) != after);
+        if is_new {
+            self.record_event(ctx, id, EventKind::Joined, reason);
+        } else if has_resubscribed {
+            self.record_event(ctx, id, EventKind::Rejoined, "its subscription has changed");
+        }
+        self.needs_rebalance |= has_resubscribed || assignor != self.assignor(&ctx.settings.consumer);
     }
 
     fn leave(
@@ -199,10 +213,17 @@ impl ConsumerGroup {
         let member = self.validate_member(&request.member, request.instance.as_ref())?;
         ctx.check_writable(&self.id)?;
         if request.epoch == Epoch::STATIC_LEAVE {
+            self.record_event(
+                ctx,
+                &request.member,
+                EventKind::Left,
+                Departure::STATIC_LEAVE.reason,
+            );
             let current = without_epoch(member.current.clone(), Epoch::STATIC_LEAVE);
             self.set_current(&request.member, current);
             self.cancel_rebalance_timeout(ctx, &request.member);
         } else {
+            self.record_event(ctx, &request.member, EventKind::Left, "");
             self.remove_member(ctx, &request.member);
         }
         self.assert_invariants();

@@ -8,7 +8,8 @@ use metadata::image::{Image, Topic};
 use super::group::ConsumerGroup;
 use crate::assignor::{AssignmentJob, Assignor, ComputedAssignment, MemberSpec};
 use crate::consumer_record::{ConsumerRecord, GroupEpoch, TargetEpoch, hash_bytes};
-use crate::context::{Effect, GroupContext, GroupNotice, Timer};
+use crate::context::{Effect, GroupContext, Timer};
+use crate::group_event::GroupEvent;
 use crate::reply::GroupType;
 use crate::settings::ConsumerSettings;
 use crate::types::TopicName;
@@ -42,7 +43,8 @@ impl ConsumerGroup {
             self.changes.retain(|change| !change.is_group_epoch());
             self.record(ConsumerRecord::Metadata(Some(self.epoch)));
             self.changes.rotate_right(1);
-            ctx.notify(&self.id, GroupNotice::Rebalanced(GroupType::Consumer));
+            let event = GroupEvent::rebalanced(self.epoch.epoch, self.members.len());
+            ctx.record_event(&self.id, GroupType::Consumer, event);
         }
     }
 
@@ -131,7 +133,7 @@ impl ConsumerGroup {
     }
 
     /// Returns the topics that a member subscribes to by name or by regular expression.
-    pub(super) fn subscribed_topics(&self) -> BTreeSet<&TopicName> {
+    pub fn subscribed_topics(&self) -> BTreeSet<&TopicName> {
         let matches = self
             .resolved_regexes
             .values()

@@ -7,7 +7,8 @@ use std::time::Duration;
 use ids::{MetadataOffset, Moment, Offset, PartitionId, TopicId};
 
 use crate::consumer_record::{GroupEpoch, TargetEpoch};
-use crate::context::{GroupContext, GroupNotice, Timer};
+use crate::context::{GroupContext, Timer};
+use crate::group_event::{Departure, EventKind, GroupEvent};
 use crate::record::Record;
 use crate::reply::{GroupType, Reply};
 use crate::settings::GroupConfig;
@@ -128,7 +129,8 @@ impl ShareGroup {
         self.changes.retain(|change| !change.is_group_epoch());
         self.record(ShareRecord::Metadata(Some(self.epoch)));
         self.changes.rotate_right(1);
-        ctx.notify(&self.id, GroupNotice::Rebalanced(GroupType::Share));
+        let event = GroupEvent::rebalanced(self.epoch.epoch, self.members.len());
+        ctx.record_event(&self.id, GroupType::Share, event);
     }
 
     /// Removes a member with its timer and records.
@@ -142,11 +144,30 @@ impl ShareGroup {
     }
 
     /// Removes a member that sent no leave request.
-    pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, reason: &'static str) {
+    pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, departure: Departure<'_>) {
         if self.members.contains_key(id) {
-            ctx.notify(&self.id, GroupNotice::MemberFenced(id.clone(), reason));
+            self.record_event(ctx, id, departure.kind, departure.reason);
             self.remove_member(ctx, id);
         }
+    }
+
+    /// Adds an event about a member to the group's history.
+    pub(super) fn record_event(
+        &self,
+        ctx: &mut GroupContext<'_>,
+        id: &MemberId,
+        kind: EventKind,
+        reason: &str,
+    ) {
+        let Some(member) = self.members.get(id) else {
+            return;
+        };
+        let mut event = GroupEvent::new(kind, member.metadata.client.clone(), reason);
+        event.member = id.clone();
+        if kind == EventKind::SessionTimeout {
+            event.timeout = Some(self.config.session_timeout);
+        }
+        ctx.record_event(&self.id, GroupType::Share, event);
     }
 
     /// Restarts a member's session timer.

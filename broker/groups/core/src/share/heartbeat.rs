@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::group::ShareGroup;
 use crate::consumer_reply::HeartbeatResult;
 use crate::context::{GroupContext, Timer};
+use crate::group_event::EventKind;
 use crate::refusal::Refusal;
 use crate::reply::Reply;
 use crate::request::ShareHeartbeat;
@@ -99,6 +100,7 @@ impl ShareGroup {
         }
         let metadata = updated_metadata(&self.members.entry(id.clone()).or_default().metadata, request);
         self.set_metadata(&id, metadata);
+        self.record_event(ctx, &id, EventKind::Joined, "");
         self.renew_session(ctx, &id);
         if self.joins.is_empty() {
             let wait = JOIN_WAIT_MAX.min(self.config.heartbeat_interval);
@@ -146,6 +148,7 @@ impl ShareGroup {
     fn leave(&mut self, ctx: &mut GroupContext<'_>, member: MemberId) -> Result<HeartbeatResult, Refusal> {
         self.members.get(&member).ok_or(Refusal::UnknownMember)?;
         ctx.check_writable(&self.id)?;
+        self.record_event(ctx, &member, EventKind::Left, "");
         self.remove_member(ctx, &member);
         Ok(HeartbeatResult {
             member,

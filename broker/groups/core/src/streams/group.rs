@@ -8,9 +8,11 @@ use ids::{MetadataOffset, Moment};
 
 use super::member::Member;
 use crate::consumer_record::TargetEpoch;
-use crate::context::{GroupContext, GroupNotice, Timer};
+use crate::context::{GroupContext, Timer};
+use crate::group_event::{Departure, EventKind, GroupEvent};
 use crate::record::Record;
 use crate::refusal::Refusal;
+use crate::reply::GroupType;
 use crate::settings::StreamsConfig;
 use crate::streams_record::{StreamsAssignment, StreamsGroupEpoch, StreamsMemberMetadata, StreamsRecord};
 use crate::streams_reply::EndpointPartitions;
@@ -91,6 +93,11 @@ impl StreamsGroup {
         group.record(StreamsRecord::TargetMetadata(Some(group.target)));
         group.changes.extend(tombstone);
         group
+    }
+
+    /// Returns the number of members.
+    pub fn member_count(&self) -> usize {
+        self.members.len()
     }
 
     /// Returns true if the group has no members.
@@ -214,12 +221,38 @@ impl StreamsGroup {
     }
 
     /// Removes a member that sent no leave request.
-    pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, reason: &'static str) {
-        if self.members.contains_key(id) {
-            ctx.notify(&self.id, GroupNotice::MemberFenced(id.clone(), reason));
+    pub fn fence(&mut self, ctx: &mut GroupContext<'_>, id: &MemberId, departure: Departure<'_>) {
+        if let Some(member) = self.members.get(id) {
+            let departure = if member.current.epoch == Epoch::STATIC_LEAVE {
+                Departure::NOT_RETURNED
+            } else {
+                departure
+            };
+            self.record_event(ctx, id, departure.kind, departure.reason);
             self.remove_member(ctx, id);
         }
         self.assert_invariants();
+    }
+
+    /// Adds an event about a member to the group's history.
+    pub(super) fn record_event(
+        &self,
+        ctx: &mut GroupContext<'_>,
+        id: &MemberId,
+        kind: EventKind,
+        reason: &str,
+    ) {
+        let Some(member) = self.members.get(id) else {
+            return;
+        };
+        let mut event = GroupEvent::new(kind, member.metadata.client.clone(), reason);
+        event.member = id.clone();
+        event.instance.clone_from(&member.metadata.instance);
+        event.timeout = Some(match kind {
+            EventKind::SessionTimeout => self.config.timing.session_timeout,
+            _ => millis(member.metadata.rebalance_timeout_ms),
+        });
+        ctx.record_event(&self.id, GroupType::Streams, event);
     }
 
     /// Forgets a topology that the log has rejected, and removes the members that joined with it.
@@ -228,7 +261,7 @@ impl StreamsGroup {
             self.fence(
                 ctx,
                 &id,
-                "its topology exceeds max.message.bytes of __consumer_offsets",
+                Departure::removed("its topology exceeds max.message.bytes of __consumer_offsets"),
             );
         }
         self.topology = None;

@@ -6,6 +6,7 @@ use super::group::StreamsGroup;
 use super::member::Member;
 use super::reconcile::has_revoked;
 use crate::context::GroupContext;
+use crate::group_event::{Departure, EventKind};
 use crate::refusal::{Refusal, check_same_instance};
 use crate::request::StreamsHeartbeat;
 use crate::streams_record::{StreamsAssignment, StreamsMemberMetadata, StreamsRecord};
@@ -44,6 +45,7 @@ impl StreamsGroup {
         }
         self.upsert_member(ctx, &id, predecessor, metadata);
         if request.epoch == Epoch::JOIN {
+            self.record_event(ctx, &id, EventKind::Joined, "");
             self.withhold_tasks_in_use(&id);
         }
         self.refresh(ctx);
@@ -203,9 +205,16 @@ impl StreamsGroup {
         ctx.check_writable(&self.id)?;
         self.store_report(&mut request);
         if request.epoch == Epoch::STATIC_LEAVE {
+            self.record_event(
+                ctx,
+                &request.member,
+                EventKind::Left,
+                Departure::STATIC_LEAVE.reason,
+            );
             self.set_current(&request.member, without_epoch(current, Epoch::STATIC_LEAVE));
             self.reset_rebalance_timeout(ctx, &request.member);
         } else {
+            self.record_event(ctx, &request.member, EventKind::Left, "");
             self.remove_member(ctx, &request.member);
         }
         self.assert_invariants();

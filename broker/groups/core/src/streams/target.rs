@@ -9,7 +9,8 @@ use metadata::image::Image;
 use super::group::StreamsGroup;
 use super::member::Member;
 use crate::consumer_record::{TargetEpoch, hash_bytes};
-use crate::context::{GroupContext, GroupNotice, Timer};
+use crate::context::{GroupContext, Timer};
+use crate::group_event::GroupEvent;
 use crate::reply::GroupType;
 use crate::streams_record::{StreamsGroupEpoch, StreamsRecord};
 use crate::task_assignor::{self, AssignorConfig, MemberSpec};
@@ -65,7 +66,8 @@ impl StreamsGroup {
             self.changes.retain(|change| !change.is_group_epoch());
             self.record(StreamsRecord::Metadata(Some(self.epoch.clone())));
             self.changes.rotate_right(1);
-            ctx.notify(&self.id, GroupNotice::Rebalanced(GroupType::Streams));
+            let event = GroupEvent::rebalanced(self.epoch.epoch, self.members.len());
+            ctx.record_event(&self.id, GroupType::Streams, event);
         }
     }
 

@@ -8,8 +8,8 @@ use coordinator_shard::{Now, ReplyId, WriteId, WriteOutcome};
 use ids::{Moment, TopicId};
 
 use crate::{
-    AssignmentJob, ClientInfo, CommittedOffset, ConsumerSettings, Effect, Event, ExpiredOffsets, Generation,
-    GroupDescription, GroupHeartbeat, GroupNotice, JoinCapabilities, JoinGroup, JoinGroupError,
+    AssignmentJob, ClientInfo, CommittedOffset, ConsumerSettings, Effect, Event, EventKind, ExpiredOffsets,
+    Generation, GroupDescription, GroupHeartbeat, GroupNotice, JoinCapabilities, JoinGroup, JoinGroupError,
     JoinGroupResult, LeaveGroup, OffsetCommit, OffsetFetch, OffsetFetchTopic, OffsetStability, Protocol,
     Record, Refusal, Reply, Request, Settings, Shard, ShareSettings, ShareStateJob, StreamsSettings,
     SyncGroup, TxnWrite,
@@ -69,6 +69,22 @@ pub struct Fixture {
 }
 
 impl Fixture {
+    /// Returns the events so far, each with its member.
+    pub fn events(&self) -> Vec<(EventKind, &str)> {
+        let events = self.notices.iter().filter_map(|notice| match notice {
+            GroupNotice::Event(_, event) => Some((event.kind, event.member.as_str())),
+            _ => None,
+        });
+        events.collect()
+    }
+
+    /// Returns the events that a healthy group does not have.
+    pub fn failures(&self) -> Vec<(EventKind, &str)> {
+        let mut events = self.events();
+        events.retain(|(kind, _)| kind.is_failure());
+        events
+    }
+
     /// Starts with an empty shard.
     pub fn new(settings: Settings) -> Fixture {
         Fixture::with_shard(Shard::new(settings), Moment::START)
@@ -323,6 +339,7 @@ impl Fixture {
     /// Removes members, and returns the result of each.
     pub fn leave(&mut self, members: &[&str]) -> Vec<Result<(), Refusal>> {
         let to = self.send(Request::Leave(LeaveGroup {
+            reason: String::new(),
             group: GROUP.into(),
             members: members.iter().map(|member| ((*member).into(), None)).collect(),
         }));
@@ -350,6 +367,7 @@ pub fn join(name: &str, member: &str) -> JoinGroup {
         protocols: vec![protocol("range", name)],
         capabilities: LATEST_JOIN,
         member_id_suffix: format!("of-{name}"),
+        reason: String::new(),
         random_member_id: name.into(),
     }
 }

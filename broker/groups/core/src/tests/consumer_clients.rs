@@ -111,6 +111,7 @@ impl Client {
             }
             (_, None) => {
                 fixture.send(Request::Leave(LeaveGroup {
+                    reason: String::new(),
                     group: GROUP.into(),
                     members: vec![(self.member, None)],
                 }));

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::consumer_fixture::{ack, beat, full, joining, pair, revoking, shard};
-use crate::{ConsumerHeartbeat, GroupNotice, Refusal};
+use crate::{ConsumerHeartbeat, EventKind, Refusal};
 
 /// G-28
 #[test]
@@ -248,11 +248,7 @@ fn a_member_without_heartbeats_is_removed_at_its_session_timeout() {
 
     assert_eq!(fixture.call(beat("a", 3)), Err(Refusal::UnknownMember));
     assert_eq!(fixture.progress(beat("b", 3)), (4, Some(vec![0, 1, 2, 3])));
-    assert!(
-        fixture
-            .notices
-            .contains(&GroupNotice::MemberFenced("a".into(), "its session timed out"))
-    );
+    assert_eq!(fixture.failures(), [(EventKind::SessionTimeout, "a")]);
 }
 
 /// G-37

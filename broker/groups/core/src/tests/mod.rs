@@ -9,6 +9,7 @@ mod consumer_migration;
 mod consumer_offsets;
 mod consumer_targets;
 mod consumer_writes;
+mod events;
 mod expiry;
 mod failover;
 mod membership;

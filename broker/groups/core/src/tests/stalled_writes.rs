@@ -58,6 +58,7 @@ fn the_last_member_gets_a_response_when_it_leaves() {
     fixture.complete_write(0, WriteOutcome::TimedOut);
 
     let left = fixture.send(Request::Leave(LeaveGroup {
+        reason: String::new(),
         group: GROUP.into(),
         members: vec![(member.as_str().into(), None)],
     }));

@@ -22,6 +22,7 @@ use super::{convert, internal_topics};
 use crate::handlers::api_error::ApiError;
 use crate::handlers::group;
 use crate::handlers::local::Local;
+use crate::handlers::member_events;
 use crate::handlers::rebalance_protocol::STREAMS;
 
 /// Handles the request.
@@ -49,7 +50,14 @@ async fn heartbeat(
     let heartbeat =
         to_heartbeat(ctx, request).map_err(|problem| ApiError::new(ErrorCode::INVALID_REQUEST, problem))?;
     (heartbeat.topology.iter()).try_for_each(|topology| check_topics(ctx, topology))?;
-    Ok(group::call_coordinator(ctx, &group, heartbeat).await??)
+    let instance = heartbeat.instance.clone();
+    let reply = group::call_coordinator(ctx, &group, heartbeat).await?;
+    let result =
+        reply.inspect_err(|reason| member_events::record_rejection(ctx, &group, instance, *reason, ""))?;
+    if result.epoch < groups_core::Generation::JOIN {
+        member_events::watch_leave(ctx, &group, result.member.clone());
+    }
+    Ok(result)
 }
 
 fn check_topics(ctx: &RequestContext, topology: &Topology) -> Result<(), ApiError> {

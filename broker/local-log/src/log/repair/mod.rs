@@ -43,7 +43,7 @@ pub enum RepairScope {
 #[derive(Debug)]
 pub enum RepairStart {
     Started(Box<SegmentRepair>),
-    /// The log, or its start offset, must be made durable first.
+    /// The log, or its checkpointed offsets, must be made durable first.
     NeedsSync,
     /// A compaction pass has yet to end, or the log has changed.
     NotNow,

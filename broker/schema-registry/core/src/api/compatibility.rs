@@ -1,8 +1,8 @@
 //! Checks a schema against the versions of a subject.
 
 use metadata::security::Operation;
-use schema_formats::CompatibilityPolicy;
 use schema_formats::json::Json;
+use schema_formats::{CompatibilityPolicy, Incompatibility, LISTED_MAX};
 use serde_json::json;
 
 use super::candidate::Candidate;
@@ -78,25 +78,39 @@ pub fn problems<'a>(
                 ))
             })?;
         let mut messages = Vec::new();
-        if level.is_backward()
-            && let Some(reason) = candidate.parsed.check_reads(&old, policy, call.budget)?
-        {
-            messages.push(format!(
-                "{}: the new schema (reader) cannot read data of version {} (writer): {reason}",
-                level.0, key.version
-            ));
+        if level.is_backward() {
+            let reasons = candidate
+                .parsed
+                .list_incompatibilities(&old, policy, call.budget)?;
+            let sides = format!(
+                "the new schema (reader) cannot read data of version {} (writer)",
+                key.version
+            );
+            messages.extend(describe(level, &sides, &reasons));
         }
-        if level.is_forward()
-            && let Some(reason) = old.check_reads(&candidate.parsed, policy, call.budget)?
-        {
-            messages.push(format!(
-                "{}: version {} (reader) cannot read data of the new schema (writer): {reason}",
-                level.0, key.version
-            ));
+        if level.is_forward() {
+            let reasons = old.list_incompatibilities(&candidate.parsed, policy, call.budget)?;
+            let sides = format!(
+                "version {} (reader) cannot read data of the new schema (writer)",
+                key.version
+            );
+            messages.extend(describe(level, &sides, &reasons));
         }
         if !messages.is_empty() {
             return Ok(messages);
         }
     }
     Ok(Vec::new())
+}
+
+fn describe(level: Level, sides: &str, reasons: &[Incompatibility]) -> Vec<String> {
+    let mut messages = Vec::from_iter(
+        reasons
+            .iter()
+            .map(|reason| format!("{}: {sides}: {reason}", level.0)),
+    );
+    if reasons.len() == LISTED_MAX {
+        messages.push(format!("only the first {LISTED_MAX} differences are listed"));
+    }
+    messages
 }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::types::{AvroSchema, Field, Kind, Name, Primitive, TypeId, split_name};
-use crate::incompatibility::{Comparison, incompatible, within};
+use crate::incompatibility::{Comparison, Differences, incompatible, within};
 use crate::limits::Budget;
 
 /// Compares the root types.
@@ -81,6 +81,7 @@ impl Resolver<'_> {
         self.budget.spend(written.len())?;
         let written: BTreeMap<&String, TypeId> =
             written.iter().map(|field| (&field.name, field.type_id)).collect();
+        let mut differences = Differences::new(self.budget);
         for field in fields {
             self.budget.spend(1 + field.aliases.len())?;
             let aliases: BTreeSet<&String> = field.aliases.iter().collect();
@@ -98,9 +99,9 @@ impl Resolver<'_> {
                     incompatible("the writer lacks this field, and the reader has no default for it")
                 }
             };
-            within(&field.name, result)?;
+            differences.add(within(&field.name, result))?;
         }
-        Ok(())
+        differences.finish()
     }
 }
 

@@ -7,7 +7,9 @@ use super::equality::Equality;
 use super::model::{ANY, JsonSchema, NodeId, Subschema, ValueKind};
 use super::objects::Patterns;
 use super::scalars;
-use crate::incompatibility::{Comparison, CompatibilityPolicy, Incompatibility, incompatible, within};
+use crate::incompatibility::{
+    Comparison, CompatibilityPolicy, Differences, Incompatibility, incompatible, within,
+};
 use crate::limits::Budget;
 
 /// The groups of keywords that the writer must have unchanged, with the kind of values that they concern.
@@ -279,11 +281,11 @@ impl Prover<'_> {
     fn named_properties(&mut self, reader: &Subschema, case: &Case<'_>) -> Comparison {
         let is_always_written =
             |name: &&String| case.subschemas().any(|writer| writer.required().contains(*name));
-        if let Some(name) = reader.required().iter().find(|name| !is_always_written(name)) {
-            return within(
-                name,
-                incompatible("the reader requires this property, and the writer may omit it"),
-            );
+        let mut differences = Differences::new(self.budget);
+        let omitted = BTreeSet::from_iter(reader.required().iter().filter(|name| !is_always_written(name)));
+        for name in &omitted {
+            let reason = "the reader requires this property, and the writer may omit it";
+            differences.add(within(name, incompatible(reason)))?;
         }
         let written: BTreeSet<&String> = case
             .subschemas()
@@ -294,7 +296,7 @@ impl Prover<'_> {
             .spend(reader.required().len() + written.len() + declared.len())?;
         for name in declared.union(&written) {
             let is_on_one_side = declared.contains(name) != written.contains(name);
-            if is_on_one_side && self.policy == CompatibilityPolicy::Lenient {
+            if omitted.contains(name) || (is_on_one_side && self.policy == CompatibilityPolicy::Lenient) {
                 continue;
             }
             let Some(readers) = self.patterns.property(reader, name, self.budget) else {
@@ -321,9 +323,9 @@ impl Prover<'_> {
                      declare it on both sides, or set the compatibility policy LENIENT",
                 );
             }
-            within(name, result)?;
+            differences.add(within(name, result))?;
         }
-        Ok(())
+        differences.finish()
     }
 
     /// Compares the properties that neither side names. One subschema of the writer that limits them is enough.

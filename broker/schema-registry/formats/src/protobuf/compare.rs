@@ -6,7 +6,7 @@ use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor, Oneof
 
 use super::schema::{ProtobufSchema, declared_oneof};
 use super::walk::type_name;
-use crate::incompatibility::{Comparison, incompatible, within};
+use crate::incompatibility::{Comparison, Differences, incompatible, within};
 use crate::limits::Budget;
 
 /// Compares the writer's messages, and the imported ones that their fields use.
@@ -21,27 +21,29 @@ pub fn compare(reader: &ProtobufSchema, writer: &ProtobufSchema, budget: &mut Bu
     let mut pending: Vec<MessageDescriptor> = writer.file.messages().collect();
     pending.reverse();
     let mut compared = BTreeSet::new();
+    let mut differences = Differences::new(budget);
     while let Some(written) = pending.pop() {
         if written.is_map_entry() || !compared.insert(written.full_name().to_owned()) {
             continue;
         }
         budget.spend(1 + written.fields().len())?;
         let result = match reader.file.parent_pool().get_message_by_name(written.full_name()) {
-            Some(message) => compare_messages(&message, &written, &mut pending),
+            Some(message) => compare_messages(&message, &written, &mut pending, Differences::new(budget)),
             None => incompatible("the reader lacks this message"),
         };
-        within(written.full_name(), result)?;
+        differences.add(within(written.full_name(), result))?;
         if written.parent_file() == writer.file {
             pending.extend(written.child_messages());
         }
     }
-    Ok(())
+    differences.finish()
 }
 
 fn compare_messages(
     reader: &MessageDescriptor,
     writer: &MessageDescriptor,
     pending: &mut Vec<MessageDescriptor>,
+    mut differences: Differences,
 ) -> Comparison {
     for field in reader.fields() {
         let written = writer.get_field(field.number());
@@ -52,17 +54,15 @@ fn compare_messages(
             Some(written) => compare_fields(&field, written, pending),
             None => Ok(()),
         };
-        within(field.name(), result)?;
+        differences.add(within(field.name(), result))?;
     }
     for written in writer
         .fields()
         .filter(|written| reader.get_field(written.number()).is_none())
     {
         if is_required(&written) {
-            return within(
-                written.name(),
-                incompatible("the writer requires this field, and the reader lacks it"),
-            );
+            let reason = "the writer requires this field, and the reader lacks it";
+            differences.add(within(written.name(), incompatible(reason)))?;
         }
         if let Some(oneof) = declared_oneof(&written)
             && oneof
@@ -73,12 +73,13 @@ fn compare_messages(
                 "the reader lacks this member of the oneof {}, and would take the oneof for unset",
                 oneof.name()
             );
-            return within(written.name(), incompatible(reason));
+            differences.add(within(written.name(), incompatible(reason)))?;
         }
     }
-    reader
-        .oneofs()
-        .try_for_each(|oneof| within(oneof.name(), compare_oneof(&oneof, writer)))
+    for oneof in reader.oneofs() {
+        differences.add(within(oneof.name(), compare_oneof(&oneof, writer)))?;
+    }
+    differences.finish()
 }
 
 /// A reader keeps only one member of a oneof, so the writer must not be able to set two.

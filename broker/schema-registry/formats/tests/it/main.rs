@@ -51,3 +51,58 @@ fn decode(schema: &ParsedSchema, data: &[u8]) -> Result<String, String> {
         .decode(Framed::parse(&[&prefix(1), data].concat(), None).unwrap())
         .map(|value| value.text)
 }
+
+#[test]
+fn every_incompatible_field_is_listed_up_to_a_limit() {
+    type Render = fn(&str, usize) -> String;
+    let languages: [(SchemaType, Render, [&str; 2]); 3] = [
+        (
+            SchemaType::Avro,
+            |kind, count| {
+                let fields = Vec::from_iter(
+                    (1..=count).map(|index| format!(r#"{{"name":"f{index}","type":"{kind}"}}"#)),
+                );
+                let inner = format!(
+                    r#"{{"type":"record","name":"I","fields":[{}]}}"#,
+                    fields.join(",")
+                );
+                format!(r#"{{"type":"record","name":"R","fields":[{{"name":"inner","type":{inner}}}]}}"#)
+            },
+            ["int", "string"],
+        ),
+        (
+            SchemaType::Protobuf,
+            |kind, count| {
+                let fields =
+                    String::from_iter((1..=count).map(|index| format!("{kind} f{index} = {index};")));
+                format!("syntax = \"proto3\"; message inner {{ {fields} }}")
+            },
+            ["int32", "string"],
+        ),
+        (
+            SchemaType::Json,
+            |kind, count| {
+                let fields =
+                    Vec::from_iter((1..=count).map(|index| format!(r#""f{index}":{{"type":"{kind}"}}"#)));
+                let inner = format!(r#"{{"type":"object","properties":{{{}}}}}"#, fields.join(","));
+                format!(r#"{{"type":"object","properties":{{"inner":{inner}}}}}"#)
+            },
+            ["integer", "string"],
+        ),
+    ];
+    for (schema_type, render, kinds) in languages {
+        let paths = |count| {
+            let [reader, writer] =
+                kinds.map(|kind| parse_with(schema_type, &render(kind, count), &[]).unwrap());
+            let found =
+                reader.list_incompatibilities(&writer, CompatibilityPolicy::Strict, &mut Budget::default());
+            Vec::from_iter(found.unwrap().into_iter().map(|difference| difference.path))
+        };
+        assert_eq!(
+            paths(3),
+            ["/inner/f1", "/inner/f2", "/inner/f3"],
+            "{schema_type:?}"
+        );
+        assert_eq!(paths(100).len(), schema_formats::LISTED_MAX, "{schema_type:?}");
+    }
+}

@@ -15,7 +15,7 @@ mod subjects;
 #[cfg(test)]
 mod tests;
 mod write;
-mod yaml;
+pub mod yaml;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,8 +1,8 @@
 //! `millrace config check`: validates a node's configuration without starting the node.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use cli_io::config_files::{local_sources, read_argument};
+use cli_io::config_files::{CONFIG_DIR, is_cluster_dir, local_sources, read_argument};
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, eprint, print, print_json};
 use config::{
@@ -27,7 +27,10 @@ pub fn run(path: &Path, style: Style) -> Result<(), CliError> {
         )
     };
     let from_config = |errors: Vec<ConfigError>| invalid(errors.iter().map(ToString::to_string).collect());
-    let text = read_argument(path)?;
+    let mut text = read_argument(path)?;
+    if let Some(folder) = machine_folder(path) {
+        text = text.replace(&format!("{CONFIG_DIR}/"), &format!("{}/", folder.display()));
+    }
     let config = NodeConfig::load(Some(&text), &[], local_sources(&host::env_vars())).map_err(from_config)?;
     let mut errors = file_errors(&config).map_err(from_config)?;
     errors.dedup();
@@ -50,6 +53,12 @@ pub fn run(path: &Path, style: Style) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Returns the folder of a file in `hosts/HOST` of `cluster init`. It stands for the machine's `/etc/millrace`.
+fn machine_folder(file: &Path) -> Option<PathBuf> {
+    let folder = std::path::absolute(file).ok()?.parent()?.to_owned();
+    is_cluster_dir(&folder.join("../..")).then_some(folder)
 }
 
 /// Validates the settings of the node's role, and returns the problems of the files that they name.

@@ -3,15 +3,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use cli_client::fan_out::BrokerFanOut;
+use cli_client::advice;
+use cli_client::fan_out::{BrokerFanOut, DETAILS_TIMEOUT};
+use cli_client::group_activity::{self, GroupActivity};
 use cli_client::group_offsets::CommittedOffset;
 use cli_client::groups::{self, DEAD, GroupDescription};
 use cli_client::position_lags::{PositionLags, has_telemetry};
+use cli_client::timeout::timeout;
 use cli_client::{Cluster, group_offsets, offsets};
 use cli_io::address::Address;
 use cli_io::error::CliError;
 use cli_io::terminal::table::{or_dash, pluralize, table};
 use cli_io::terminal::{Style, print_result};
+use findings::finding_lines;
 use serde::Serialize;
 
 use super::describe_share::{self, ShareGroupView};
@@ -46,6 +50,8 @@ struct GroupView {
     /// Why a streams group has no tasks.
     #[serde(skip_serializing_if = "Option::is_none")]
     not_ready: Option<String>,
+    #[serde(flatten)]
+    activity: GroupActivity,
 }
 
 /// A partition that a group reads.
@@ -129,7 +135,12 @@ async fn view(
         item.set_position_lag(&members, lags);
     }
     let (group_epoch, assignment_epoch) = described.epochs().unzip();
+    // The description is useful without it.
+    let activity = timeout(DETAILS_TIMEOUT, group_activity::describe(cluster, group)).await;
+    let mut activity = activity.ok().and_then(Result::ok).flatten().unwrap_or_default();
+    advice::complete_steps(&mut activity.findings);
     Ok(GroupView {
+        activity,
         group: group.to_owned(),
         state: described.state().to_owned(),
         kind: described.kind(),
@@ -221,7 +232,8 @@ pub async fn log_end_offsets(
 /// The position lag follows the committed lag, if any member has reported one.
 const POSITION_LAG_COLUMN: usize = 5;
 
-fn lines(view: &GroupView) -> Vec<String> {
+/// Returns the group's state and its progress.
+fn state_lines(view: &GroupView) -> Vec<String> {
     let assignor = if view.assignor.is_empty() {
         "-"
     } else {
@@ -241,6 +253,13 @@ fn lines(view: &GroupView) -> Vec<String> {
             .iter()
             .map(|reason| format!("  not ready: {reason}")),
     );
+    let topics = view.activity.topics.iter().filter(|topic| topic.lag > 0);
+    lines.extend(topics.map(|topic| format!("  {}: {}", topic.topic, topic.sentence())));
+    lines
+}
+
+fn lines(view: &GroupView) -> Vec<String> {
+    let mut lines = state_lines(view);
     let has_position_lag = view
         .partitions
         .iter()
@@ -287,6 +306,7 @@ fn lines(view: &GroupView) -> Vec<String> {
         lines.extend(table(&heading, &rows).iter().map(|line| format!("  {line}")));
     }
     lines.extend(member_lines(view).iter().map(|line| format!("  {line}")));
+    lines.extend(finding_lines(&view.activity.findings));
     lines
 }
 
@@ -332,6 +352,7 @@ mod tests {
             position_lag: None,
         };
         let view = GroupView {
+            activity: GroupActivity::default(),
             group: "g".to_owned(),
             state: "Stable".to_owned(),
             kind: "classic",

@@ -3,6 +3,7 @@
 pub mod delete;
 pub mod describe;
 mod describe_share;
+mod history;
 mod list;
 pub mod members;
 pub mod reset;
@@ -23,9 +24,13 @@ pub enum GroupCommand {
         /// Connection options.
         #[command(flatten)]
         at: BootstrapArgs,
+        /// Also show how far each group is behind in time, and whether it keeps up.
+        #[arg(long)]
+        wide: bool,
     },
-    /// Show members and their assignments, committed offsets, log end offsets and lag. For a share group, show the
-    /// in-flight, redelivered and archived records.
+    /// Show members, committed offsets and lag, and whether the group is catching up.
+    ///
+    /// For a share group, show the in-flight, redelivered and archived records.
     Describe {
         /// Connection options.
         #[command(flatten)]
@@ -33,6 +38,14 @@ pub enum GroupCommand {
         /// The groups to describe.
         #[arg(required = true)]
         groups: Vec<String>,
+    },
+    /// Show why a group rebalances: its recent joins, leaves and timeouts, with their reasons.
+    History {
+        /// Connection options.
+        #[command(flatten)]
+        at: BootstrapArgs,
+        /// The group name.
+        group: String,
     },
     /// Reset the offsets of a group that has no members; without --execute, only show the plan.
     ResetOffsets(reset::ResetArgs),
@@ -52,10 +65,13 @@ pub fn run(command: &GroupCommand, style: Style) -> CommandFuture<'_> {
 
 async fn execute(command: &GroupCommand, style: Style) -> Result<(), CliError> {
     match command {
-        GroupCommand::List { at } => list::run(&at.conn_config()?, style).await,
+        GroupCommand::List { at, wide } => list::run(&at.conn_config()?, *wide, style).await,
         GroupCommand::Describe { at, groups } => {
             let mut cluster = Cluster::connect(&at.conn_config()?).await?;
             describe::run(&mut cluster, groups, style).await
+        }
+        GroupCommand::History { at, group } => {
+            history::run(&mut Cluster::connect(&at.conn_config()?).await?, group, style).await
         }
         GroupCommand::ResetOffsets(args) => reset::run(args, style).await,
         GroupCommand::Delete(args) => delete::delete(&args.at.conn_config()?, args).await?.print(style),

@@ -2,9 +2,12 @@
 
 use clap::Args;
 use cli_client::client::Client;
+use cli_client::connection_config::ConnectionConfig;
 use cli_client::options::BootstrapArgs;
+use cli_client::schemas::Schema;
 use cli_client::schemas::{Registry, SchemaChange, parse_body, subject_path};
 use cli_io::error::CliError;
+use cli_io::terminal::print_result;
 use cli_io::terminal::table::format_ids;
 use cli_io::terminal::{Style, print, print_json, print_lines};
 use serde::{Deserialize, Serialize};
@@ -59,17 +62,13 @@ struct CheckResult {
 }
 
 /// Tests a schema as its registration would.
-pub async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
+pub(super) async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
     let schema = args.source.read()?;
     let subject = &args.source.subject;
     let mut client = Client::connect(&args.at.conn_config()?).await?;
     let mut registry = Registry(&mut client);
     let path = subject_path(subject);
-    let target = format!(
-        "/compatibility{path}/versions?verbose=true&normalize={}",
-        args.source.normalize
-    );
-    let result: CheckResult = registry.send("POST", &target, &schema).await?;
+    let result = test_compatibility(&mut registry, &args.source, &schema).await?;
     match style {
         Style::Json => print_json(&result),
         Style::Text if !result.is_compatible => {
@@ -94,8 +93,72 @@ pub async fn check(args: &CheckArgs, style: Style) -> Result<(), CliError> {
     }
 }
 
+async fn test_compatibility(
+    registry: &mut Registry<'_>,
+    source: &SourceArgs,
+    schema: &Schema,
+) -> Result<CheckResult, CliError> {
+    let path = subject_path(&source.subject);
+    let target = format!(
+        "/compatibility{path}/versions?verbose=true&normalize={}",
+        source.normalize
+    );
+    registry.send("POST", &target, schema).await
+}
+
+impl RegisterArgs {
+    /// Returns the reasons why the subject would reject the schema.
+    ///
+    /// # Errors
+    /// The schema is invalid, or the registry does not respond.
+    pub async fn incompatibilities(&self, conn_config: &ConnectionConfig) -> Result<Vec<String>, CliError> {
+        let mut client = Client::connect(conn_config).await?;
+        let result =
+            test_compatibility(&mut Registry(&mut client), &self.source, &self.source.read()?).await?;
+        Ok(result.messages)
+    }
+}
+
+/// The version that a schema has, or would get.
+#[derive(Debug, Serialize)]
+pub struct Registration {
+    pub subject: String,
+    version: Value,
+    id: Value,
+    new: bool,
+    applied: bool,
+}
+
+impl Registration {
+    /// Describes the result.
+    pub fn line(&self) -> String {
+        let Self {
+            subject, version, id, ..
+        } = self;
+        if !self.new {
+            return format!("{subject} has this schema already, as version {version} with the ID {id}");
+        }
+        let verb = if self.applied {
+            "registered"
+        } else {
+            "would register"
+        };
+        format!("{verb} version {version} of {subject} with the ID {id}")
+    }
+}
+
+/// Registers a schema, and prints its version.
+pub(super) async fn print_registration(args: &RegisterArgs, style: Style) -> Result<(), CliError> {
+    let registration = register(&args.at.conn_config()?, args).await?;
+    print_result(style, &registration, [registration.line()]);
+    Ok(())
+}
+
 /// Registers a schema.
-pub async fn register(args: &RegisterArgs, style: Style) -> Result<(), CliError> {
+///
+/// # Errors
+/// The registry rejects it, or does not respond.
+pub async fn register(conn_config: &ConnectionConfig, args: &RegisterArgs) -> Result<Registration, CliError> {
     let subject = &args.source.subject;
     let change = SchemaChange {
         method: "POST",
@@ -106,28 +169,18 @@ pub async fn register(args: &RegisterArgs, style: Style) -> Result<(), CliError>
         ),
         body: json!(args.source.read()?).to_string(),
     };
-    let (body, is_new) = make(&args.at, change, args.dry_run).await?;
-    let id = &body["id"];
-    let version = &body["version"];
-    match style {
-        Style::Json => print_json(
-            &json!({ "subject": subject, "version": version, "id": id, "new": is_new, "applied": !args.dry_run }),
-        ),
-        Style::Text if !is_new => print(&format!(
-            "{subject} has this schema already, as version {version} with the ID {id}"
-        )),
-        Style::Text if args.dry_run => print(&format!(
-            "would register version {version} of {subject} with the ID {id}"
-        )),
-        Style::Text => print(&format!(
-            "registered version {version} of {subject} with the ID {id}"
-        )),
-    }
-    Ok(())
+    let (body, is_new) = make(conn_config, change, args.dry_run).await?;
+    Ok(Registration {
+        subject: subject.clone(),
+        version: body["version"].clone(),
+        id: body["id"].clone(),
+        new: is_new,
+        applied: !args.dry_run,
+    })
 }
 
 /// Deletes a subject or a version.
-pub async fn delete(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
+pub(super) async fn delete(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
     let subject = &args.subject;
     let version = match args.number {
         None => String::new(),
@@ -136,7 +189,7 @@ pub async fn delete(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
     };
     let target = format!("{}{version}?permanent={}", subject_path(subject), args.permanent);
     let made = make(
-        &args.at,
+        &args.at.conn_config()?,
         SchemaChange {
             method: "DELETE",
             target,
@@ -170,8 +223,12 @@ pub async fn delete(args: &DeleteArgs, style: Style) -> Result<(), CliError> {
 }
 
 /// Returns the body of the response, and whether anything changes.
-async fn make(at: &BootstrapArgs, change: SchemaChange, is_dry_run: bool) -> Result<(Value, bool), CliError> {
-    let mut client = Client::connect(&at.conn_config()?).await?;
+async fn make(
+    conn_config: &ConnectionConfig,
+    change: SchemaChange,
+    is_dry_run: bool,
+) -> Result<(Value, bool), CliError> {
+    let mut client = Client::connect(conn_config).await?;
     let result = Registry(&mut client).change(&[change], is_dry_run).await?.pop();
     let result = result.ok_or_else(|| CliError::Failed("the schema registry sent no result".to_owned()))?;
     Ok((parse_body(result.body.as_bytes())?, result.changes))

@@ -1,6 +1,6 @@
 //! `millrace schema`: the subjects of the schema registry.
 
-mod change;
+pub mod change;
 pub mod diff;
 pub(crate) mod settings;
 mod show;
@@ -52,7 +52,7 @@ pub fn run(command: &SchemaCommand, style: Style) -> CommandFuture<'_> {
         SchemaCommand::Describe(args) => Box::pin(show::show(args, style)),
         SchemaCommand::Diff(args) => Box::pin(diff::run(args, style)),
         SchemaCommand::Check(args) => Box::pin(change::check(args, style)),
-        SchemaCommand::Register(args) => Box::pin(change::register(args, style)),
+        SchemaCommand::Register(args) => Box::pin(change::print_registration(args, style)),
         SchemaCommand::Delete(args) => Box::pin(change::delete(args, style)),
         SchemaCommand::Compatibility(args) => Box::pin(settings::compatibility(args, style)),
         SchemaCommand::Mode(args) => Box::pin(settings::mode(args, style)),

@@ -16,7 +16,11 @@ pub struct SourceArgs {
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     pub subject: String,
     /// The file with the schema; - reads standard input.
-    file: PathBuf,
+    #[arg(required_unless_present = "text")]
+    file: Option<PathBuf>,
+    /// The schema itself, instead of a file.
+    #[arg(long = "schema", value_name = "TEXT", conflicts_with = "file")]
+    text: Option<String>,
     /// avro, protobuf or json. By default, the file's name or content decides.
     #[arg(long = "type", value_name = "TYPE")]
     schema_type: Option<SchemaType>,
@@ -34,18 +38,19 @@ impl SourceArgs {
     /// # Errors
     /// Returns a usage error (exit code 2) if the file cannot be read or its type is unclear.
     pub fn read(&self) -> Result<Schema, CliError> {
-        let text = read_argument(if self.file == Path::new("-") {
-            Path::new("/dev/stdin")
-        } else {
-            &self.file
-        })?;
+        let path = self.file.as_deref().unwrap_or(Path::new("--schema"));
+        let text = match &self.text {
+            Some(text) => text.clone(),
+            None if path == Path::new("-") => read_argument(Path::new("/dev/stdin"))?,
+            None => read_argument(path)?,
+        };
         let schema_type = self
             .schema_type
-            .or_else(|| guess_type(&self.file, &text))
+            .or_else(|| guess_type(path, &text))
             .ok_or_else(|| {
                 CliError::usage(format!(
                     "{}: cannot tell the type of the schema; add --type avro, json or protobuf",
-                    self.file.display()
+                    path.display()
                 ))
             })?;
         Ok(Schema {

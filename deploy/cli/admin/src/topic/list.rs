@@ -1,11 +1,17 @@
 //! `millrace topic list`.
 
-use cli_client::client::Client;
+use std::cmp::Reverse;
+use std::time::Duration;
+
+use clap::ValueEnum;
+use cli_client::Cluster;
 use cli_client::describe::TopicView;
 use cli_client::reassignments::{self, Reassignments};
+use cli_client::sizes::{self, TopicSizes};
+use cli_client::timeout::timeout;
 use cli_io::error::CliError;
-use cli_io::terminal::table::table;
-use cli_io::terminal::{Style, print, print_json, print_lines};
+use cli_io::terminal::table::{format_bytes, or_dash, table};
+use cli_io::terminal::{Style, eprint, print, print_json, print_lines};
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]
@@ -15,18 +21,59 @@ struct TopicListing<'a> {
     internal: bool,
     partitions: usize,
     replication_factor: usize,
+    /// The bytes on the disks of the replicas that respond.
+    size_bytes: Option<u64>,
+    /// The bytes in the object store.
+    remote_bytes: u64,
 }
+
+/// The order of the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum SortBy {
+    Name,
+    /// The largest first.
+    Size,
+}
+
+/// The list does without sizes that take longer.
+const SIZES_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Lists the topics that match any filter, or all.
 ///
 /// # Errors
 /// Fails if the cluster is unreachable or rejects the request.
-pub async fn run(client: &mut Client, filters: &[String], style: Style) -> Result<(), CliError> {
-    let (mut topics, moving) = reassignments::describe_all_topics(client).await?;
+pub async fn run(
+    cluster: &mut Cluster,
+    filters: &[String],
+    sort_by: SortBy,
+    style: Style,
+) -> Result<(), CliError> {
+    let (mut topics, moving) = reassignments::describe_all_topics(cluster.any()).await?;
     topics.retain(|topic| filters.is_empty() || filters.iter().any(|filter| matches(filter, &topic.name)));
-    let listings = topics.iter().map(|topic| to_listing(topic, &moving));
+    let all = Vec::from_iter(&topics);
+    cluster.metadata(&[]).await?;
+    let sizes = timeout(SIZES_TIMEOUT, sizes::query(cluster, &all, None, None))
+        .await
+        .ok();
+    if sort_by == SortBy::Size
+        && sizes
+            .as_ref()
+            .is_none_or(|sizes| !sizes.unreported_brokers.is_empty())
+    {
+        eprint(
+            "warning: the sizes are incomplete: they need Describe on the cluster, and an answer from every broker",
+        );
+    }
+    let mut listings = Vec::from_iter(
+        topics
+            .iter()
+            .map(|topic| to_listing(topic, &moving, sizes.as_ref())),
+    );
+    if sort_by == SortBy::Size {
+        listings.sort_by_key(|listing| Reverse(listing.size_bytes));
+    }
     if style == Style::Json {
-        print_json(&listings.collect::<Vec<_>>());
+        print_json(&listings);
         return Ok(());
     }
     if topics.is_empty() {
@@ -43,15 +90,30 @@ pub async fn run(client: &mut Client, filters: &[String], style: Style) -> Resul
             item.partitions.to_string(),
             item.replication_factor.to_string(),
             item.id.to_owned(),
+            size(&item),
         ]
     };
-    let rows: Vec<_> = listings.map(row).collect();
-    print_lines(table(&["topic", "partitions", "replicas", "id"], &rows));
+    let rows: Vec<_> = listings.into_iter().map(row).collect();
+    print_lines(table(&["topic", "partitions", "replicas", "id", "size"], &rows));
     Ok(())
 }
 
-fn to_listing<'a>(topic: &'a TopicView, moving: &Reassignments) -> TopicListing<'a> {
+fn size(listing: &TopicListing<'_>) -> String {
+    let local = or_dash(listing.size_bytes.map(format_bytes));
+    match listing.remote_bytes {
+        0 => local,
+        bytes => format!("{local}, and {} in the object store", format_bytes(bytes)),
+    }
+}
+
+fn to_listing<'a>(
+    topic: &'a TopicView,
+    moving: &Reassignments,
+    sizes: Option<&TopicSizes>,
+) -> TopicListing<'a> {
     TopicListing {
+        size_bytes: sizes.and_then(|sizes| sizes.by_topic.get(&topic.name).copied()),
+        remote_bytes: sizes.map_or(0, |sizes| sizes.remote_bytes(&topic.name)),
         topic: &topic.name,
         id: &topic.id,
         internal: topic.internal,

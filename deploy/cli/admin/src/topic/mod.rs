@@ -1,4 +1,4 @@
-//! `millrace topic`: create, list, describe, alter, delete and delete-records.
+//! `millrace topic`: creates, lists, describes, alters and deletes topics, and shows their traffic.
 
 pub mod alter;
 pub mod create;
@@ -7,9 +7,11 @@ pub mod delete_records;
 mod describe;
 mod extents;
 mod list;
+mod traffic;
 mod unread;
 
 use clap::Subcommand;
+use cli_client::Cluster;
 use cli_client::client::Client;
 use cli_client::offsets::OffsetSpec;
 use cli_client::options::BootstrapArgs;
@@ -17,6 +19,7 @@ use cli_io::command::CommandFuture;
 use cli_io::error::CliError;
 pub use cli_io::terminal::Style;
 use cli_io::terminal::eprint;
+use cli_records::search::{self, args::AnalyzeArgs};
 
 use alter::AlterArgs;
 use create::CreateTopicArgs;
@@ -26,7 +29,7 @@ use create::CreateTopicArgs;
 pub enum TopicCommand {
     /// Create a topic.
     Create(CreateTopicArgs),
-    /// List topics.
+    /// List topics, with their sizes.
     List {
         /// Connection options.
         #[command(flatten)]
@@ -34,6 +37,17 @@ pub enum TopicCommand {
         /// List only the topics whose name contains one of these texts, or matches it if it has a `*`. Case is ignored.
         #[arg(value_name = "FILTER", value_parser = list::parse_filter)]
         filters: Vec<String>,
+        /// The order of the list.
+        #[arg(long, value_name = "COLUMN", default_value = "name")]
+        sort_by: list::SortBy,
+    },
+    /// Show who writes and reads a topic, and the size and the rate of each partition.
+    Traffic {
+        /// Connection options.
+        #[command(flatten)]
+        at: BootstrapArgs,
+        /// The topic name.
+        topic: String,
     },
     /// Show partitions, replicas, offsets, sizes and configurations of topics.
     Describe {
@@ -43,6 +57,8 @@ pub enum TopicCommand {
         /// The topics to describe; by default, all.
         names: Vec<String>,
     },
+    /// Read a range of records, and show their sizes and their most frequent keys.
+    Analyze(AnalyzeArgs),
     /// Add partitions to a topic, or change its replication factor. To change its configuration, use `millrace config set`.
     Alter(AlterArgs),
     /// Delete topics and all their records.
@@ -62,11 +78,13 @@ pub fn run(command: &TopicCommand, style: Style) -> CommandFuture<'_> {
 async fn execute(command: &TopicCommand, style: Style) -> Result<(), CliError> {
     match command {
         TopicCommand::Create(args) => create::run(args, style).await,
+        TopicCommand::Analyze(args) => search::command::analyze(args, style).await,
         TopicCommand::Alter(args) => alter::run(args, style).await,
-        TopicCommand::List { at, filters } => {
-            let mut client = Client::connect(&at.conn_config()?).await?;
-            list::run(&mut client, filters, style).await
+        TopicCommand::List { at, filters, sort_by } => {
+            let mut cluster = Cluster::connect(&at.conn_config()?).await?;
+            list::run(&mut cluster, filters, *sort_by, style).await
         }
+        TopicCommand::Traffic { at, topic } => traffic::run(&at.conn_config()?, topic, style).await,
         TopicCommand::Describe { at, names } => {
             describe::run(&mut Client::connect(&at.conn_config()?).await?, names, style).await
         }

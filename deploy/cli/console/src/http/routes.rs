@@ -12,8 +12,8 @@ use axum::routing::{MethodFilter, MethodRouter, get, on};
 use super::{authentication, guard, response};
 use crate::audit_events;
 use crate::pages::{
-    changes, clients, cluster, config, download, group, groups, history, mirrors, records, risks, schemas,
-    security, topic, topics, transactions,
+    changes, clients, cluster, config, download, group, group_history, groups, history, mirrors, records,
+    risks, schemas, security, topic, topics, traffic, transactions,
 };
 use crate::request::{Console, PageRequest};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
@@ -54,6 +54,8 @@ pub fn router(console: Arc<Console>) -> Router {
         .route("/risks", from_state(risks::show))
         .route("/topics", from_state(topics::show))
         .route("/topic", from_state(topic::show))
+        .route("/topic/traffic", page(&console, read, traffic::show))
+        .route("/group/history", page(&console, read, group_history::show))
         .route("/groups", from_state(groups::show))
         .route("/group", from_state(group::show))
         .route("/transactions", from_state(transactions::show))

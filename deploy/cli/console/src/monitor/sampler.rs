@@ -7,6 +7,7 @@ use cli_client::broker_report::{self, ReportScope};
 use cli_client::client::Client;
 use cli_client::coordinator::OFFSETS_TOPIC;
 use cli_client::fan_out::BrokerFanOut;
+use cli_client::group_activity;
 
 use cli_client::position_lags::PositionLags;
 use cli_client::{all_groups, end_offsets, reassignments};
@@ -22,8 +23,26 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time in each sample for reading the next records of groups.
 const PROBES_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// The coordinators judge their groups no more often.
+const TRENDS_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Runs forever.
 pub async fn run(monitor: &Monitor) {
+    tokio::join!(sample_offsets(monitor), sample_trends(monitor));
+}
+
+async fn sample_trends(monitor: &Monitor) {
+    loop {
+        tokio::time::sleep(TRENDS_INTERVAL.max(monitor.interval)).await;
+        let mut activities = BTreeMap::new();
+        if let Ok(mut brokers) = BrokerFanOut::connect(&monitor.brokers(), REQUEST_TIMEOUT).await {
+            activities = group_activity::describe_all(&mut brokers).await;
+        }
+        monitor.state.lock().activities = activities;
+    }
+}
+
+async fn sample_offsets(monitor: &Monitor) {
     let clock = OsClock::new();
     let mut ticker = interval(monitor.interval);
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);

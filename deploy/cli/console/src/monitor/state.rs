@@ -12,6 +12,7 @@ use cli_admin::status::transactions::BlockingTransaction;
 use cli_admin::status::view::StatusView;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::describe::TopicView;
+use cli_client::group_activity::GroupActivity;
 use cli_client::mirrors::MirrorView;
 use cli_client::policies::PolicyView;
 use cli_client::quotas::Limits;
@@ -127,6 +128,8 @@ pub struct ClusterState {
     pub offsets: OffsetHistory,
     /// The value is `None` before the first sample.
     pub groups: Option<GroupHistory>,
+    /// The trends of the groups, from their coordinators.
+    pub activities: BTreeMap<String, GroupActivity>,
     /// The brokers and controllers that were discovered, so that the console outlives the nodes that it was given.
     pub broker_addresses: Vec<Address>,
     pub controller_addresses: Vec<Address>,

@@ -12,6 +12,7 @@ pub struct TrafficHistory {
     pub records_in: Series,
     pub bytes_in: Series,
     pub bytes_out: Series,
+    pub errors: Series,
     pub produce_p50_ms: Series,
     pub produce_p99_ms: Series,
     previous: BTreeMap<i32, TrafficTotals>,
@@ -39,6 +40,7 @@ impl TrafficHistory {
         self.records_in.push(now_ms, rate(|totals| totals.records_in));
         self.bytes_in.push(now_ms, rate(|totals| totals.bytes_in));
         self.bytes_out.push(now_ms, rate(|totals| totals.bytes_out));
+        self.errors.push(now_ms, rate(|totals| totals.errors));
         self.produce_p50_ms.push(now_ms, latency(0.5));
         self.produce_p99_ms.push(now_ms, latency(0.99));
         self.previous = totals;
@@ -71,6 +73,7 @@ fn combine(
         records_in: operation(one.records_in, other.records_in)?,
         bytes_in: operation(one.bytes_in, other.bytes_in)?,
         bytes_out: operation(one.bytes_out, other.bytes_out)?,
+        errors: operation(one.errors, other.errors)?,
         produce_latency_buckets: buckets.collect::<Option<_>>()?,
     })
 }

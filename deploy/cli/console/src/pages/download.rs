@@ -13,10 +13,10 @@ use tokio::sync::{Semaphore, mpsc};
 use super::records::{parse_query, time_zone};
 use super::topic::visible_topic;
 use crate::record_browser::export::{Export, ExportFormat};
-use crate::record_browser::query::{RecordQuery, ScanMode};
-use crate::record_browser::scan::Scan;
 use crate::request::{PageRequest, within};
 use crate::ui::page::PageError;
+use cli_records::search::query::{RecordQuery, ScanMode};
+use cli_records::search::scan::Scan;
 
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 /// An error within this time is shown as a page. A later one breaks the download off, so that it cannot look complete.
@@ -38,6 +38,7 @@ pub async fn send(request: &PageRequest) -> Result<Response, PageError> {
             .partition
             .ok_or_else(|| PageError::invalid("An offset needs a partition."))?;
         query.mode = ScanMode::From(OffsetSpec::Offset(offset));
+        query.until = Some(OffsetSpec::Offset(offset.saturating_add(1)));
         name += &format!("-{partition}-{offset}");
     } else if !matches!(query.mode, ScanMode::From(_)) {
         query.mode = ScanMode::From(OffsetSpec::Earliest);
@@ -84,7 +85,7 @@ async fn start(
     let scanning = task::spawn_local_isolated(async move {
         let _permit = permit;
         tokio::select! {
-            result = scan.finish() => result.map_err(|error| error.to_string()),
+            result = write_all(scan) => result.map_err(|error| error.to_string()),
             () = sender.closed() => Ok(()),
         }
     });
@@ -98,4 +99,17 @@ async fn start(
             result.map(|()| None)
         },
     ))
+}
+
+async fn write_all(mut scan: Scan<Export>) -> Result<(), CliError> {
+    while scan.problems.is_empty() && !scan.is_finished() {
+        scan.advance().await?;
+    }
+    if let Some((_, reason)) = scan.problems.pop_first() {
+        return Err(CliError::Failed(reason));
+    }
+    match scan.sink {
+        Some(export) => export.finish().await,
+        None => Ok(()),
+    }
 }

@@ -39,7 +39,7 @@ pub fn is_visible(view: &ClusterView<'_>, finding: &Finding) -> bool {
             | Code::PartitionUnderReplicated
             | Code::TransactionBlocking
     );
-    (is_of_partitions || access.sees_cluster())
+    (is_of_partitions || finding.code.is_about_group() || access.sees_cluster())
         && subject.topics.keys().all(|topic| access.sees_topic(topic))
         && subject.group.iter().all(|group| access.sees_group(group))
         && (subject.transactional_id.iter())

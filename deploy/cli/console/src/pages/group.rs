@@ -16,10 +16,27 @@ use crate::request::{ClusterView, PageRequest};
 use crate::ui::chart::{Chart, Combine};
 use crate::ui::format;
 use crate::ui::href::Href;
-use crate::ui::markup::{Markup, Tone, badge, code, link, muted, or_dash, text};
+use crate::ui::markup::{Link, Markup, Tone, badge, code, link, muted, or_dash, text};
 use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, loading, stats};
 use crate::ui::table::Table;
+
+/// Returns an empty page with a group's title and tabs.
+pub fn group_page(name: &str, current_tab: &str) -> Page {
+    let tabs = [
+        ("State", Href::group(name)),
+        (
+            "Joins and rebalances",
+            Href::new("/group/history").with("name", name),
+        ),
+    ];
+    Page {
+        tabs: tabs
+            .map(|(label, href)| (Link::new(label, href), label == current_tab))
+            .into(),
+        ..Page::new("/groups", name)
+    }
+}
 
 /// Shows the group of the parameter `name`.
 pub fn show(request: &PageRequest) -> Result<Page, PageError> {
@@ -61,7 +78,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     let state = Markup::of(&to_diagnosis(&explain(&view, group, &partitions), &view.access));
     Ok(Page {
         badges,
-        ..Page::live("/groups", name)
+        ..group_page(name, "State").into_live()
     }
     .action("Reset offsets", Href::new("/change/offsets").with("group", name))
     .action(
@@ -75,13 +92,14 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
                 .chain([state]),
         ),
         totals,
-        lag_chart(&view, group),
+        request.chart_ranges(),
+        lag_chart(&view, group).render(request.chart_range()),
         members(&view, group, request),
         partition_table(&view, group, &partitions, request),
     ]))
 }
 
-fn lag_chart(view: &ClusterView<'_>, group: &GroupState) -> Markup {
+fn lag_chart(view: &ClusterView<'_>, group: &GroupState) -> Chart<'static> {
     let mut sums: BTreeMap<u32, f32> = BTreeMap::new();
     for (_, series) in group
         .lag_by_topic
@@ -100,7 +118,6 @@ fn lag_chart(view: &ClusterView<'_>, group: &GroupState) -> Markup {
         empty: "No committed offsets yet",
         lines,
     }
-    .render()
 }
 
 fn members(view: &ClusterView<'_>, group: &GroupState, request: &PageRequest) -> Markup {
@@ -148,7 +165,8 @@ fn members(view: &ClusterView<'_>, group: &GroupState, request: &PageRequest) ->
         &["member", "client ID", "host", "epoch", "assignment"],
         text("The group has no members."),
     )
-    .numeric([3]);
+    .numeric([3])
+    .wide_only([0, 3]);
     Card::new("members", "Members").around([table.page(request.position("members"), &group.members, row)])
 }
 
@@ -207,7 +225,9 @@ fn partition_table(
         "time behind",
         owner,
     ];
-    let table = Table::new(&labels, text("The group has no offsets.")).numeric(1..6);
+    let table = Table::new(&labels, text("The group has no offsets."))
+        .numeric(1..6)
+        .wide_only([2, 3, 6]);
     Card::new("partitions", "Partitions").around([table.page(request.position("page"), partitions, row)])
 }
 

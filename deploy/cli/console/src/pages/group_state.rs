@@ -1,6 +1,7 @@
 //! Explains why a group does not make progress.
 
 use cli_admin::explain::group::{add_description, add_share_partitions};
+use cli_admin::group::members::MemberView;
 use cli_client::coordinator::{OFFSETS_TOPIC, partition_for};
 use cli_client::end_offsets::TopicPartition;
 use cli_client::groups::GroupDescription;
@@ -9,7 +10,7 @@ use cli_io::terminal::times::format_duration;
 use findings::explain::{Explanation, Health};
 use findings::{Fact, Finding, Focus};
 
-use super::lag::visible_partitions;
+use super::lag::{reported_problem, visible_partitions};
 use super::transactions;
 use crate::monitor::groups::GroupState;
 use crate::monitor::progress::{GroupPartition, PartitionProblem};
@@ -74,10 +75,59 @@ pub fn explain(view: &ClusterView<'_>, group: &GroupState, partitions: &[&GroupP
         explanation.facts.push(Fact::new(cause));
         explanation.hint.get_or_insert_with(|| next_step.to_owned());
     }
+    let name = group.description.name();
+    let topics = view
+        .state
+        .activities
+        .get(name)
+        .into_iter()
+        .flat_map(|activity| &activity.topics);
+    let visible =
+        topics.filter(|topic| view.access.sees_topic(&topic.topic) && topic.produced_per_second.is_some());
+    let trends = visible
+        .take(CAUSES_MAX)
+        .map(|topic| format!("in {}: {}", topic.topic, topic.sentence()));
+    explanation.facts.extend(trends.map(Fact::new));
     if explanation.hint.is_some() {
         explanation.health = Health::Degraded;
     }
+    if reported_problem(view, name).is_some() {
+        // The finding has the next step.
+        explanation.hint = None;
+        explanation.health = Health::Degraded;
+    }
+    let facts = explanation.facts.iter_mut().map(|fact| &mut fact.text);
+    for text in facts.chain(&mut explanation.hint) {
+        name_clients(text, &group.members);
+    }
     explanation
+}
+
+/// Replaces member IDs, which are mostly UUIDs, with the clients' names. The table of members has both.
+fn name_clients(text: &mut String, members: &[MemberView]) {
+    for member in members {
+        let id = format!("member {}", member.id);
+        let Some(start) = text.find(&id) else {
+            continue;
+        };
+        let mut end = start + id.len();
+        let details = format!("client {} at {})", member.client, member.host);
+        if text[end..].starts_with(" (")
+            && let Some(position) = text[end..].find(&details)
+        {
+            end += position + details.len();
+        }
+        // A client chooses its names, so a backtick in them must not start a command.
+        let name = member
+            .instance
+            .as_ref()
+            .unwrap_or(&member.client)
+            .replace('`', "'");
+        text.replace_range(
+            start..end,
+            &format!("client {name} at {}", member.host.trim_start_matches('/')),
+        );
+    }
 }
 
 /// The causes of a rebalance name the partitions that members own or are about to get.
@@ -162,7 +212,9 @@ fn describe_stall(
     };
     let lag = format::count(lag);
     Some((
-        format!("{at}: member {member} has committed nothing for {waited}, and its lag is {lag}{reading}"),
+        format!(
+            "member {member} has committed nothing for {waited} in {at}, where its lag is {lag}{reading}"
+        ),
         next_step,
     ))
 }

@@ -1,7 +1,9 @@
 //! Renders the state and the lag of groups, the same way on every page.
 
 use cli_io::terminal::times::format_duration;
+use findings::Code;
 
+use super::findings::is_visible;
 use crate::monitor::groups::{GroupState, LagSummary};
 use crate::monitor::offsets::TimeBehind;
 use crate::monitor::progress::{GroupPartition, PartitionProblem};
@@ -38,6 +40,7 @@ pub fn group_table(empty: Markup) -> Table {
         empty,
     )
     .numeric(3..6)
+    .wide_only([1, 3, 5])
 }
 
 /// Returns the cells of a group.
@@ -70,6 +73,9 @@ pub fn state_badge(view: &ClusterView<'_>, group: &GroupState) -> Markup {
     if group.coordinator.is_none() {
         return badge(Tone::Bad, "No coordinator");
     }
+    if let Some(label) = reported_problem(view, group.description.name()) {
+        return Markup::from_iter([badge(Tone::Neutral, state), badge(Tone::Bad, label)]);
+    }
     if group.is_rebalance_stuck {
         return Markup::from_iter([badge(Tone::Warning, state), badge(Tone::Bad, "stuck")]);
     }
@@ -85,6 +91,25 @@ pub fn state_badge(view: &ClusterView<'_>, group: &GroupState) -> Markup {
         "Empty" => badge(Tone::Neutral, state),
         _ => badge(Tone::Warning, state),
     }
+}
+
+/// Returns a short label for the most urgent finding that a group's coordinator reports.
+pub fn reported_problem(view: &ClusterView<'_>, group: &str) -> Option<&'static str> {
+    let brokers = view.state.status.current()?.reports.brokers();
+    let findings = brokers.iter().flat_map(|broker| &broker.findings);
+    let own = findings.filter(|finding| {
+        finding.code.is_about_group()
+            && finding.subject.group.as_deref() == Some(group)
+            && is_visible(view, finding)
+    });
+    Some(match own.map(|finding| finding.code).min()? {
+        Code::GroupCrashLoop => "crash loop",
+        Code::GroupPollTimeout => "poll timeout",
+        Code::GroupInstanceDuplicated => "duplicate instance ID",
+        Code::GroupAssignorsDiffer => "assignors differ",
+        Code::GroupSessionTimeout => "session timeout",
+        _ => "falling behind",
+    })
 }
 
 /// Returns the label of a problem.

@@ -3,17 +3,13 @@
 use std::time::Duration;
 
 use askama::Template;
+use cli_client::offsets::OffsetSpec;
 use cli_io::terminal::table::{format_bytes, pluralize};
 use jiff::tz::TimeZone;
 
+use super::record_summary;
 use super::topic::{topic_page, visible_topic};
-use crate::record_browser::payload::{Payload, PayloadFormat};
-use crate::record_browser::query::{
-    COUNT_MAX, DEFAULT_COUNT, RecordFilter, RecordQuery, SCANNED_BYTES_MAX, SCANNED_RECORDS_MAX, ScanMode,
-    format_resume, parse_resume,
-};
-use crate::record_browser::record::{SelectedRecord, TransactionState};
-use crate::record_browser::scan::Scan;
+use crate::record_browser::export::Export;
 use crate::request::{PageRequest, Params, within};
 use crate::ui::form::{Control, Field, filter_form};
 use crate::ui::format;
@@ -22,6 +18,13 @@ use crate::ui::markup::{Link, Markup, Tone, badge};
 use crate::ui::page::{LIVE_INTERVAL, Page, PageError};
 use crate::ui::panels::{Card, notice};
 use crate::ui::table::{Pager, Table};
+use cli_records::search::payload::{Payload, PayloadFormat};
+use cli_records::search::query::{
+    COUNT_MAX, DEFAULT_COUNT, RecordFilter, RecordQuery, SCANNED_BYTES_MAX, SCANNED_RECORDS_MAX, ScanMode,
+    format_resume, parse_resume,
+};
+use cli_records::search::record::{SelectedRecord, TransactionState};
+use cli_records::search::scan::Scan;
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(20);
 /// The pause between two steps of a scan.
@@ -29,6 +32,8 @@ const SCAN_INTERVAL: Duration = Duration::from_millis(20);
 /// The link to the next page names every partition, and browsers limit its length.
 const RESUMED_PARTITIONS_MAX: usize = 1000;
 const NOTICES_MAX: usize = 3;
+/// Without a position, a summary covers this many of each partition's last records.
+const SUMMARY_RECORDS: i64 = 100_000;
 
 #[derive(Template)]
 #[template(path = "records.html")]
@@ -146,12 +151,16 @@ pub fn time_zone(request: &PageRequest) -> Result<TimeZone, PageError> {
 fn form(params: &Params, zone: &str) -> Markup {
     let fields = vec![
         params.field("topic", "").control(Control::Hidden),
-        params
-            .field("mode", "Mode")
-            .options([("", "Browse"), ("tail", "Tail live")]),
+        params.field("mode", "Mode").options([
+            ("", "Browse"),
+            ("tail", "Tail live"),
+            ("summary", "Summarize sizes and keys"),
+        ]),
         params.field("from", "From offset or time").placeholder("newest"),
+        params.field("until", "Until offset or time").placeholder("end"),
         Field::new("zone", "Time zone", zone),
         params.field("partition", "Partition").placeholder("all"),
+        params.field("key_is", "Key is"),
         params.field("key", "Key contains"),
         params.field("value", "Value contains"),
         params.field("field", "JSON field").placeholder("customer.id=42"),
@@ -167,27 +176,39 @@ fn form(params: &Params, zone: &str) -> Markup {
 
 /// Reads the fields of the search form.
 pub fn parse_query(params: &Params, zone: &TimeZone) -> Result<RecordQuery, PageError> {
-    let field = match params.get("field").trim() {
-        "" => None,
-        text => Some(text.parse().map_err(PageError::invalid)?),
-    };
+    let mut fields = Vec::new();
+    if !params.get("field").trim().is_empty() {
+        fields.push(params.get("field").trim().parse().map_err(PageError::invalid)?);
+    }
+    let position = |name| ScanMode::from_position(params.get(name), zone).map_err(PageError::invalid);
     let part = |name| params.get(name).to_owned();
+    let wants_summary = params.get("mode") == "summary";
     let (mode, resume) = match params.get("mode") {
         "tail" => (ScanMode::Tail, ""),
-        _ => (
-            ScanMode::from_position(params.get("from"), zone).map_err(PageError::invalid)?,
-            params.get("resume"),
-        ),
+        _ => match position("from")? {
+            ScanMode::Newest if wants_summary => {
+                (ScanMode::From(OffsetSpec::BeforeLatest(SUMMARY_RECORDS)), "")
+            }
+            mode => (mode, params.get("resume")),
+        },
+    };
+    let until = match (mode, position("until")?) {
+        (ScanMode::From(_) | ScanMode::Newest, ScanMode::From(until)) => Some(until),
+        _ => None,
     };
     Ok(RecordQuery {
         topic: part("topic"),
         partition: params.number("partition")?,
         mode,
+        until,
+        wants_summary,
         filter: RecordFilter {
             key: part("key"),
             value: part("value"),
             header: part("header"),
-            field,
+            exact_key: Some(part("key_is")).filter(|key| !key.is_empty()),
+            fields,
+            ..RecordFilter::default()
         },
         schema_context: Some(params.get("context").trim().to_owned()).filter(|name| !name.is_empty()),
         count: params
@@ -201,16 +222,23 @@ pub fn parse_query(params: &Params, zone: &TimeZone) -> Result<RecordQuery, Page
 
 fn with_results(
     mut page: Page,
-    scan: &Scan,
+    scan: &Scan<Export>,
     query: &RecordQuery,
     zone: &TimeZone,
     request: &PageRequest,
 ) -> Page {
+    if let Some(summary) = &scan.summary {
+        let progress = (!scan.is_finished()).then(|| progress(scan));
+        page.refresh = progress.is_some().then_some(SCAN_INTERVAL);
+        return page
+            .with(notices(scan, query))
+            .with(record_summary::cards(summary, query, zone, progress));
+    }
     let records = scan.selection.records();
     let (empty, refresh) = match query.mode {
         ScanMode::Tail => ("Waiting for new records…", Some(LIVE_INTERVAL)),
         _ if !scan.is_finished() => ("No match so far.", Some(SCAN_INTERVAL)),
-        _ if scan.selection.is_at_limit() || !scan.problems.is_empty() => {
+        _ if scan.is_at_limit() || !scan.problems.is_empty() => {
             ("No record matches in the part that was searched.", None)
         }
         _ if query.filter.is_empty() => ("There are no records here.", None),
@@ -240,12 +268,8 @@ fn with_results(
         .with([Card::new("records", title).note(order).around(body)])
 }
 
-fn progress(scan: &Scan) -> Markup {
-    let cursors = || scan.selection.cursors.values();
-    let total = cursors()
-        .map(|cursor| cursor.range.end - cursor.range.start)
-        .sum();
-    let done = total - cursors().map(|cursor| cursor.unread()).sum::<i64>();
+fn progress(scan: &Scan<Export>) -> Markup {
+    let (done, total) = scan.selection.progress();
     Markup::of(&Progress {
         done,
         total,
@@ -257,7 +281,7 @@ fn progress(scan: &Scan) -> Markup {
     })
 }
 
-fn notices(scan: &Scan, query: &RecordQuery) -> Vec<Markup> {
+fn notices(scan: &Scan<Export>, query: &RecordQuery) -> Vec<Markup> {
     let mut all: Vec<_> = scan
         .problems
         .values()
@@ -289,7 +313,7 @@ fn notices(scan: &Scan, query: &RecordQuery) -> Vec<Markup> {
             .iter()
             .map(|reason| notice(Tone::Warning, reason)),
     );
-    if scan.selection.is_at_limit() {
+    if scan.is_at_limit() {
         let limits = format!(
             "{} records or {}",
             format::count(SCANNED_RECORDS_MAX),
@@ -303,7 +327,7 @@ fn notices(scan: &Scan, query: &RecordQuery) -> Vec<Markup> {
     all
 }
 
-fn footer(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Markup {
+fn footer(scan: &Scan<Export>, query: &RecordQuery, request: &PageRequest) -> Markup {
     let selection = &scan.selection;
     let mut summary = format!(
         "Scanned {} records, {}",
@@ -338,7 +362,7 @@ fn footer(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Markup {
     Markup::of(&Pager { summary, links })
 }
 
-fn next_page(scan: &Scan, query: &RecordQuery, request: &PageRequest) -> Link {
+fn next_page(scan: &Scan<Export>, query: &RecordQuery, request: &PageRequest) -> Link {
     let is_backward = query.mode == ScanMode::Newest;
     let mut positions = query.resume.clone();
     for (partition, cursor) in &scan.selection.cursors {

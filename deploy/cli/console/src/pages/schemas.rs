@@ -19,6 +19,7 @@ use crate::ui::page::{Page, PageError};
 use crate::ui::panels::{Card, paragraph, stats};
 use crate::ui::table::Table;
 
+const REGISTER_LABEL: &str = "Check or register a schema";
 const TIMEOUT: Duration = Duration::from_secs(20);
 const LINES_MAX: usize = 5000;
 
@@ -54,6 +55,7 @@ pub async fn list(request: &PageRequest) -> Result<Page, PageError> {
         return Ok(page.with([Card::new("subjects", "No schema registry").around([paragraph(prose(hint))])]));
     };
     let filter = request.params.get("filter").trim().to_lowercase();
+    let page = page.action(REGISTER_LABEL, Href::new("/change/schema"));
     subjects.retain(|summary| summary.subject.to_lowercase().contains(&filter));
     let empty = if filter.is_empty() {
         "There are no subjects yet. Serializers register them, and so does `millrace schema register`."
@@ -140,10 +142,12 @@ pub async fn subject(request: &PageRequest) -> Result<Page, PageError> {
             .around([body])
     });
     let schema = Card::new("schema", "Schema").around([source(readable_lines(&shown.schema), |_| "")]);
-    let page = Page::new("/schemas", name).with([
-        filter_form("/subject", fields, "Show"),
-        Card::new("summary", "Summary").around([summary]),
-    ]);
+    let page = Page::new("/schemas", name)
+        .action(REGISTER_LABEL, Href::new("/change/schema").with("subject", name))
+        .with([
+            filter_form("/subject", fields, "Show"),
+            Card::new("summary", "Summary").around([summary]),
+        ]);
     Ok(page.with(differences).with(references(&shown)).with([schema]))
 }
 

@@ -28,6 +28,7 @@ const SLOW_PRODUCERS_MAX: usize = 5;
 pub fn topic_page(view: &ClusterView<'_>, name: &str, current_tab: &str) -> Page {
     let tabs = [
         ("Partitions", Href::topic(name)),
+        ("Traffic", Href::new("/topic/traffic").with("name", name)),
         ("Records", Href::records(name)),
         ("Configuration", Href::config(format!("topic:{name}"))),
         (
@@ -120,7 +121,8 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
         .with(slow_producers(&view, name))
         .with([
             totals(&view, &topic),
-            chart.render(),
+            request.chart_ranges(),
+            chart.render(request.chart_range()),
             groups(&view, name, request),
             partitions(&view, &topic, request),
         ]))
@@ -253,11 +255,10 @@ fn partitions(view: &ClusterView<'_>, topic: &TopicView, request: &PageRequest) 
         "records",
         "size",
     ];
-    let table = Table::new(&labels, Markup::default()).numeric(6..11).page(
-        request.position("page"),
-        &topic.partitions,
-        row,
-    );
+    let table = Table::new(&labels, Markup::default())
+        .numeric(6..11)
+        .wide_only([2, 4, 5, 6, 7, 8])
+        .page(request.position("page"), &topic.partitions, row);
     Card::new("partitions", "Partitions")
         .note("record counts include transaction markers, and offsets that compaction has emptied")
         .around([table])

@@ -78,6 +78,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     ];
     let table = Table::new(&LABELS, empty)
         .numeric(3..9)
+        .wide_only([2, 3, 5, 6, 8, 9])
         .sortable(&request.here(), sort, &keys);
     let table = table.page(request.position("page"), &topics, |topic| {
         row(&view, topic, readers_of(topic))

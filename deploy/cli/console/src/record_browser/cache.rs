@@ -5,14 +5,16 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::query::RecordQuery;
-use super::scan::Scan;
+use cli_records::search::query::RecordQuery;
+use cli_records::search::scan::Scan;
+
+use super::export::Export;
 
 /// Each scan holds up to a few MiB of records, and a connection to each leader.
 const SCANS_MAX: usize = 16;
 
 /// A scan that is `None` until its first request has started it.
-pub type SharedScan = Arc<tokio::sync::Mutex<Option<Scan>>>;
+pub type SharedScan = Arc<tokio::sync::Mutex<Option<Scan<Export>>>>;
 
 /// The scans by session and query, least recently used first. The pages of one session that show the same query share
 /// a scan.

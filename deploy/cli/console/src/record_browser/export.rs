@@ -12,8 +12,9 @@ use cli_records::text::{is_binary, write_cell};
 use jiff::tz::TimeZone;
 use tokio::sync::mpsc;
 
-use super::record::{ScannedRecord, TransactionState};
 use crate::ui::format::zoned_time;
+use cli_records::search::record::ScannedRecord;
+use cli_records::search::scan::MatchSink;
 
 const CHUNK_BYTES: usize = 256 << 10;
 const BROWSER_TIMEOUT: Duration = Duration::from_secs(120);
@@ -37,10 +38,41 @@ pub enum ExportFormat {
 pub struct Export {
     format: ExportFormat,
     /// The offset of the only record to write. It may also be aborted or pending.
-    pub only_offset: Option<i64>,
+    only_offset: Option<i64>,
     written: u64,
     buffer: Vec<u8>,
     chunks: mpsc::Sender<Vec<u8>>,
+}
+
+impl MatchSink for Export {
+    async fn write(&mut self, topic: &str, record: &ScannedRecord<'_>) -> Result<(), CliError> {
+        // Producing the file again must not commit the records of an aborted transaction.
+        if !record.is_committed() && self.only_offset.is_none() {
+            return Ok(());
+        }
+        let out = &mut self.buffer;
+        match &self.format {
+            ExportFormat::Json => write_json(
+                out,
+                topic,
+                record.partition,
+                record.offset,
+                record.timestamp,
+                &record.raw,
+                &[],
+            ),
+            ExportFormat::Csv(zone) => write_csv(out, record, zone),
+            ExportFormat::Value => out.extend_from_slice(record.raw.value.unwrap_or_default()),
+            ExportFormat::Text => {
+                out.extend_from_slice(text_or_base64(record.decoded().value.unwrap_or_default()).as_bytes())
+            }
+        }
+        self.written += 1;
+        if self.buffer.len() >= CHUNK_BYTES {
+            self.flush().await?;
+        }
+        Ok(())
+    }
 }
 
 impl Export {
@@ -58,41 +90,6 @@ impl Export {
             buffer: heading.into(),
             chunks,
         }
-    }
-
-    /// Appends a record.
-    ///
-    /// # Errors
-    /// The browser has stopped reading.
-    pub async fn write(&mut self, topic: &str, record: &ScannedRecord<'_>) -> Result<(), CliError> {
-        // Producing the file again must not commit the records of an aborted transaction.
-        let is_committed = record
-            .transaction
-            .is_none_or(|state| state == TransactionState::Committed);
-        if !is_committed && self.only_offset.is_none() {
-            return Ok(());
-        }
-        let out = &mut self.buffer;
-        match &self.format {
-            ExportFormat::Json => write_json(
-                out,
-                topic,
-                record.partition,
-                record.offset,
-                record.timestamp,
-                &record.raw,
-            ),
-            ExportFormat::Csv(zone) => write_csv(out, record, zone),
-            ExportFormat::Value => out.extend_from_slice(record.raw.value.unwrap_or_default()),
-            ExportFormat::Text => {
-                out.extend_from_slice(text_or_base64(record.decoded().value.unwrap_or_default()).as_bytes())
-            }
-        }
-        self.written += 1;
-        if self.buffer.len() >= CHUNK_BYTES {
-            self.flush().await?;
-        }
-        Ok(())
     }
 
     /// Sends the rest.

@@ -26,7 +26,7 @@ pub enum Combine {
 pub type Line<'a> = (&'a str, Vec<(u32, f32)>);
 
 /// The description of a chart.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Chart<'a> {
     pub title: &'a str,
     pub format: fn(f64) -> String,
@@ -44,7 +44,7 @@ struct ChartView<'a> {
     lines: Vec<LineView<'a>>,
     /// The top and the middle of the value axis.
     ticks: [String; 2],
-    times: [String; 2],
+    times: [String; 5],
     columns: Vec<ColumnView>,
 }
 
@@ -55,27 +55,27 @@ struct LineView<'a> {
     area: String,
 }
 
-/// An invisible strip that shows the values under the pointer.
+/// An invisible strip that shows the values under the pointer, and a line at their time.
 struct ColumnView {
+    end: String,
     x: String,
     width: String,
     text: String,
 }
 
 impl Chart<'_> {
-    /// Draws the chart. Its time axis grows with the data.
-    pub fn render(&self) -> Markup {
-        let times = || {
-            self.lines
-                .iter()
-                .flat_map(|(_, points)| points)
-                .map(|(seconds, _)| *seconds)
+    /// Draws the chart of the last `range` seconds. Without one, the time axis grows with the data.
+    pub fn render(mut self, range: Option<u32>) -> Markup {
+        let points = self.lines.iter().flat_map(|(_, points)| points);
+        let times = points.map(|(seconds, _)| *seconds);
+        let end = times.clone().max().unwrap_or(SPAN_SECONDS_MIN);
+        let start = match range {
+            Some(seconds) => end.saturating_sub(seconds),
+            None => times.min().unwrap_or(0).min(end.saturating_sub(SPAN_SECONDS_MIN)),
         };
-        let end = times().max().unwrap_or(SPAN_SECONDS_MIN);
-        let start = times()
-            .min()
-            .unwrap_or(0)
-            .min(end.saturating_sub(SPAN_SECONDS_MIN));
+        for (_, points) in &mut self.lines {
+            points.retain(|(seconds, _)| start <= *seconds);
+        }
         let step = (end - start).div_ceil(COLUMNS_MAX).max(1);
         let combined: Vec<_> = self
             .lines
@@ -110,7 +110,8 @@ impl Chart<'_> {
             empty: largest.is_nan().then_some(self.empty),
             lines: lines.collect(),
             ticks: [top, top / 2.0].map(self.format),
-            times: [start, end].map(|seconds| time_of_day(i64::from(seconds) * 1000)),
+            times: [0, 1, 2, 3, 4]
+                .map(|quarter| time_of_day(i64::from(start) * 1000 + i64::from(end - start) * 250 * quarter)),
             columns: self.columns(&combined, x),
         })
     }
@@ -158,6 +159,7 @@ impl Chart<'_> {
                 );
             }
             ColumnView {
+                end: format!("{:.1}", x(pair[1])),
                 x: format!("{:.1}", x(pair[0])),
                 width: format!("{:.1}", x(pair[1]) - x(pair[0])),
                 text,
@@ -209,10 +211,16 @@ mod tests {
             lines: vec![("lag", points)],
         };
 
-        let html = chart.render().to_string();
+        let html = chart.clone().render(None).to_string();
+        let recent = chart.render(Some(50)).to_string();
 
         assert!(
             html.contains("\"M0.0,100.0L250.0,50.0h0M1000.0,25.0h0\""),
+            "{html}"
+        );
+        assert!(recent.contains("\"M100.0,50.0h0M1000.0,25.0h0\""), "{recent}");
+        assert!(
+            html.contains("<span>00:16:40</span><span>00:16:55</span><span>00:17:10</span>"),
             "{html}"
         );
         assert!(

@@ -137,6 +137,11 @@ pub fn caption(text: &str) -> Markup {
     span("muted caption", text)
 }
 
+/// Returns a remark that only a phone shows, in place of a column.
+pub fn narrow_caption(text: &str) -> Markup {
+    span("muted caption narrow", text)
+}
+
 /// Returns the text, or a dash if there is none.
 pub fn or_dash(value: Option<impl ToString>) -> Markup {
     value.map_or_else(|| muted("–"), text)

@@ -8,8 +8,8 @@ use cli_io::error::CliError;
 use cli_io::terminal::escape_control;
 
 use super::href::Href;
-use super::markup::{Link, Markup, Tone};
-use super::panels::notice;
+use super::markup::{Link, Markup};
+use super::panels::error_notice;
 
 /// The interval at which a live page requests its content from the console.
 pub const LIVE_INTERVAL: Duration = Duration::from_millis(500);
@@ -70,7 +70,7 @@ impl Page {
     pub fn with_error(self, error: &PageError) -> Self {
         Self {
             status: error.status,
-            ..self.with([notice(Tone::Bad, &error.message)])
+            ..self.with([error_notice(&error.message)])
         }
     }
 }

@@ -21,6 +21,10 @@ enum Panel<'a> {
     Card { card: &'a Card, body: Markup },
     #[template(block = "notice")]
     Notice { tone: Tone, text: Markup },
+    #[template(block = "error")]
+    Error { text: Markup, details: Vec<Markup> },
+    #[template(block = "ranges")]
+    Ranges { links: Vec<(Link, bool)> },
     #[template(block = "banner")]
     Banner {
         tone: Tone,
@@ -81,6 +85,22 @@ pub fn notice(tone: Tone, message: &str) -> Markup {
         tone,
         text: prose(message),
     })
+}
+
+/// Renders an error, with its further lines as a list.
+pub fn error_notice(message: &str) -> Markup {
+    match message.split_once('\n') {
+        Some((first, rest)) => Markup::of(&Panel::Error {
+            text: prose(first),
+            details: rest.lines().map(prose).collect(),
+        }),
+        None => notice(Tone::Bad, message),
+    }
+}
+
+/// Renders the links that choose the time range of a page's charts, each with whether it is the current one.
+pub fn ranges(links: Vec<(Link, bool)>) -> Markup {
+    Markup::of(&Panel::Ranges { links })
 }
 
 /// Renders the one statement that a page makes about its subject.

@@ -14,6 +14,18 @@ struct Column {
     is_numeric: bool,
     sort: Option<Href>,
     is_sorted: bool,
+    is_wide_only: bool,
+}
+
+impl Column {
+    fn class(&self) -> Option<&'static str> {
+        match (self.is_numeric, self.is_wide_only) {
+            (true, true) => Some("number wide"),
+            (true, false) => Some("number"),
+            (false, true) => Some("wide"),
+            (false, false) => None,
+        }
+    }
 }
 
 /// The position in a list that has several pages.
@@ -42,6 +54,7 @@ impl Table {
             is_numeric: false,
             sort: None,
             is_sorted: false,
+            is_wide_only: false,
         };
         Self {
             columns: labels.iter().map(column).collect(),
@@ -61,6 +74,14 @@ impl Table {
         indexes
             .into_iter()
             .for_each(|index| self.columns[index].is_numeric = true);
+        self
+    }
+
+    /// Leaves these columns out on a phone, so that the others fit.
+    pub fn wide_only(mut self, indexes: impl IntoIterator<Item = usize>) -> Self {
+        indexes
+            .into_iter()
+            .for_each(|index| self.columns[index].is_wide_only = true);
         self
     }
 

@@ -153,7 +153,7 @@ async fn topics_are_listed() {
     let lines: Vec<String> = out(&listed).lines().map(str::to_owned).collect();
     assert_eq!(
         lines[0].split_whitespace().collect::<Vec<_>>(),
-        ["topic", "partitions", "replicas", "id"]
+        ["topic", "partitions", "replicas", "id", "size"]
     );
     assert_eq!(
         lines[1].split_whitespace().take(3).collect::<Vec<_>>(),

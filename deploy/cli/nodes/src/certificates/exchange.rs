@@ -116,7 +116,10 @@ pub fn run(args: &ExchangeArgs, style: Style) -> Result<(), CliError> {
 fn add_next_steps(args: &ExchangeArgs, pki: &PkiDir, output: &mut CommandOutput) {
     let stage = RotationStage::from_dir(pki);
     if stage != RotationStage::Idle || args.step == Some(RotationStep::ForgetOld) {
-        output.add_next_step(copy_instructions(pki.issued.iter().map(|issued| &issued.subject)));
+        output.add_next_step(copy_instructions(
+            &args.dir,
+            pki.issued.iter().map(|issued| &issued.subject),
+        ));
     }
     let (when, step) = match (stage, stage.next_step()) {
         (RotationStage::Idle, _) if args.step == Some(RotationStep::ForgetOld) => return,

@@ -1,5 +1,8 @@
 //! `certificates renew`: new keys and certificates for the same names.
 
+use std::path::Path;
+
+use cli_io::config_files::is_cluster_dir;
 use cli_io::error::CliError;
 use cli_io::terminal::{Style, print, shell_path};
 use host::{Clock as _, OsClock, WallMs};
@@ -47,7 +50,10 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
         ));
     }
     if !chosen.is_empty() {
-        output.add_next_step(copy_instructions(chosen.iter().map(|issued| &issued.subject)));
+        output.add_next_step(copy_instructions(
+            &args.dir,
+            chosen.iter().map(|issued| &issued.subject),
+        ));
     }
     if expires_within(
         pki.signer().certificate.not_after,
@@ -65,7 +71,19 @@ pub fn run(args: &RenewArgs, style: Style) -> Result<(), CliError> {
 }
 
 /// Returns the instructions for distributing folders with new keys.
-pub fn copy_instructions<'a>(subjects: impl Iterator<Item = &'a Subject>) -> String {
+pub fn copy_instructions<'a>(dir: &Path, subjects: impl Iterator<Item = &'a Subject>) -> String {
+    if let Some(cluster) = dir.parent().filter(|parent| is_cluster_dir(parent)) {
+        let cluster = if cluster.as_os_str().is_empty() {
+            Path::new(".")
+        } else {
+            cluster
+        };
+        return format!(
+            "Run `millrace cluster apply {}`, which restarts no node for this. Give clients their new files, and restart those \
+             that use Java.",
+            shell_path(cluster)
+        );
+    }
     format!(
         "Copy these folders to their hosts again: {}. Nodes reload the files within seconds, without a \
          restart. Restart Java clients, which read the files only at startup.",

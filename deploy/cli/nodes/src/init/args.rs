@@ -22,6 +22,10 @@ pub struct InitArgs {
     /// machines, in different racks.
     #[arg(long = "controller-host", value_name = "HOST[=RACK]")]
     pub controllers: Vec<CommaList<Machine>>,
+    /// Take a machine without a controller out of the cluster. `cluster apply` then drains and stops its broker. To take that
+    /// back, list the machine again.
+    #[arg(long, value_name = "HOST", conflicts_with_all = ["brokers", "controllers"])]
+    pub remove: Vec<CommaList<Machine>>,
     /// The name of the CLI's profile for this cluster; by default, that of DIR. A later run creates a profile only with this option.
     #[arg(long, value_parser = profiles::parse_name)]
     pub name: Option<String>,

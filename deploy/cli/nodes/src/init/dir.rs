@@ -3,23 +3,29 @@
 //! ```text
 //! DIR/
 //!   topology.properties     the cluster ID and the machines
+//!   brokers.properties, controllers.properties      the settings that all nodes of a role share
+//!   installed, catching-up  lists of nodes, from `cluster apply`
+//!   monitoring/             the files for Prometheus and Grafana
+//!   removed/HOST/           the folder of a removed machine, until `cluster apply` has stopped it
 //!   certificates/           as from `millrace certificates`: the CA, every node, and the operator
 //!   hosts/HOST/             the machine's /etc/millrace
-//!     broker.properties, controller.properties, backup.properties
+//!     broker.properties, controller.properties, backup.properties, environment
 //!     tls/broker/, tls/controller/      copies of the nodes' stores
 //! ```
 //!
-//! A run creates what is missing and updates the copies. It never changes a configuration file, which is the operator's.
+//! A run creates what is missing and updates the copies. In a node's configuration file, which is the operator's, it
+//! changes only the shared settings, and the principals of added and removed machines.
 
+use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use cli_io::config_files::TOPOLOGY_FILE;
 use cli_io::error::CliError;
+use config::Role;
 use host::{Disk as _, OsDisk};
 
 use super::topology::Topology;
-
-const TOPOLOGY_FILE: &str = "topology.properties";
 
 /// Whether files are written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,10 +39,57 @@ pub struct ClusterDir {
     /// An absolute path.
     pub path: PathBuf,
     pub mode: Mode,
-    pub changed: Vec<PathBuf>,
+    pub changed: BTreeMap<PathBuf, String>,
 }
 
 impl ClusterDir {
+    /// Names a directory, which need not exist.
+    pub fn new(path: &Path, mode: Mode) -> Result<Self, CliError> {
+        let path = std::path::absolute(path).map_err(|error| CliError::io("DIR", &error))?;
+        Ok(Self {
+            path: path.components().collect(),
+            mode,
+            changed: BTreeMap::new(),
+        })
+    }
+
+    /// Returns the file with the settings for all nodes of a role.
+    pub fn shared_file(&self, role: Role) -> PathBuf {
+        self.path.join(format!("{}s.properties", role.name()))
+    }
+
+    /// Returns the folder of a removed machine.
+    pub fn removed(&self, host: &str) -> PathBuf {
+        self.path.join("removed").join(host)
+    }
+
+    /// Returns the text of a file, in a dry run as it would be.
+    pub fn read(&self, path: &Path) -> Result<Option<String>, CliError> {
+        if let Some(text) = self.changed.get(path) {
+            return Ok(Some(text.clone()));
+        }
+        match host::read_config_file(path) {
+            Ok(text) => Ok(Some(text)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(CliError::at_path(path, &error)),
+        }
+    }
+
+    /// Renames a folder if it exists, in place of any other.
+    pub fn move_folder(&self, from: &Path, to: &Path) -> Result<(), CliError> {
+        let rename = || {
+            if self.mode == Mode::DryRun || !OsDisk.exists(from)? {
+                return Ok(());
+            }
+            if OsDisk.exists(to)? {
+                OsDisk.remove_dir_all(to)?;
+            }
+            OsDisk.create_dir_all(to.parent().expect("every folder is in the directory"))?;
+            OsDisk.rename(from, to)
+        };
+        rename().map_err(|error| CliError::at_path(from, &error))
+    }
+
     /// Returns the directory of the CA and the certificates.
     pub fn certificates(&self) -> PathBuf {
         self.path.join("certificates")
@@ -50,7 +103,7 @@ impl ClusterDir {
     /// Returns the machines of an earlier run, or `None` if the directory is missing or empty.
     pub fn load_topology(&self) -> Result<Option<Topology>, CliError> {
         let path = self.path.join(TOPOLOGY_FILE);
-        if let Some(text) = read(&path)? {
+        if let Some(text) = self.read(&path)? {
             let invalid = |reason| CliError::invalid_file(&path, reason);
             return Topology::parse(&text).map(Some).map_err(invalid);
         }
@@ -74,7 +127,7 @@ impl ClusterDir {
 
     /// Writes a file unless it exists. Returns its contents.
     pub fn create(&mut self, path: &Path, text: String) -> Result<String, CliError> {
-        if let Some(existing) = read(path)? {
+        if let Some(existing) = self.read(path)? {
             return Ok(existing);
         }
         self.update(path, &text)?;
@@ -83,21 +136,22 @@ impl ClusterDir {
 
     /// Makes `to` a copy of `from`. In a dry run, `from` may be missing.
     pub fn copy(&mut self, from: &Path, to: &Path) -> Result<(), CliError> {
-        match read(from)? {
+        match self.read(from)? {
             Some(text) => self.update(to, &text),
             None if self.mode == Mode::DryRun => {
-                self.changed.push(to.to_owned());
+                self.changed.insert(to.to_owned(), String::new());
                 Ok(())
             }
             None => Err(CliError::at_path(from, &ErrorKind::NotFound.into())),
         }
     }
 
-    fn update(&mut self, path: &Path, text: &str) -> Result<(), CliError> {
-        if read(path)?.as_deref() == Some(text) {
+    /// Writes a file unless it has this text.
+    pub fn update(&mut self, path: &Path, text: &str) -> Result<(), CliError> {
+        if self.read(path)?.as_deref() == Some(text) {
             return Ok(());
         }
-        self.changed.push(path.to_owned());
+        self.changed.insert(path.to_owned(), text.to_owned());
         if self.mode == Mode::DryRun {
             return Ok(());
         }
@@ -106,13 +160,5 @@ impl ClusterDir {
             .create_dir_all(parent)
             .map_err(|error| CliError::at_path(parent, &error))?;
         host::replace_private_file(path, text.as_bytes()).map_err(|error| CliError::at_path(path, &error))
-    }
-}
-
-fn read(path: &Path) -> Result<Option<String>, CliError> {
-    match host::read_config_file(path) {
-        Ok(text) => Ok(Some(text)),
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(CliError::at_path(path, &error)),
     }
 }

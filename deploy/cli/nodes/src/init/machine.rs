@@ -23,6 +23,20 @@ impl Machine {
         let host = self.host.to_string();
         Address { host, port }.to_string()
     }
+
+    /// Returns true if a word is another machine of the same series, domain or network.
+    pub fn is_named_like(&self, word: &str) -> bool {
+        let Ok(other) = word.parse::<Machine>() else {
+            return false;
+        };
+        let pattern = |machine: &Machine| {
+            let host = machine.host.to_string();
+            let domain = host.split_once('.').map_or(&*host, |(_, domain)| domain);
+            domain.replace(|letter: char| letter.is_ascii_digit(), "")
+        };
+        let is_numbered = word.contains(|letter: char| letter == '.' || letter.is_ascii_digit());
+        other.rack.is_some() || (is_numbered && pattern(&other) == pattern(self))
+    }
 }
 
 impl FromStr for Machine {

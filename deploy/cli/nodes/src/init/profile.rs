@@ -2,11 +2,11 @@
 
 use cli_client::profiles::{self, NO_PROFILE, ProfileStore};
 use cli_io::error::CliError;
-use ids::properties::render_property;
 
 use super::args::InitArgs;
 use super::dir::ClusterDir;
-use super::settings;
+use super::node_file;
+use super::settings::{self, SSL_PORT};
 use super::topology::Topology;
 use crate::certificates::properties::{KEYSTORE, KEYSTORE_LOCATION_KEY};
 use crate::certificates::subject::Subject;
@@ -17,8 +17,7 @@ pub struct OperatorProfile {
     store: ProfileStore,
     /// The contents for this cluster.
     text: String,
-    /// The contents in the store, if the profile exists.
-    stored: Option<String>,
+    is_stored: bool,
 }
 
 impl OperatorProfile {
@@ -39,38 +38,57 @@ impl OperatorProfile {
         }
         let tls_dir = dir.certificates().join(operator.name());
         let store = ProfileStore::locate()?;
-        let mut stored = None;
-        if store.names()?.contains(&name) {
-            let own_key = render_property(
-                KEYSTORE_LOCATION_KEY,
-                &tls_dir.join(KEYSTORE).display().to_string(),
-            );
+        let is_stored = store.names()?.contains(&name);
+        if is_stored {
             let text =
                 host::read_config_file(&store.path(&name)).map_err(|error| CliError::io(&name, &error))?;
-            if text.lines().all(|line| line != own_key) {
+            let own_key = tls_dir.join(KEYSTORE).display().to_string();
+            if node_file::keys(&text).get(KEYSTORE_LOCATION_KEY) != Some(&own_key) {
                 return Err(taken_error(&name));
             }
-            stored = Some(text);
         }
         Ok(Self {
             name,
             store,
             text: settings::client_file(topology, "The operator, who may do everything.", &tls_dir),
-            stored,
+            is_stored,
         })
     }
 
-    /// Fails if the profile is that of an earlier cluster in the same directory. One that a failed run has left is fine.
-    pub fn check_fits_new_cluster(&self) -> Result<(), CliError> {
-        if self.stored.as_ref().is_some_and(|stored| *stored != self.text) {
-            return Err(taken_error(&self.name));
+    /// Fails if the profile is that of an earlier cluster in the same directory. Returns a warning for each other profile that
+    /// names one of the machines.
+    pub fn check_fits_new_cluster(&self, topology: &Topology) -> Result<Vec<String>, CliError> {
+        let name = &self.name;
+        if self.is_stored {
+            return Err(CliError::usage(format!(
+                "profile {name} exists for a cluster whose directory was here, and a new directory would have another CA and cluster \
+                 ID. Put the old one back. If that cluster is gone or has never run, run `millrace profile delete {name}`"
+            )));
         }
-        Ok(())
+        let machines = topology.broker_machines();
+        let addresses = Vec::from_iter(machines.iter().map(|machine| machine.address(SSL_PORT)));
+        let mut warnings = Vec::new();
+        for other in self.store.names()? {
+            let bootstrap = self
+                .store
+                .load(&other)
+                .map(|profile| profile.bootstrap)
+                .unwrap_or_default();
+            if bootstrap
+                .split(',')
+                .any(|broker| addresses.iter().any(|address| address == broker))
+            {
+                warnings.push(format!(
+                    "profile {other} names these machines too, but this is a new cluster, with another CA and cluster ID"
+                ));
+            }
+        }
+        Ok(warnings)
     }
 
     /// Stores the profile if it is new.
     pub fn save(&self) -> Result<(), CliError> {
-        if self.stored.is_some() {
+        if self.is_stored {
             return Ok(());
         }
         self.store.save(&self.name, &self.text)

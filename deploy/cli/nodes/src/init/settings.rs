@@ -2,17 +2,19 @@
 //!
 //! This module must not touch a file.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use cli_io::config_files::CONFIG_DIR;
+use cli_io::terminal::list::join;
 use config::Role;
 use ids::properties::render_property;
 
 use super::topology::{Node, Topology};
 use crate::certificates::properties::store_properties;
-use crate::certificates::subject::Subject;
 
-/// The directory in which the package's units expect the files.
-pub const CONFIG_DIR: &str = "/etc/millrace";
+/// The variables of the package's units.
+pub const ENVIRONMENT: &str = include_str!("../../../../package/environment");
 const DATA_DIR: &str = "/var/lib/millrace";
 /// The port for nodes, and for clients with a certificate.
 pub const SSL_PORT: u16 = 9092;
@@ -29,23 +31,30 @@ pub fn tls_folder(role: Role) -> PathBuf {
     Path::new("tls").join(role.name())
 }
 
-/// Returns the principals that every node must have in `super.users`.
-fn super_users(topology: &Topology, operator: &Subject) -> Vec<String> {
-    let subjects = topology.nodes().into_iter().map(|node| node.subject());
-    subjects
-        .chain([operator.clone()])
-        .map(|subject| subject.principal().to_string())
-        .collect()
+/// Returns the port of a node's metrics.
+pub const fn metrics_port(role: Role) -> u16 {
+    match role {
+        Role::Broker => BROKER_METRICS_PORT,
+        Role::Controller => CONTROLLER_METRICS_PORT,
+    }
+}
+
+/// Renders the file for the settings that all nodes of a role share.
+pub fn shared_file(role: Role) -> String {
+    format!(
+        "# The settings of every {}. They replace those in hosts/, and `millrace cluster apply` brings them to the machines.\n",
+        role.name()
+    )
 }
 
 /// Renders the file of a broker or a controller.
-pub fn node_file(topology: &Topology, node: Node<'_>, operator: &Subject) -> String {
+pub fn node_file(topology: &Topology, node: Node<'_>, super_users: &BTreeSet<String>) -> String {
     let mut access = vec![
         (
             "authorizer.class.name",
             "org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned(),
         ),
-        ("super.users", super_users(topology, operator).join(";")),
+        ("super.users", join(super_users, ";")),
     ];
     access.extend(store_properties(
         &Path::new(CONFIG_DIR).join(tls_folder(node.role)),
@@ -71,7 +80,7 @@ pub fn node_file(topology: &Topology, node: Node<'_>, operator: &Subject) -> Str
 /// Renders the settings of a client whose key is in `tls_dir`.
 pub fn client_file(topology: &Topology, comment: &'static str, tls_dir: &Path) -> String {
     let brokers: Vec<String> = topology
-        .brokers
+        .broker_machines()
         .iter()
         .map(|machine| machine.address(SSL_PORT))
         .collect();

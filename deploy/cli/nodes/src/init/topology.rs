@@ -8,6 +8,8 @@ use cli_io::parse::CommaList;
 use cli_io::terminal::list::join;
 use config::{NodeId, Role};
 use ids::properties::{parse_properties, render_property};
+use ids::{BrokerId, ControllerId};
+use metadata::restart::ClusterNode;
 
 use super::machine::Machine;
 use crate::certificates::subject::Subject;
@@ -23,8 +25,10 @@ const BROKERS_MAX: usize = 100;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topology {
     pub cluster_id: String,
-    pub brokers: Vec<Machine>,
+    /// Includes the removed ones, which keep their IDs.
+    brokers: Vec<Machine>,
     pub controllers: Vec<Machine>,
+    removed: BTreeSet<String>,
 }
 
 /// A broker or a controller.
@@ -39,6 +43,24 @@ impl Node<'_> {
     /// Returns the subject of the node's certificate.
     pub fn subject(&self) -> Subject {
         Subject::node(self.role, self.id)
+    }
+
+    /// Returns the node as the cluster's metadata names it.
+    pub const fn cluster_node(&self) -> ClusterNode {
+        match self.role {
+            Role::Broker => ClusterNode::Broker(BrokerId(self.id.0)),
+            Role::Controller => ClusterNode::Controller(ControllerId(self.id.0)),
+        }
+    }
+
+    /// Returns the name or address of the node's machine.
+    pub fn host(&self) -> String {
+        self.machine.host.to_string()
+    }
+
+    /// Returns the name of the node's configuration file.
+    pub fn file_name(&self) -> String {
+        format!("{}.properties", self.role.name())
     }
 }
 
@@ -61,6 +83,7 @@ impl Topology {
             cluster_id,
             brokers,
             controllers,
+            removed: BTreeSet::new(),
         };
         topology.validate()?;
         Ok(topology)
@@ -88,13 +111,16 @@ impl Topology {
                  the machine's broker.properties"
             ));
         }
-        if let Some(missing) = self.brokers.iter().find(|known| !brokers.contains(known)) {
+        let present = self.broker_machines();
+        if let Some(missing) = present.iter().find(|known| !brokers.contains(known)) {
             return Err(format!(
                 "it was written for {missing}, which is not in the list; to add machines, list them after {}. \
-                 To take back a machine that has never run, remove it from the end of the list in topology.properties",
-                join(&self.brokers, " ")
+                 To remove that one, use `--remove {}` without a list",
+                join(&present, " "),
+                missing.host
             ));
         }
+        self.removed = &self.removed - &hosts(brokers);
         let added: Vec<Machine> = brokers
             .iter()
             .filter(|machine| !self.brokers.contains(machine))
@@ -105,32 +131,77 @@ impl Topology {
         Ok(self)
     }
 
+    /// Takes the brokers of these machines out of the cluster.
+    pub fn remove(mut self, machines: &[Machine]) -> Result<Self, String> {
+        for host in hosts(machines) {
+            if hosts(&self.controllers).contains(&host) {
+                return Err(format!(
+                    "{host} has a controller, and the quorum needs it; replace the machine with one of the same name instead"
+                ));
+            }
+            if !hosts(&self.brokers).contains(&host) {
+                return Err(format!("it has no machine {host}"));
+            }
+            self.removed.insert(host);
+        }
+        if self.broker_machines().len() < REPLICAS {
+            return Err(format!("at least {REPLICAS} brokers must remain"));
+        }
+        Ok(self)
+    }
+
     /// Reads what [`Self::render`] has written.
     pub fn parse(text: &str) -> Result<Self, String> {
         let keys = BTreeMap::from_iter(parse_properties(text).map_err(|error| error.to_string())?);
         let value = |key: &str| keys.get(key).ok_or_else(|| format!("{key} is missing"));
         let machines = |key: &str| value(key)?.parse::<CommaList<Machine>>().map(|list| list.0);
-        Self::new(
+        let topology = Self::new(
             value("cluster.id")?.clone(),
             machines("brokers")?,
             machines("controllers")?,
-        )
+        )?;
+        if keys.contains_key("removed") {
+            return topology.remove(&machines("removed")?);
+        }
+        Ok(topology)
     }
 
     /// Returns the topology as a properties file.
     pub fn render(&self) -> String {
         let list = |machines| join(machines, " ").replace(' ', ",");
-        let lines = [
+        let mut lines = vec![
             "# The machines of this cluster, for `millrace cluster init`. Their order determines the node IDs.".to_owned(),
             render_property("cluster.id", &self.cluster_id),
             render_property("brokers", &list(&self.brokers)),
             render_property("controllers", &list(&self.controllers)),
         ];
+        if !self.removed.is_empty() {
+            lines.push(render_property("removed", &join(&self.removed, ",")));
+        }
         lines.join("\n") + "\n"
     }
 
     /// Returns the brokers, and then the controllers.
     pub fn nodes(&self) -> Vec<Node<'_>> {
+        let mut nodes = self.all_nodes();
+        nodes.retain(|node| !self.removed.contains(&node.host()));
+        nodes
+    }
+
+    /// Returns the brokers that were taken out.
+    pub fn removed_nodes(&self) -> Vec<Node<'_>> {
+        let mut nodes = self.all_nodes();
+        nodes.retain(|node| self.removed.contains(&node.host()));
+        nodes
+    }
+
+    /// Returns the machines that have a broker.
+    pub fn broker_machines(&self) -> Vec<Machine> {
+        let brokers = self.nodes().into_iter().filter(|node| node.role == Role::Broker);
+        brokers.map(|node| node.machine.clone()).collect()
+    }
+
+    fn all_nodes(&self) -> Vec<Node<'_>> {
         let roles = [
             (Role::Broker, FIRST_BROKER_ID, &self.brokers),
             (Role::Controller, FIRST_CONTROLLER_ID, &self.controllers),
@@ -150,7 +221,16 @@ impl Topology {
     /// Returns what the failure of one rack would stop.
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::new();
-        let racks: BTreeSet<&String> = self.brokers.iter().flat_map(|machine| &machine.rack).collect();
+        let brokers = self.broker_machines();
+        let racks: BTreeSet<&String> = brokers.iter().flat_map(|machine| &machine.rack).collect();
+        let mut spellings = BTreeMap::new();
+        for rack in &racks {
+            if let Some(other) = spellings.insert(rack.to_lowercase(), rack) {
+                warnings.push(format!(
+                    "{other} and {rack} count as two racks; if they are one, spell them alike"
+                ));
+            }
+        }
         if (1..REPLICAS).contains(&racks.len()) {
             warnings.push(
                 "the brokers are in fewer than three racks, so the failure of one rack can stop writes"
@@ -265,6 +345,29 @@ mod tests {
     }
 
     #[test]
+    fn racks_that_differ_only_in_case_get_a_warning() {
+        let warnings = topology("a=Zone-A b=zone-a c=zone-c", "").unwrap().warnings();
+
+        assert_eq!(
+            warnings,
+            ["Zone-A and zone-a count as two racks; if they are one, spell them alike"]
+        );
+    }
+
+    #[test]
+    fn a_removed_machine_keeps_its_id_until_it_is_listed_again() {
+        let ids = |topology: &Topology| join(topology.nodes().iter().map(|node| node.id), " ");
+        let without_d = topology("a b c d e", "").unwrap().remove(&machines("d")).unwrap();
+        let stored = Topology::parse(&without_d.render()).unwrap();
+
+        let with_f = stored.extend(&machines("a b c e f"), &[]).unwrap();
+        assert_eq!(ids(&with_f), "1 2 3 5 6 101 102 103");
+
+        let with_d = with_f.extend(&machines("a b c d e f"), &[]).unwrap();
+        assert_eq!(ids(&with_d), "1 2 3 4 5 6 101 102 103");
+    }
+
+    #[test]
     fn known_machines_keep_their_ids_in_any_order() {
         let known = Topology::parse(&topology("a b 2001:db8::1", "").unwrap().render()).unwrap();
 
@@ -288,6 +391,8 @@ mod tests {
                 known().extend(&machines("a=x b=y c=x"), &[]),
                 "c=z, whose rack differs",
             ),
+            (known().remove(&machines("c")), "c has a controller"),
+            (known().remove(&machines("d")), "no machine d"),
             (known().extend(&[], &machines("a b d")), "`millrace controller`"),
         ] {
             let error = result.unwrap_err();

@@ -1,4 +1,4 @@
-//! Injects faults through an operator's program, which is run without a shell.
+//! Injects faults through other programs: an operator's own, which is run without a shell, or `ssh`.
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -9,16 +9,30 @@ use rustix::fs::{Access, access};
 use tokio::process::{Child, Command};
 
 use super::target::FaultKind;
+use super::units::Units;
 
 /// The hook program and its running invocations.
 pub struct Hook {
-    program: PathBuf,
+    program: Program,
     /// Running invocations and their command lines. They outlive a cancelled drill, because a start must not overtake
     /// the preceding stop.
     running: Vec<(String, Child)>,
 }
 
+enum Program {
+    Own(PathBuf),
+    Ssh(Units),
+}
+
 impl Hook {
+    /// Creates a hook for systemd units.
+    pub const fn from_units(units: Units) -> Self {
+        Self {
+            program: Program::Ssh(units),
+            running: Vec::new(),
+        }
+    }
+
     /// Resolves `program` as a file path or a name on the `PATH`.
     pub fn from_program(program: &Path) -> Result<Self, CliError> {
         let path = match host::env_var("PATH") {
@@ -33,7 +47,7 @@ impl Hook {
             .find(|file| access(file, Access::EXEC_OK).is_ok());
         found
             .map(|program| Self {
-                program,
+                program: Program::Own(program),
                 running: Vec::new(),
             })
             .ok_or_else(|| {
@@ -73,15 +87,16 @@ impl Hook {
     /// Uses a separate process group, so that Ctrl-C does not reach a node that the hook started. The hook's output
     /// goes to standard error.
     fn spawn_action(&mut self, action: &str, node: ClusterNode) -> Result<(), CliError> {
-        let line = format!("{} {action} {node}", self.program.display());
-        let mut command = Command::new(&self.program);
-        let (role, id) = node.role_and_id();
-        command.args([action, role, &id.to_string()]);
-        let child = command
-            .stdin(Stdio::null())
-            .stdout(std::io::stderr())
-            .process_group(0)
-            .spawn();
+        let (line, mut command) = match &self.program {
+            Program::Ssh(units) => units.command(action, node)?,
+            Program::Own(path) => {
+                let mut command = Command::new(path);
+                let (role, id) = node.role_and_id();
+                command.args([action, role, &id.to_string()]).process_group(0);
+                (format!("{} {action} {node}", path.display()), command)
+            }
+        };
+        let child = command.stdin(Stdio::null()).stdout(std::io::stderr()).spawn();
         let child = child.map_err(|error| CliError::io(&line, &error))?;
         self.running.push((line, child));
         Ok(())

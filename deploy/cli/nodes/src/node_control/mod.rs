@@ -1,10 +1,11 @@
 //! Stops, pauses and restores nodes for drills and rolling restarts: through signals to the processes of a
-//! `millrace up`, a hook, or Kubernetes.
+//! `millrace up`, systemd on the servers of a `cluster init`, a hook, or Kubernetes.
 
 mod hook;
 mod pods;
 mod processes;
 mod target;
+mod units;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -17,6 +18,8 @@ use self::hook::Hook;
 use self::pods::Pods;
 use self::processes::Processes;
 pub use self::target::{FaultKind, broker_node, controller_node};
+use self::units::Units;
+use crate::init;
 use cli_client::connection_config::ConnectionConfig;
 use cli_client::options::BootstrapArgs;
 use cli_io::error::CliError;
@@ -24,7 +27,7 @@ use cli_io::error::CliError;
 /// The options that select how nodes are stopped and started.
 #[derive(Debug, Args)]
 pub struct NodeControlArgs {
-    /// Directory of the `millrace up` whose processes are targeted; it also provides the cluster's address [default:
+    /// Directory of the `cluster init` whose servers are targeted through ssh, or of a `millrace up`; it also provides the cluster's address [default:
     /// ./millrace-data, or wherever the one runs that --bootstrap names]
     #[arg(long, value_name = "DIR", group = "hands")]
     pub dir: Option<PathBuf>,
@@ -35,13 +38,18 @@ pub struct NodeControlArgs {
     /// Target the pods of the Helm chart instead. Run this inside the chart's drill pod.
     #[arg(long, group = "hands")]
     pub pods: bool,
+    /// Replaces `systemctl start` on servers. It gets the node's role as an argument.
+    #[arg(skip)]
+    pub start_command: Option<String>,
 }
 
 impl NodeControlArgs {
-    /// Returns the connection configuration from the options, or from the directory of a `millrace up`.
+    /// Returns the connection configuration from the options, or from the directory.
     pub fn conn_config(&self, bootstrap: &BootstrapArgs) -> Result<ConnectionConfig, CliError> {
         if self.hook.is_some() || self.pods {
             bootstrap.conn_config()
+        } else if let Some((dir, topology)) = units::open_dir(self.dir.as_deref())? {
+            init::operator_connection(&dir, &topology, bootstrap)
         } else {
             processes::conn_config(self.dir.as_deref(), bootstrap)
         }
@@ -72,6 +80,15 @@ impl NodeControl {
         let backend = match &args.hook {
             Some(program) => Backend::Hook(Hook::from_program(program)?),
             None if args.pods => Backend::Pods(Pods::new(hosts, pause_limit)?),
+            None if let Some((_, topology)) = units::open_dir(args.dir.as_deref())? => {
+                let units = Units::new(
+                    &topology,
+                    cluster_id,
+                    hosts.into_keys(),
+                    args.start_command.clone(),
+                )?;
+                Backend::Hook(Hook::from_units(units))
+            }
             None => Backend::Processes(Processes::discover(
                 args.dir.as_deref(),
                 cluster_id,

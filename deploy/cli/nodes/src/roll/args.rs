@@ -75,7 +75,7 @@ pub struct WithoutArgs {
     /// Neither restart nor wait for these nodes, such as a dead broker: comma-separated IDs. Partitions must still keep
     /// their min.insync.replicas.
     #[arg(long, value_name = "ID")]
-    without: Vec<CommaList<i32>>,
+    pub(crate) without: Vec<CommaList<i32>>,
 }
 
 impl WithoutArgs {
@@ -114,13 +114,16 @@ pub struct PlanArgs {
     /// Connection options.
     #[command(flatten)]
     pub at: ControllerArgs,
+    /// Restart only these nodes.
+    #[arg(skip)]
+    pub chosen: Option<BTreeSet<ClusterNode>>,
 }
 
 impl PlanArgs {
     /// Returns true if the node is to be restarted.
     pub fn selects(&self, node: ClusterNode) -> bool {
-        self.only
-            .is_none_or(|kind| (kind == NodeKind::Brokers) == node.broker().is_some())
+        let is_of_kind = |kind| (kind == NodeKind::Brokers) == node.broker().is_some();
+        self.only.is_none_or(is_of_kind) && self.chosen.as_ref().is_none_or(|chosen| chosen.contains(&node))
     }
 }
 

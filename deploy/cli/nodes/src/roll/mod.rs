@@ -3,16 +3,16 @@
 //! `view` reads the cluster, `plan` orders the restarts, and `runner` executes them and records them in `progress`, and
 //! `verify` checks each. The active controller decides on each restart lease, so a plan that has become stale cannot cause an outage.
 
-mod args;
+pub(crate) mod args;
 pub mod maintenance;
-mod obstacles;
+pub(crate) mod obstacles;
 mod plan;
 mod preferred;
 mod progress;
 mod resume;
-mod runner;
+pub(crate) mod runner;
 mod verify;
-mod view;
+pub(crate) mod view;
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -57,8 +57,7 @@ pub async fn run(args: &RunArgs, style: Style) -> Result<(), CliError> {
     if let Err(error) = roll.run_steps().await {
         return Err(roll.abandon(&error).await);
     }
-    let elected = restore_preferred_leaders(&roll.leases.controllers).await?;
-    Progress::delete(&args.state)?;
+    let elected = roll.finish().await?;
     let names = |nodes: &[ClusterNode]| -> Vec<String> { nodes.iter().map(ToString::to_string).collect() };
     let restarted = roll.progress.nodes_in(Stage::Done);
     let mut earlier = restarted.clone();
@@ -89,6 +88,34 @@ pub async fn run(args: &RunArgs, style: Style) -> Result<(), CliError> {
         print(&format!("not restarted: {}", skipped.join(", ")));
     }
     Ok(())
+}
+
+/// Runs a new roll in place of any unfinished one, for a caller that has started every node and knows which need a restart.
+///
+/// # Errors
+/// As for [`run`].
+pub async fn run_from_start(args: &RunArgs) -> Result<(), CliError> {
+    if let Some(earlier) = Progress::load(&args.state)? {
+        let at = &args.plan.at;
+        let leases = RestartLeases {
+            controllers: at
+                .query(&args.nodes.conn_config(&at.bootstrap)?)
+                .await?
+                .conn_config,
+            tool: Some(earlier.tool.clone()),
+            isr_margin: 0,
+        };
+        let unfinished = [Stage::Pending, Stage::Stopping].map(|stage| earlier.nodes_in(stage));
+        // A lease that cannot be released expires.
+        let _ = leases.release(unfinished.concat()).await;
+        Progress::delete(&args.state)?;
+    }
+    let mut roll = RollRunner::open(args).await?;
+    if let Err(error) = roll.run_steps().await {
+        roll.release_idle_leases().await;
+        return Err(error);
+    }
+    roll.finish().await.map(drop)
 }
 
 impl<'a> RollRunner<'a> {
@@ -143,12 +170,24 @@ impl<'a> RollRunner<'a> {
         })
     }
 
-    /// Releases the leases that no restart will end, and returns the command's error.
-    async fn abandon(&mut self, error: &CliError) -> CliError {
-        let path = &self.args.state;
+    /// Ends a roll whose nodes are all restarted, and returns the number of preferred leaders that it has elected.
+    async fn finish(&self) -> Result<usize, CliError> {
+        let elected = restore_preferred_leaders(&self.leases.controllers).await?;
+        Progress::delete(&self.args.state)?;
+        Ok(elected)
+    }
+
+    /// Releases the leases that no restart will end.
+    async fn release_idle_leases(&self) {
         let idle = [self.progress.nodes_in(Stage::Pending), self.unreplaced.clone()].concat();
         // A lease that cannot be released expires.
         let _ = self.leases.release(idle).await;
+    }
+
+    /// Gives up the roll, and returns the command's error.
+    async fn abandon(&mut self, error: &CliError) -> CliError {
+        self.release_idle_leases().await;
+        let path = &self.args.state;
         let next = if !self.progress.has_begun() && Progress::delete(path).is_ok() {
             "no node was restarted".to_owned()
         } else {

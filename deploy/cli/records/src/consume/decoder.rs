@@ -16,6 +16,7 @@ const PARTS: [RecordPart; 2] = [RecordPart::Key, RecordPart::Value];
 const WARNINGS_MAX: usize = 10;
 
 /// A key or a value as JSON.
+#[derive(Debug)]
 pub struct Decoded {
     pub part: RecordPart,
     pub id: SchemaId,

@@ -34,6 +34,9 @@ impl FromStr for RecordFormat {
 
     /// `%t` topic, `%p` partition, `%o` offset, `%T` time, `%k` key, `%v` or `%s` value, `%h` headers, `%%`, and escapes.
     fn from_str(text: &str) -> Result<Self, String> {
+        if text == "json" {
+            return Err("this is a template, which would print that word; use --json".to_owned());
+        }
         let unknown = |what: &str, next: Option<char>| format!("unknown {what}{}", String::from_iter(next));
         let mut tokens: Vec<Token> = Vec::new();
         let mut chars = text.chars();
@@ -106,6 +109,7 @@ pub fn write_json(
     offset: i64,
     timestamp: i64,
     record: &Record<'_>,
+    decoded: &[Decoded],
 ) {
     let line = JsonLine {
         topic,
@@ -115,7 +119,7 @@ pub fn write_json(
         key: record.key,
         value: record.value,
     };
-    line.write(out, record.headers, &[])
+    line.write(out, record.headers, decoded)
         .expect("writing to a vector cannot fail");
 }
 

@@ -35,6 +35,7 @@ use tokio::sync::Mutex;
 use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 use args::ConsumeArgs;
+pub use decoder::Decoded;
 use decoder::Decoder;
 use format::RecordFormat;
 use member::{GroupMember, HeartbeatOutcome, TopicOffsets};

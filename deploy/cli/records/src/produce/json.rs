@@ -1,4 +1,4 @@
-//! `millrace produce --from-json`: reads the lines that `consume --json` prints.
+//! `millrace produce --from-json`: reads the lines that `consume --json` or `kcat -J` prints.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -46,9 +46,15 @@ pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Res
     let no_object = |column: usize| {
         format!("column {column}: expected one JSON object per line, as `millrace consume --json` prints")
     };
-    let line = str::from_utf8(line).map_err(|error| no_object(error.valid_up_to() + 1))?;
+    let line = str::from_utf8(line).map_err(|error| {
+        let column = error.valid_up_to() + 1;
+        format!("column {column}: this is not UTF-8; `kcat -J` cannot print binary records, but `millrace consume --json` can")
+    })?;
     raw_json::check(line).map_err(|error| no_object(error.column()))?;
     let mut object = read_object(line).ok_or_else(|| no_object(1))?;
+    if object.contains_key("payload") && !object.contains_key(VALUE.text) {
+        take_kcat_fields(&mut object, &mut record.headers)?;
+    }
     // A mistake must not delete a key.
     if !object.contains_key(VALUE.text) && object.get(VALUE.base64).is_none_or(|base64| *base64 == NULL) {
         return Err("the field `value` is missing; a tombstone has \"value\":null".to_owned());
@@ -90,6 +96,33 @@ pub fn read(line: &[u8], args: &ProduceArgs, record: &mut ProducerRecord) -> Res
     };
     check_rest(&object, &["topic", "partition", "offset", "timestamp"])?;
     Ok(messages)
+}
+
+/// Renames the fields of `kcat -J`, and removes its headers, which are one list of names and values.
+fn take_kcat_fields(
+    object: &mut Object<'_>,
+    headers: &mut Vec<(Bytes, Option<Bytes>)>,
+) -> Result<(), String> {
+    for (theirs, ours) in [("payload", VALUE.text), ("ts", "timestamp")] {
+        if let Some(json) = object.remove(theirs) {
+            object.insert(ours.to_owned(), json);
+        }
+    }
+    object.remove("tstype");
+    object.remove("broker");
+    let Some(list) = object.remove("headers") else {
+        return Ok(());
+    };
+    let invalid = "kcat's `headers` must be a list of names and values";
+    let mut items = raw_json::items(list).ok_or(invalid)?;
+    while let Some(name) = items.next() {
+        let value = match items.next().ok_or(invalid)? {
+            NULL => None,
+            json => Some(raw_json::string(json).ok_or(invalid)?.into()),
+        };
+        headers.push((raw_json::string(name).ok_or(invalid)?.into(), value));
+    }
+    Ok(())
 }
 
 fn take_message(object: &mut Object<'_>, name: &str) -> Result<Option<String>, String> {
@@ -202,6 +235,19 @@ mod tests {
     }
 
     #[test]
+    fn a_line_of_kcat_is_read() {
+        let line = br#"{"topic":"t","partition":2,"offset":5,"tstype":"create","ts":1700,"broker":1,"headers":["a","1","b",null],"key":null,"payload":"v"}"#;
+        let record = parse(line, &["--keep-timestamp", "--keep-partition"]).unwrap();
+        assert_eq!((record.key, record.value), (None, Some("v".into())));
+        assert_eq!((record.timestamp, record.partition), (1700, Some(2)));
+        assert_eq!(
+            record.headers,
+            [("a".into(), Some("1".into())), ("b".into(), None)]
+        );
+        assert!(parse(br#"{"payload":"v","headers":["a"]}"#, &[]).is_err());
+    }
+
+    #[test]
     fn ambiguous_lines_are_rejected() {
         for (line, reason) in [
             ("text", "one JSON object per line"),
@@ -260,7 +306,7 @@ mod tests {
             let batch = Batch::parse(&builder.build()).unwrap();
             let body = batch.body(1000).unwrap();
             let mut line = Vec::new();
-            write_json(&mut line, "t", 3, 17, 1000, &batch.records(&body).next().unwrap().unwrap());
+            write_json(&mut line, "t", 3, 17, 1000, &batch.records(&body).next().unwrap().unwrap(), &[]);
 
             let read = parse(&line, &["--keep-partition", "--keep-timestamp"]).unwrap();
 

@@ -115,6 +115,11 @@ async fn initial_record(cluster: &mut Cluster, args: &ProduceArgs) -> Result<Pro
     let timestamp = OsClock::new().wall().0;
     let Some(address) = &args.copy_of else {
         let value = match &args.value_file {
+            // Only JSON for a schema is text. Any other file is written byte for byte.
+            Some(path) if args.encode => {
+                let text = host::decode_text(&input::read_whole(path)?);
+                Some(text.map_err(|error| CliError::invalid_file(path, error))?.into())
+            }
             Some(path) => Some(input::read_whole(path)?),
             None => args.value.clone().map(Bytes::from),
         };

@@ -85,10 +85,10 @@ fn bootstrap_servers_parse_as_in_kafka_clients() {
 #[test]
 fn misspelt_security_key_is_reported_without_its_value() {
     assert_eq!(
-        error_lines("ssl.truststore.pasword=geheim\nsecurity.protocoll=SSL\nssl.ca.location=/ca.pem\n"),
+        error_lines("ssl.truststore.pasword=geheim\nsecurity.protocoll=SSL\nssl.cafile=/ca.pem\n"),
         [
             "security.protocoll: unknown key; did you mean security.protocol?",
-            "ssl.ca.location: unknown key; Kafka clients have no such key; certificate keys start with \
+            "ssl.cafile: unknown key; Kafka clients have no such key; certificate keys start with \
              ssl.keystore. or ssl.truststore.",
             "ssl.truststore.pasword: unknown key; did you mean ssl.truststore.password?",
         ]
@@ -129,4 +129,74 @@ fn keys_that_do_not_concern_the_mechanism_are_ignored() {
          sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=a password=b;",
     );
     assert!(settings.sasl.is_some());
+}
+
+#[test]
+fn librdkafka_keys_mean_the_same_as_those_of_java() {
+    let read_file = |path: &std::path::Path| Ok(format!("text of {}", path.display()));
+    let load = |text: &str| {
+        let sources = crate::ConfigSources {
+            env: &[],
+            read_file: &read_file,
+        };
+        ClientSettings::load(text, sources).unwrap()
+    };
+    for (theirs, ours) in [
+        (
+            "metadata.broker.list=a:1\nsecurity.protocol=sasl_ssl\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=ann\n\
+             sasl.password=a\"b c\nssl.ca.location=ca.pem\nssl.endpoint.identification.algorithm=none",
+            "bootstrap.servers=a:1\nsecurity.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\n\
+             sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username=ann password='a\"b c';\n\
+             ssl.truststore.type=PEM\nssl.truststore.certificates=text of ca.pem\nssl.endpoint.identification.algorithm=",
+        ),
+        (
+            "security.protocol=ssl\nssl.certificate.location=me.crt\nssl.key.location=me.key\nssl.ca.location=probe",
+            "security.protocol=SSL\nssl.keystore.type=PEM\nssl.keystore.certificate.chain=text of me.crt\n\
+             ssl.keystore.key=text of me.key",
+        ),
+        (
+            "security.protocol=sasl_plaintext\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.method=oidc\n\
+             sasl.oauthbearer.client.id=a\nsasl.oauthbearer.client.secret=b\nsasl.oauthbearer.token.endpoint.url=https://idp/t",
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=https://idp/t\n\
+             sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required clientId=a clientSecret=b;",
+        ),
+    ] {
+        assert_eq!(load(theirs), load(ours), "{theirs}");
+    }
+}
+
+#[test]
+fn ambiguous_librdkafka_keys_are_rejected_without_their_secrets() {
+    for (text, expected) in [
+        (
+            "sasl.mechanism=PLAIN\nsasl.mechanisms=GSSAPI",
+            "set only one of them",
+        ),
+        (
+            "sasl.mechanism=PLAIN\nsasl.username=a\nsasl.password=geheim\nsasl.jaas.config=x",
+            "set only one of them",
+        ),
+        ("sasl.username=a\nsasl.password=geheim", "the default is GSSAPI"),
+        ("ssl.key.location=geheim", "must be the path of a PEM file"),
+        (
+            "bootstrap.servers=a:1,\\\nsasl.password=geheim",
+            "contains a secret",
+        ),
+    ] {
+        let lines = error_lines(&format!("security.protocol=SASL_SSL\n{text}")).join("\n");
+        assert!(
+            lines.contains(expected) && !lines.contains("geheim"),
+            "{text}: {lines}"
+        );
+    }
+}
+
+#[test]
+fn librdkafka_keys_that_are_not_in_use_are_ignored() {
+    let settings =
+        read("bootstrap.servers=a:1\nmetadata.broker.list=old:1\nsecurity.protocol=SSL\nsasl.username=x");
+    assert_eq!(
+        (settings.bootstrap, settings.sasl),
+        (vec![("a".to_owned(), 1)], None)
+    );
 }

@@ -115,6 +115,7 @@ const MILLRACE_KEYS: &[&str] = &[
     "confluent.value.schema.validation",
     "confluent.value.subject.name.strategy",
     "super.users",
+    "log.dir.reserved.bytes",
     "log.lazy.creation.threshold",
     "log.scrub.interval.ms",
     "log.scrub.io.max.bytes.per.second",

@@ -167,6 +167,7 @@ const UNRECORDED_BROKER_KEYS: &[&str] = &[
     "balancer.repair.delay.ms",
     "balancer.throttle.bytes.per.second",
     "schema.registry.listener",
+    "log.dir.reserved.bytes",
     "log.scrub.interval.ms",
     "log.scrub.io.max.bytes.per.second",
     "log.truncated.retention.bytes",

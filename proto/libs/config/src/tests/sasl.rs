@@ -503,7 +503,11 @@ fn missing_client_sasl_keys_are_reported() {
         ),
         (
             "sasl.mechanism=PLAIN\nsasl.password=geheim",
-            "sasl.password: unknown key;",
+            "sasl.username: missing;",
+        ),
+        (
+            "sasl.mechanism=PLAIN\nsasl.pasword=geheim",
+            "sasl.pasword: unknown key;",
         ),
         (
             "sasl.mechanism=OAUTHBEARER",

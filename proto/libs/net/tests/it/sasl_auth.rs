@@ -65,7 +65,8 @@ fn caller(user: &str, password: &str, mechanism: SaslMechanism) -> NodeSecurity 
             password: Secret::new(password),
         },
     };
-    NodeSecurity::new(None, &[Principal::user("node")]).with_sasl_client(&sasl_client, &fetch())
+    NodeSecurity::new(None, &net::SuperUsers::of(&[Principal::user("node")]))
+        .with_sasl_client(&sasl_client, &fetch())
 }
 
 async fn authenticate(

@@ -74,6 +74,7 @@ impl MemberState {
     /// Returns a LeaveGroup request.
     pub(super) fn classic_leave(&self) -> GroupRequest {
         GroupRequest::Member(Request::Leave(LeaveGroup {
+            reason: String::new(),
             group: CONSUMER_GROUP.into(),
             members: vec![(self.member.clone(), None)],
         }))
@@ -150,6 +151,7 @@ impl MemberState {
                 supports_skip_assignment: true,
             },
             member_id_suffix: String::new(),
+            reason: String::new(),
             random_member_id: MemberId::default(),
         }))
     }

@@ -1,5 +1,6 @@
 //! The coordinator's part of `millrace explain group`: the group's state, and why it is not stable.
 
+mod activity;
 mod causes;
 mod sentences;
 mod share;
@@ -12,6 +13,7 @@ use std::time::Duration;
 use causes::RebalanceCause;
 use cli_client::Cluster;
 use cli_client::connection_config::ConnectionConfig;
+use cli_client::group_activity;
 use cli_client::groups::{self, GroupDescription};
 use cli_client::share_groups::{self, SharePartition};
 use cli_client::timeout::timeout;
@@ -21,6 +23,7 @@ use cli_io::terminal::list::first_lines;
 use cli_io::terminal::shell_operand;
 use findings::Fact;
 use findings::explain::{Explanation, Health};
+use host::{Clock, OsClock};
 use serde::Serialize;
 pub use share::is_stalled;
 use wire::messages::share_group_describe::DescribedGroup;
@@ -104,14 +107,27 @@ async fn add_report(
             shell_operand(name)
         );
     }
-    let GroupDescription::Share(group) = description else {
-        return report;
-    };
+    if let GroupDescription::Share(group) = description {
+        report.partitions = add_share_state(explanation, conn_config, group).await;
+    }
+    let query = async { group_activity::describe(&mut Cluster::connect(conn_config).await?, name).await };
+    if let Ok(Ok(Some(found))) = timeout(COORDINATOR_TIMEOUT, query).await {
+        activity::add(explanation, name, found, OsClock::new().wall().0);
+    }
+    report
+}
+
+async fn add_share_state(
+    explanation: &mut Explanation,
+    conn_config: &ConnectionConfig,
+    group: &DescribedGroup,
+) -> Option<Vec<SharePartition>> {
+    let name = &group.group_id;
     let query = async { share_groups::partitions(&mut Cluster::connect(conn_config).await?, name).await };
     let (lines, next_step) = match timeout(COORDINATOR_TIMEOUT, query).await {
         Ok(Ok(partitions)) => {
-            add_share_partitions(explanation, group, report.partitions.insert(partitions));
-            return report;
+            add_share_partitions(explanation, group, &partitions);
+            return Some(partitions);
         }
         Ok(Err(reason)) => (vec![reason.to_string()], None),
         Err(_) => (
@@ -121,7 +137,7 @@ async fn add_report(
     };
     explanation.facts.extend(lines.into_iter().map(Fact::new));
     explanation.hint = explanation.hint.take().or(next_step);
-    report
+    None
 }
 
 /// Adds the records that hold back the partitions of a share group.

@@ -7,6 +7,7 @@ use cli_admin::config::set::{self, ApplyMode};
 use cli_admin::config::target::ConfigTarget;
 use cli_admin::group::{self, GroupCommand, reset};
 use cli_admin::report::{ChangeReport, Losses};
+use cli_admin::schema::{self, SchemaCommand};
 use cli_admin::topic::{TopicCommand, alter, create, delete, delete_records};
 use cli_client::Cluster;
 use cli_client::client::Client;
@@ -79,6 +80,7 @@ pub async fn execute(
         FormCommand::Group(command) => change_group(conn_config, command, plan, &mut warn).await?,
         FormCommand::Acl(command) => change_acls(conn_config, command, &mut warn).await?,
         FormCommand::Config(command) => change_config(conn_config, command, &mut warn).await?,
+        FormCommand::Schema(command) => register_schema(conn_config, command).await?,
         FormCommand::Produce(args) => produce(conn_config, &args, plan, &mut warn).await?,
         FormCommand::Replay(mut args) => {
             if let Plan::DeadLetters(ranges) = plan {
@@ -115,6 +117,33 @@ async fn produce(
         outcome.plan = Plan::Record(encoded);
     }
     Ok(outcome)
+}
+
+async fn register_schema(
+    conn_config: &ConnectionConfig,
+    command: SchemaCommand,
+) -> Result<Outcome, CliError> {
+    let SchemaCommand::Register(args) = command else {
+        unreachable!("no form builds another command");
+    };
+    let error = match schema::change::register(conn_config, &args).await {
+        Ok(registration) => {
+            let subject = Link::new(
+                "Open the subject",
+                Href::new("/subject").with("name", &registration.subject),
+            );
+            return Ok(Outcome::new(paragraphs([registration.line()]), subject));
+        }
+        Err(error) => error,
+    };
+    // The check has each reason on its own, and needs no permission to write.
+    match args.incompatibilities(conn_config).await {
+        Ok(reasons) if !reasons.is_empty() => Err(CliError::Failed(format!(
+            "The schema is not compatible with the subject.\n{}",
+            reasons.join("\n")
+        ))),
+        _ => Err(error),
+    }
 }
 
 async fn change_config(

@@ -8,6 +8,7 @@ mod form;
 mod groups;
 mod limits;
 mod records;
+mod schemas;
 mod topics;
 
 use std::collections::BTreeMap;
@@ -27,7 +28,7 @@ use crate::ui::panels::{Card, banner, buttons, notice, paragraph};
 use execute::{execute, is_deletion, secret_key};
 use form::ChangeForm;
 
-const FORMS: [ChangeForm; 12] = [
+const FORMS: [ChangeForm; 13] = [
     topics::CREATE,
     topics::ADD_PARTITIONS,
     topics::DELETE_RECORDS,
@@ -38,6 +39,7 @@ const FORMS: [ChangeForm; 12] = [
     records::REPLAY,
     groups::RESET_OFFSETS,
     groups::DELETE,
+    schemas::REGISTER,
     acls::CREATE,
     acls::DELETE,
 ];

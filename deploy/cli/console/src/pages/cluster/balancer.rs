@@ -25,17 +25,19 @@ pub fn card(view: &ClusterView<'_>, request: &PageRequest) -> Option<Markup> {
         .moves()
         .filter(|(_, listed)| view.access.sees_topic(&listed.topic))
         .collect();
-    let table = Table::new(
-        &["state", "partition", "move", "to copy", "reason"],
-        text("No move is running or planned."),
-    );
-    body.push(
-        table
-            .numeric([3])
-            .page(request.position("balancer"), &moves, |(state, listed)| {
-                row(state, listed)
-            }),
-    );
+    if !moves.is_empty() {
+        let table = Table::new(
+            &["state", "partition", "move", "to copy", "reason"],
+            Markup::default(),
+        );
+        body.push(
+            table
+                .numeric([3])
+                .page(request.position("balancer"), &moves, |(state, listed)| {
+                    row(state, listed)
+                }),
+        );
+    }
     Some(
         Card::new("balancer", "Balancer")
             .note(&balancer.summary())

@@ -4,7 +4,7 @@ use cli_io::terminal::table::pluralize;
 
 use crate::pages::findings::to_diagnosis;
 use crate::pages::group_state::{explain, is_stuck};
-use crate::pages::lag::visible_partitions;
+use crate::pages::lag::{reported_problem, visible_partitions};
 use crate::request::ClusterView;
 use crate::ui::href::Href;
 use crate::ui::markup::{Markup, link, text};
@@ -12,10 +12,12 @@ use crate::ui::panels::{Fact, paragraph};
 
 const LISTED_MAX: usize = 5;
 
-/// Explains the first stuck groups.
+/// Explains the first stuck groups that have no finding.
 pub fn stuck_groups(view: &ClusterView<'_>) -> Vec<Markup> {
     let groups = view.state.groups.iter().flat_map(|groups| &groups.by_name);
-    let mut stuck = groups.filter(|(name, group)| is_stuck(view, group) && view.access.sees_group(name));
+    let mut stuck = groups.filter(|(name, group)| {
+        is_stuck(view, group) && view.access.sees_group(name) && reported_problem(view, name).is_none()
+    });
     let mut blocks = Vec::new();
     for (name, group) in stuck.by_ref().take(LISTED_MAX) {
         let explanation = explain(view, group, &Vec::from_iter(visible_partitions(view, group)));

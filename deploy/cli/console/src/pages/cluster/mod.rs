@@ -5,11 +5,11 @@ mod consumers;
 mod nodes;
 mod verdict;
 
-use findings::Focus;
 use findings::explain::Health;
+use findings::{Finding, Focus};
 use verdict::Verdict;
 
-use super::findings::{current, list, points};
+use super::findings::{current, is_visible, list, points};
 use super::lag::visible_groups;
 use crate::request::{ClusterView, PageRequest};
 use crate::ui::chart::{Chart, Combine};
@@ -28,6 +28,11 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
     }
     let findings = current(&view, Focus::Cluster);
     let mut verdict = Verdict::new(&view, &findings);
+    let is_of_group = |finding: &Finding| finding.code.is_about_group() && is_visible(&view, finding);
+    if verdict.health == Health::Healthy && findings.iter().any(is_of_group) {
+        verdict.health = Health::Degraded;
+        verdict.title = "Some groups have problems";
+    }
     let mut problems = list(&view, findings);
     let groups = consumers::stuck_groups(&view);
     if verdict.health == Health::Healthy && !groups.is_empty() {
@@ -55,7 +60,7 @@ pub fn show(request: &PageRequest) -> Result<Page, PageError> {
                 &format!("Causes and the history need a controller: {error}"),
             )
         }))
-        .with([traffic(&view)])
+        .with(traffic(&view, request))
         .with(nodes::cards(&view, request))
         .with(balancer::card(&view, request)))
 }
@@ -102,7 +107,7 @@ fn totals(view: &ClusterView<'_>) -> Markup {
     ])
 }
 
-fn traffic(view: &ClusterView<'_>) -> Markup {
+fn traffic(view: &ClusterView<'_>, request: &PageRequest) -> [Markup; 3] {
     let traffic = &view.state.traffic;
     let empty = "No samples yet";
     let charts = [
@@ -133,6 +138,18 @@ fn traffic(view: &ClusterView<'_>) -> Markup {
                 ("p99", points(&traffic.produce_p99_ms)),
             ],
         },
+        Chart {
+            title: "Errors of producers and consumers",
+            format: format::record_rate,
+            combine: Combine::Mean,
+            empty,
+            lines: vec![("errors", points(&traffic.errors))],
+        },
     ];
-    columns(charts.iter().map(Chart::render))
+    let [throughput, records, latency, errors] = charts.map(|chart| chart.render(request.chart_range()));
+    [
+        request.chart_ranges(),
+        columns([throughput, records]),
+        columns([latency, errors]),
+    ]
 }

@@ -18,19 +18,19 @@ use crate::ui::markup::{Markup, Tone, badge, code, link, meter, muted, or_dash, 
 use crate::ui::panels::{Card, columns};
 use crate::ui::table::Table;
 
-/// Returns the cards.
+/// Returns the cards. Those of restarts and reassignments are present only while there are any.
 pub fn cards(view: &ClusterView<'_>, request: &PageRequest) -> Vec<Markup> {
     let unknown = StatusView::default();
     let status = view.state.status.current().unwrap_or(&unknown);
     let small = [
         restarts(view, status.reports.quorum.as_ref()),
         reassignments(view, status, request),
-        features(view.state.image()),
+        Some(features(view.state.image())),
     ];
     vec![
         broker_table(view, status, request),
         quorum(status.reports.quorum.as_ref()),
-        columns(small),
+        columns(small.into_iter().flatten()),
     ]
 }
 
@@ -168,7 +168,7 @@ fn quorum(quorum: Option<&QuorumView>) -> Markup {
         .around([table.numeric(3..5).rows(rows)])
 }
 
-fn restarts(view: &ClusterView<'_>, quorum: Option<&QuorumView>) -> Markup {
+fn restarts(view: &ClusterView<'_>, quorum: Option<&QuorumView>) -> Option<Markup> {
     let sees_reasons = view.access.sees_everything(&view.state);
     let leases = quorum.iter().flat_map(|quorum| &quorum.restarts).map(|lease| {
         let state = badge(
@@ -192,16 +192,15 @@ fn restarts(view: &ClusterView<'_>, quorum: Option<&QuorumView>) -> Markup {
             badge(Tone::Warning, "in maintenance"),
         ]
     });
-    let empty = text(if quorum.is_some() {
-        "No node is restarting."
-    } else {
-        "The quorum cannot be queried."
-    });
-    Card::new("restarts", "Restart leases")
-        .around([Table::new(&["node", "state"], empty).rows(leases.chain(maintenance))])
+    let rows = Vec::from_iter(leases.chain(maintenance));
+    if rows.is_empty() {
+        return None;
+    }
+    let table = Table::new(&["node", "state"], Markup::default());
+    Some(Card::new("restarts", "Restart leases").around([table.rows(rows)]))
 }
 
-fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequest) -> Markup {
+fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequest) -> Option<Markup> {
     let all = status
         .reports
         .partitions
@@ -212,12 +211,10 @@ fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequ
         .flatten()
         .filter(|reassignment| view.access.sees_topic(&reassignment.topic))
         .collect();
-    let empty = text(if all.is_some() {
-        "No partition is being moved."
-    } else {
-        "Reassignments need an active controller."
-    });
-    let table = Table::new(&["partition", "adding", "removing"], empty).page(
+    if visible.is_empty() {
+        return None;
+    }
+    let table = Table::new(&["partition", "adding", "removing"], Markup::default()).page(
         request.position("reassignments"),
         &visible,
         |reassignment| {
@@ -231,7 +228,7 @@ fn reassignments(view: &ClusterView<'_>, status: &StatusView, request: &PageRequ
             ]
         },
     );
-    Card::new("reassignments", "Reassignments").around([table])
+    Some(Card::new("reassignments", "Reassignments").around([table]))
 }
 
 fn features(image: Option<&Image>) -> Markup {

@@ -134,6 +134,16 @@ impl<R> Selection<R> {
         }
     }
 
+    /// Returns the number of offsets that are done, and of all.
+    pub fn progress(&self) -> (i64, i64) {
+        let cursors = self.cursors.values();
+        let total: i64 = cursors
+            .clone()
+            .map(|cursor| cursor.range.end - cursor.range.start)
+            .sum();
+        (total - cursors.map(Cursor::unread).sum::<i64>(), total)
+    }
+
     /// Returns the offsets of a partition that are left for the next pages.
     pub fn remaining(&self, cursor: &Cursor<R>) -> Range<i64> {
         if self.mode == ScanMode::Newest {

@@ -1,9 +1,12 @@
-//! Fetches the records of a query, a little with each request, so that the page can show the progress.
+//! Fetches the records of a query, a little with each call, so that the caller can show the progress.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use crate::consume::aborted::AbortedTransactions;
+use crate::consume::record::record_timestamp;
+use crate::schema_cache::{SchemaCache, TopicPart};
 use cli_client::TopicLeaders;
 use cli_client::client::Client;
 use cli_client::connection_config::ConnectionConfig;
@@ -14,19 +17,17 @@ use cli_client::offsets::{self, IsolationLevel, OffsetSpec, PartitionOffsets};
 use cli_client::schemas::Registry;
 use cli_client::unavailable::no_leader_message;
 use cli_io::error::CliError;
-use cli_records::consume::aborted::AbortedTransactions;
-use cli_records::consume::record::record_timestamp;
-use cli_records::schema_cache::{SchemaCache, TopicPart};
 use host::{Clock as _, OsClock};
 use ids::Moment;
 use schema_formats::framing::{Framed, RecordPart, SchemaId};
 use wire::batch::{Batch, Batches, Record};
 use wire::messages::fetch::PartitionData;
 
-use super::export::Export;
 use super::query::{RecordQuery, SCANNED_BYTES_MAX, ScanMode};
 use super::record::{ScannedRecord, SelectedRecord, TransactionState};
 use super::selection::{Cursor, Selection};
+use super::summary::Summary;
+use crate::consume::Decoded;
 
 /// The bytes that a page keeps of its records' values. A page with one record shows the most of it.
 const PAGE_BYTES: usize = 1 << 20;
@@ -47,9 +48,27 @@ const LIMITS: FetchLimits = FetchLimits {
 const EMPTY_FETCHES_MAX: u32 = 100;
 const EMPTY_FETCH_BACKOFF: Duration = Duration::from_millis(50);
 
+/// The receiver of all matches of a scan.
+pub trait MatchSink {
+    /// Takes a record. The scan waits meanwhile.
+    ///
+    /// # Errors
+    /// The record's partition is not read further.
+    fn write(
+        &mut self,
+        topic: &str,
+        record: &ScannedRecord<'_>,
+    ) -> impl Future<Output = Result<(), CliError>>;
+
+    /// Returns true if the scan should end.
+    fn is_full(&self) -> bool {
+        false
+    }
+}
+
 /// A query in progress.
 #[derive(Debug)]
-pub struct Scan {
+pub struct Scan<S> {
     pub selection: Selection<SelectedRecord>,
     /// The reasons why partitions could not be read.
     pub problems: BTreeMap<i32, String>,
@@ -60,8 +79,11 @@ pub struct Scan {
 
     /// The reason why records that name a schema are shown and searched as bytes.
     pub schema_problem: Option<String>,
-    /// An export gets every match instead of the page, and has no limit.
-    export: Option<Export>,
+    /// A sink or a summary gets every match instead of the page, and has no limit.
+    pub sink: Option<S>,
+    pub summary: Option<Summary>,
+    /// The values that name a schema, and could not be decoded.
+    pub undecoded_values: u64,
     schemas: SchemaCache,
     query: RecordQuery,
     brokers: BrokerFanOut,
@@ -71,7 +93,7 @@ pub struct Scan {
     fetched_at: Option<Moment>,
 }
 
-impl Scan {
+impl<S: MatchSink> Scan<S> {
     /// Looks up the offsets at which the partitions start.
     ///
     /// # Errors
@@ -79,7 +101,7 @@ impl Scan {
     pub async fn start(
         conn_config: &ConnectionConfig,
         query: RecordQuery,
-        export: Option<Export>,
+        sink: Option<S>,
     ) -> Result<Self, CliError> {
         let mut brokers = BrokerFanOut::connect(conn_config, REQUEST_TIMEOUT).await?;
         let topic = brokers.cluster.topic(&query.topic).await?;
@@ -91,10 +113,12 @@ impl Scan {
             problems: BTreeMap::new(),
             blocked: BTreeMap::new(),
             skipped: 0,
-            export,
+            sink,
+            summary: query.wants_summary.then(Summary::default),
+            undecoded_values: 0,
             schemas: SchemaCache::new(
                 query.schema_context.as_deref(),
-                "name the context in the field Schema context",
+                "name the context in the field Schema context, or with --schema-context",
             ),
             schema_problem: None,
             query,
@@ -119,15 +143,21 @@ impl Scan {
             ScanMode::From(spec) => spec,
             ScanMode::Newest | ScanMode::Tail => OffsetSpec::Latest,
         };
-        for (partition, range) in
-            offsets::try_resolve(&mut self.brokers.cluster, &self.topic, &partitions, spec).await?
-        {
-            match range {
-                Ok(offsets) => {
-                    self.selection
-                        .add_partition(partition, self.range(partition, offsets), partitions.len())
+        let cluster = &mut self.brokers.cluster;
+        let mut ends = BTreeMap::new();
+        // Timestamps need not rise with the offsets, so a scan up to a time reads to the end.
+        match (self.query.mode, self.query.until) {
+            (ScanMode::Tail, _) | (_, None) | (ScanMode::From(_), Some(OffsetSpec::Timestamp(_))) => {}
+            (_, Some(until)) => ends = offsets::try_resolve(cluster, &self.topic, &partitions, until).await?,
+        }
+        for (partition, offsets) in offsets::try_resolve(cluster, &self.topic, &partitions, spec).await? {
+            match (offsets, ends.remove(&partition).transpose()) {
+                (Ok(offsets), Ok(until)) => {
+                    let range =
+                        self.range(partition, offsets, until.map_or(i64::MAX, |until| until.resolved));
+                    self.selection.add_partition(partition, range, partitions.len());
                 }
-                Err(reason) => {
+                (Err(reason), _) | (_, Err(reason)) => {
                     self.problems.insert(partition, reason);
                 }
             }
@@ -135,36 +165,22 @@ impl Scan {
         Ok(())
     }
 
-    fn range(&self, partition: i32, offsets: PartitionOffsets) -> Range<i64> {
-        let clamp = |offset: i64| offsets.start.max(offsets.end.min(offset));
+    fn range(&self, partition: i32, offsets: PartitionOffsets, until: i64) -> Range<i64> {
+        let clamp = |offset: i64| offsets.start.max(offsets.end.min(until).min(offset));
         let position = clamp(*self.query.resume.get(&partition).unwrap_or(&offsets.resolved));
-        let only_offset = self.export.as_ref().and_then(|export| export.only_offset);
         match self.query.mode {
             ScanMode::Newest => offsets.start..position,
-            ScanMode::From(_) => position..clamp(only_offset.unwrap_or(i64::MAX).saturating_add(1)),
+            ScanMode::From(_) => position..clamp(i64::MAX),
             ScanMode::Tail => position..i64::MAX,
         }
     }
 
-    /// Reads to the end, for an export.
-    ///
-    /// # Errors
-    /// A partition cannot be read, so the export is incomplete.
-    pub async fn finish(mut self) -> Result<(), CliError> {
-        while self.problems.is_empty() && !self.is_finished() {
-            self.fetch_round().await;
+    /// Returns true if the scan ends before its range does.
+    pub fn is_at_limit(&self) -> bool {
+        match &self.sink {
+            Some(sink) => sink.is_full(),
+            None => self.summary.is_none() && self.selection.is_at_limit(),
         }
-        if let Some((_, reason)) = self.problems.pop_first() {
-            return Err(CliError::Failed(reason));
-        }
-        match self.export {
-            Some(export) => export.finish().await,
-            None => Ok(()),
-        }
-    }
-
-    fn is_at_limit(&self) -> bool {
-        self.export.is_none() && self.selection.is_at_limit()
     }
 
     fn is_unstable(&self, partition: i32, offset: i64) -> bool {
@@ -206,14 +222,18 @@ impl Scan {
             .is_none_or(|last| started.since(last) >= TAIL_INTERVAL)
         {
             self.fetched_at = Some(started);
-            self.recover_tail().await?;
+            self.recover().await?;
             self.selection.round += 1;
             self.fetch(IsolationLevel::ReadCommitted).await;
         }
         Ok(())
     }
 
-    async fn recover_tail(&mut self) -> Result<(), CliError> {
+    /// Looks up the leaders again, so that the partitions with problems are tried again.
+    ///
+    /// # Errors
+    /// Fails if no broker responds, or the topic has been replaced.
+    pub async fn recover(&mut self) -> Result<(), CliError> {
         if self.problems.is_empty() {
             return Ok(());
         }
@@ -226,7 +246,18 @@ impl Scan {
             )));
         }
         self.topic = topic;
-        self.problems.clear();
+        let failed = Vec::from_iter(std::mem::take(&mut self.problems).into_keys());
+        if let ScanMode::From(_) = self.query.mode {
+            // The retention may have overtaken the scan.
+            let cluster = &mut self.brokers.cluster;
+            for (partition, found) in
+                offsets::try_resolve(cluster, &self.topic, &failed, OffsetSpec::Earliest).await?
+            {
+                if let (Some(cursor), Ok(found)) = (self.selection.cursors.get_mut(&partition), found) {
+                    cursor.skip_to(found.start);
+                }
+            }
+        }
         self.add_cursors().await
     }
 
@@ -392,10 +423,14 @@ impl Scan {
             let Some(key) = self.selection.advance(partition, offset, timestamp, bytes.len()) else {
                 continue;
             };
-            let json = [
-                self.decode(&raw, RecordPart::Key).await,
-                self.decode(&raw, RecordPart::Value).await,
-            ];
+            if !self.query.is_in_time(timestamp) {
+                continue;
+            }
+            let mut json = Vec::from_iter(self.decode(&raw, RecordPart::Key).await);
+            // Decoding takes most of the time.
+            if self.summary.is_none() || !self.query.filter.is_empty() {
+                json.extend(self.decode(&raw, RecordPart::Value).await);
+            }
             let record = ScannedRecord {
                 partition,
                 offset,
@@ -407,9 +442,10 @@ impl Scan {
             if !self.query.filter.matches(&record.decoded()) {
                 continue;
             }
-            match &mut self.export {
-                Some(export) => export.write(&self.topic.name, &record).await?,
-                None => self
+            match (&mut self.sink, &mut self.summary) {
+                (_, Some(summary)) => summary.add(&record),
+                (Some(sink), None) => sink.write(&self.topic.name, &record).await?,
+                (None, None) => self
                     .selection
                     .offer(key, record.select(PAGE_BYTES / self.query.count)),
             }
@@ -427,7 +463,7 @@ impl Scan {
         ))
     }
 
-    async fn decode(&mut self, record: &Record<'_>, part: RecordPart) -> Option<(SchemaId, String)> {
+    async fn decode(&mut self, record: &Record<'_>, part: RecordPart) -> Option<Decoded> {
         let headers = record.headers.map(|header| (header.key, header.value));
         let framed = Framed::find(part, part.select(record.key, record.value)?, headers)?;
         let place = TopicPart {
@@ -441,7 +477,16 @@ impl Scan {
             topic: &self.topic.name,
             part,
         };
-        Some((framed.id, self.schemas.decode(place, framed).ok()?.text))
+        let Ok(value) = self.schemas.decode(place, framed) else {
+            self.undecoded_values += u64::from(part == RecordPart::Value);
+            return None;
+        };
+        Some(Decoded {
+            part,
+            id: framed.id,
+            json: value.text,
+            message: value.message,
+        })
     }
 
     async fn load_schema(&mut self, part: RecordPart, id: SchemaId) {

@@ -1,9 +1,10 @@
 //! A record as a scan has read it, and the part of it that a page keeps.
 
-use schema_formats::framing::SchemaId;
+use schema_formats::framing::RecordPart;
 use wire::batch::Record;
 
 use super::payload::Payload;
+use crate::consume::Decoded;
 
 const HEADERS_MAX: usize = 32;
 
@@ -25,8 +26,8 @@ pub struct ScannedRecord<'a> {
     /// `None` if the record is not transactional.
     pub transaction: Option<TransactionState>,
     pub raw: Record<'a>,
-    /// The schema and the JSON of the key and of the value, if they were decoded.
-    pub json: [Option<(SchemaId, String)>; 2],
+    /// The parts that a schema has decoded.
+    pub json: Vec<Decoded>,
 }
 
 /// A record on a page.
@@ -43,12 +44,22 @@ pub struct SelectedRecord {
 }
 
 impl ScannedRecord<'_> {
+    fn part(&self, part: RecordPart) -> Option<&Decoded> {
+        self.json.iter().find(|decoded| decoded.part == part)
+    }
+
+    /// Returns true if a `read_committed` consumer gets the record, at least once earlier transactions have ended.
+    pub fn is_committed(&self) -> bool {
+        self.transaction
+            .is_none_or(|state| state == TransactionState::Committed)
+    }
+
     /// Returns the record with JSON in place of the parts that have a schema.
     pub fn decoded(&self) -> Record<'_> {
-        let json = |index: usize| self.json[index].as_ref().map(|(_, json)| json.as_bytes());
+        let json = |part| self.part(part).map(|decoded| decoded.json.as_bytes());
         Record {
-            key: json(0).or(self.raw.key),
-            value: json(1).or(self.raw.value),
+            key: json(RecordPart::Key).or(self.raw.key),
+            value: json(RecordPart::Value).or(self.raw.value),
             ..self.raw
         }
     }
@@ -58,8 +69,8 @@ impl ScannedRecord<'_> {
         let record = self.decoded();
         let mut key = Payload::new(record.key, limit / 4);
         let mut value = Payload::new(record.value, limit);
-        key.schema = self.json[0].as_ref().map(|(id, _)| *id);
-        value.schema = self.json[1].as_ref().map(|(id, _)| *id);
+        key.schema = self.part(RecordPart::Key).map(|decoded| decoded.id);
+        value.schema = self.part(RecordPart::Value).map(|decoded| decoded.id);
         let header = |bytes| Payload::new(bytes, limit / HEADERS_MAX);
         SelectedRecord {
             partition: self.partition,

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
+use crate::text::is_binary;
 use cli_io::terminal::escape_control;
-use cli_records::text::is_binary;
 use schema_formats::framing::SchemaId;
 use serde::de::IgnoredAny;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use crate::field_filter::FieldFilter;
 use cli_client::offsets::OffsetSpec;
 use cli_io::time::{EPOCH_MILLIS, parse_date};
-use cli_records::field_filter::FieldFilter;
 use jiff::tz::TimeZone;
 use memchr::{memchr, memmem};
 use wire::batch::Record;
@@ -69,15 +69,21 @@ fn parse_time(text: &str, zone: &TimeZone) -> Option<i64> {
     Some(zone.to_timestamp(local).ok()?.as_millisecond().max(0))
 }
 
-/// Text that the parts of a record must contain. An empty text matches everything.
+/// The conditions that a record must all meet. The texts are contained in their parts, and an empty one matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecordFilter {
     pub key: String,
     pub value: String,
     /// Part of a header's name or value, or `NAME=TEXT` for part of the value of that header.
     pub header: String,
-    /// A field of the value.
-    pub field: Option<FieldFilter>,
+    /// Part of the key, the value or a header.
+    pub anywhere: String,
+    /// The whole key: as text, as a JSON string, or as the number that Java's serializers write.
+    pub exact_key: Option<String>,
+    /// The names of headers, each with its whole value if that matters.
+    pub exact_headers: Vec<(String, Option<String>)>,
+    /// Fields of the value.
+    pub fields: Vec<FieldFilter>,
 }
 
 impl RecordFilter {
@@ -88,13 +94,33 @@ impl RecordFilter {
 
     /// Returns true if the record matches. The comparison is by bytes, so case matters, but JSON escapes do not.
     pub fn matches(&self, record: &Record<'_>) -> bool {
-        contains(record.key, &self.key)
+        let value = record.value.unwrap_or_default();
+        let has_header = |(name, text): &(String, Option<String>)| {
+            let mut headers = record.headers;
+            headers.any(|header| {
+                header.key == name.as_bytes()
+                    && text
+                        .as_ref()
+                        .is_none_or(|text| header.value == Some(text.as_bytes()))
+            })
+        };
+        self.exact_key
+            .as_ref()
+            .is_none_or(|text| record.key.is_some_and(|key| is_key(key, text)))
+            && self.exact_headers.iter().all(has_header)
+            && contains(record.key, &self.key)
             && contains(record.value, &self.value)
             && self.matches_header(record)
-            && self
-                .field
-                .as_ref()
-                .is_none_or(|field| field.matches(record.value.unwrap_or_default()))
+            && self.matches_anywhere(record)
+            && self.fields.iter().all(|field| field.matches(value))
+    }
+
+    fn matches_anywhere(&self, record: &Record<'_>) -> bool {
+        let has_text = |part| contains(part, &self.anywhere);
+        let mut headers = record.headers;
+        has_text(record.key)
+            || has_text(record.value)
+            || headers.any(|header| has_text(Some(header.key)) || has_text(header.value))
     }
 
     fn matches_header(&self, record: &Record<'_>) -> bool {
@@ -111,6 +137,34 @@ impl RecordFilter {
     }
 }
 
+/// Returns true if the text is the whole key.
+pub(super) fn is_key(key: &[u8], text: &str) -> bool {
+    if key == text.as_bytes() {
+        return true;
+    }
+    if let [b'"', content @ .., b'"'] = key
+        && (content == text.as_bytes() || (content.contains(&b'\\') && unescape(content) == text.as_bytes()))
+    {
+        return true;
+    }
+    java_number(key).is_some_and(|number| text.parse() == Ok(number))
+}
+
+/// Reads a key as Java's `IntegerSerializer` or `LongSerializer` writes it.
+fn java_number(key: &[u8]) -> Option<i64> {
+    match key.len() {
+        4 => Some(i32::from_be_bytes(key.try_into().ok()?).into()),
+        8 => Some(i64::from_be_bytes(key.try_into().ok()?)),
+        _ => None,
+    }
+}
+
+/// Returns the number to show for a key that is no text.
+pub(super) fn binary_number(key: &[u8]) -> Option<i64> {
+    let is_text = str::from_utf8(key).is_ok_and(|text| !text.contains(char::is_control));
+    if is_text { None } else { java_number(key) }
+}
+
 fn contains(bytes: Option<&[u8]>, text: &str) -> bool {
     let bytes = bytes.unwrap_or_default();
     let has_text = |bytes: &[u8]| memmem::find(bytes, text.as_bytes()).is_some();
@@ -124,12 +178,27 @@ pub struct RecordQuery {
     /// `None` means all partitions.
     pub partition: Option<i32>,
     pub mode: ScanMode,
+    /// The position before which the scan ends.
+    pub until: Option<OffsetSpec>,
+    /// The matches are only counted.
+    pub wants_summary: bool,
     pub filter: RecordFilter,
     /// The context of the schema IDs. With `None`, the topic's subjects decide.
     pub schema_context: Option<String>,
     pub count: usize,
     /// The offsets at which the previous page ended. They take the place of the position.
     pub resume: BTreeMap<i32, i64>,
+}
+
+impl RecordQuery {
+    /// Returns false for a record that lies among those of a range of time, but has a timestamp outside of it. Browsing
+    /// shows the log as it is.
+    pub(super) fn is_in_time(&self, timestamp: i64) -> bool {
+        let is_browsing = self.until.is_none() && self.filter.is_empty() && !self.wants_summary;
+        let is_early = matches!(self.mode, ScanMode::From(OffsetSpec::Timestamp(from)) if timestamp < from);
+        let is_late = matches!(self.until, Some(OffsetSpec::Timestamp(until)) if until <= timestamp);
+        is_browsing || !(is_early || is_late)
+    }
 }
 
 /// Formats offsets as `0:15,1:20`.
@@ -189,6 +258,21 @@ mod tests {
             assert!(contains(Some(value), text), "{text}");
         }
         assert!(!contains(Some(value), "Zoe"));
+    }
+
+    #[test]
+    fn an_exact_key_matches_in_each_form_that_producers_write() {
+        for key in [
+            &b"42"[..],
+            b"\"42\"",
+            &42_i32.to_be_bytes(),
+            &42_i64.to_be_bytes(),
+        ] {
+            assert!(is_key(key, "42"), "{key:?}");
+            assert!(!is_key(key, "4") && !is_key(key, "420"), "{key:?}");
+        }
+        assert!(is_key(br#""Zo\u00EB""#, "Zoë"));
+        assert!(is_key(b"abcd", &i32::from_be_bytes(*b"abcd").to_string()));
     }
 
     proptest! {
