@@ -66,6 +66,7 @@ fn a_group_commits_its_offsets_into_the_reserve() {
         )
         .unwrap();
     cluster.restart(broker(1)).unwrap();
+    cluster.wait_until_serving().unwrap();
     cluster.wait_for_log(broker(1), "the disk is full").unwrap();
     let consume = "consume logs --group readers --from-beginning --exit-at-end";
 
