@@ -35,7 +35,6 @@ const ALLOWED_IMPORTS: &[(&str, &str, &[&str])] = &[
         "controller-core",
         &["findings", "metadata", "planner", "config", "metadata-history"],
     ),
-    ("controller/patches/base2histogram", "base2histogram", &[]),
     (
         "controller",
         "controller",

@@ -17,6 +17,8 @@ mod transport;
 mod types;
 
 #[cfg(test)]
+mod format_tests;
+#[cfg(test)]
 mod raft_node_tests;
 
 pub use raft_node::{ProposalFuture, ProposalRejected, RETAINED_ENTRIES, RaftNode, RaftTiming};

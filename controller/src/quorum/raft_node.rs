@@ -308,16 +308,16 @@ fn config(timing: RaftTiming) -> Result<Config, openraft::ConfigError> {
         heartbeat_interval: millis(heartbeat_interval(timing)),
         install_snapshot_timeout: 120_000,
         snapshot_policy: SnapshotPolicy::Never,
-        // Only the snapshot policy purges, because openraft's own purge point must not be below a postponed one.
+        // Only the snapshot policy purges, because it also limits the bytes that are kept.
         max_in_snapshot_log_to_keep: u64::MAX,
         replication_lag_threshold: 100,
         enable_pre_vote: Some(true),
         // Disabled until the vote guard allows this member to stand.
         enable_elect: false,
-        // A restarted leader must be elected again, after its state machine is rebuilt.
+        // A restarted leader would otherwise stand for election at once, whatever the vote guard allows.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
-        backoff: "20ms 40ms 80ms ..250ms".into(),
+        backoff: Some("20ms 40ms 80ms ..250ms".into()),
         ..Config::default()
     }
     .validate()

@@ -352,6 +352,28 @@ async fn only_the_member_that_is_not_quarantined_leads() {
     assert!(tokio::time::timeout(TEST_TIMEOUT, elected).await.is_ok());
 }
 
+/// Regression: the leader waited for the target forever, and rejected every proposal.
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_whose_transfer_fails_accepts_proposals_again() {
+    let mut cluster = TestQuorum::start().await;
+    cluster.roles().await;
+    let (at, term) = cluster.leader().await;
+    let target = (at + 1) % 3;
+    cluster.stop(target).await;
+    let [leader, other] = [at, (at + 2) % 3].map(|at| cluster.members[at].as_ref().unwrap());
+    // Otherwise this member would stand for election once the heartbeats end.
+    other.quorum.set_quarantined(true);
+
+    let trigger = leader.quorum.raft.trigger();
+    trigger.transfer_leader(target as u64).await.unwrap();
+
+    let rejected = leader.quorum.propose(term, Bytes::from_static(b"early")).await;
+    assert!(rejected.await.is_err());
+    let committing = tokio::time::timeout(TEST_TIMEOUT, cluster.commit("second".into()));
+    assert!(committing.await.is_ok(), "no member accepts proposals");
+    other.wait_for_batches(2).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_member_catches_up() {
     let mut cluster = TestQuorum::start().await;

@@ -1,23 +1,17 @@
-//! The Tokio runtime for openraft, with a lower bound on openraft's timeouts.
+//! The Tokio runtime for openraft, in which a panic aborts the process as it does in every other task.
 //!
-//! openraft abandons a vote request after the minimum election timeout, and has no setting for that. A voter must sync
-//! its vote before it responds, so voters with slow disks could never elect a leader. With the bound, the shorter
-//! timeouts in `transport::client` decide. This module must not change sleeps or deadlines, which drive elections.
+//! A controller that outlived a replication task would keep its leadership while a follower gets no entries.
 
 use std::time::Duration;
 
 use openraft::impls::TokioRuntime;
 use openraft::{AsyncRuntime, OptionalSend};
 
-/// The longest wait for a response that needs a sync. A write takes up to three syncs and may queue behind another, so
-/// this allows for syncs of two seconds.
-pub const SYNCED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
-
-/// [`TokioRuntime`], except that no timeout is shorter than [`SYNCED_RESPONSE_TIMEOUT`].
+/// [`TokioRuntime`], except that it spawns with [`task::spawn`].
 #[derive(Debug)]
-pub struct LongTimeoutRuntime(TokioRuntime);
+pub struct AbortOnPanicRuntime(TokioRuntime);
 
-impl AsyncRuntime for LongTimeoutRuntime {
+impl AsyncRuntime for AbortOnPanicRuntime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
     type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
@@ -34,7 +28,7 @@ impl AsyncRuntime for LongTimeoutRuntime {
         duration: Duration,
         future: F,
     ) -> Self::Timeout<R, F> {
-        TokioRuntime::timeout(duration.max(SYNCED_RESPONSE_TIMEOUT), future)
+        TokioRuntime::timeout(duration, future)
     }
 
     fn timeout_at<R, F: Future<Output = R> + OptionalSend>(

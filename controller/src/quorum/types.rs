@@ -13,10 +13,9 @@ use openraft::entry::RaftEntry;
 use openraft::impls::leader_id_std;
 use openraft::{EntryPayload, Membership, ServerState};
 use openraft_rt::deterministic_rng::DeterministicRng;
-use serde::de::Visitor;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 
-use super::runtime::LongTimeoutRuntime;
+use super::runtime::AbortOnPanicRuntime;
 
 openraft::declare_raft_types!(
     /// The type configuration for openraft.
@@ -32,7 +31,7 @@ openraft::declare_raft_types!(
 
 /// The runtime for openraft's tasks. Its randomness, mainly election timeouts, comes from a given seed, so openraft
 /// must be started inside [`Runtime::scope`].
-pub type Runtime = DeterministicRng<LongTimeoutRuntime>;
+pub type Runtime = DeterministicRng<AbortOnPanicRuntime>;
 
 /// An instant on openraft's clock, which simulations control.
 pub type RaftInstant = openraft::alias::InstantOf<TypeConfig>;
@@ -86,32 +85,7 @@ impl fmt::Display for Proposal {
     }
 }
 
-impl Serialize for Proposal {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_bytes(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for Proposal {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct AnyBytes;
-        impl Visitor<'_> for AnyBytes {
-            type Value = Proposal;
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("bytes")
-            }
-            fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Proposal, E> {
-                Ok(Proposal(Bytes::copy_from_slice(bytes)))
-            }
-            fn visit_byte_buf<E>(self, bytes: Vec<u8>) -> Result<Proposal, E> {
-                Ok(Proposal(Bytes::from(bytes)))
-            }
-        }
-        deserializer.deserialize_byte_buf(AnyBytes)
-    }
-}
-
-/// A controller's address and directory ID.
+/// A controller's address and directory ID. Its fields are part of the format of `transport::messages`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Peer {
     /// The host:port of its gRPC listener, with any role suffix that `membership::encoding` adds.

@@ -103,6 +103,16 @@ fn leader_with_the_only_slow_disk_stays_active() {
     assert_eq!(run.observe(Duration::from_secs(10)), STABLE);
 }
 
+#[test]
+fn leader_becomes_inactive_when_the_disks_of_a_majority_hang() {
+    let (mut run, leader) = Run::with_leader(8, 3);
+    for follower in (0..3).filter(|node| *node != leader) {
+        run.world.slowness[follower].store(1_000 * SLOWNESS, Ordering::Relaxed);
+    }
+    assert_eq!(run.observe(Duration::from_secs(10)).rejected, 0);
+    assert_ne!(run.observe(Duration::from_secs(10)).rejected, 0);
+}
+
 /// Regression: a vote request timed out before the voter had synced its vote, so no election was ever won.
 #[test]
 fn slow_voters_replace_a_killed_leader_in_one_election() {

@@ -6108,7 +6108,7 @@ pub mod quorum_client {
     )]
     use tonic::codegen::*;
     use tonic::codegen::http::Uri;
-    /// Raft traffic between controllers. Payloads are openraft's types, encoded by the quorum module. The receiver
+    /// Raft traffic between controllers. The quorum module defines and encodes the payloads. The receiver
     /// checks the envelope before it decodes a payload.
     #[derive(Debug, Clone)]
     pub struct QuorumClient<T> {
@@ -6371,7 +6371,7 @@ pub mod quorum_server {
             request: tonic::Request<super::RecoverRequest>,
         ) -> std::result::Result<tonic::Response<super::RecoverReply>, tonic::Status>;
     }
-    /// Raft traffic between controllers. Payloads are openraft's types, encoded by the quorum module. The receiver
+    /// Raft traffic between controllers. The quorum module defines and encodes the payloads. The receiver
     /// checks the envelope before it decodes a payload.
     #[derive(Debug)]
     pub struct QuorumServer<T> {

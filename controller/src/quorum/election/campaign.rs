@@ -43,7 +43,11 @@ impl RaftNode {
             rollback_check.mark_unchanged();
             let is_quarantined = *quarantine.borrow_and_update();
             let may_campaign = is_voter && !is_quarantined && self.may_vote_for(self.last_log_id().await);
-            self.raft.runtime_config().elect(may_campaign);
+            let runtime_config = self.raft.runtime_config();
+            // Setting the switch wakes the Raft core, whose new metrics would wake this loop again.
+            if runtime_config.is_elect_enabled() != may_campaign {
+                runtime_config.elect(may_campaign);
+            }
             tokio::select! {
                 changed = metrics.changed() => if changed.is_err() {
                     return;

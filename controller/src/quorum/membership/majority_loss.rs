@@ -14,7 +14,7 @@ use metadata::feature::RequiredLevel;
 use metadata::rollback::recovery_term;
 use openraft::async_runtime::WatchReceiver;
 use openraft::entry::RaftEntry;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use openraft::{EntryPayload, Membership};
 
 use super::encoding::{decode_members, encode_membership};
@@ -132,7 +132,7 @@ impl RaftNode {
             leader_commit: None,
         };
         match self.raft.append_entries(request).await {
-            Ok(AppendEntriesResponse::Success) => Ok(()),
+            Ok(Ok(_)) => Ok(()),
             Ok(_) => Err("its log changed during the recovery; try again".into()),
             Err(error) => Err(error.to_string()),
         }

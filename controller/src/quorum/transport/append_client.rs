@@ -8,18 +8,17 @@ use std::time::Duration;
 use futures::FutureExt;
 use grpc::v1::{Acknowledged, Addressed};
 use openraft::async_runtime::Instant;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::raft::AppendEntriesRequest;
 use openraft::type_config::TypeConfigExt;
 use tonic::Status;
 
 use super::append_stream::AppendStream;
-use super::client::{PeerClient, RpcError, unreachable};
+use super::client::{PeerClient, RpcError, SYNCED_RESPONSE_TIMEOUT, unreachable};
 use super::heartbeat_lease::wire_millis;
-use crate::quorum::runtime::SYNCED_RESPONSE_TIMEOUT;
+use super::messages::{self, AppendResponse};
 use crate::quorum::types::{TypeConfig, position};
 
 type AppendRequest = AppendEntriesRequest<TypeConfig>;
-type AppendResponse = AppendEntriesResponse<TypeConfig>;
 
 impl PeerClient {
     /// Returns the open stream, or a new one.
@@ -35,7 +34,7 @@ impl PeerClient {
         Ok(Addressed {
             is_heartbeat: self.is_for_heartbeats(),
             lease_extension_ms: wire_millis(self.peers().pauses().allowance()),
-            ..self.encode_request(None, rpc)?
+            ..self.encode_request(&messages::AppendRequest::from(rpc))?
         })
     }
 
@@ -46,7 +45,9 @@ impl PeerClient {
         let result = tokio::time::timeout(SYNCED_RESPONSE_TIMEOUT, self.stream()?.call(message)).await;
         let result = result.unwrap_or_else(|_| Err(Status::deadline_exceeded("the request timed out")));
         let response = self.decode_response(result.map_err(|status| self.call_failed(&status))?)?;
-        self.record_acknowledged(rpc, &response);
+        if response == AppendResponse::Success {
+            self.record_acknowledged(rpc);
+        }
         Ok(response)
     }
 
@@ -83,27 +84,22 @@ impl PeerClient {
             let is_own = is_sent && self.stream()?.oldest_in_flight().is_none();
             let extension_ms = response.lease_extension_ms;
             match self.decode_response(response)? {
-                AppendEntriesResponse::Success => self.lease.record(sent_at, extension_ms),
+                AppendResponse::Success => self.lease.record(sent_at, extension_ms),
                 // A late conflict refers to another log position than this heartbeat's.
-                AppendEntriesResponse::Conflict if !is_own => {}
+                AppendResponse::Conflict if !is_own => {}
                 rejection => return Ok(Some(rejection)),
             }
             if is_own {
-                self.record_acknowledged(rpc, &AppendEntriesResponse::Success);
-                return Ok(Some(AppendEntriesResponse::Success));
+                self.record_acknowledged(rpc);
+                return Ok(Some(AppendResponse::Success));
             }
         }
-        Ok(self.lease.covers(now).then_some(AppendEntriesResponse::Success))
+        Ok(self.lease.covers(now).then_some(AppendResponse::Success))
     }
 
-    /// Records what the target has durably acknowledged.
-    fn record_acknowledged(&self, rpc: &AppendRequest, response: &AppendResponse) {
-        let sent = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
-        let matched = match response {
-            AppendEntriesResponse::Success => sent,
-            AppendEntriesResponse::PartialSuccess(matched) => *matched,
-            AppendEntriesResponse::Conflict | AppendEntriesResponse::HigherVote(_) => None,
-        };
+    /// Records that the target has durably acknowledged a request.
+    fn record_acknowledged(&self, rpc: &AppendRequest) {
+        let matched = rpc.last_log_id();
         if matched.is_some() {
             let log_end = position(matched);
             let acknowledged = Acknowledged {

@@ -18,8 +18,8 @@ use openraft::OptionalSend;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -31,11 +31,11 @@ use tonic::transport::Channel;
 
 use super::append_stream::AppendStream;
 use super::heartbeat_lease::HeartbeatLease;
+use super::messages::{self, VoteKind};
 use super::peers::PeerRegistry;
 use crate::quorum::election::backoff::ElectionBackoff;
 use crate::quorum::membership::encoding;
 use crate::quorum::pauses::ALLOWANCE_MAX;
-use crate::quorum::runtime::SYNCED_RESPONSE_TIMEOUT;
 use crate::quorum::storage::snapshots::{SnapshotFile, SnapshotStore};
 use crate::quorum::types::{Peer, TypeConfig, Vote, encode_snapshot_meta, encode_vote, position};
 
@@ -53,11 +53,9 @@ const STARVED_CHANNEL_TIMEOUTS: ChannelTimeouts = ChannelTimeouts {
 };
 /// A snapshot of hundreds of MiB is slow to send, but aborting it would delay the follower even more.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(120);
-
-/// The first byte of a `Vote` message that carries a real vote request.
-pub const REAL_VOTE: u8 = 0;
-/// The first byte of a pre-vote request, which changes no state.
-pub const PRE_VOTE: u8 = 1;
+/// The longest wait for a response that needs a sync. A write takes up to three syncs and may queue behind another, so
+/// this allows for syncs of two seconds.
+pub const SYNCED_RESPONSE_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum ChannelKind {
@@ -209,13 +207,8 @@ impl PeerClient {
         Ok(client(self.network.channel(self.channel_kind, address)))
     }
 
-    pub(super) fn encode_request<T: Serialize>(
-        &self,
-        tag: Option<u8>,
-        message: &T,
-    ) -> Result<Addressed, RpcError> {
-        let mut payload: Vec<u8> = tag.into_iter().collect();
-        payload.extend(postcard::to_vec(message).map_err(|error| network_error(&error))?);
+    pub(super) fn encode_request<T: Serialize>(&self, message: &T) -> Result<Addressed, RpcError> {
+        let payload = postcard::to_vec(message).map_err(|error| network_error(&error))?;
         self.network.traffic.requests.record(&payload);
         Ok(self.peers().envelope(self.target, &self.peer.directory, payload))
     }
@@ -256,7 +249,8 @@ impl PeerClient {
         let (sent, response) = tokio::join!(sending, install);
         let response = response.map_err(|status| self.call_failed(&status))?;
         sent.map_err(|error| network_error(&error))?;
-        self.decode_response(response.into_inner())
+        let response: messages::SnapshotResponse = self.decode_response(response.into_inner())?;
+        Ok(response.into())
     }
 }
 
@@ -300,7 +294,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
         let start = self.network.replication_start.load(Ordering::Relaxed);
         if !self.is_for_heartbeats() && position(rpc.prev_log_id) < start {
             // Only an error makes openraft release the entries, purge them and send a snapshot.
@@ -312,7 +306,10 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         };
         // Another node may have the peer's old address by now.
         let response = result.inspect_err(|_| self.stream = None)?;
-        response.ok_or_else(|| unreachable("the heartbeat timed out"))
+        let response = response.ok_or_else(|| unreachable("the heartbeat timed out"))?;
+        response
+            .result_of(&rpc)
+            .ok_or_else(|| unreachable("the response does not match the request"))
     }
 
     async fn vote(
@@ -320,7 +317,8 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         rpc: VoteRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        self.request_vote(REAL_VOTE, &rpc, SYNCED_RESPONSE_TIMEOUT).await
+        self.request_vote(VoteKind::Vote, &rpc, SYNCED_RESPONSE_TIMEOUT)
+            .await
     }
 
     async fn pre_vote(
@@ -332,7 +330,7 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
             return Err(unreachable("this controller is backing off"));
         }
         // A pre-vote needs no sync, but either side may be starved.
-        self.request_vote(PRE_VOTE, &rpc, option.soft_ttl() + ALLOWANCE_MAX)
+        self.request_vote(VoteKind::PreVote, &rpc, option.soft_ttl() + ALLOWANCE_MAX)
             .await
     }
 
@@ -357,28 +355,30 @@ impl RaftNetworkV2<TypeConfig> for PeerClient {
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let message = self.encode_request(None, &req)?;
+        let message = self.encode_request(&messages::TransferRequest::from(req))?;
         let mut client = self.client()?;
         let response = tokio::time::timeout(option.soft_ttl(), client.transfer(message)).await;
         let response = response.map_err(|_| unreachable("the request timed out"))?;
         let response = response.map_err(|status| self.call_failed(&status))?;
-        self.decode_response(response.into_inner())
+        let response: messages::TransferResponse = self.decode_response(response.into_inner())?;
+        Ok(response.into())
     }
 }
 
 impl PeerClient {
     async fn request_vote(
         &mut self,
-        kind: u8,
+        kind: VoteKind,
         rpc: &VoteRequest<TypeConfig>,
         timeout: Duration,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let message = self.encode_request(Some(kind), rpc)?;
+        let message = self.encode_request(&messages::VoteRequest::new(kind, rpc))?;
         let mut client = self.client()?;
         let response = tokio::time::timeout(timeout, client.vote(message)).await;
         let response = response.map_err(|_| unreachable("the request timed out"))?;
         let response = response.map_err(|status| self.call_failed(&status))?;
-        self.decode_response(response.into_inner())
+        let response: messages::VoteResponse = self.decode_response(response.into_inner())?;
+        Ok(response.into())
     }
 }
 

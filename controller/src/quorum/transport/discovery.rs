@@ -3,6 +3,7 @@
 //!
 //! This module must not change the membership.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt;
@@ -29,11 +30,15 @@ impl RaftNode {
 
     async fn track_membership(&self) {
         let mut metrics = self.raft.server_metrics();
+        // openraft has no membership until it has read the log.
+        let mut known = Arc::default();
         loop {
-            let members = decode_members(metrics.borrow_watched().membership_config.membership());
-            // openraft has no membership until it has read the log.
-            if !members.is_empty() {
+            let current = metrics.borrow_watched().membership_config.clone();
+            // The metrics also change with every message from the leader.
+            if current != known {
+                let members = decode_members(current.membership());
                 self.peers.address_book().set_members(members);
+                known = current;
             }
             if metrics.changed().await.is_err() {
                 return;

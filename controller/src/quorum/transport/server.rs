@@ -7,19 +7,21 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use futures::TryFutureExt;
 use futures::stream::{BoxStream, StreamExt};
 use grpc::v1;
 use grpc::v1::quorum_server::{Quorum as QuorumRpc, QuorumServer};
 use host::OpenMode;
 use openraft::Snapshot;
-use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest};
+use openraft::raft::{AppendEntriesRequest, VoteRequest};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::append_stream::IN_FLIGHT_MAX;
-use super::client::{MESSAGE_BYTES_MAX, PRE_VOTE, REAL_VOTE};
+use super::client::MESSAGE_BYTES_MAX;
 use super::heartbeat_lease::wire_millis;
+use super::messages::{self, VoteKind};
 use crate::caller_identity::CallerIdentity;
 use crate::quorum::raft_node::RaftNode;
 use crate::quorum::storage::snapshots::SnapshotFile;
@@ -49,11 +51,13 @@ fn decode_request<T: DeserializeOwned>(
     quorum: &RaftNode,
     caller: &CallerIdentity,
     message: &v1::Addressed,
-    skip: usize,
 ) -> Result<T, v1::Answer> {
     verify_envelope(quorum, caller, message).map_err(|reason| misdirected(&reason))?;
-    let payload = message.payload.get(skip..).unwrap_or_default();
-    postcard::from_bytes(payload).map_err(|error| misdirected(&format!("cannot decode the message: {error}")))
+    postcard::from_bytes(&message.payload).map_err(|error| undecodable(&error))
+}
+
+fn undecodable(error: &impl std::fmt::Display) -> v1::Answer {
+    misdirected(&format!("cannot decode the message: {error}"))
 }
 
 fn verify_envelope(
@@ -107,7 +111,9 @@ async fn handle_append(
     caller: &CallerIdentity,
     message: &v1::Addressed,
 ) -> Result<v1::Answer, Status> {
-    let request = match decode_request::<AppendEntriesRequest<TypeConfig>>(quorum, caller, message, 0) {
+    let decoded = decode_request::<messages::AppendRequest>(quorum, caller, message)
+        .and_then(|request| AppendEntriesRequest::try_from(request).map_err(|error| undecodable(&error)));
+    let request = match decoded {
         Ok(request) => request,
         Err(rejection) => return Ok(rejection),
     };
@@ -119,12 +125,8 @@ async fn handle_append(
 }
 
 /// Returns the reason why a vote request must not reach openraft now, if there is one.
-fn vote_withheld(
-    quorum: &RaftNode,
-    rpc: &VoteRequest<TypeConfig>,
-    kind: Option<&u8>,
-) -> Option<&'static str> {
-    if rpc.leadership_transfer {
+fn vote_withheld(quorum: &RaftNode, rpc: &VoteRequest<TypeConfig>, kind: VoteKind) -> Option<&'static str> {
+    if rpc.leadership_transfer_from.is_some() {
         // The target of a transfer has everything that the old leader had, and that leader released its lease.
         None
     } else if !quorum.may_vote_for(rpc.last_log_id) {
@@ -133,7 +135,7 @@ fn vote_withheld(
         )
     } else if quorum.backoff.is_lease_extended() {
         Some("this controller has extended its leader's lease")
-    } else if kind == Some(&PRE_VOTE) && !quorum.backoff.allows_pre_vote() {
+    } else if kind == VoteKind::PreVote && !quorum.backoff.allows_pre_vote() {
         Some("this controller is waiting for a leader's first message")
     } else {
         None
@@ -163,32 +165,34 @@ impl QuorumRpc for QuorumService {
     async fn vote(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
         let caller = CallerIdentity::from_request(&request);
         let message = request.into_inner();
-        let rpc = match decode_request::<VoteRequest<TypeConfig>>(&self.quorum, &caller, &message, 1) {
-            Ok(rpc) => rpc,
+        let quorum = &self.quorum;
+        let request = match decode_request::<messages::VoteRequest>(quorum, &caller, &message) {
+            Ok(request) => request,
             Err(rejection) => return Ok(Response::new(rejection)),
         };
-        let quorum = &self.quorum;
-        let raft = &self.quorum.raft;
-        if let Some(reason) = vote_withheld(quorum, &rpc, message.payload.first()) {
+        let rpc = request.for_voter(quorum.store.vote());
+        if let Some(reason) = vote_withheld(quorum, &rpc, request.kind) {
             return Err(Status::unavailable(reason));
         }
-        let response = match message.payload.first() {
-            Some(&REAL_VOTE) => respond(quorum, raft.vote(rpc)).await?,
-            Some(&PRE_VOTE) => respond(quorum, raft.pre_vote(rpc)).await?,
-            _ => misdirected("unknown vote request type"),
+        let voting = async {
+            match request.kind {
+                VoteKind::Vote => quorum.raft.vote(rpc).await,
+                VoteKind::PreVote => quorum.raft.pre_vote(rpc).await,
+            }
         };
+        let response = respond(quorum, voting.map_ok(messages::VoteResponse::from)).await?;
         Ok(Response::new(response))
     }
 
     async fn transfer(&self, request: Request<v1::Addressed>) -> Result<Response<v1::Answer>, Status> {
         let caller = CallerIdentity::from_request(&request);
         let message = request.into_inner();
-        let accepted =
-            decode_request::<TransferLeaderRequest<TypeConfig>>(&self.quorum, &caller, &message, 0);
-        let response = match accepted {
-            Ok(rpc) => respond(&self.quorum, self.quorum.raft.handle_transfer_leader(rpc)).await?,
-            Err(rejection) => rejection,
+        let request = match decode_request::<messages::TransferRequest>(&self.quorum, &caller, &message) {
+            Ok(request) => request,
+            Err(rejection) => return Ok(Response::new(rejection)),
         };
+        let handling = self.quorum.raft.handle_transfer_leader(request.into());
+        let response = respond(&self.quorum, handling.map_ok(messages::TransferResponse::from)).await?;
         Ok(Response::new(response))
     }
 
@@ -205,12 +209,12 @@ impl QuorumRpc for QuorumService {
         if let Err(reason) = verify_envelope(&self.quorum, &caller, &description) {
             return Ok(Response::new(misdirected(&reason)));
         }
-        let undecodable = |error: io::Error| Status::invalid_argument(error.to_string());
+        let invalid = |error: io::Error| Status::invalid_argument(error.to_string());
         if description.payload.len() < VOTE_BYTES {
             return Err(Status::invalid_argument("the snapshot header has no vote"));
         }
-        let vote = decode_vote(&description.payload.slice(..VOTE_BYTES)).map_err(undecodable)?;
-        let meta = decode_snapshot_meta(&description.payload.slice(VOTE_BYTES..)).map_err(undecodable)?;
+        let vote = decode_vote(&description.payload.slice(..VOTE_BYTES)).map_err(invalid)?;
+        let meta = decode_snapshot_meta(&description.payload.slice(VOTE_BYTES..)).map_err(invalid)?;
         let number = self.installs.fetch_add(1, Ordering::Relaxed);
         let path = self
             .quorum
@@ -266,11 +270,8 @@ impl QuorumService {
     ) -> Result<v1::Answer, Status> {
         let snapshot = self.receive_snapshot(chunks, &meta, path).await?;
         let snapshot = Snapshot { meta, snapshot };
-        respond(
-            &self.quorum,
-            self.quorum.raft.install_full_snapshot(vote, snapshot),
-        )
-        .await
+        let installing = self.quorum.raft.install_full_snapshot(vote, snapshot);
+        respond(&self.quorum, installing.map_ok(messages::SnapshotResponse::from)).await
     }
 
     /// Writes the chunks of a snapshot to a synced file. A snapshot that is incomplete or does not match its header is
