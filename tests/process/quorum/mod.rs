@@ -15,4 +15,4 @@ pub mod store;
 pub mod store_crashes;
 mod strangers;
 pub mod suite;
-mod voters;
+pub mod voters;

@@ -32,7 +32,7 @@ pub fn snapshots(cluster: &Cluster, id: NodeId) -> Result<Vec<PathBuf>> {
 }
 
 /// Makes `count` config changes, each padded by `bytes`. A controller keeps 4 MiB of log behind a snapshot.
-fn churn_configs(cluster: &Cluster, count: u32, bytes: usize) -> Result<()> {
+pub fn churn_configs(cluster: &Cluster, count: u32, bytes: usize) -> Result<()> {
     let mut connection = Connection::open(&cluster.address(broker(1))?)?;
     (0..count).try_for_each(|n| {
         let value = (1_000_000 + n).to_string();

@@ -12,7 +12,7 @@ use sim::corpus;
 use sim::plan::{Constraints, FaultKind, Feature};
 use sim::seed_search::{SearchConfig, search_seeds};
 
-use super::{all_features, drill, feature_levels, private_apis};
+use super::{all_features, drill, feature_levels, mixed_quorum, private_apis};
 use crate::admin_tools::controller_tools;
 use crate::cli::{dry_runs, explained};
 use crate::configs::dynamic;
@@ -42,6 +42,9 @@ pub fn run_suite(report: &mut Report) {
     });
     report.check("private APIs during a roll", || {
         private_apis::upgrade_and_roll_back(&release("MILLRACE_ACCEPTANCE_TAGGED")?)
+    });
+    report.check("quorum of two releases", || {
+        mixed_quorum::upgrade_and_roll_back(&release("MILLRACE_ACCEPTANCE_BASELINE")?)
     });
     report.check("damage during a roll", || {
         damaged_batches::follower_waits_for_the_upgrade_of_its_leader(&release("MILLRACE_ACCEPTANCE_TAGGED")?)
