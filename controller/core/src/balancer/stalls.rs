@@ -161,7 +161,8 @@ fn explain_silence(copy: &LogCopy<'_>) -> (String, String) {
             format!("check the log and the disk of broker {to} and its connection to broker {leader}"),
         ),
         CopyKind::Sync => (
-            "the replicas that stay have not all reported an fsync of their logs".to_owned(),
+            "the replicas that stay have not all reported an fsync of their logs, or one of them is damaged"
+                .to_owned(),
             "check the logs and the disks of the brokers in its ISR".to_owned(),
         ),
         CopyKind::Directory => (

@@ -3,7 +3,7 @@
 //! A replica reports its sync with the partition epoch in which it began. Any later change of the partition therefore
 //! needs new syncs, which cover the records up to that change.
 
-use ids::PartitionId;
+use ids::{BrokerId, PartitionId};
 use metadata::image::Image;
 use metadata::record::Record;
 
@@ -26,6 +26,13 @@ pub fn complete(
         let mut replicas = state.replicas_to_sync().peekable();
         replicas.peek()?;
         if !replicas.all(|broker| liveness.has_synced(image, broker, id)) {
+            return None;
+        }
+        // A replica that is removed may have the only intact copy of the damaged batches.
+        let stays_damaged = |broker: &BrokerId| {
+            !state.removing_replicas.contains(broker) && liveness.is_damaged(image, *broker, id)
+        };
+        if !state.removing_replicas.is_empty() && state.isr.iter().any(stays_damaged) {
             return None;
         }
         PartitionChangeBuilder::new(id, state, image, config.for_topic(&image.topics[&id.topic]))

@@ -16,8 +16,8 @@ use controller_core::requester::Requester;
 use controller_core::settings::Settings;
 use controller_core::time::Now;
 use ids::{
-    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, MetadataOffset, Moment, PartitionEpoch, PartitionId,
-    Term, Uuid,
+    BrokerEpoch, BrokerId, DirectoryId, IncarnationId, LeaderEpoch, MetadataOffset, Moment, PartitionEpoch,
+    PartitionId, Term, Uuid,
 };
 use metadata::batch::Provenance;
 use metadata::feature;
@@ -57,6 +57,8 @@ pub struct FakeBroker {
     pub sends_heartbeats: bool,
     /// If false, the broker never finishes the syncs that the metadata asks of it.
     pub reports_syncs: bool,
+    /// The replicas that the broker reports as damaged.
+    pub damaged_replicas: Vec<(PartitionId, LeaderEpoch)>,
     pub stream: Option<StreamId>,
     /// The report on each partition. Other partitions are not reported, as with an older release.
     pub logs: BTreeMap<PartitionId, LogReport>,
@@ -370,6 +372,7 @@ impl Fixture {
             rack: command.rack.clone(),
             sends_heartbeats: true,
             reports_syncs: true,
+            damaged_replicas: Vec::new(),
             stream,
             logs: BTreeMap::new(),
             observations: BTreeMap::new(),
@@ -405,7 +408,7 @@ impl Fixture {
             losses: Vec::new(),
             witness_reports: self.witness_reports(broker),
             unusable_replicas: BTreeSet::new(),
-            damaged_replicas: Vec::new(),
+            damaged_replicas: self.brokers[&broker].damaged_replicas.clone(),
         }
     }
 

@@ -123,6 +123,37 @@ fn a_move_that_waits_for_an_fsync_is_stalled_after_a_minute() {
     cluster.assert_stall("fsync");
 }
 
+/// Regression: the move completed, and the old replica deleted the only intact copy.
+#[test]
+fn a_move_keeps_the_old_replica_until_the_one_that_stays_is_repaired() {
+    let mut cluster = Cluster::new("off", "--", &[&[1, 2]]);
+    cluster.set_on_topic("min.insync.replicas", "2");
+    let (id, state) = cluster.fixture.image().partitions().next().unwrap();
+    let damaged = vec![(id, state.leader_epoch)];
+    let staying = BrokerId(2);
+    cluster
+        .fixture
+        .brokers
+        .get_mut(&staying)
+        .unwrap()
+        .damaged_replicas = damaged;
+
+    cluster.reassign(0, Some(&[2]));
+    cluster.run(70);
+
+    assert!(cluster.replicas(0).contains(&1));
+    cluster.assert_stall("damaged");
+    cluster
+        .fixture
+        .brokers
+        .get_mut(&staying)
+        .unwrap()
+        .damaged_replicas
+        .clear();
+    cluster.run(5);
+    assert_eq!(cluster.replicas(0), [2]);
+}
+
 #[test]
 fn a_throttled_move_may_pause_until_its_last_fetch_is_paid_for() {
     let mut cluster = throttled("20000", 1);
