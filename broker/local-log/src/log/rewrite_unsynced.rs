@@ -7,6 +7,7 @@
 //!
 //! This module must not hold more than one chunk of a segment in memory.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::{IdentityState, Log, SidecarState};
@@ -30,7 +31,7 @@ impl Log {
     ///
     /// # Errors
     /// I/O errors, after which the log still needs a rewrite. `Corrupt` if the pages are lost; the next startup
-    /// truncates the log there.
+    /// restores them from the journal, or truncates the log there.
     pub fn rewrite_unsynced(&mut self) -> Result<(), LogFault> {
         // Invalidate the results of in-flight syncs.
         self.generation += 1;
@@ -80,15 +81,24 @@ impl Log {
         for segment in &self.segments[self.first_unsynced()..] {
             // An old handle may or may not have seen the sync error already, so use a new one.
             segment.log.release();
-            // No acknowledgement waits for committed records, and their repair needs this sync first.
+            // No producer waits for committed records, and their repair needs this sync first.
             let mut damaged = segment.damage().map_or(Vec::new(), |damage| damage.ranges);
-            damaged.retain(|range| range.offsets.end <= self.bounds.high_watermark);
+            damaged.retain(|range| {
+                range.offsets.end <= self.bounds.high_watermark && !self.depends_on_journal(&range.offsets)
+            });
             rewrite_segment(segment, self.recovery_point, &damaged)?;
         }
         self.host
             .disk
             .sync_dir(&self.dir)
             .map_err(LogFault::io("sync", &self.dir))
+    }
+
+    /// Returns true if some of these records are durable only in the journal, which a successful sync would release.
+    fn depends_on_journal(&self, offsets: &Range<Offset>) -> bool {
+        let durable_end = offsets.end.min(self.synced_end());
+        let marker = self.journal.marker();
+        offsets.start < durable_end && marker.is_some_and(|marker| !marker.is_synced_to(durable_end))
     }
 
     /// Returns the index of the oldest segment that may have data above the recovery point.

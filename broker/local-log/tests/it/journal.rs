@@ -9,6 +9,7 @@ use ids::Offset;
 use local_log::{DirOwner, Journal, Log, LogConfig, LogDir, LogFault, LogHost, SyncJob, TopicPartition};
 
 use crate::compaction::fixture::{clean, compacted_config, plain_batch, render, roll_and_sync};
+use crate::repair::scrub;
 use crate::support::*;
 
 /// A log directory as a broker uses it.
@@ -266,6 +267,29 @@ fn a_log_that_cannot_be_replayed_on_a_full_disk_opens_later_with_all_records() {
     next.disk.set_capacity(None);
     next.open_log(0).unwrap();
     assert_eq!(next.contents(), written);
+}
+
+/// Regression: the rewrite after a failed sync skipped the damaged batch, and so let the journal give up its intact copy.
+#[test]
+fn a_journaled_batch_that_a_failed_sync_has_lost_is_replayed() {
+    let mut broker = Broker::new(LogConfig::default(), 1);
+    broker.append_to_all();
+    broker.flush().unwrap();
+    let written = broker.contents();
+    let log = &mut broker.logs[0];
+    publish_all(log);
+    let segment = dir().join("00000000000000000000.log");
+    broker
+        .disk
+        .flip_bit(&segment, written[0].len() as u64 - 1, 3)
+        .unwrap();
+    assert_eq!(scrub(&log.view()), 1);
+    broker.disk.fail_next_sync(SyncFault::NoSpace);
+    assert!(log.sync_job().unwrap().unwrap().run().is_err());
+
+    assert!(!log.rewrite_unsynced().unwrap_err().is_retriable());
+
+    assert_eq!(broker.after_power_loss(0).contents(), written);
 }
 
 #[test]

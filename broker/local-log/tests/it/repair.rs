@@ -99,7 +99,7 @@ fn assert_no_wrong_read(view: &ReadView, intact: &ReadView) -> Vec<i64> {
 }
 
 /// Scans every segment, and returns the number of damaged ones.
-fn scrub(view: &ReadView) -> usize {
+pub fn scrub(view: &ReadView) -> usize {
     let mut from = Offset::ZERO;
     while let Some(mut scan) = view.scan_segment(from).unwrap() {
         from = scan.base().next();
