@@ -247,6 +247,7 @@ impl ControllerServer {
     /// Shuts down gracefully: rejects new commands, transfers leadership if it leads, and stops its tasks.
     pub async fn stop(self) {
         self.inbox.close();
+        self.quorum.withdraw_from_elections();
         if !self.quorum.transfer_leadership(LEADERSHIP_TRANSFER_TIMEOUT).await {
             if self.quorum.can_elect_another().await {
                 tracing::warn!(

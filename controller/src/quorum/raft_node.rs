@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -72,6 +72,8 @@ pub struct RaftNode {
     pub(super) replication_start: Arc<AtomicU64>,
     /// True while the driver cannot replay the log.
     pub(super) is_quarantined: tokio::sync::watch::Sender<bool>,
+    /// True once this member must not stand for election, because it is about to stop.
+    pub(super) has_withdrawn: AtomicBool,
     pub(super) timing: RaftTiming,
     pub(super) entropy: Arc<dyn Entropy>,
     pub(super) caught_up: Mutex<CatchUpTracker>,
@@ -132,6 +134,7 @@ impl RaftNode {
             purge_target: tokio::sync::watch::Sender::new(0),
             replication_start,
             is_quarantined: tokio::sync::watch::Sender::new(false),
+            has_withdrawn: AtomicBool::new(false),
             timing,
             entropy,
             caught_up: Mutex::default(),
@@ -251,7 +254,7 @@ impl RaftNode {
     }
 
     /// Reads the state of the Raft core. The caller may be cancelled: openraft's `with_raft_state` would log an error
-    /// then, and a leader cancels every heartbeat that times out.
+    /// then, and a heartbeat is cancelled whenever its stream closes.
     pub(super) async fn read_raft_state<T: Send + 'static>(
         &self,
         read: impl FnOnce(&RaftState<TypeConfig>) -> T + Send + 'static,

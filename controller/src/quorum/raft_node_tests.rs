@@ -352,26 +352,55 @@ async fn only_the_member_that_is_not_quarantined_leads() {
     assert!(tokio::time::timeout(TEST_TIMEOUT, elected).await.is_ok());
 }
 
+impl TestQuorum {
+    /// Makes the leader transfer its leadership to a stopped member, after `prepare`. Returns the leader and its term. The
+    /// third member votes, but does not stand for election when the heartbeats end.
+    async fn fail_a_transfer(&mut self, prepare: impl FnOnce(&RaftNode)) -> (Arc<RaftNode>, Term) {
+        self.roles().await;
+        let (at, term) = self.leader().await;
+        let target = (at + 1) % 3;
+        self.stop(target).await;
+        let [leader, other] = [at, (at + 2) % 3].map(|at| &self.members[at].as_ref().unwrap().quorum);
+        other.set_quarantined(true);
+        prepare(leader);
+        leader
+            .raft
+            .trigger()
+            .transfer_leader(target as u64)
+            .await
+            .unwrap();
+        (leader.clone(), term)
+    }
+}
+
 /// Regression: the leader waited for the target forever, and rejected every proposal.
 #[tokio::test(flavor = "multi_thread")]
 async fn leader_whose_transfer_fails_accepts_proposals_again() {
     let mut cluster = TestQuorum::start().await;
-    cluster.roles().await;
-    let (at, term) = cluster.leader().await;
-    let target = (at + 1) % 3;
-    cluster.stop(target).await;
-    let [leader, other] = [at, (at + 2) % 3].map(|at| cluster.members[at].as_ref().unwrap());
-    // Otherwise this member would stand for election once the heartbeats end.
-    other.quorum.set_quarantined(true);
 
-    let trigger = leader.quorum.raft.trigger();
-    trigger.transfer_leader(target as u64).await.unwrap();
+    let (leader, term) = cluster.fail_a_transfer(|_| ()).await;
 
-    let rejected = leader.quorum.propose(term, Bytes::from_static(b"early")).await;
+    let rejected = leader.propose(term, Bytes::from_static(b"early")).await;
     assert!(rejected.await.is_err());
     let committing = tokio::time::timeout(TEST_TIMEOUT, cluster.commit("second".into()));
     assert!(committing.await.is_ok(), "no member accepts proposals");
-    other.wait_for_batches(2).await;
+    for member in cluster.running() {
+        member.wait_for_batches(2).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopping_leader_whose_transfer_fails_is_not_elected_again() {
+    let mut cluster = TestQuorum::start().await;
+
+    let (leader, term) = cluster.fail_a_transfer(RaftNode::withdraw_from_elections).await;
+
+    // The transfer ends the heartbeats, so the last acknowledgement shows how long ago it began.
+    let mut ticks = tokio::time::interval(Duration::from_millis(5));
+    while leader.status().acknowledged_ago < Some(4 * TIMING.election_timeout_max) {
+        assert_eq!(leader.status().term, term);
+        ticks.tick().await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,7 +2,7 @@
 //!
 //! | Source | Control |
 //! |---|---|
-//! | election timeouts and openraft's first tick | its runtime uses a seed that `RaftNode::start` takes from `host::Entropy` |
+//! | election timeouts | openraft's runtime uses a seed that `RaftNode::start` takes from `host::Entropy` |
 //! | IDs generated at bootstrap | the same seeded `host::Entropy` |
 //! | wake order of tokio `watch` receivers, `tokio::select!` without `biased`, the standard library's hash order | all three start from `RandomState` and so from `getrandom(2)`, which this file overrides; each run has its own process, because tokio counts its runtimes |
 //! | message latency and loss, host order | turmoil's seed |

@@ -162,6 +162,7 @@ impl Process {
                     }
                     NodeCommand::Snapshot => self.quorum.take_snapshot().await,
                     NodeCommand::GracefulRestart => {
+                        self.quorum.withdraw_from_elections();
                         self.quorum.transfer_leadership(Duration::from_millis(250)).await;
                         break;
                     }

@@ -6,6 +6,7 @@
 //! alone. After startup, a member neither stands nor votes until the other controllers have reported their log ends or
 //! a leader has caught it up. For a while after that, it votes for no candidate whose log is behind a peer's.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use grpc::v1;
@@ -28,6 +29,13 @@ impl RaftNode {
         tokio::join!(self.gate_elections(), self.advance_wait_phases());
     }
 
+    /// Keeps this member from standing for election again. A stopping leader whose transfer fails could otherwise be
+    /// elected just before it exits, and the other voters would wait for its new lease.
+    pub fn withdraw_from_elections(&self) {
+        self.has_withdrawn.store(true, Ordering::Relaxed);
+        self.raft.runtime_config().elect(false);
+    }
+
     async fn gate_elections(&self) {
         let mut metrics = self.raft.metrics();
         let mut rollback_check = self.vote_guard.rollback_check();
@@ -42,7 +50,8 @@ impl RaftNode {
             }
             rollback_check.mark_unchanged();
             let is_quarantined = *quarantine.borrow_and_update();
-            let may_campaign = is_voter && !is_quarantined && self.may_vote_for(self.last_log_id().await);
+            let is_willing = !is_quarantined && !self.has_withdrawn.load(Ordering::Relaxed);
+            let may_campaign = is_voter && is_willing && self.may_vote_for(self.last_log_id().await);
             let runtime_config = self.raft.runtime_config();
             // Setting the switch wakes the Raft core, whose new metrics would wake this loop again.
             if runtime_config.is_elect_enabled() != may_campaign {
