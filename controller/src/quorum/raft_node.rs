@@ -206,23 +206,25 @@ impl RaftNode {
     /// Transfers leadership to the most advanced follower once it has caught up. Returns when another node leads, or
     /// false on timeout. Does nothing on a follower or a sole voter.
     pub async fn transfer_leadership(&self, timeout: Duration) -> bool {
-        let transferred = tokio::time::timeout(timeout, async {
-            let target = self.caught_up_follower().await?;
-            self.raft.trigger().transfer_leader(target).await.ok()?;
-            let mut metrics = self.raft.metrics();
-            while {
-                let leader = metrics.borrow_watched().current_leader;
-                leader.is_none() || leader == Some(self.peers.me())
-            } {
-                metrics.changed().await.ok()?;
-            }
-            Some(target)
-        })
-        .await;
+        let transferred = tokio::time::timeout(timeout, self.transfer_and_wait()).await;
         if let Ok(Some(controller)) = transferred {
             tracing::info!(controller, "transferred quorum leadership");
         }
         transferred.is_ok()
+    }
+
+    /// Returns the next leader, or `None` if no transfer was started. If the target fails, that may be another voter.
+    pub(super) async fn transfer_and_wait(&self) -> Option<u64> {
+        let target = self.caught_up_follower().await?;
+        self.raft.trigger().transfer_leader(target).await.ok()?;
+        let mut metrics = self.raft.metrics();
+        loop {
+            let leader = metrics.borrow_watched().current_leader;
+            if leader.is_some_and(|leader| leader != self.peers.me()) {
+                return leader;
+            }
+            metrics.changed().await.ok()?;
+        }
     }
 
     /// Records whether the driver has stopped replaying the log. Such a member still replicates and votes, but it must not

@@ -403,6 +403,23 @@ async fn stopping_leader_whose_transfer_fails_is_not_elected_again() {
     }
 }
 
+/// Regression: the log named the target, although it was down.
+#[tokio::test(flavor = "multi_thread")]
+async fn transfer_reports_the_member_that_took_over() {
+    let mut cluster = TestQuorum::start().await;
+    cluster.roles().await;
+    let (at, _) = cluster.leader().await;
+    // Of equally advanced followers, the one with the higher ID is the target.
+    let followers: Vec<usize> = (0..3).filter(|other| *other != at).collect();
+    cluster.stop(followers[1]).await;
+    let leader = &cluster.members[at].as_ref().unwrap().quorum;
+    leader.withdraw_from_elections();
+
+    let next = tokio::time::timeout(TEST_TIMEOUT, leader.transfer_and_wait()).await;
+
+    assert_eq!(next, Ok(Some(followers[0] as u64)));
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_member_catches_up() {
     let mut cluster = TestQuorum::start().await;
