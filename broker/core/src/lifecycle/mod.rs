@@ -114,6 +114,8 @@ pub struct BrokerLifecycle {
     session: ControllerSession,
     probe: ControllerProbe,
     has_metadata: bool,
+    /// True once the registration is a rejoin after a metadata rollback.
+    is_rejoining: bool,
     applied: Option<MetadataOffset>,
     /// The failed log directories. `unreported_failure` has the time of a failure that is not reported yet.
     offline_directories: BTreeSet<DirectoryId>,
@@ -133,6 +135,7 @@ impl BrokerLifecycle {
             probe: ControllerProbe::default(),
             config,
             has_metadata: false,
+            is_rejoining: false,
             applied: None,
             offline_directories: BTreeSet::new(),
             full_directories: BTreeSet::new(),
@@ -286,6 +289,11 @@ impl BrokerLifecycle {
         }
         self.session.on_request_sent(now, self.offline_directories.len());
         let desired_state = match &mut self.state {
+            // The response to the rejoin was lost. The logs are open by now, so their report is outdated.
+            BrokerState::Registering { .. } if self.is_rejoining && self.has_metadata => {
+                effects.extend(self.stop(StopCause::Rejoin));
+                return effects;
+            }
             BrokerState::Registering { .. } => {
                 effects.push(Effect::Register);
                 return effects;
@@ -365,6 +373,7 @@ impl BrokerLifecycle {
                 // The operator needs this broker's inventory, so it must not exit while it waits.
                 *deadline = now.after(self.config.registration_timeout);
                 if must_rejoin {
+                    self.is_rejoining = true;
                     vec![Effect::PrepareRejoin]
                 } else {
                     Vec::new()

@@ -130,6 +130,27 @@ fn a_registering_broker_that_has_metadata_restarts_to_rejoin() {
     assert_eq!(with_metadata.0.state(), &BrokerState::Stopped);
 }
 
+/// Regression: the response to the rejoin was lost, and the metadata showed it. After a second rollback, the repeated request
+/// was accepted although the broker had open logs and the metadata of the lost history.
+#[test]
+fn a_broker_that_has_metadata_restarts_instead_of_repeating_its_rejoin() {
+    let mut fixture = Fixture::start();
+    fixture.step(0, Event::Tick);
+    fixture.step(1, Event::SessionOpened);
+    fixture.step(2, Event::Rejected(LifecycleRefusal::RejoinRequired));
+    assert_eq!(fixture.step(3, Event::HeartbeatNeeded), "register");
+    fixture.step(4, Event::MetadataPublished);
+    let mut answered = Fixture(fixture.0.clone());
+
+    answered.step(5, Event::Registered(EPOCH));
+    fixture.step(5, Event::SessionClosed);
+    fixture.step(1_000, Event::Tick);
+    fixture.step(1_001, Event::SessionOpened);
+
+    assert_eq!(answered.0.state(), &BrokerState::CatchingUp(EPOCH));
+    assert_eq!(fixture.0.state(), &BrokerState::Stopped);
+}
+
 /// R1.10.
 #[test]
 fn a_broker_starts_step_by_step() {
