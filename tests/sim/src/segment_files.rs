@@ -18,6 +18,8 @@ use crate::mounts::Mounts;
 
 /// Far above the size of any segment in the simulation.
 const SEGMENT_BYTES_MAX: u64 = 64 << 20;
+/// The place of the leader epoch in a batch.
+const LEADER_EPOCH_BYTES: Range<usize> = 12..16;
 
 /// The segment files on the disks of one broker, and the damage done to them. Its clones share their state.
 #[derive(Clone)]
@@ -186,6 +188,18 @@ impl SegmentFile {
     #[must_use]
     pub fn stored(&self) -> &[u8] {
         &self.stored
+    }
+
+    /// Returns true if a scrub could find damage. A log forgets the leader epochs below `log_start`, and nothing reads those.
+    #[must_use]
+    pub fn has_detectable_damage(&self, log_start: Offset) -> bool {
+        let is_damaged = |(position, batch): &(usize, Batch)| {
+            let is_deleted = offsets_of(batch).end <= log_start;
+            let mut changed =
+                (0..batch.bytes.len()).filter(|at| batch.bytes[*at] != self.stored[position + at]);
+            changed.any(|at| !(is_deleted && LEADER_EPOCH_BYTES.contains(&at)))
+        };
+        self.has_remainder || self.batches.iter().any(is_damaged)
     }
 }
 

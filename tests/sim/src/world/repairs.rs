@@ -173,7 +173,7 @@ impl World {
                 Ok(_) if !log.gaps().is_empty() => format!("it has the gaps {:?}", log.gaps()),
                 Ok(segments) => {
                     let mut segments = segments.into_iter();
-                    let file = segments.find(|file| file.has_remainder || !file.damaged.is_empty())?;
+                    let file = segments.find(|file| file.has_detectable_damage(log.log_start()))?;
                     format!("{} is damaged at {:?}", file.path.display(), file.damaged)
                 }
             };
