@@ -396,11 +396,14 @@ async fn stopping_leader_whose_transfer_fails_is_not_elected_again() {
     let (leader, term) = cluster.fail_a_transfer(RaftNode::withdraw_from_elections).await;
 
     // The transfer ends the heartbeats, so the last acknowledgement shows how long ago it began.
-    let mut ticks = tokio::time::interval(Duration::from_millis(5));
-    while leader.status().acknowledged_ago < Some(4 * TIMING.election_timeout_max) {
-        assert_eq!(leader.status().term, term);
-        ticks.tick().await;
-    }
+    let expiring = async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(5));
+        while leader.status().acknowledged_ago < Some(4 * TIMING.election_timeout_max) {
+            assert_eq!(leader.status().term, term);
+            ticks.tick().await;
+        }
+    };
+    assert!(tokio::time::timeout(TEST_TIMEOUT, expiring).await.is_ok());
 }
 
 /// Regression: the log named the target, although it was down.
