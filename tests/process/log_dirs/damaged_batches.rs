@@ -9,7 +9,7 @@ use anyhow::ensure;
 use harness::cli::Cli;
 use harness::cluster::{Cluster, ClusterBuilder, broker};
 use harness::raw::{Batch, NewTopic};
-use harness::session::{brokers, run_with_input, wait_for_values};
+use harness::session::{brokers, wait_for_values};
 use harness::tiered::partition::{OffsetSpec, wait_for_offset};
 use harness::{TIMEOUT, queries, wait};
 use rustix::fs::{Advice, fadvise};
@@ -262,12 +262,18 @@ fn a_compacted_log_is_copied_whole_from_a_replica_that_has_compacted_less() {
         .with("min.cleanable.dirty.ratio", "0.01");
     queries::create_topic(&cluster.bootstrap(), topic.with("internal.segment.bytes", "1024")).unwrap();
     let long = "x".repeat(800);
-    for lines in [
-        "a:replaced\nb:kept\n",
-        &format!("a:{long}\n"),
-        &format!("c:{long}\n"),
+    // Compaction rewrites the first batch only if it has both records, which a producer does not promise.
+    for records in [
+        &[("a", "replaced"), ("b", "kept")][..],
+        &[("a", &long)],
+        &[("c", &long)],
     ] {
-        run_with_input(&cluster, "produce orders --key-separator :", lines).success();
+        let values: Vec<&[u8]> = records.iter().map(|(_, value)| value.as_bytes()).collect();
+        let mut batch = Batch::new(&values);
+        for (record, (key, _)) in batch.records.iter_mut().zip(records) {
+            record.key = Some(key.as_bytes().to_vec());
+        }
+        append(&cluster, &batch);
     }
     let compacted = format!("kept\n{long}\n{long}\n");
     wait_for_values(&cluster, &compacted);
