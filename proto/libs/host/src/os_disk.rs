@@ -78,9 +78,10 @@ impl File for OsFile {
         if self.is_direct {
             return self.read_direct(buf, at);
         }
+        // Even a read that does not wait starts to load the pages, and it succeeds if they arrive at once.
+        let was_cached = page_cache::is_cached(&self.file, at, buf.len() as u64);
         let cached = self.read_cached(buf, at);
-        if cached != Some(buf.len()) {
-            // Even a read that does not wait starts to load the pages.
+        if !was_cached || cached != Some(buf.len()) {
             page_cache::record_miss(&self.file)?;
             if buf.len() >= SEQUENTIAL_READ_BYTES {
                 // This doubles the readahead, and only affects speed.

@@ -33,18 +33,24 @@ pub(crate) fn record_miss(file: &fs::File) -> io::Result<()> {
     Ok(())
 }
 
+/// Returns true if every page of the range is known to be cached.
+pub(crate) fn is_cached(file: &fs::File, at: u64, size_bytes: u64) -> bool {
+    if size_bytes == 0 {
+        return true;
+    }
+    let page_bytes = rustix::param::page_size() as u64;
+    let start = at - at % page_bytes;
+    let pages = (at + size_bytes - start).div_ceil(page_bytes);
+    let range = [start, pages * page_bytes];
+    // On overlayfs, `cachestat` looks at a file that never has pages.
+    let counted = count_by_cachestat(file, range).filter(|count| *count > 0);
+    counted.or_else(|| count_by_mincore(file, range)) >= Some(pages)
+}
+
 /// Returns the file's generation if every page of the range is cached.
 pub(crate) fn generation(file: &fs::File, at: u64, size_bytes: u64) -> Option<CacheGeneration> {
-    if size_bytes > 0 {
-        let page_bytes = rustix::param::page_size() as u64;
-        let start = at - at % page_bytes;
-        let pages = (at + size_bytes - start).div_ceil(page_bytes);
-        let range = [start, pages * page_bytes];
-        // On overlayfs, `cachestat` looks at a file that never has pages.
-        let counted = count_by_cachestat(file, range).filter(|count| *count > 0);
-        if counted.or_else(|| count_by_mincore(file, range))? < pages {
-            return None;
-        }
+    if !is_cached(file, at, size_bytes) {
+        return None;
     }
     let metadata = file.metadata().ok()?;
     Some(CacheGeneration {
